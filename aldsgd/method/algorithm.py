@@ -43,7 +43,7 @@ class Algorithm(Earlier):
         n: number of workers with data. centres: further workers without data, numbered n, n + 1, ..., whose rows come
         last in X: they are never trained, nor counted among the workers, and have records of their own. state: name ->
         shape of each tensor that it keeps beside X, for w hosted rows: "row" (w, P), "number" (w, 1), "tensors" (w, T)
-        for the T tensors of the model, a count k (w, k), or a ``Fraction`` s for a share of a row (w, ceil(s P)). They
+        for the T tensors of the model, a count k (w, k), or a ``Fraction`` s for s times a row (w, ceil(s P)). They
         start as zeros, lie where the workers live, may travel as a payload, and are in every checkpoint.
     """
 
@@ -280,7 +280,7 @@ def checked(algorithm: Algorithm | AllReduce) -> Algorithm:
         raise ConfigError(f"{type(algorithm).__name__} has n = {n!r} workers; set self.n to a whole number, 1 or more")
     for name, shape in algorithm.state.items():
         counted = isinstance(shape, int) and not isinstance(shape, bool) and shape >= 1
-        part = isinstance(shape, Fraction) and 0 < shape <= 1
+        part = isinstance(shape, Fraction) and shape > 0
         if not (counted or part or shape in SHAPES) or name in GIVEN:
             raise ConfigError(
                 f"the state {name!r} of {type(algorithm).__name__} is {shape!r}; declare 'row', 'number', 'tensors' or "

@@ -7,8 +7,8 @@ CHOCO-SGD goes tensor by tensor.
 
 import math
 from collections.abc import Iterator
-from dataclasses import dataclass, replace
-from functools import cached_property
+from dataclasses import dataclass, field, replace
+from functools import cache, cached_property
 from itertools import chain
 
 import numpy as np
@@ -167,6 +167,68 @@ class InBlocks(Compressor):
         messages = packed.split([codec.size(len(part), like.element_size()) for part, _, codec in self.each(like)])
         found = zip(messages, self.each(like), strict=True)
         return torch.cat([codec.unpack(message, part) for message, (part, _, codec) in found])
+
+
+@dataclass(frozen=True)
+class Cosines:
+    """The largest numbers of the cosine transform of each block, as DeMo sends them; blocks as of ``InBlocks``.
+
+    A row (2 P,) holds them, and then a one for each that is sent. These marks follow from the places that travel.
+    """
+
+    codec: Sparse
+    shapes: tuple[tuple[int, ...] | int, ...] = field(default=(), repr=False)
+
+    @cached_property
+    def blocks(self) -> InBlocks:
+        return InBlocks(self.codec, self.shapes)
+
+    def each(self, rows: Tensor) -> Iterator[tuple[Tensor, tuple[int, int, int, int], Sparse]]:
+        """Of each tensor its columns of rows (w, P), and what ``InBlocks.tensors`` says."""
+        return ((part.T, tiles, codec) for part, tiles, codec in self.blocks.each(rows.T))
+
+    def dct(self, rows: Tensor) -> Tensor:
+        """The orthonormal DCT-II of rows (w, P), block after block."""
+        found = []
+        for part, (below, h, beside, w), _ in self.each(rows):
+            down, across = (cosines(side, rows.dtype, rows.device) for side in (h, w))
+            found.append((down @ (part.unflatten(1, (below, h, beside, w)) @ across.T).transpose(2, 3)).flatten(1))
+        return torch.cat(found, dim=1)
+
+    def idct(self, rows: Tensor) -> Tensor:
+        """The way back of ``dct``."""
+        found = []
+        for part, (below, h, beside, w), _ in self.each(rows):
+            down, across = (cosines(side, rows.dtype, rows.device) for side in (h, w))
+            found.append((down.T @ (part.unflatten(1, (below, beside, h, w)) @ across)).transpose(2, 3).flatten(1))
+        return torch.cat(found, dim=1)
+
+    def top_k(self, rows: Tensor) -> Tensor:
+        """Of what ``dct`` gives the largest numbers of each block; zeros elsewhere."""
+        found = []
+        for part, (below, _, beside, _), codec in self.each(rows):
+            blocks = part.unflatten(1, (below * beside, -1))
+            places = blocks.abs().topk(int(codec.count) // (below * beside), sorted=False).indices
+            found.append(torch.zeros_like(blocks).scatter_(2, places, blocks.gather(2, places)).flatten(1))
+        return torch.cat(found, dim=1)
+
+    def size(self, length: int, itemsize: int) -> int:
+        return (self.blocks if self.shapes else InBlocks(self.codec, (length // 2,))).size(length // 2, itemsize)
+
+    def pack(self, row: Tensor) -> Tensor:
+        return self.blocks.pack(row.chunk(2)[0])
+
+    def unpack(self, packed: Tensor, like: Tensor) -> Tensor:
+        values = self.blocks.unpack(packed, like.chunk(2)[0])
+        return torch.cat([values, values != 0])
+
+
+@cache
+def cosines(side: int, dtype: torch.dtype, device: torch.device) -> Tensor:
+    """The matrix (side, side) of the orthonormal DCT-II."""
+    places = torch.arange(side, dtype=torch.float64)
+    matrix = torch.cos(math.pi / side * places[:, None] * (places + 0.5))
+    return (matrix / matrix.norm(dim=1, keepdim=True)).to(device, dtype)
 
 
 def squares(size: int) -> list[tuple[int, ...]]:
