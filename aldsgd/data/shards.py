@@ -40,6 +40,7 @@ def split(
             a label.
         unequal: one shuffle, cut into sizes in proportion to 1, 2, ..., n: worker n - 1 has n times the samples of
             worker 0, of the same distribution.
+        contiguous: cut evenly in the order that the samples have, so that each worker has a stretch of a text.
 
     Raises ConfigError for an unknown kind, more workers than samples, a minimum that cannot be met, an ``alpha`` that
     is missing, not positive and finite, or given for another kind, and a kind by labels for targets that are none.
@@ -62,7 +63,7 @@ def split(
     draws = rng("split", seed)
     if kind == "dirichlet":
         return _dirichlet(labels, n, alpha, min_size, draws)
-    order = draws.permutation(len(labels))
+    order = np.arange(len(labels)) if kind == "contiguous" else draws.permutation(len(labels))
     if kind == "label":
         order = order[np.argsort(labels[order], kind="stable")]
     if kind == "unequal":

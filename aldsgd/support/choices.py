@@ -21,7 +21,7 @@ FAULTS = ("honest", "random", "scaled", "flipped", "nan", "growing", "noise", "s
 DEFENCES = ("none", "clip", "trimmed", "median")
 #: Of ``aldsgd.data``: data sets, how they are dealt to the workers, and what a table can ask for.
 DATASETS = ("digits", "mnist", "svhn", "fashionmnist", "cifar10", "cifar100", "tinyshakespeare")
-SPLITS = ("iid", "dirichlet", "label", "unequal")
+SPLITS = ("iid", "dirichlet", "label", "unequal", "contiguous")
 #: What a split by the values of a column begins with.
 BY_COLUMN = "column:"
 OF_TABLES = ("classification", "regression")
