@@ -1,7 +1,7 @@
 """The names by which options choose, apart from what they stand for, so that ``--help`` loads no torch."""
 
 #: Of ``aldsgd.workers``: local rules, schedules of the rate, initial models, BatchNorm policies, arithmetic, engines.
-OPTIMIZERS = ("sgd", "adam", "adamw")
+OPTIMIZERS = ("sgd", "adam", "adamw", "muon")
 SCHEDULES = ("steps", "cosine", "constant")
 STARTS = ("different", "same", "mean")
 POLICIES = ("own", "averaged", "augmented", "reestimated", "fresh")

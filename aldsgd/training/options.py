@@ -14,7 +14,9 @@ class TrainingOptions:
     batch: int = option(16, "samples per worker and step")
     lr: float | tuple[float, ...] = option(0.4, "learning rate eta; one number, or one per worker")
     weight_decay: float = option(5e-4, "weight decay, on every parameter")
-    optimizer: str = option("sgd", "local rule", choices.OPTIMIZERS)
+    optimizer: str = option(
+        "sgd", "local rule; muon, with adamw for all but matrices, makes MuLoCo of diloco", choices.OPTIMIZERS
+    )
     momentum: float = option(0.0, "momentum of sgd")
     nesterov: bool = option(False, "Nesterov's form of the momentum")
     betas: tuple[float, float] = option((0.9, 0.999), "the two averages of adam and adamw")
@@ -64,7 +66,7 @@ class TrainingOptions:
     @property
     def unused(self) -> dict[str, str]:
         """Fields that have no effect -> what they would need."""
-        found = {} if self.optimizer in ("adam", "adamw") else {"betas": "--optimizer adam or adamw"}
+        found = {} if self.optimizer in ("adam", "adamw", "muon") else {"betas": "--optimizer adam or adamw"}
         found |= {} if self.optimizer == "sgd" else dict.fromkeys(("momentum", "nesterov"), "--optimizer sgd")
         found |= {} if self.schedule == "steps" else {"lr_drops": "--schedule steps"}
         found |= {} if self.schedule in choices.SCHEDULES else {"warmup": "--schedule by name"}

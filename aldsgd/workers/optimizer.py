@@ -18,13 +18,14 @@ from torch import Tensor, nn, optim
 
 from aldsgd.support.choices import SCHEDULES
 from aldsgd.support.errors import ConfigError, checked_choice, one_line
+from aldsgd.workers.muon import Muon
 from aldsgd.workers.torch_optimizer import OwnOptimizer
 
-OPTIMIZERS = {"sgd": optim.SGD, "adam": optim.Adam, "adamw": optim.AdamW}
+OPTIMIZERS = {"sgd": optim.SGD, "adam": optim.Adam, "adamw": optim.AdamW, "muon": Muon}
 #: Optimizers, by their exact class, that move each number by its own gradient and by what they remember of it.
 ELEMENTWISE = (
-    *OPTIMIZERS.values(), optim.ASGD, optim.Adadelta, optim.Adagrad, optim.Adamax, optim.NAdam, optim.RAdam,
-    optim.RMSprop, optim.Rprop,
+    optim.SGD, optim.Adam, optim.AdamW, optim.ASGD, optim.Adadelta, optim.Adagrad, optim.Adamax, optim.NAdam,
+    optim.RAdam, optim.RMSprop, optim.Rprop,
 )  # fmt: skip
 
 
@@ -85,7 +86,7 @@ class LocalRule:
         self.taken = self.built = 0
         try:
             #: Whether an optimizer looks at whole tensors, and so must see those of one worker only.
-            self.whole = users and not self._elementwise()
+            self.whole = settings.optimizer == "muon" or users and not self._elementwise()
             # On a GPU torch may write into the gradient, which can be what a method remembers.
             self.writes = self.whole or on_gpu and (users or settings.nesterov)
             self._build(apart=self.whole or self.rates is not None)
@@ -310,6 +311,8 @@ def optimizer_factory(settings, device) -> tuple[Callable, float]:
     kind = OPTIMIZERS[settings.optimizer]
     if settings.optimizer == "sgd":
         return partial(kind, momentum=settings.momentum, nesterov=settings.nesterov), settings.weight_decay
+    if settings.optimizer == "muon":
+        return partial(kind, weight_decay=settings.weight_decay, betas=tuple(settings.betas)), 0.0
     options = {"betas": tuple(settings.betas), "capturable": torch.device(device).type == "cuda"}
     if settings.optimizer == "adamw":
         return partial(kind, weight_decay=settings.weight_decay, **options), 0.0
