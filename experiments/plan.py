@@ -4,7 +4,8 @@ Topic:    Train and compare: does a second machine pay, which method suits your 
 What:     from the size of a model, the time of its step and the links between workers: what each method sends, how much
           of the time it waits, and how many times as many samples as one worker alone all get through. Then the advice
           in a sentence, what our records say the choice costs in accuracy, and the lines of Python that take it. Times
-          are modelled as in aldsgd/graphs/links.py; ``real_links`` holds the model against real networks.
+          are modelled as in aldsgd/graphs/links.py; ``real_links`` holds the model against emulated networks,
+          and the last row against times that others measured on real ones.
 Command:  python -m experiments.plan --parameters 50M --step 0.35 --workers 4 --bandwidth 100Mb/s
           python -m experiments.plan --model mine:build --dataset cifar10 ...    measures your own model here
           torchrun --nnodes 2 ... -m experiments.plan --parameters 50M --step 0.35    measures links between processes
@@ -12,11 +13,12 @@ Time:     seconds.
 """
 
 import argparse
+import csv
 import math
 import re
 import sys
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from fractions import Fraction
 from pathlib import Path
 
@@ -31,15 +33,15 @@ from experiments.report.layouts import LAYOUTS, layout
 from experiments.running.command import Session, command
 from experiments.running.configuration import RunConfig
 from experiments.running.options import TIMEOUT, Execution, Parser, add_wide, launched, positive
+from experiments.running.quantities import SIZES, TIMES, bandwidth, quantity
 from experiments.running.run_options import named_data
 
-#: What a suffix stands for, in sizes and in times.
-SIZES = {"": 1, "k": 10**3, "M": 10**6, "G": 10**9, "B": 10**9}
-TIMES = {"": 1.0, "s": 1.0, "ms": 1e-3, "us": 1e-6}
 #: Periods of rare exchanges that are tried, the last that of DiLoCo's paper.
 PERIODS = (16, 32, 64, 125, 250, 500)
 #: As much of the time may be spent waiting; and so many times faster than one worker must all be to be worth it.
 WAITING, WORTH = 0.2, 1.2
+#: Times of DiLoCo that others measured; its head says who.
+MEASURED = Path(__file__).resolve().parents[1] / "results" / "reported" / "diloco_measured.csv"
 
 
 @dataclass(frozen=True)
@@ -160,32 +162,35 @@ def advised(parameters: int, step: float, links: Sequence[Link], size: int = 4) 
     return found + seldom, best if best.speedup >= WORTH else None
 
 
-def quantity(text: str, suffixes: Mapping[str, float], what: str) -> float:
-    """A number with a suffix, or a whole one with commas between thousands, as this command prints it. Raises
-    ConfigError for anything else."""
-    text = text.replace(",", "") if re.fullmatch(r"\s*\d{1,3}(,\d{3})+\s*", text) and suffixes is SIZES else text
-    found = re.fullmatch(r"\s*([\d.]+(?:e[-+]?\d+)?)\s*([a-zA-Z]*)\s*", text.replace("_", ""))
-    number = float(found[1]) if found and re.fullmatch(r"\d*\.?\d+(e[-+]?\d+)?|\d+\.", found[1]) else math.nan
-    if not found or found[2] not in suffixes or not 0 < number < math.inf:
-        raise ConfigError(f"{what} {text!r} cannot be read; write a number above zero, such as {EXAMPLES[what]}")
-    return number * suffixes[found[2]]
+def usual_link(speed: float) -> Link:
+    """A link of so many bytes a second, of which no latency is known."""
+    return Link(1e-5 if speed >= 1.25e9 else 1e-3, speed)
 
 
-#: Option -> how its value is written.
-EXAMPLES = {
-    "--parameters": "50M or 1.2B", "--step": "0.35 (seconds) or 350ms", "--latency": "1ms",
-    "--bandwidth": "100Mb/s (bits) or 12.5MB/s (bytes)",
-}  # fmt: skip
+def errors() -> list[tuple[float, float]]:
+    """(Mb/s, measured over modelled seconds a step) of each run of ``MEASURED``; none where that is not installed."""
+    lines = MEASURED.read_text(encoding="utf-8").splitlines() if MEASURED.exists() else []
+    found = []
+    for run in csv.DictReader(line for line in lines if not line.startswith("#")):
+        step, tau, megabits = float(run["compute_s"]) / int(run["steps"]), int(run["tau"]), float(run["megabits"])
+        links = [usual_link(megabits * 1e6 / 8)] * int(run["workers"])
+        measured = step + float(run["waiting_s"]) / int(run["exchanges"]) / tau
+        found.append((megabits, measured / planned(rare(tau)[-1], int(run["parameters"]), step, links).seconds))
+    return found
 
 
-def bandwidth(text: str) -> float:
-    """Bytes a second. Raises ConfigError where it is not said whether bits or bytes are meant."""
-    found = re.fullmatch(r"([\d.e+-]+\s*[kMG]?)\s*(b|[bB]it|B|[bB]yte)s?\s*(?:/\s*s|ps)", text.strip())
-    if not found:
-        raise ConfigError(
-            f"--bandwidth {text!r} can be bits or bytes, or cannot be read; write {EXAMPLES['--bandwidth']}"
-        )
-    return quantity(found[1], SIZES, "--bandwidth") / (8 if found[2] in ("b", "bit", "Bit") else 1)
+def error_table(root: Path) -> Table:
+    """How far the model is from what others measured, by the speed of their links."""
+    found, rows = errors(), []
+    for megabits in dict.fromkeys(speed for speed, _ in found):
+        own = sorted(ratio for speed, ratio in found if speed == megabits)
+        ends = {"least": Cell(own[0], "{:.2f}".format), "most": Cell(own[-1], "{:.2f}".format)}
+        rows.append({"links": f"{megabits:g} Mb/s", "runs": Cell(len(own)), **ends})
+    return Table.of(
+        "Measured over modelled seconds a step of DiLoCo: four GPU machines, 31 million parameters, an exchange every "
+        "1 to 128 steps. Measured by others (github.com/Adnan082/diloco-measured, commit 07b7885).",
+        rows,
+    )
 
 
 def links_of(options: argparse.Namespace, workers: int) -> list[Link]:
@@ -193,7 +198,7 @@ def links_of(options: argparse.Namespace, workers: int) -> list[Link]:
     if options.bandwidth is None:
         raise ConfigError("--bandwidth is missing, such as 100Mb/s; torchrun measures it between its processes")
     speed = bandwidth(options.bandwidth)
-    latency = quantity(options.latency, TIMES, "--latency") if options.latency else 1e-5 if speed >= 1.25e9 else 1e-3
+    latency = quantity(options.latency, TIMES, "--latency") if options.latency else usual_link(speed).latency
     links = [Link(latency, speed)] * workers
     for text in options.slow_link or ():
         worker, _, slower = text.partition("=")
@@ -326,7 +331,14 @@ def recorded_cost(choice: Choice) -> str:
 
 
 def compared(found: Sequence[Planned], best: Planned | None) -> Table:
-    """A row for each method."""
+    """A row for each method, and DiLoCo's again with the largest error that the model is known to have made."""
+    said, shown = advice(best, found), list(found)
+    if ratios := [ratio for _, ratio in errors()]:
+        label = f"the same, {max(ratios) - 1:.0%} longer"
+        shown.append(
+            replace(found[-1], choice=replace(found[-1].choice, label=label), seconds=found[-1].seconds * max(ratios))
+        )
+        said += f" Last row: the model's largest error in {len(ratios)} runs of DiLoCo that others timed on real links."
     rows = [
         {
             "method": one.choice.label,
@@ -335,9 +347,13 @@ def compared(found: Sequence[Planned], best: Planned | None) -> Table:
             "waiting": Cell(one.waiting, "{:.0%}".format),
             "times one worker": Cell(one.speedup, "{:.2f}".format),
         }
-        for one in found
+        for one in shown
     ]
-    return Table.of(advice(best, found), rows)
+    return Table.of(said, rows)
+
+
+#: Further tables by name.
+TABLES = {"plan_error": error_table}
 
 
 def main(session: Session) -> None:

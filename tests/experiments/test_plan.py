@@ -115,3 +115,14 @@ def test_links_are_measured_between_the_processes_that_there_are(monkeypatch):
     for further in (("--workers", "8"), ("--latency", "1ms"), ("--slow-link", "1=1Mb/s")):
         ended = call(plan, *model, *further)
         assert ended.refused and "links between 4 processes are measured" in ended.err
+
+
+def test_the_model_s_error_follows_from_what_others_measured():
+    runs = pd.read_csv(plan.MEASURED, comment="#")
+    step = runs.compute_s / runs.steps
+    ring = 6 * (1e-3 + 4 * runs.parameters / 4 / (runs.megabits * 1e6 / 8))
+    ratios = (step + runs.waiting_s / runs.exchanges / runs.tau) / (step + ring / runs.tau)
+    assert len(runs) == 48 and [ratio for _, ratio in plan.errors()] == pytest.approx([*ratios])
+    table = pd.read_csv(StringIO(advice("--bandwidth", "100Mb/s", "--format", "csv")), comment="#")
+    diloco, longer = table["seconds a step"].iloc[-2:]
+    assert longer == pytest.approx(diloco * ratios.max(), rel=0.01)
