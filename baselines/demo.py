@@ -5,9 +5,9 @@ At every step, with the cosine transform of each 64 x 64 block of each tensor, a
     M <- beta M + DCT(eta G),   Q = top_k(M),   M <- M - Q,   X <- X - eta sign(IDCT(Q_bar))
 
 Q_bar is the mean of each number over the workers that sent it; every worker sends to every other. The released code
-transforms M there and back at each step, which gives the same. The local rule takes the sign for a gradient: DeMo is
-that with plain SGD. All move alike, so the models are averaged once, at the first step. Weight decay is part of G here;
-the released code shrinks X by it, and has none by default.
+transforms M there and back at each step, which gives the same. DeMo is the optimizer: of the local rule it takes the
+rate alone. All move alike, so the models are averaged once, at the first step. Weight decay is part of G here; the
+released code shrinks X by it, and has none by default.
 """
 
 from collections.abc import Iterator
@@ -31,7 +31,6 @@ class DeMo(Algorithm):
 
     # Q beside the marks of what was sent, whose mean says by how many.
     state, lasting = {"m": "row", "q": Fraction(2)}, ("m",)
-    own_momentum = "beta"
 
     def __init__(self, n: int, top_k: TopK = 32, beta: MethodMomentum = 0.999):
         from aldsgd.method.codecs import Cosines, Sparse
@@ -54,7 +53,7 @@ class DeMo(Algorithm):
         sent.copy_(q != 0)
         state.m.sub_(q)
         yield from step.after
-        local(self.codec.idct(q / sent.clamp(min=1 / self.n)).sign_())
+        state.x.sub_(eta * self.codec.idct(q / sent.clamp(min=1 / self.n)).sign_())
 
 
 METHOD = Method.of("demo", "DeMo", DeMo, place=169)

@@ -14,7 +14,7 @@ Links:    1, 0.1 and 0.01 Gb/s, 50 us a message, 10 ms of computation a step. Ru
 Rates:    a search for each row, in part that of ``experiments.schedules`` or ``experiments.local_steps``; close methods
           share one (``CLOSE``).
 Command:  python -m experiments.field --data DIR
-Hardware: one CPU core; 250 runs of about 4 s.
+Hardware: one CPU core; 260 runs of about 4 s.
 Expect:   written before the runs. On fast links what averages most (all-reduce), with momentum; on slow ones what
           exchanges rarely. The best is named with how many others cannot be told from it: their difference to it,
           paired by seed, has an interval that holds zero.
@@ -47,14 +47,14 @@ COMPARED = (
     "WASGD", "WASGD+", "QG-DSGDm", "DecentLaM", "gradient tracking", "exact diffusion",
     "exact diffusion with momentum", "D2", "momentum tracking", "DeMuon", "DSGD-AC", "RelaySGD", "SGP",
     "Epidemic Learning", "Teleportation", "local SGD", "SlowMo", "DiLoCo", "NoLoCo", "Streaming DiLoCo", "SparseLoCo",
-    "DFedSAM", "K-GT", "CHOCO-SGD", "BEER", "MoTEF",
+    "GASLoC", "DeMo", "DFedSAM", "K-GT", "CHOCO-SGD", "BEER", "MoTEF",
 )  # fmt: skip
 WITH_MOMENTUM = ("D-PSGD", "AL-DSGD on D-PSGD", "all-reduce")
 #: In preset smoke.
 SHOWN = ("D-PSGD", "all-reduce", "AL-DSGD on D-PSGD", "LSGD", "EASGD", "CHOCO-SGD", "D-PSGD, momentum")
 TAU = 16
 #: What exchanges every ``TAU`` steps.
-RARE = ("local SGD", "SlowMo", "DiLoCo", "NoLoCo", "Streaming DiLoCo", "SparseLoCo", "DFedSAM", "K-GT")
+RARE = ("local SGD", "SlowMo", "DiLoCo", "NoLoCo", "Streaming DiLoCo", "SparseLoCo", "GASLoC", "DFedSAM", "K-GT")
 #: Rows whose search is that of ``local_steps``.
 IN_LOCAL_STEPS = ("local SGD", "SlowMo", "DiLoCo", "NoLoCo")
 #: Methods whose gossip weights are not those that they have by themselves.

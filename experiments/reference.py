@@ -32,7 +32,7 @@ STEPS, EPOCH = 20, 8
 LR = 0.2
 BASE = RunConfig(workers=4, graph="star", epochs=3, lr=LR, schedule="cosine", weight_decay=0.0)
 #: Of every method that has them, so that there are several exchanges, and something is left out.
-OPTIONS = {"tau": 4, "active": 3, "peers": 2, "fragments": 2, "share": 0.5}
+OPTIONS = {"tau": 4, "active": 3, "peers": 2, "fragments": 2, "share": 0.5, "top_k": 2}
 #: Beside one file for each method.
 MORE = {
     "dpsgd_momentum": BASE.but(method="dpsgd", momentum=0.9),

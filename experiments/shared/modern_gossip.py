@@ -26,8 +26,8 @@ CPU_TODAY = RunConfig(
     graph=GRAPH, lr=0.2, epochs=8, eval_every=8, **COSINE,
 )  # fmt: skip
 BASES = {"smoke": SMOKE.but(**COSINE), "cpu": CPU_TODAY, "paper": PAPER_CIFAR10.but(**COSINE)}
-#: Methods whose own momentum of 0.9 multiplies steps by ten.
-HEAVY = ("qg", "decentlam", "mt", "eamsgd", "async_eamsgd")
+#: Methods whose own momentum of 0.9 multiplies steps by ten, or which step by signs.
+HEAVY = ("qg", "decentlam", "mt", "eamsgd", "async_eamsgd", "demo")
 
 
 class Row(NamedTuple):

@@ -261,3 +261,9 @@ def test_own_shards_are_taken_as_they_are():
 def test_shards_that_are_none(shards, words):
     with pytest.raises(ConfigError, match=words):
         checked_shards(shards, 8, 3)
+
+
+def test_contiguous_shards_keep_the_order_of_the_samples_of_any_task():
+    for seed in (0, 1):
+        shards = split(np.zeros((10, 4), dtype=np.int64), 3, "contiguous", seed)
+        assert [shard.tolist() for shard in shards] == [[0, 1, 2, 3], [4, 5, 6], [7, 8, 9]]

@@ -53,6 +53,8 @@ GOSSIP = {
     "sgp": BASE.but(method="sgp"),
     "slowmo": BASE.but(method="slowmo", inner="qg", tau=7),
     "noloco": BASE.but(method="noloco", tau=4),
+    "gasloc": BASE.but(method="gasloc", tau=4, graph="matching"),
+    "demo": BASE.but(method="demo", lr=0.005),
     "relaysgd": BASE.but(method="relaysgd"),
     "demuon": BASE.but(method="demuon"),
     "dfedsam": BASE.but(method="dfedsam", tau=3, gossips=2),

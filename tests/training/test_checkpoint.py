@@ -72,6 +72,7 @@ def test_a_run_that_crashed_goes_on_bit_for_bit(tmp_path, changes):
     [
         dict(method="mt"), dict(method="edm"), dict(method="d2"), dict(method="gt", graphs=3), dict(method="decentlam"),
         dict(method="dsgd_ac", start_epoch=1), dict(method="slowmo", inner="aldsgd", tau=7),
+        dict(method="gasloc", tau=3), dict(method="demo"), dict(method="diloco", tau=3, optimizer="muon"),
         dict(method="noloco", tau=3), dict(method="sgp"), dict(method="choco", compressor="randomk"),
         dict(method="relaysgd"), dict(method="demuon"), dict(method="sparseloco", tau=3),
         dict(method="streaming_diloco", tau=4, fragments=2),  # one of which is under way

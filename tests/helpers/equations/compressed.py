@@ -1,6 +1,7 @@
 """Methods that send a part of each row, or few bits of its numbers."""
 
 import numpy as np
+from scipy.fft import dctn, idctn
 
 from tests.helpers.equations.problem import mean
 
@@ -32,6 +33,22 @@ def sparseloco(p, o):
             q = np.hstack([levels(part, o["bits"]) for part in parts])
             e, z = e - q, z - o["nu"] * mean(q)
             x = z
+        yield x
+
+
+def demo(p, o):
+    """The momentum is transformed there and back at each step, as in the released code; a tensor is one block."""
+
+    def each(transform, rows):
+        parts = [transform(x.reshape(-1, *s), axes=range(1, len(s) + 1), norm="ortho") for x, s in p.tensors(rows)]
+        return np.hstack([part.reshape(len(rows), -1) for part in parts])
+
+    x, m = p.start, 0
+    for t, eta in p:
+        m = o["beta"] * m + eta * p.g(x, t)
+        q = np.hstack([largest(part, min(o["top_k"], part.shape[1])) for part, _ in p.tensors(each(dctn, m))])
+        m = m - each(idctn, q)
+        x = x - eta * np.sign(each(idctn, mean(q) / np.maximum(mean(q != 0), 1e-9)))
         yield x
 
 

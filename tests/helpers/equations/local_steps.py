@@ -182,4 +182,16 @@ def noloco(p, o):
         yield x
 
 
+def gasloc(p, o):
+    """As its summary writes it: with the drift g of the inner steps, and the Laplacian I - W."""
+    x, theta, before = p.start, p.start, p.start
+    for t, eta in p:
+        x = x - eta * p.g(x, t)
+        if (t + 1) % o["tau"] == 0:
+            proposed = theta + o["nu"] * (x - theta)
+            x = theta = proposed - (np.eye(p.n) - p.W(t)) @ proposed + o["mu"] * (proposed - before)
+            before = proposed
+        yield x
+
+
 wasgd_plus = wasgd
