@@ -30,6 +30,8 @@ CASES = {
     "lsgd": (BASE.but(method="lsgd", tau=2), SGD),
     "choco": (BASE.but(method="choco"), SGD),
     "exact_diffusion": (BASE.but(method="edm"), SGD),  # corrects the model between its move and the exchange
+    "gasloc": (BASE.but(method="gasloc", tau=3, graph="matching"), SGD),
+    "demo": (BASE.but(method="demo", lr=0.005), SGD),
     "mgrawa": (BASE.but(method="mgrawa", tau=3), SGD),
     "allreduce": (BASE.but(method="allreduce"), SGD),
     "momentum": (BASE.but(method="aldsgd", momentum=0.9, nesterov=True), partial(SGD, momentum=0.9, nesterov=True)),
