@@ -18,10 +18,12 @@ from experiments.shared.scales import Entry, method
 LONGER = ", all epochs"
 #: Conditions: all methods have D-PSGD's rate; each has its own.
 SHARED, OWN_RATES = "D-PSGD's rate", "own rates"
+#: Columns of ``rates.csv``: the fields of a run that searches choose.
+SEARCHED = ("lr", "gamma", "nu", "mu")
 
 
 class Found(NamedTuple):
-    """One line of ``rates.csv``: what a search chose. gamma: of what compresses alone."""
+    """One line of ``rates.csv``: what a search chose. gamma: of what compresses; nu, mu: of an outer step."""
 
     setting: str
     method: str
@@ -32,7 +34,7 @@ def found_by(search: str) -> list[Found]:
     """What the experiment ``search`` chose, in the order of its runs."""
     with open(Path(__file__).with_name("rates.csv"), encoding="utf-8", newline="") as file:
         return [
-            Found(line["setting"], line["method"], {name: float(line[name]) for name in ("lr", "gamma") if line[name]})
+            Found(line["setting"], line["method"], {name: float(line[name]) for name in SEARCHED if line[name]})
             for line in csv.DictReader(file)
             if line["found_by"] == search
         ]
