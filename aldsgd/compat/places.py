@@ -17,8 +17,8 @@ ROOMS = {
     "aldsgd.network": "crossings:messages defences distrust:faulty_network faults finite:nonfinite "
     "network.byzantine:faulty_network network.local:one_process world",
     "aldsgd.own_loop": "elastic:membership frameworks launch workers.average:average workers.elastic:elastic_group "
-    "workers.gathered:model_row workers.one_worker:one_worker workers.proxy:proxy workers.states:method_state "
-    "workers.trained:trained_parameters workers.wrapped:wrapped_optimizer",
+    "workers.gathered:model_row workers.one_worker:one_worker workers.proxy:wrapped_optimizer "
+    "workers.states:method_state workers.trained:model_row workers.wrapped:wrapped_optimizer",
     "aldsgd.own_loop.frameworks": "frameworks.accelerate:accelerate frameworks.hugging_face:hugging_face "
     "frameworks.lightning:lightning",
     "aldsgd.records": "environment:provenance listings runs",

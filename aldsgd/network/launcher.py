@@ -1,13 +1,21 @@
-"""What a launcher such as ``torchrun`` says to a process in its environment."""
+"""What a launcher such as ``torchrun`` says to a process in its environment, and how the processes that it has started
+find each other through its key-value store."""
 
 import os
+import re
+import time
+import uuid
+from collections.abc import Callable
 
 import torch
+import torch.distributed as dist
 
 from aldsgd.graphs.matchings import is_number
+from aldsgd.network.patience import Patient, reached
 from aldsgd.support.errors import ConfigError, amount, brief
 
 UNSET = "a launcher such as torchrun sets RANK, WORLD_SIZE and the like; unset them to run in one process"
+MEETING = "{}:{} must be an address of the host of rank 0 that all can reach, and a port that is free there"
 
 
 def launched() -> tuple[int, int]:
@@ -42,3 +50,66 @@ def own_device(device: str) -> str:
             f"start {max(count, 1)} (--nproc_per_node {max(count, 1)}), and each will host several workers"
         )
     return f"cuda:{local}" if device == "cuda" else device
+
+
+def launchers_store(timeout: float) -> dist.Store:
+    """The store that the environment names. Raises RuntimeError where it cannot be reached."""
+    if environment_number("MASTER_PORT", 0) > 65535:
+        raise ConfigError(f"MASTER_PORT={os.environ['MASTER_PORT']} in the environment is no port: {UNSET}")
+    try:
+        return reached(lambda limit: next(dist.rendezvous("env://", timeout=limit))[0], timeout)
+    except (RuntimeError, ValueError) as error:
+        place = os.environ.get("MASTER_ADDR"), os.environ.get("MASTER_PORT")
+        raise RuntimeError(first_line(error) + f"; {MEETING.format(*place)}" * (None not in place)) from error
+
+
+def meet(
+    store: dist.Store, rank: int, size: int, timeout: float, meanwhile: Callable[[], None] = lambda: None
+) -> dist.Store:
+    """A store of their own for the processes that are alive now.
+
+    The launcher's store outlives a restart, keys and all, and nodes may count restarts differently. So rank 0 makes up
+    a name, and tells it to each rank that has said hello with a number of its own, which the answer repeats.
+    Raises RuntimeError naming the ranks that did not come within ``timeout`` seconds, and what ``meanwhile`` raises,
+    which is called again and again.
+    """
+    deadline, own, asked = time.monotonic() + timeout, uuid.uuid4().hex, Patient(store, timeout)
+
+    def read(key: str) -> str:
+        return asked.get(key).decode() if asked.check([key]) else ""
+
+    def pause(missing: list[int]) -> None:
+        if time.monotonic() > deadline:
+            raise RuntimeError(f"{in_words(missing)} did not come within {timeout:g} s")
+        meanwhile()
+        time.sleep(0.01)
+
+    if rank > 0:
+        asked.set(f"hello/{rank}", own)
+        while not (answer := read(f"welcome/{rank}")).endswith(own):
+            pause([0])
+        name = answer.removesuffix(own)
+        asked.set(f"met/{name}/{rank}", "1")
+        return dist.PrefixStore(name, store)
+    missing, greeted = list(range(1, size)), {}
+    while missing:
+        for other in missing:
+            hello = read(f"hello/{other}")
+            if hello != greeted.get(other, ""):
+                asked.set(f"welcome/{other}", own + hello)
+                greeted[other] = hello
+        missing = [other for other in missing if not read(f"met/{own}/{other}")]
+        if missing:
+            pause(missing)
+    return dist.PrefixStore(own, store)
+
+
+def first_line(error: BaseException) -> str:
+    """What torch says, without its source lines, conditions and stack."""
+    text = str(error).strip() or type(error).__name__
+    return re.sub(r"^\[(enforce fail at )?\S*:\d+\]\s*(\S+ [!=]= \S+\. )?", "", text.splitlines()[0]).rstrip(". ")
+
+
+def in_words(ranks: list[int]) -> str:
+    """[2] -> "rank 2", [1, 2] -> "ranks 1, 2"."""
+    return f"rank{'s' if len(ranks) > 1 else ''} {', '.join(map(str, ranks))}"

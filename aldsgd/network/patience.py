@@ -1,16 +1,20 @@
 """The launcher's store, asked with a limit: it lives in one process, which answers nobody while it is frozen."""
 
+import numbers
 import time
 from collections.abc import Callable
 from contextlib import suppress
+from datetime import timedelta
 from functools import cached_property
 from queue import Empty, SimpleQueue
 from threading import Thread
 from typing import Any
 from weakref import finalize
 
-#: Seconds that the store has for an answer once an exchange has failed.
-SOON = 5.0
+from aldsgd.support.errors import ConfigError, brief
+
+#: Seconds that the store has for an answer once an exchange has failed; and the longest timeout.
+SOON, LONGEST = 5.0, 1e6
 
 
 class Silence(RuntimeError):
@@ -48,6 +52,20 @@ class Helper:
                     raise error
                 return answer
         raise Silence("timed out")
+
+
+def limit_of(timeout: float) -> timedelta:
+    """Seconds, as torch takes them. Raises ConfigError where they make no sense."""
+    if not (isinstance(timeout, numbers.Real) and 0 < timeout <= LONGEST):
+        raise ConfigError(f"--timeout {brief(timeout)} must be a number of seconds above zero, up to {LONGEST:.0f}")
+    return timedelta(seconds=float(timeout))
+
+
+def reached(connect: Callable[[timedelta], Any], timeout: float) -> Any:
+    """The store that ``connect(limit)`` gives. Torch tries twice, and waits for ever where another program listens
+    there that says nothing; this raises Silence."""
+    limit = limit_of(timeout)
+    return Helper().answered(lambda: connect(limit), lambda: 2 * float(timeout) + SOON)
 
 
 class Patient:

@@ -287,7 +287,7 @@ class ProcessNetwork(LocalNetwork):
     def _wait(self, flight) -> None:
         for work, peers in flight:
             with self.world.names(lambda peers=peers: self.world.called(peers), self.step):
-                work.wait()
+                work.wait(self.world.limit) if self.world.limit and self.device.type == "cpu" else work.wait()
 
     @timed
     def average(self, models):

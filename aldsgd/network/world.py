@@ -1,35 +1,32 @@
-"""The processes of one job: how they find each other, agree, and end together.
+"""The processes of one job: how they agree, wait for each other, and end together.
 
-A launcher such as ``torchrun`` starts R processes and tells each its number in the environment. What is said here is a
-few short texts through the launcher's key-value store, before and after training; models travel in
-``aldsgd.network.processes``.
+What is said here is a few short texts through the store in which they have met (``aldsgd.network.launcher``), before
+and after training; models travel in ``aldsgd.network.processes``.
 """
 
 import atexit
 import json
-import numbers
 import os
 import re
 import sys
 import threading
 import time
-import uuid
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
 from datetime import timedelta
 from itertools import count
-from typing import TypeVar
+from typing import Any, TypeVar
 
 import torch
 import torch.distributed as dist
 
 from aldsgd.network.interfaces import Route, choose, outward, route
-from aldsgd.network.launcher import UNSET, environment_number, launched, own_device
-from aldsgd.network.patience import SOON, Helper, Patient
-from aldsgd.support.errors import ConfigError, brief, difference
+from aldsgd.network.launcher import first_line, in_words, launched, launchers_store, meet, own_device
+from aldsgd.network.patience import Patient, limit_of
+from aldsgd.support.errors import ConfigError, difference
 
 T = TypeVar("T")
-TIMEOUT, LONGEST = 300.0, 1e6
+TIMEOUT = 300.0
 # A process counts as silent when none of its beats arrives while another listens.
 BEAT, LISTEN = 0.5, 2.0
 # How gloo, NCCL and the store put it that the other end is gone.
@@ -43,7 +40,6 @@ ENDING = "what was recorded is kept, and the same command goes on from the last 
 EVEN = "give every process as many batches, as a DistributedSampler does, or a RandomSampler with num_samples"
 #: How many there were in this process; every process makes as many.
 WORLDS = count()
-MEETING = "{}:{} must be an address of the host of rank 0 that all can reach, and a port that is free there"
 
 
 class PeerError(RuntimeError):
@@ -61,15 +57,19 @@ class World:
         steps: begun in a training loop of the user's own, which the others learn with the signs of life. ending: how a
         lost job goes on. messages: the group for messages between two, None for that of all. hosts: the name of
         each rank's machine, where there are several. owner: whether the process group was made here, and ends here.
+        still: called again and again while this rank waits for a text; it may raise PeerError. limit: the
+        timeout, where it is no longer that with which the group was made, which gloo's messages would keep.
     """
 
     steps, ending, owner = 0, ENDING, False
     messages: dist.ProcessGroup | None = None
+    limit: timedelta | None = None
 
     def __init__(self, device: str = "cpu", rank: int = 0, size: int = 1, timeout: float = TIMEOUT, store=None):
         self.device, self.rank, self.size, self.timeout = device, rank, size, timeout
         self._store, self._texts, self._left = Patient(store, timeout), 0, threading.Event()
         self.hosts = list[str]()
+        self.still: Callable[[], None] = lambda: None
         self._beats = threading.Thread(target=self._beat, daemon=True)
         if size > 1:
             self._beats.start()
@@ -104,6 +104,10 @@ class World:
         text = self.together(lambda: function() if self.rank == 0 else "")
         return self._exchange(text)[0]
 
+    def everyone(self, own: Any, meanwhile: Callable[[int], None] = lambda rank: None) -> list:
+        """What every rank has as its ``own`` (JSON-able), in order. meanwhile: as for ``_exchange``."""
+        return [json.loads(text) for text in self._exchange(json.dumps(own), meanwhile)]
+
     def compare(self, own, said: str) -> None:
         """Raise ConfigError on every rank unless all have the same ``own`` (JSON-able) as rank 0.
 
@@ -117,9 +121,9 @@ class World:
 
         self.together(check)
 
-    def level(self, does: str = "evaluates", advice: str = f"{EVEN}, and evaluate on all") -> None:
-        """Return once all ranks call this after as many steps, for the same. Raises ConfigError with the ``advice``
-        where one is in a later step, in which it waits for this one, has ended, or does something else."""
+    def level(self, does: str = "evaluates", advice: str = f"{EVEN}, and evaluate on all", own: Any = None) -> list:
+        """``everyone(own)``, once all ranks call this after as many steps, for the same. Raises ConfigError with the
+        ``advice`` where one is in a later step, in which it waits for this one, has ended, or does something else."""
 
         def apart(rank: int, other: str) -> ConfigError:
             self._tell_end("" if does == "evaluates" else f"{does}: {advice}")
@@ -132,10 +136,18 @@ class World:
             if self._store.check([f"ended/{rank}"]):
                 raise apart(rank, "has ended")
 
-        for rank, told in enumerate(self._exchange(f"{self.steps} {does}", look)):
-            steps, other = told.split(maxsplit=1)
-            if told != f"{self.steps} {does}":
+        told = self.everyone([self.steps, does, own], look)
+        for rank, (steps, other, _) in enumerate(told):
+            if (steps, other) != (self.steps, does):
                 raise apart(rank, f"after {steps}" if other == does else other)
+        return [theirs for *_, theirs in told]
+
+    def wait_for(self, timeout: float) -> None:
+        """Wait so many seconds for another process from now on, also in the process group."""
+        self.limit, self.timeout, self._store.limit = limit_of(timeout), timeout, timeout
+        if self.size > 1:
+            change = getattr(dist, "set_timeout", None) or dist.distributed_c10d._set_pg_timeout  # its older name
+            change(self.limit)
 
     def _exchange(self, text: str, meanwhile: Callable[[int], None] = lambda rank: None) -> list[str]:
         """The text of every rank, in order. meanwhile: called again and again with the rank that this one waits for."""
@@ -153,6 +165,7 @@ class World:
             while not self._store.check([key]):
                 if time.monotonic() > deadline:
                     raise RuntimeError("timed out")
+                self.still()
                 meanwhile(rank)
                 time.sleep(0.005)
             return self._store.get(key).decode()
@@ -258,17 +271,6 @@ class World:
             dist.destroy_process_group()
 
 
-def first_line(error: BaseException) -> str:
-    """What torch says, without its source lines, conditions and stack."""
-    text = str(error).strip() or type(error).__name__
-    return re.sub(r"^\[(enforce fail at )?\S*:\d+\]\s*(\S+ [!=]= \S+\. )?", "", text.splitlines()[0]).rstrip(". ")
-
-
-def in_words(ranks: list[int]) -> str:
-    """[2] -> "rank 2", [1, 2] -> "ranks 1, 2"."""
-    return f"rank{'s' if len(ranks) > 1 else ''} {', '.join(map(str, ranks))}"
-
-
 def processes() -> int:
     """How many there are in the process group; where there is none yet, those that a launcher started."""
     return dist.get_world_size() if dist.is_available() and dist.is_initialized() else launched()[1]
@@ -287,27 +289,16 @@ def join(device: str = "cpu", timeout: float = TIMEOUT) -> World:
             that makes no sense, an older version of this package elsewhere.
         PeerError: the processes did not meet.
     """
-    if not (isinstance(timeout, numbers.Real) and 0 < timeout <= LONGEST):
-        raise ConfigError(f"--timeout {brief(timeout)} must be a number of seconds above zero, up to {LONGEST:.0f}")
+    limit_of(timeout)
     if dist.is_available() and dist.is_initialized():
         return in_group(own_device(device) if device == "cuda" else device, timeout)
     rank, size = launched()
     if size == 1:
         return World(device)
-    if environment_number("MASTER_PORT", 0) > 65535:
-        raise ConfigError(f"MASTER_PORT={os.environ['MASTER_PORT']} in the environment is no port: {UNSET}")
-    limit, advice = timedelta(seconds=float(timeout)), ""
     try:
-        with suppress(KeyError):
-            advice = f"; {MEETING.format(os.environ['MASTER_ADDR'], os.environ['MASTER_PORT'])}"
-        # Torch tries twice, and waits for ever where another program listens there that says nothing.
-        store, rank, size = Helper().answered(
-            lambda: next(dist.rendezvous("env://", timeout=limit)), lambda: 2 * float(timeout) + SOON
-        )
-        advice = ""
-        store = meet(dist.PrefixStore("aldsgd", store), rank, size, timeout)
-    except (RuntimeError, ValueError) as error:
-        raise PeerError(f"the {size} processes did not meet: {first_line(error)}{advice}") from error
+        store = meet(dist.PrefixStore("aldsgd", launchers_store(timeout)), rank, size, timeout)
+    except RuntimeError as error:
+        raise PeerError(f"the {size} processes did not meet: {first_line(error)}") from error
     world = World(device, rank, size, timeout, store)
     atexit.register(world.rest)
     try:
@@ -361,7 +352,7 @@ def connected(world: World, device: str) -> World:
             store=world._store.store,
             rank=world.rank,
             world_size=world.size,
-            timeout=timedelta(seconds=float(world.timeout)),
+            timeout=limit_of(world.timeout),
         )
         world.owner = True
         # The first collective, with all ranks in it: NCCL asks for one before any exchange between two.
@@ -374,45 +365,4 @@ def apart(timeout: float) -> dist.ProcessGroup | None:
     """A group for messages between two where TORCH_DISTRIBUTED_DEBUG=DETAIL: torch then asks at each operation of all
     whether each process has taken part in as many before, messages included, and on most graphs it has not."""
     detailed = dist.get_debug_level() == dist.DebugLevel.DETAIL
-    return dist.new_group(timeout=timedelta(seconds=float(timeout))) if detailed else None
-
-
-def meet(
-    store: dist.Store, rank: int, size: int, timeout: float, meanwhile: Callable[[], None] = lambda: None
-) -> dist.Store:
-    """A store of their own for the processes that are alive now.
-
-    The launcher's store outlives a restart, keys and all, and nodes may count restarts differently. So rank 0 makes up
-    a name, and tells it to each rank that has said hello with a number of its own, which the answer repeats.
-    Raises RuntimeError naming the ranks that did not come within ``timeout`` seconds, and what ``meanwhile`` raises,
-    which is called again and again.
-    """
-    deadline, own, asked = time.monotonic() + timeout, uuid.uuid4().hex, Patient(store, timeout)
-
-    def read(key: str) -> str:
-        return asked.get(key).decode() if asked.check([key]) else ""
-
-    def pause(missing: list[int]) -> None:
-        if time.monotonic() > deadline:
-            raise RuntimeError(f"{in_words(missing)} did not come within {timeout:g} s")
-        meanwhile()
-        time.sleep(0.01)
-
-    if rank > 0:
-        asked.set(f"hello/{rank}", own)
-        while not (answer := read(f"welcome/{rank}")).endswith(own):
-            pause([0])
-        name = answer.removesuffix(own)
-        asked.set(f"met/{name}/{rank}", "1")
-        return dist.PrefixStore(name, store)
-    missing, greeted = list(range(1, size)), {}
-    while missing:
-        for other in missing:
-            hello = read(f"hello/{other}")
-            if hello != greeted.get(other, ""):
-                asked.set(f"welcome/{other}", own + hello)
-                greeted[other] = hello
-        missing = [other for other in missing if not read(f"met/{own}/{other}")]
-        if missing:
-            pause(missing)
-    return dist.PrefixStore(own, store)
+    return dist.new_group(timeout=limit_of(timeout)) if detailed else None

@@ -13,7 +13,7 @@ import warnings
 from collections.abc import Callable, Iterable, Mapping
 from contextlib import AbstractContextManager
 from typing import Any
-from weakref import WeakMethod
+from weakref import WeakKeyDictionary
 
 import torch
 import torch.distributed as dist
@@ -22,18 +22,16 @@ from torch import Tensor, nn
 from aldsgd.graphs.links import AllReduce, Link
 from aldsgd.method.algorithm import Algorithm, warn_of_two_momenta
 from aldsgd.method.iteration import advance, send_ahead
-from aldsgd.method.step import Meter, Step
+from aldsgd.method.step import Meter
 from aldsgd.network.nonfinite import waits
 from aldsgd.network.one_process import LocalNetwork
 from aldsgd.network.world import TIMEOUT
 from aldsgd.own_loop.average import in_place
 from aldsgd.own_loop.membership import Members
-from aldsgd.own_loop.method_state import OWN, joined, parted, remembered, restore
-from aldsgd.own_loop.model_row import Gathered, Memory, at_first_gradient, begun, carry
-from aldsgd.own_loop.one_worker import GO_ON, Alone, OneWorkerNetwork, meet, take_from_first
-from aldsgd.own_loop.proxy import OptimizerProxy, check_wrapped
-from aldsgd.own_loop.trained_parameters import Trained
-from aldsgd.own_loop.wrapped_optimizer import Looks, Move, check_step, check_unwrapped, fitting, pretended
+from aldsgd.own_loop.method_state import OWN, Memory, first_group, fresh, joined, parted, remembered, restore
+from aldsgd.own_loop.model_row import Trained, begun, chosen, looks
+from aldsgd.own_loop.one_worker import GO_ON, Alone, OneWorkerNetwork, meet
+from aldsgd.own_loop.wrapped_optimizer import Move, OptimizerProxy, check_unwrapped, check_wrapped, fitting, pretended
 from aldsgd.support.errors import ConfigError
 from aldsgd.training.identity import method_of
 from aldsgd.training.repeatable import attributes, warn_of_changed
@@ -41,6 +39,12 @@ from aldsgd.workers.evaluation import Evaluation as Evaluation
 from aldsgd.workers.evaluation import said
 from aldsgd.workers.flat_models import unwrapped
 from aldsgd.workers.torch_optimizer import begin_second, followed, loading
+
+#: Model -> for how long its workers have been alone, under whichever optimizers.
+ALONE: WeakKeyDictionary[nn.Module, Alone] = WeakKeyDictionary()
+#: Optimizer that sends ahead -> its hook, until it has. It stays until another is made, which all processes do at the
+#: same point, while each collects its garbage at another.
+SENDING: dict["DecentralizedOptimizer", Any] = {}
 
 
 class DecentralizedOptimizer(OptimizerProxy):
@@ -54,9 +58,9 @@ class DecentralizedOptimizer(OptimizerProxy):
             ``evaluate`` tests. algorithm: a synchronous method with as many workers as there are processes.
         synchronise: begin with the model of rank 0, buffers included, as DistributedDataParallel does; False: each with
             its own; None: with that of rank 0 unless the model was trained in this way before, by another optimizer.
-        timeout: seconds to wait for another process, where they meet here. elastic: go on where workers are lost, and
-            take in those that come; ``algorithm`` is then a function of their number. wait: seconds that these wait for
-            a slow one with local steps left, which then leaves them out; None: until it has taken them.
+        timeout: seconds to wait for another process; None: as the process group does, or 300. elastic: go on where
+            workers are lost, and take in those that come; ``algorithm`` is then a function of their number. wait:
+            seconds that these wait for a slow one, which then leaves out its local steps; None: until it comes.
 
     Raises:
         ConfigError: a method that does not fit one worker a process, a model that cannot travel, parameters of another
@@ -64,52 +68,39 @@ class DecentralizedOptimizer(OptimizerProxy):
         PeerError: from ``step`` and ``evaluate``, where another process is lost or does not answer in time.
     """
 
+    taken = evaluating = 0
+    members: Members | None = None
+    observed: Tensor | float | None = None
+    state_of_method: Memory | None = None  # begins with the first step, at the model as it is then
+    expected: int | None = None  # mark of the model that belongs to a state
+    foreign = False  # whether somebody has loaded the state of another worker, or of one among more or fewer
+    checked = False  # whether a step has looked at both, and at what else holds the model
+    unsound = False  # whether it is said that this worker's model is not finite
+    told = False  # whether it is said that the method remembers what no state_dict holds
+    _network: Any = None
+
     def __init__(
         self,
         optimizer: torch.optim.Optimizer,
         model: nn.Module,
         algorithm: Algorithm | AllReduce | Callable[[int], Algorithm | AllReduce],
         synchronise: bool | None = None,
-        timeout: float = TIMEOUT,
+        timeout: float | None = None,
         elastic: bool = False,
         wait: float | None = None,
     ):
         model = unwrapped(model)
         check_wrapped(optimizer, model)
-        self.members = Members(algorithm, timeout, wait) if elastic else None
-        self.optimizer, self.model = optimizer, model
-        self.algorithm = fitting(algorithm) if self.members is None else self.members.fitting(1)
+        if elastic:
+            self.members = Members(algorithm, TIMEOUT if timeout is None else timeout, wait)
+        self.optimizer, self.model, self.synchronise, self.timeout = optimizer, model, synchronise, timeout
+        self.algorithm = self.members.fitting(1) if elastic else fitting(algorithm)
         warn_of_two_momenta(self.algorithm, max(group.get("momentum") or 0.0 for group in optimizer.param_groups))
-        super().__setstate__({})  # not __init__: groups, state and defaults are those of the wrapped optimizer
-        optimizer.param_groups[0].setdefault(OWN, {})
-        self.synchronise, self.timeout = synchronise, timeout
-        self.observed: Tensor | float | None = None
-        self._begin_anew()
-        self._choose()
+        self.__setstate__({})
+        first_group(self.param_groups).setdefault(OWN, {})
         self.connect()
-        if self.members is None:
+        if not elastic:
             self.begin_alike(bool(synchronise))
-
-    def begin_alike(self, again: bool = False) -> None:
-        """Begin with what rank 0 has, but for the parts that have begun before."""
-        held, new = self.trained.begin(again)
-        if self.synchronise is not False:
-            with followed(self.optimizer):
-                take_from_first(self.world, held, new)
-        begin_second(self.optimizer)
-
-    def _begin_anew(self) -> None:
-        self.taken = self.evaluating = 0
-        self.alone = Alone(self)
-        self.expected: int | None = None  # mark of the model that belongs to a state
-        self.unsound = False  # whether it is said that this worker's model is not finite
-        self.told = False  # whether it is said that the method remembers what no state_dict holds
-        self.foreign = False  # whether somebody has loaded the state of another worker, or of one among more or fewer
-        self.meter = Meter({}, self.algorithm.n, Link())
-        self.state_of_method: Memory | None = None  # begins with the first step, at the model as it is then
-        self.trained, self.exchanged = Trained(self.optimizer, self.model), Gathered([])
-        self._network: Any = None
-        self._ahead: Any = None
 
     def __getstate__(self) -> dict[str, Any]:
         """All but the ties to this process; a copy meets the others when it first needs them."""
@@ -119,51 +110,52 @@ class DecentralizedOptimizer(OptimizerProxy):
         return {name: getattr(self, name) for name in kept} | {OWN: remembered(self)}
 
     def __setstate__(self, state: dict[str, Any]) -> None:
-        self.__dict__.update(state)
-        super().__setstate__({})
-        self.members = None
-        self._begin_anew()
-        restore(self, self.__dict__.pop(OWN))
+        super().__setstate__(state)  # never __init__: groups, state and defaults are those of the wrapped optimizer
+        self.meter, self.exchanged = Meter({}, self.algorithm.n, Link()), Trained({})
+        self.alone = ALONE.get(self.model) or ALONE.setdefault(self.model, Alone(self.model))
+        if OWN in state:
+            restore(self, vars(self).pop(OWN))
+        else:
+            self._choose()
 
-    def _choose(self, known: Iterable[int] = ()) -> None:
-        """Exchange what the optimizer trains, and the parameters with the ``known`` ids."""
-        chosen = self.trained.chosen(known)
-        if [id(p) for p in chosen] != [id(p) for p in self.exchanged.parameters]:
+    def begin_alike(self, again: bool = False) -> None:
+        """Begin with what rank 0 has, but for the parts that have begun before."""
+        tensors = dict(self.model.named_parameters()) | dict(self.model.named_buffers()) | self.exchanged.named
+        old = begun(self.model, self.exchanged.beside)
+        old |= {state.get("z") for p, state in self.state.items() if p in old}  # its second point begins with a weight
+        if self.synchronise is not False and self.world.size > 1:
+            with followed(self.optimizer):
+                self.network.take_from_first(tensors, () if again else old)
+        begin_second(self.optimizer)
+
+    def _choose(self, known: Iterable[Tensor] = ()) -> None:
+        """Exchange what the optimizer trains, and the ``known`` parameters."""
+        named = chosen(self.optimizer, self.model, known)
+        if [*map(id, named.values())] != [*map(id, self.exchanged.parameters)]:
             self._take_back()
-            self.exchanged = Gathered(chosen)
+            self.exchanged = Trained(named)
             if self._network is not None:
-                if self.world.size > 1:
-                    self.world.level("trains other parameters", "add, freeze and thaw them on every process alike")
+                self.world.level("trains other parameters", "add, freeze and thaw them on every process alike")
                 self._compare()
                 self._network.model = self.exchanged
                 self.begin_alike()
-
-    def _follow(self) -> None:
-        """Go on with what the optimizer trains now: parameters may have been added, thawed or frozen since.
-
-        What is frozen is still exchanged, so that the workers come to agree on it.
-        """
-        if self.trained.changed():
-            before, memory = self.exchanged, self.state_of_method
-            self._choose({id(p) for p in before.parameters})
-            if memory is not None and self.exchanged is not before:
-                self._begin()
-                carry(self.algorithm.state, memory, self.state_of_method)
-        self.trained.check()
+        self.exchanged.looks = looks(self.optimizer)
 
     def connect(self) -> None:
         """Meet the other processes, also anew."""
         if self.members is not None:
             return self.members.renew(self)
         self.world, n = meet(self.exchanged.buffer.device, self.timeout), self.algorithm.n
+        for other in [other for other in SENDING if other.world is self.world]:
+            other._take_back()
+        SENDING.clear()
         self._compare()
         if n != self.world.size:
             raise ConfigError(
                 f"{n} workers on {self.world.size} processes; start as many processes as workers"
                 f" (torchrun --nproc_per_node {n})"
             )
-        alone = self.world.size == 1
-        self._network = LocalNetwork(1, self.world.device) if alone else OneWorkerNetwork(self.world, self.exchanged)
+        self._network = LocalNetwork(1, self.world.device) if n == 1 else OneWorkerNetwork(self.world, self.exchanged)
 
     def _compare(self) -> None:
         self.world.compare(
@@ -171,7 +163,9 @@ class DecentralizedOptimizer(OptimizerProxy):
                 **method_of(self.algorithm),
                 "workers": self.algorithm.n,
                 "numbers": str(self.exchanged.buffer.dtype).removeprefix("torch."),
-                **{f"parameter {k}": f"{[*p.shape]} {name}" for k, (name, p) in enumerate(self.trained.named.items())},
+                **{
+                    f"parameter {k}": f"{[*p.shape]} {name}" for k, (name, p) in enumerate(self.exchanged.named.items())
+                },
             },
             "the processes train different things: {}; give each the same method and model",
         )
@@ -183,24 +177,23 @@ class DecentralizedOptimizer(OptimizerProxy):
             self.connect()
         return self._network
 
-    def _begin(self) -> None:
-        """Let the method begin with the model as it is now."""
-        self.state_of_method = begun(self.algorithm, self.exchanged)
+    def renew_memory(self, kept: Iterable[str] = ()) -> None:
+        """Let the method begin with the model as it is now, but for what is ``kept`` of its state."""
+        old, size = self.state_of_method, self.exchanged.buffer.element_size()
+        self.state_of_method = fresh(self.algorithm, self.exchanged, old, () if old is None else kept)
         self.held = attributes(self.algorithm)
-        size, names = self.exchanged.buffer.element_size(), ("x", *self.algorithm.state)
-        self.meter.measure({name: (getattr(self.state_of_method, name).shape[1], size) for name in names})
+        widths = {name: getattr(self.state_of_method, name).shape[1] for name in self.algorithm.state}
+        self.meter.measure({name: (width, size) for name, width in {"x": sum(self.exchanged.sizes), **widths}.items()})
 
-    def renew_memory(self) -> None:
-        """Let the method begin anew beside other workers, but for what stays right there."""
-        if (memory := self.state_of_method) is not None:
-            self._begin()
-            self.exchanged.give_back()
-            carry({name: self.algorithm.state[name] for name in self.algorithm.lasting}, memory, self.state_of_method)
+    @property
+    def parameters(self) -> list[nn.Parameter]:
+        """What is exchanged."""
+        return self.exchanged.parameters
 
     @property
     def row(self) -> Tensor:
-        """A copy (1, P) of what is exchanged."""
-        return torch.cat([p.detach().reshape(-1) for p in self.exchanged.parameters])[None]
+        """A copy (1, P) of it."""
+        return torch.cat([p.detach().reshape(-1) for p in self.parameters])[None]
 
     def observe(self, loss: Tensor | float) -> None:
         """Say the mini-batch loss of the next step, where a framework's loop calls ``step`` without it. Losses of
@@ -223,48 +216,23 @@ class DecentralizedOptimizer(OptimizerProxy):
         network = self.network
         if self.members is not None:
             self.members.plan(self)
-        if self.expected is not None:
-            if self.expected != self.trained.mark():
-                warnings.warn(
-                    "the model is not that with which the state of this optimizer was saved; load it once the "
-                    "DecentralizedOptimizer is made, which begins with rank 0's",
-                    stacklevel=2,
-                )
-            self.expected = None
-        if self.foreign:
-            self.foreign = False
-            self.renew_memory()
-            if self.world.rank == 0 and set(self.algorithm.state) - set(self.algorithm.lasting):
-                warnings.warn(
-                    f"a process has loaded the state of another worker: {type(self.algorithm).__name__} begins anew "
-                    "what it remembers of each; load in every process what that has saved, in as many as then",
-                    stacklevel=2,
-                )
-        self._follow()
-        if self.state_of_method is None:
-            self._begin()
-        step = self.algorithm.step(self.taken)
-        check_step(step)
-        model, memory = self.exchanged, self.state_of_method
-        losses = model.buffer.new_full((1,), torch.nan)
-
-        def heard(result: Any) -> None:
-            known = [each for each in (loss, self.observed, result) if each is not None]
-            self._say(known[0] if known else None, step, losses)
-
-        looks = None if closure is None else Looks(closure, heard)
-        if looks is None:
-            heard(None)
-        if not self.world.steps and dist.is_initialized():
-            check_unwrapped(model.parameters[0])
-        network.step, self.world.steps = self.taken, self.taken + 1
+        if not self.checked:
+            self._check()
+        before = self.exchanged
+        if before.changed(self.optimizer):
+            self._choose(
+                before.parameters
+            )  # what is frozen is still exchanged, so that the workers come to agree on it
+        self.exchanged.check(self.model)
+        if self.state_of_method is None or self.exchanged is not before:
+            self.renew_memory(self.algorithm.state)
+        step, memory = self.algorithm.step(self.taken), self.state_of_method
         with torch.no_grad():
-            move = Move(self, looks)
-            memory._look = None if looks is None else looks.first
-            if looks is not None and (step.before or not move.in_place):
-                looks.first()
-            advance(self.algorithm, step, network, memory, move.gradients(), move, losses)
-            model.give_back()
+            move = Move(self, step, closure, loss)
+            network.step, memory._look = self.taken, move.need_loss
+            self.world.steps += 1
+            advance(self.algorithm, step, network, memory, move.gradients(), move, move.losses)
+            self.exchanged.give_back()
         self.observed = memory._look = None
         self.meter.count(step)
         self.alone.count(self, step)
@@ -272,19 +240,29 @@ class DecentralizedOptimizer(OptimizerProxy):
         if self.members is not None:
             self.members.follow(self)
         self._watch()
-        if not waits(model.buffer):
+        if not waits(self.exchanged.buffer):
             self._tell_unsound()
-        return looks.result if looks is not None and move.result is None else move.result
+        return move.first if move.result is None else move.result
 
-    def _say(self, loss: Any, step: Step, losses: Tensor) -> None:
-        """Write the mini-batch loss into ``losses`` (1,), as soon as it is known."""
-        self.state_of_method._unsaid = loss is None and not isinstance(step.judge, tuple)  # which needs no loss
-        if isinstance(loss, Tensor):
-            if loss.numel() != 1:
-                raise ConfigError(f"the loss has {loss.numel()} numbers; give one, such as their mean")
-            losses.copy_(loss.detach().reshape(1))
-        elif loss is not None:  # the device writes a number itself, so that nobody waits for a copy
-            losses.fill_(float(loss))
+    def _check(self) -> None:
+        """Before the first step, also from a loaded state: by now the loop has wrapped and loaded all that it will."""
+        if dist.is_initialized():
+            check_unwrapped(self.parameters[0])
+        if self.expected is not None and self.expected != self.exchanged.mark():
+            warnings.warn(
+                "the model is not that with which the state of this optimizer was saved; load it once the "
+                "DecentralizedOptimizer is made, which begins with rank 0's",
+                stacklevel=3,
+            )
+        if self.foreign:
+            self.renew_memory(self.algorithm.lasting)
+            if self.world.rank == 0 and set(self.algorithm.state) - set(self.algorithm.lasting):
+                warnings.warn(
+                    f"a process has loaded the state of another worker: {type(self.algorithm).__name__} begins anew "
+                    "what it remembers of each; load in every process what that has saved, in as many as then",
+                    stacklevel=3,
+                )
+        self.checked, self.foreign = True, False
 
     def _tell_unsound(self) -> None:
         """Say once that the others go on without this worker, which a loop that prints rank 0's loss never sees."""
@@ -297,14 +275,17 @@ class DecentralizedOptimizer(OptimizerProxy):
             )
 
     def _watch(self) -> None:
-        """Have the next step send ahead what it can as soon as its first gradient is there."""
-        if self.world.size > 1 and self._ahead is None and self.algorithm.step(self.taken).ahead is not None:
-            self._ahead = at_first_gradient(self.exchanged.parameters, WeakMethod(self._send_ahead))
+        """Have the next step send ahead what it can once a backward pass reaches the last parameter, whose gradient
+        comes first. That is seen where autograd adds up gradients, so that nothing is left on the model."""
+        if self.world.size > 1 and not SENDING.get(self) and self.algorithm.step(self.taken).ahead is not None:
+            if trained := [p for p in self.parameters if p.requires_grad]:
+                node = torch.autograd.graph.get_gradient_edge(trained[-1]).node
+                SENDING[self] = node, node.register_prehook(lambda _: self._send_ahead())
 
     def _send_ahead(self) -> None:
-        if self._ahead is not None:
-            self._ahead[1].remove()
-            self._ahead, self.network.step = None, self.taken
+        if SENDING.get(self) and dist.is_initialized():  # a loop may go on by itself once the job is over
+            SENDING[self][1].remove()
+            SENDING[self], self.network.step = None, self.taken
             send_ahead(self.algorithm.step(self.taken), self.network, self.state_of_method)
             self.exchanged.lent, self.exchanged.sent = False, self.exchanged.lent and self.network.under_way
 
@@ -321,7 +302,7 @@ class DecentralizedOptimizer(OptimizerProxy):
         That costs as much as two all-reduces of the model. calibration: batches from which its BatchNorm statistics are
         estimated anew; else it has the mean of the workers', which fits none of them.
         """
-        self.trained.check(removed=True)
+        self.exchanged.check(self.model, removed=True)
         return in_place(self, calibration)
 
     def evaluate(self, function: Callable[[nn.Module], float], calibration: Iterable | None = None) -> Evaluation:
@@ -334,12 +315,10 @@ class DecentralizedOptimizer(OptimizerProxy):
         with self.averaged(calibration):
             averaged = said(function, self.model)
         everyone = self.network.gather(torch.tensor([own], dtype=torch.float64)).tolist()
-        found = Evaluation(everyone, averaged, self.distance, self.meter.bytes, self.evaluating)
-        if self.members is None:
-            return found
-        if self.members.again(self):
+        if self.members is not None and self.members.again(self):
             return self.evaluate(function, calibration)
-        return found._replace(happened=tuple(self.members.happened))
+        happened = () if self.members is None else tuple(self.members.happened)
+        return Evaluation(everyone, averaged, self.distance, self.meter.bytes, self.evaluating, happened)
 
     def state_dict(self) -> dict[str, Any]:
         """The optimizer's own, and what the method remembers of this worker; the model's is kept apart, as ever."""
@@ -358,17 +337,14 @@ class DecentralizedOptimizer(OptimizerProxy):
                 f"this is the state of another optimizer: it lacks {', '.join(sorted(missing))}; load that of a plain "
                 "one into the optimizer that you wrap"
             )
-        if self._network is None:
-            self.connect()
-        if self.world.size > 1:
-            self.world.level("loads a state", "load states on every process, or on none")
+        here = self.network.rank, self.algorithm.n
+        other = (kept.get("worker", here[0]), kept.get("workers", here[1])) != here
+        foreign = any(self.world.level("loads a state", "load states on every process, or on none", own=other))
         self.world.compare(
             int(kept["taken"]), "the processes go on from different steps ({}); load states saved together"
         )
         self.take_over(state_dict)
-        here = self.world.rank, self.algorithm.n
-        other = (kept.get("worker", here[0]), kept.get("workers", here[1])) != here
-        self.foreign = bool(self.network.gather(torch.tensor([other], dtype=torch.float64)).any())
+        self.foreign = foreign
 
     def take_over(self, state_dict: Mapping[str, Any]) -> None:
         """Go on from the state of another such optimizer, or an earlier one, in this process alone."""
@@ -377,3 +353,4 @@ class DecentralizedOptimizer(OptimizerProxy):
         with loading(self.optimizer):
             self.optimizer.load_state_dict(own)
         restore(self, kept)
+        self.checked = False

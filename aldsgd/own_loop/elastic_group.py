@@ -11,25 +11,15 @@ import torch
 import torch.distributed as dist
 from torch import Tensor
 
+from aldsgd.network.launcher import first_line
 from aldsgd.network.one_process import LocalNetwork
-from aldsgd.network.world import PeerError, World, first_line
+from aldsgd.network.world import PeerError, World
 from aldsgd.own_loop.one_worker import OneWorkerNetwork
 from aldsgd.support.errors import ConfigError
 
 
-@contextmanager
-def peers() -> Iterator[None]:
-    """Turn whatever torch says of a failed exchange into a PeerError."""
-    try:
-        yield
-    except RuntimeError as error:
-        raise PeerError(first_line(error)) from None
-
-
 class Group(World):
     """Workers any of whom may be lost.
-
-    still: raises PeerError where others have come or gone.
 
     Attributes:
         lost: whether somebody was. waiting: (step, since when) of an exchange that is not over.
@@ -38,25 +28,21 @@ class Group(World):
     lost = False
     waiting: tuple[int, float] | None = None
 
-    def __init__(self, rank: int, size: int, timeout: float, store: Any, still: Callable[[], None]):
-        self.still = still
-        super().__init__("cpu", rank, size, timeout, store)
-
-    def names(self, *_: Any) -> Any:
-        return peers()
-
-    def _exchange(self, text: str, meanwhile: Callable[[int], None] = lambda rank: None) -> list[str]:
-        def look(rank: int) -> None:
-            self.still()
-            meanwhile(rank)
-
-        return super()._exchange(text, look)
-
-    def level(self, *said: str) -> None:
+    @staticmethod
+    @contextmanager
+    def names(*_: Any) -> Iterator[None]:  # type: ignore[override]
+        """Turn whatever torch says of a failed exchange into a PeerError."""
         try:
-            super().level(*said)
+            yield
+        except RuntimeError as error:
+            raise PeerError(first_line(error)) from None
+
+    def level(self, *said: str, own: Any = None) -> list:  # type: ignore[override]
+        try:
+            return super().level(*said, own=own)
         except (ConfigError, PeerError):  # others have gone on
             self.lost = True
+            return [own]
 
     def rest(self) -> None:
         self._left.set()
@@ -70,8 +56,16 @@ def alone(name: str, own: Callable[..., Any] | None = None) -> Any:
     def answer(self: Any, given: Any = None, *how: Any) -> Any:
         arguments = () if given is None else (given, *how)
         if not self.world.lost:
-            with self.tried(*arguments[: own is None]):
+            before = given.clone() if own is None else None
+            self.world.waiting = self.step, time.monotonic()
+            try:
                 return shared(self, *arguments)
+            except PeerError:
+                self.world.lost = True
+                if own is None:
+                    given.copy_(before)
+            finally:
+                self.world.waiting = None
         return None if own is None else own(self, *arguments)
 
     return answer
@@ -94,20 +88,7 @@ class ElasticNetwork(OneWorkerNetwork):
     )
     mix, average, all_losses = alone("mix"), alone("average"), alone("all_losses", unheard)
     exchange_losses = alone("exchange_losses", lambda self, losses, hood: unheard(self, losses)[hood.col])
-
-    @contextmanager
-    def tried(self, *tensors: Tensor) -> Iterator[None]:
-        """An exchange, after which the tensors are as before where a worker was lost."""
-        before = [tensor.clone() for tensor in tensors]
-        self.world.waiting = self.step, time.monotonic()
-        try:
-            yield
-        except PeerError:
-            self.world.lost = True
-            for tensor, kept in zip(tensors, before, strict=True):
-                tensor.copy_(kept)
-        finally:
-            self.world.waiting = None
+    of_first = alone("of_first", lambda self, tensor: tensor)
 
 
 def close_connections() -> None:

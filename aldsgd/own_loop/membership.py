@@ -7,9 +7,7 @@ step that the first of them has come to.
 """
 
 import atexit
-import gc
 import io
-import json
 import logging
 import os
 import socket
@@ -21,19 +19,21 @@ from datetime import timedelta
 from importlib import import_module
 from typing import Any
 
+import numpy as np
 import torch
 import torch.distributed as dist
 from torch.optim.lr_scheduler import LRScheduler, ReduceLROnPlateau
+from torch.utils._pytree import tree_map_only
 
 from aldsgd.graphs.links import Link
 from aldsgd.method.algorithm import Algorithm
 from aldsgd.method.step import Meter
-from aldsgd.network.launcher import environment_number, launched
+from aldsgd.network.launcher import environment_number, first_line, in_words, launched, meet
 from aldsgd.network.one_process import LocalNetwork
-from aldsgd.network.patience import SOON, Helper
-from aldsgd.network.world import PeerError, connected, first_line, in_words, meet
-from aldsgd.own_loop.elastic_group import ElasticNetwork, Group, close_connections, leave, peers
-from aldsgd.own_loop.wrapped_optimizer import fitting
+from aldsgd.network.patience import limit_of, reached
+from aldsgd.network.world import PeerError, connected
+from aldsgd.own_loop.elastic_group import ElasticNetwork, Group, close_connections, leave
+from aldsgd.own_loop.wrapped_optimizer import fitting, instances
 from aldsgd.support.errors import ConfigError, amount, difference
 from aldsgd.workers.torch_optimizer import followed
 
@@ -77,7 +77,7 @@ class Members:
         if not callable(method):
             raise ConfigError("workers come and go: give a function of their number, such as lambda n: DPSGD(line(n))")
         if dist.is_initialized():
-            raise ConfigError("elastic=True makes the process group itself, again and again; leave yours out")
+            raise ConfigError("elastic=True makes the process group itself, again and again; have no other")
         self.method, self.timeout, self.wait, self.happened = method, timeout, wait, list[str]()
         for n in (1, 2):
             self.fitting(n)
@@ -100,15 +100,13 @@ class Members:
             self.there = 0, (self.name,)
             return
         address, port = os.environ.get("MASTER_ADDR", "127.0.0.1"), environment_number("MASTER_PORT", 0)
-        limit = timedelta(seconds=float(timeout))
         try:
-            self._store = Helper().answered(
-                lambda: dist.TCPStore(address, port, is_master=False, wait_for_workers=False, timeout=limit),
-                lambda: 2 * float(timeout) + SOON,
+            self._store = reached(
+                lambda limit: dist.TCPStore(address, port, wait_for_workers=False, timeout=limit), timeout
             )
             known = self._store.check(["lighthouse"])
             where = f"http://{address}:{self._store.get('lighthouse').decode()}" if known else ""
-            self._lighthouse = client(where, connect_timeout=limit) if known else None
+            self._lighthouse = client(where, connect_timeout=limit_of(timeout)) if known else None
         except RuntimeError as error:
             raise PeerError(f"nobody answers at {address}:{port}: {first_line(error)}") from None
         if not known:
@@ -166,7 +164,8 @@ class Members:
     def _reach(self, owner: Any, taken: int) -> None:
         """Go on at a step that others have come to."""
         if taken > owner.taken:
-            self._behind, owner.taken = owner.taken, taken
+            owner.world.steps += taken - owner.taken
+            self._behind, owner.taken = owner.taken if self._behind is None else self._behind, taken
 
     def again(self, owner: Any) -> bool:
         """Whether to evaluate once more: somebody was lost meanwhile, and all have met anew at the same step. Where the
@@ -223,13 +222,14 @@ class Members:
 
         store = None
         if size > 1:
-            with peers():
+            with Group.names():
                 store = meet(dist.PrefixStore(str(number), self._store), rank, size, self.timeout, still)
-        world = Group(rank, size, self.patience, store, still)
+        world = Group("cpu", rank, size, self.patience, store)
+        world.still = still
         try:
-            shapes = [list(p.shape) for p in owner.exchanged.parameters]
+            shapes = [*map(list, owner.exchanged.shapes)]
             own = {"group": self.names, "taken": owner.taken, "trains": [type(owner.algorithm).__name__, shapes]}
-            told = [json.loads(text) for text in world._exchange(json.dumps(own))]
+            told = world.everyone(own)
             first = max(told, key=lambda each: (len(each["group"]) > 0, each["taken"]))
             # Who was not in the last group has no model of now.
             began = [r for r in range(size) if told[r]["group"] and names[r] in first["group"]]
@@ -248,8 +248,7 @@ class Members:
                 connected(world, "cpu")
             self._go_on(owner, world, first["taken"])
             if not began:
-                with peers():
-                    owner.begin_alike(bool(owner.synchronise))
+                owner.begin_alike(bool(owner.synchronise))
             joined = [r for r in range(size) if began and r not in began]
             for r in joined:
                 self._hand_over(owner, min(began, key=lambda other: abs(other - r)), r)
@@ -265,32 +264,33 @@ class Members:
         size, sent = world.size, owner.meter.state()
         owner.algorithm, owner.meter = self.fitting(size), Meter({}, size, Link())
         owner.meter.restore(sent)
-        owner.world, world.steps = world, taken
+        owner.world, world.steps = world, min(owner.taken, taken)
         self._reach(owner, taken)
         owner._network = LocalNetwork(1) if size == 1 else ElasticNetwork(world, owner.exchanged)
-        owner.renew_memory()
+        if owner.state_of_method is not None:
+            owner.renew_memory(owner.algorithm.lasting)
 
     def _hand_over(self, owner: Any, giver: int, taker: int) -> None:
         """Give a worker that has joined a neighbour's model, with what its optimizer and the method remember."""
+        file = io.BytesIO()
         if owner.world.rank == giver:
-            file = io.BytesIO()
-            others = [p.detach() for p in owner.trained.others]
             planned = [schedule.state_dict() for schedule in schedules(owner)]
-            torch.save([owner.model.state_dict(), others, owner.state_dict(), self.happened, planned], file)
-            data = torch.frombuffer(file.getbuffer(), dtype=torch.uint8)
-            with peers():
-                dist.send(torch.tensor([len(data)]), taker)
-                dist.send(data, taker)
+            # A rate that NumPy has computed is no plain number, and nothing else is loaded.
+            states = tree_map_only(np.generic, lambda number: number.item(), [owner.state_dict(), planned])
+            torch.save([owner.model.state_dict(), owner.exchanged.beside, self.happened, *states], file)
+        data = torch.from_numpy(np.frombuffer(file.getbuffer(), np.uint8))
+        (size,) = owner.network._carry([torch.tensor([len(data)])], giver, taker)
+        if owner.world.rank == giver:
+            owner.network._carry([data], giver, taker)
         elif owner.world.rank == taker:
-            with peers():
-                dist.recv(size := torch.zeros(1, dtype=torch.int64), giver)
-                dist.recv(data := torch.empty(int(size), dtype=torch.uint8), giver)
-            data = io.BytesIO(data.numpy().tobytes())
-            model, others, state, self.happened, self._schedules = torch.load(data, weights_only=True)
+            (data,) = owner.network._carry([data.new_empty(int(size))], giver, taker)
+            model, beside, self.happened, state, self._schedules = torch.load(
+                io.BytesIO(data.numpy()), weights_only=True
+            )
             self._behind = owner.taken - 1  # its schedules may be about to move
             with followed(owner.optimizer), torch.no_grad():
                 owner.model.load_state_dict(model)
-                for p, value in zip(owner.trained.others, others, strict=True):
+                for p, value in zip(owner.exchanged.beside, beside, strict=True):
                     p.copy_(value)
             owner.take_over(state)
 
@@ -325,8 +325,8 @@ class Members:
 
 
 def schedules(owner: Any) -> list[Any]:
-    """The schedules of an optimizer's learning rates, which know it, while it does not know them."""
-    found = [each for each in gc.get_objects() if LRScheduler in type(each).__mro__]
+    """The schedules of an optimizer's learning rates, in the same order in every process."""
+    found = sorted(instances(LRScheduler), key=lambda each: type(each).__name__)
     inner = {id(each) for outer in found for each in getattr(outer, "_schedulers", ())}
     return [each for each in found if id(each) not in inner and each.optimizer in (owner, owner.optimizer)]
 

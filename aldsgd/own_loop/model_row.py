@@ -4,16 +4,22 @@ The tensors stay where they are, with their own storage. The row is filled when 
 of it is written back before anybody else looks at the tensors.
 """
 
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Collection, Iterable
 from functools import reduce
 from typing import Any
 
 import torch
 from torch import Tensor, nn
 
-from aldsgd.method.algorithm import Algorithm
-from aldsgd.method.iteration import State, started
 from aldsgd.support.errors import ConfigError
+from aldsgd.workers.flat_models import check_sizes, check_ties
+from aldsgd.workers.torch_optimizer import second_model
+
+#: What is left on a parameter once all workers have begun with it alike. Its module notes its name under the same word,
+#: for copies, and for one that is loaded into its place.
+BEGUN = "_begun_with"
+#: What stands in the names of parameters that are trained beside the model, as by a loss.
+BESIDE = " beside the model"
 
 
 class Gathered:
@@ -24,9 +30,9 @@ class Gathered:
         parameters. sent: whether it is under way to other processes, and so must stay as it is.
     """
 
-    def __init__(self, parameters: Sequence[nn.Parameter]):
+    def __init__(self, parameters: Iterable[nn.Parameter]):
         self.parameters = list(parameters)
-        self.sizes = [p.numel() for p in self.parameters]
+        self.sizes, self.shapes = [p.numel() for p in self.parameters], [p.shape for p in self.parameters]
         dtype = reduce(torch.promote_types, (p.dtype for p in self.parameters), torch.float32)
         device = self.parameters[0].device if self.parameters else None
         self.buffer = torch.empty(1, sum(self.sizes), dtype=dtype, device=device)
@@ -37,7 +43,7 @@ class Gathered:
 
     def parts(self, row: Tensor) -> list[Tensor]:
         """Views of a row (1, P) in the shapes of the parameters."""
-        return [part.view(p.shape) for part, p in zip(row[0].split(self.sizes), self.parameters, strict=True)]
+        return [part.view(shape) for part, shape in zip(row[0].split(self.sizes), self.shapes, strict=True)]
 
     def lend(self) -> Tensor:
         """The row, to be read and changed until ``give_back``."""
@@ -70,65 +76,95 @@ class Gathered:
             self.lent = self.sent = False
 
 
-class Memory(State):
-    """What a method keeps of one worker; its model ``x`` is gathered. ``losses`` are known once somebody has looked:
-    whoever asks before the optimizer does takes the first look."""
+class Trained(Gathered):
+    """The parameters that were ``chosen``, by name; others may be added, thawed and frozen at any time.
 
-    _model: Gathered
-    _look: Callable[[], Any] | None = None
-    _unsaid = False  # whether the loop has left out the loss of this step
-
-    @property
-    def x(self) -> Tensor:
-        return self._model.lend()
-
-    @property
-    def losses(self) -> Tensor:
-        if self._look is not None:
-            self._look()
-        if self._unsaid:
-            raise ConfigError("the method compares losses: call step(loss=loss) in every step, or observe(loss)")
-        return self._losses
-
-    @losses.setter
-    def losses(self, losses: Tensor) -> None:
-        self._losses = losses
-
-
-def begun(algorithm: Algorithm, model: Gathered) -> Memory:
-    """The memory of a method that begins with the model as it is now."""
-    memory = Memory(_model=model)
-    started(algorithm, model.buffer, [p.shape for p in model.parameters], memory)
-    return memory
-
-
-def carry(kinds: Mapping[str, Any], old: Memory, new: Memory) -> None:
-    """Take over what was kept of the parameters that both have; of others a method begins anew.
-
-    kinds: of what it keeps, as ``Algorithm.state`` has them.
+    Attributes:
+        looks: of all parameters of the optimizer, as they were when somebody last chose.
     """
-    for name, kind in kinds.items():
-        before, after = getattr(old, name), getattr(new, name)
-        if kind == "row":
-            known = {id(p): part for p, part in zip(old._model.parameters, old._model.parts(before), strict=True)}
-            for p, part in zip(new._model.parameters, new._model.parts(after), strict=True):
-                part.copy_(known.get(id(p), part))
-        elif before.shape == after.shape:
-            after.copy_(before)
+
+    def __init__(self, named: dict[str, nn.Parameter]):
+        super().__init__(named.values())
+        self.named, self.looks = named, dict[int, tuple]()
+        self.beside = [p for name, p in named.items() if name.endswith(BESIDE)]
+
+    def changed(self, optimizer: torch.optim.Optimizer) -> bool:
+        """Whether there are others to choose than before. Raises ConfigError where one is not what it was."""
+        if (now := looks(optimizer)) == self.looks:
+            return False
+        if any(look[:3] != now.get(key, look)[:3] for key, look in self.looks.items()):
+            raise ConfigError(
+                "the model was resized, moved or converted since; make the DecentralizedOptimizer afterwards"
+            )
+        return True
+
+    def mark(self) -> int:
+        """What tells one trained model from another."""
+        return sum(bit_sum(p) for p in self.parameters if isinstance(p, nn.Parameter)) % 2**24
+
+    def check(self, model: nn.Module, removed: bool = False) -> None:
+        """Raise ConfigError where the model no longer holds a parameter that was chosen and has no gradient; with
+        ``removed`` where it has another one in the place of any."""
+        doubtful = [name for name, p in self.named.items() if (removed or p.grad is None) and BESIDE not in name]
+        named = dict(model.named_parameters()) if doubtful else {}
+        there = {id(p) for p in named.values()}  # under whatever name, since pruning gives a new one
+        for name in doubtful:
+            if id(self.named[name]) not in there and (name in named or not removed):
+                raise ConfigError(
+                    f"{name!r} of the model is no longer what this optimizer trains; make both optimizers anew"
+                )
 
 
-def at_first_gradient(parameters: Sequence[nn.Parameter], function: Callable[[], Callable[[], None] | None]) -> Any:
-    """Call what ``function`` refers to when a backward pass reaches the last parameter, whose gradient comes first.
+def held(optimizer: torch.optim.Optimizer) -> list[Any]:
+    """All parameters of an optimizer, and the second model that it may keep of them."""
+    return [*(p for group in optimizer.param_groups for p in group["params"]), *second_model(optimizer)]
 
-    That is seen where autograd adds up gradients, so that nothing is left on the model. It ends with what is returned.
-    """
-    trained = [p for p in parameters if p.requires_grad]
-    if not trained:
-        return None
-    node = torch.autograd.graph.get_gradient_edge(trained[-1]).node
 
-    def reached(_gradients: Any) -> None:
-        if (called := function()) is not None:
-            called()
+def looks(optimizer: torch.optim.Optimizer) -> dict[int, tuple]:
+    """id -> type, device, shape and whether it is trained, of all that is ``held``."""
+    return {id(p): (p.dtype, p.device, p.shape, p.requires_grad) for p in held(optimizer)}
 
-    return node, node.register_prehook(reached)
+
+def chosen(optimizer: torch.optim.Optimizer, model: nn.Module, known: Iterable[Tensor]) -> dict[str, nn.Parameter]:
+    """What is trained now, and what is ``known``, by name: in the order of the model, as in ``aldsgd.train``, then what
+    is beside it. Raises ConfigError where that cannot travel."""
+    known = {*known, *second_model(optimizer, [p for p in held(optimizer) if p.requires_grad])}
+    if {*model.parameters()}.isdisjoint(held(optimizer)):
+        raise ConfigError("the optimizer holds parameters that are not the model's; make it from the model")
+    found = dict.fromkeys(p for p in held(optimizer) if p.requires_grad or p in known)
+    check_travelling(found)
+    named = {name: p for name, p in model.named_parameters() if p in found}
+    inside = {*named.values()}
+    return named | {f"parameter {k}{BESIDE}": p for k, p in enumerate(p for p in found if p not in inside)}
+
+
+def check_travelling(parameters: Collection[nn.Parameter]) -> None:
+    """Raise ConfigError where these cannot be sent."""
+    check_sizes(parameters)
+    if not sum(p.numel() for p in parameters):
+        raise ConfigError("the optimizer trains no parameters; there is nothing to exchange")
+    if any(p.is_complex() for p in parameters):
+        raise ConfigError("the model holds complex numbers; keep real ones, such as their real and imaginary parts")
+    if len({p.device for p in parameters}) > 1:
+        raise ConfigError("the model lies on several devices; a worker has one")
+    check_ties(parameters)
+
+
+def begun(model: nn.Module, beside: Iterable[Tensor] = ()) -> set[Tensor]:
+    """Those tensors of a model, and ``beside`` it, that have had their common start; from now on all count as such."""
+    old = set()
+    for part in model.modules():
+        own = dict(part.named_parameters(recurse=False))
+        if BEGUN in vars(part):
+            old |= {*part.buffers(recurse=False), *(own[name] for name in vars(part)[BEGUN] if name in own)}
+        vars(part)[BEGUN] = [*own]
+    for p in {*model.parameters(), *beside}:
+        if BEGUN in vars(p):
+            old.add(p)
+        vars(p)[BEGUN] = True
+    return old
+
+
+def bit_sum(p: Tensor) -> int:
+    """The sum of a tensor's real numbers as whole ones with the same bits."""
+    return int(p.detach().view(getattr(torch, f"int{8 * p.element_size()}")).sum())

@@ -4,12 +4,11 @@ Any other network would first gather a model, mix the copy, and write it back. H
 """
 
 import atexit
-import json
 import sys
 import warnings
 from collections.abc import Collection, Iterator, Mapping
 from typing import Any
-from weakref import finalize
+from weakref import WeakKeyDictionary, finalize
 from zlib import crc32
 
 import torch
@@ -21,7 +20,7 @@ from aldsgd.method.step import Codec, Step
 from aldsgd.network.nonfinite import all_finite, waits
 from aldsgd.network.one_process import timed
 from aldsgd.network.processes import ProcessNetwork
-from aldsgd.network.world import World, join
+from aldsgd.network.world import TIMEOUT, World, join
 from aldsgd.own_loop.model_row import Gathered
 from aldsgd.support.errors import ConfigError
 from aldsgd.workers.flat_models import assign, check_sizes
@@ -29,24 +28,26 @@ from aldsgd.workers.flat_models import assign, check_sizes
 GO_ON = "start all again from the states that you saved"
 #: So many steps without an exchange come up by chance, where links are drawn.
 FEW = 3
+#: Process group -> device -> the job there. All its optimizers share one, so that rounds leave no threads behind.
+JOBS: WeakKeyDictionary[Any, dict[torch.device, World]] = WeakKeyDictionary()
 
 
 class Alone:
-    """Says once its ``owner`` goes that the workers took the last steps, or all, each alone, which a loop never sees.
+    """Says once a ``model`` goes that the workers took the last steps, or all, each alone, which a loop never sees.
 
     steps: how many since the last exchange here. ever: whether there was one. averaged: whether somebody
     has asked for their average since.
     """
 
-    def __init__(self, owner: Any):
+    def __init__(self, model: Any):
         self.steps, self.ever, self.averaged = 0, False, False
-        finalize(owner, self.tell)
+        finalize(model, self.tell)
 
     def count(self, owner: Any, step: Step) -> None:
-        """Count a step of the ``owner``, on rank 0, which speaks for all."""
+        """Count a step of any of its optimizers, on rank 0, which speaks for all."""
         apart = owner.world.size > 1 and owner.world.rank == 0 and not owner.algorithm.meets_nobody
         self.steps = self.steps + 1 if apart and not step.exchanges else 0
-        self.ever, self.averaged = owner.meter.bytes > 0, False
+        self.ever, self.averaged = self.ever or owner.meter.bytes > 0, False
 
     def tell(self) -> None:
         if self.steps <= FEW or (self.ever and self.averaged) or hasattr(sys, "last_value"):  # an error ended the loop
@@ -115,26 +116,40 @@ class OneWorkerNetwork(ProcessNetwork):
             model.gather()
             super().average(models)
 
+    def of_first(self, tensor: Tensor) -> Tensor:
+        """What rank 0 has in the place of a tensor."""
+        value = as_bytes(tensor).to(self.device)  # gloo does not know every kind of number
+        with self.world.names(self.world.silent, self.step):
+            dist.broadcast(value, 0)
+        return value.view(tensor.dtype).view(tensor.shape)
 
-@torch.no_grad()
-def take_from_first(world: World, tensors: Mapping[str, Tensor], new: Collection[str]) -> None:
-    """Give the ``new`` among these, by name, the values that they have on rank 0; elsewhere others may be new. Raises
-    ConfigError where the processes hold others."""
-    if world.size == 1:
-        return
-    asked = {name for told in world._exchange(json.dumps([*new])) for name in json.loads(told)}
-    asked_for = {name: tensor for name, tensor in tensors.items() if name in asked}
-    check_sizes(asked_for.values())
-    world.compare(
-        {name: look(tensor) for name, tensor in asked_for.items()},
-        "the processes hold different models: {}; give each the same",
-    )
-    for name, tensor in sorted(asked_for.items()):  # a model that is built from a set has another order in each process
-        if tensor.layout == torch.strided:
-            value = tensor.detach().clone(memory_format=torch.contiguous_format)
-            dist.broadcast(value.reshape(-1).view(torch.uint8), 0)  # gloo does not know every kind of number
-            if name in new:
-                assign(tensor, value)
+    @torch.no_grad()
+    def take_from_first(self, tensors: Mapping[str, Tensor], old: Collection[Tensor]) -> None:
+        """Give these, by name, the values that they have on rank 0, but for the ``old`` ones; elsewhere others may be.
+        Raises ConfigError where the processes hold others."""
+        new = [name for name, tensor in tensors.items() if tensor not in old]
+        # Sorted: a model that is built from a set has another order in each process.
+        asked = {name: tensors[name] for name in sorted(tensors.keys() & set().union(*self.world.everyone(new)))}
+        check_sizes(asked.values())
+        self.world.compare(
+            {name: look(tensor) for name, tensor in asked.items()},
+            "the processes hold different models: {}; give each the same",
+        )
+        for tensor in asked.values():
+            if tensor.layout == torch.strided:
+                value = self.of_first(tensor)
+                if tensor not in old:
+                    assign(tensor, value)
+
+
+def as_bytes(tensor: Tensor) -> Tensor:
+    """A copy of the numbers of a dense tensor, one after another, in bytes."""
+    return tensor.new_empty(tensor.numel()).copy_(tensor.detach().reshape(-1)).view(torch.uint8)
+
+
+def checksum(*tensors: Tensor) -> int:
+    """Of the numbers of dense tensors, in their order."""
+    return crc32(torch.cat([*map(as_bytes, tensors)]).cpu().numpy())
 
 
 def look(tensor: Tensor) -> str:
@@ -144,24 +159,27 @@ def look(tensor: Tensor) -> str:
     if tensor.layout == torch.strided:
         return found
     entries = tensor.detach().to_sparse_coo().coalesce()
-    parts = [part.contiguous().reshape(-1).view(torch.uint8).cpu() for part in (entries.indices(), entries.values())]
-    return f"sparse {found} with the checksum {crc32(torch.cat(parts).numpy())}"
+    return f"sparse {found} with the checksum {checksum(entries.indices(), entries.values())}"
 
 
-def check_place(device: torch.device, world: World) -> None:
-    """Raise ConfigError where the model is on another GPU than its process's; ``.cuda()`` alone is GPU 0 in each."""
-    if world.size > 1 and torch.device(world.device) != device:
-        raise ConfigError(
-            f"the model is on {device}, and this process has {world.device}; call "
-            'torch.cuda.set_device(int(os.environ["LOCAL_RANK"])) before you move it'
-        )
-
-
-def meet(device: torch.device, timeout: float) -> World:
+def meet(device: torch.device, timeout: float | None) -> World:
     """The processes of the job: those of the process group that there is, or of the launcher."""
     there = dist.is_available() and dist.is_initialized()
-    world = join(str(device) if there else device.type, timeout)
-    atexit.register(world.leave)
-    world.together(lambda: check_place(device, world))
-    world.ending = GO_ON
+    if not (world := there and JOBS.get(dist.group.WORLD, {}).get(device)):
+        world = join(str(device) if there else device.type, TIMEOUT if timeout is None else timeout)
+        world.ending = GO_ON
+        if world.size > 1:
+            atexit.register(world.leave)
+            JOBS.setdefault(dist.group.WORLD, {})[device] = world
+    if timeout not in (None, world.timeout):
+        world.wait_for(timeout)
+
+    def check_place() -> None:
+        if world.size > 1 and torch.device(world.device) != device:  # ``.cuda()`` alone is GPU 0 in each
+            raise ConfigError(
+                f"the model is on {device}, and this process has {world.device}; call "
+                'torch.cuda.set_device(int(os.environ["LOCAL_RANK"])) before you move it'
+            )
+
+    world.together(check_place)
     return world

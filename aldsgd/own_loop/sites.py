@@ -12,7 +12,7 @@ def one_table(world: World, table: Any) -> Any:
     """The first site's ``table`` with the categories of all; each gives its own, as ``load`` makes it. Of the others
     nothing is sent but these, with the names of their columns."""
     own = {column.name: column.values for column in table.columns if column.kind == "text"}
-    told = [json.loads(text) for text in world._exchange(json.dumps(own))]
+    told = world.everyone(own)
     first = type(table).restored(json.loads(world.first(lambda: json.dumps(asdict(table)))))
     columns = []
     for column in first.columns:

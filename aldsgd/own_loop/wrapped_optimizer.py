@@ -1,8 +1,9 @@
-"""The optimizer of a user's loop as the local rule of a method."""
+"""The optimizer of a user's loop, as its schedulers and frameworks see it, and as the local rule of a method."""
 
 import gc
 import sys
 from collections.abc import Callable
+from traceback import walk_stack
 from typing import Any
 
 import torch
@@ -16,42 +17,69 @@ from aldsgd.support.errors import ConfigError
 from aldsgd.workers.torch_optimizer import copies_of, rate_of
 
 
-class Looks:
-    """The closure of a step. It is the optimizer's to call, as often and wherever it likes; only what needs the loss or
-    the gradients before that takes the first look itself.
+def of_wrapped(name: str) -> Any:
+    """An attribute that is the wrapped optimizer's own, which schedulers and frameworks read and change."""
+    return property(
+        lambda self: getattr(self.optimizer, name), lambda self, value: setattr(self.optimizer, name, value)
+    )
 
-    heard: is told what the first look gives.
-    """
 
-    def __init__(self, closure: Callable[[], Any], heard: Callable[[Any], None]):
-        self.again, self.heard = torch.enable_grad()(closure), heard
-        self.taken, self.result = False, None
+class OptimizerProxy(torch.optim.Optimizer):
+    """Groups, state and hooks are those of ``optimizer``; derive from it, and override ``step``."""
 
-    def first(self) -> Any:
-        """What the first look gives."""
-        if not self.taken:
-            self.taken, self.result = True, self.again()
-            self.heard(self.result)
-        return self.result
+    # A gradient scaler hands over its scale, so that a worker whose gradients overflow still exchanges.
+    _step_supports_amp_scaling = True
+
+    optimizer: torch.optim.Optimizer
+
+    param_groups, state, defaults = map(of_wrapped, ("param_groups", "state", "defaults"))
+    add_param_group, register_state_dict_pre_hook, register_state_dict_post_hook = map(
+        of_wrapped, ("add_param_group", "register_state_dict_pre_hook", "register_state_dict_post_hook")
+    )
+    register_load_state_dict_pre_hook, register_load_state_dict_post_hook = map(
+        of_wrapped, ("register_load_state_dict_pre_hook", "register_load_state_dict_post_hook")
+    )
+
+    def zero_grad(self, set_to_none: bool = True) -> None:
+        """As that of the wrapped optimizer."""
+        self.optimizer.zero_grad(set_to_none)
+
+    def __getattr__(self, name: str) -> Any:
+        if name.startswith("_") or name == "optimizer":
+            raise AttributeError(f"{type(self).__name__!r} object has no attribute {name!r}")
+        found = getattr(self.optimizer, name)  # such as ``train`` and ``eval`` of a schedule-free one
+        if name.endswith("step") and callable(found):
+            raise AttributeError(
+                f"{name} of {type(self.optimizer).__name__} moves the model without an exchange; call step(closure), "
+                "in which it may look at the loss as often as it likes"
+            )
+        return found
 
 
 class Move:
     """The local rule of one step, as a method sees it: the wrapped optimizer along a direction (1, P).
 
-    lost: whether the gradients overflowed, so that the optimizer takes no step. result: what the optimizer gives.
+    A closure is the optimizer's to call, as often and wherever it likes; only what needs the loss or the gradients
+    before that takes the first look itself.
+
+    lost: whether the gradients overflowed, so that the optimizer takes no step. losses: (1,), the mini-batch loss once
+    it is known. first: what the first look gives. result: what the optimizer gives.
     """
 
-    acting = None
+    acting = first = result = None
+    looked = False
     decay = 0.0  # the wrapped optimizer adds its own to the gradients
 
-    def __init__(self, owner: Any, looks: Looks | None):
+    def __init__(self, owner: Any, step: Step, closure: Callable[[], Any] | None, loss: Any):
+        check_step(step)
         self.owner, self.model, self.optimizer = owner, owner.exchanged, owner.optimizer
-        self.workers = torch.full((1,), owner.world.rank, device=self.model.buffer.device)
-        self.shapes = [p.shape for p in self.model.parameters]
-        # Whether workers move along their own gradients, so that the optimizer finds them in place.
-        self.in_place = usual(owner.algorithm, "update")
-        self.looks, self.result = looks, None
-        self.seen: list | None = None
+        self.workers, self.shapes = (
+            torch.full((1,), owner.world.rank, device=self.model.buffer.device),
+            self.model.shapes,
+        )
+        self.step, self.loss, self.losses = step, loss, self.model.buffer.new_full((1,), torch.nan)
+        self.closure = None if closure is None else torch.enable_grad()(closure)
+        self.in_place = along_gradients(owner.algorithm)
         scale, overflow = getattr(owner, "grad_scale", None), getattr(owner, "found_inf", None)
         if scale is not None:
             gradients = [p.grad for p in self.model.parameters if p.grad is not None]
@@ -59,6 +87,27 @@ class Move:
             torch._foreach_mul_([g._values() if g.is_sparse else g for g in gradients], factor)
         self.skipped = overflow is not None and bool(overflow)
         self.lost = self.skipped and owner.taken > 0  # at first there is nothing to keep
+        if closure is None or step.before or not self.in_place:
+            self.look()
+
+    def look(self) -> Any:
+        """What the first look gives, with which the loss is known."""
+        if not self.looked:
+            self.looked, self.first = True, None if self.closure is None else self.closure()
+            self.loss = next((each for each in (self.loss, self.owner.observed, self.first) if each is not None), None)
+            if isinstance(self.loss, Tensor):
+                if self.loss.numel() != 1:
+                    raise ConfigError(f"the loss has {self.loss.numel()} numbers; give one, such as their mean")
+                self.losses.copy_(self.loss.detach().reshape(1))
+            elif self.loss is not None:  # the device writes a number itself, so that nobody waits for a copy
+                self.losses.fill_(float(self.loss))
+        return self.first
+
+    def need_loss(self) -> None:
+        """The method reads ``losses``. Raises ConfigError where the loop has left out the loss of this step."""
+        self.look()
+        if self.loss is None and not isinstance(self.step.judge, tuple):  # which needs no loss
+            raise ConfigError("the method compares losses: call step(loss=loss) in every step, or observe(loss)")
 
     @property
     def lr(self) -> float | Tensor:
@@ -87,65 +136,56 @@ class Move:
 
     def _step(self, direction: Tensor | None) -> None:
         """A step of the wrapped optimizer; what has no gradient stays without one, and so where it is."""
-        own = [p for p in self.model.parameters if p.grad is not None]
-        kept = [p.grad for p in own]
+        kept = {}
         if direction is not None:  # a copy, since optimizers may write into gradients; fused ones read it as p lies
             for p, part in zip(self.model.parameters, self.model.parts(direction), strict=True):
                 if p.grad is not None:
-                    part = torch.empty_like(p).copy_(part)
+                    kept[p], part = p.grad, torch.empty_like(p).copy_(part)
                     p.grad = part.to_sparse(p.grad.sparse_dim()) if p.grad.is_sparse else part
-        if self.looks is None:
+        if self.closure is None:
             self.result = self.optimizer.step()
         else:
-            self.seen = self._place() if self.looks.taken else None
-            self.result = self.optimizer.step(self._look)
+            self.seen = self._place() if self.looked else None
+            self.result = self.optimizer.step(self._loss)
         if not (self.model.direct or self.owner.taken):
             if any(copy.dtype != p.dtype for copy, p in copies_of(self.optimizer)):
                 raise ConfigError(
                     "the optimizer steps from its own copies of the weights in full precision, which no exchange "
                     "reaches; keep the model in float32, under torch.autocast"
                 )
-        if direction is not None:
-            for p, gradient in zip(own, kept, strict=True):
-                p.grad = gradient
+        for p, gradient in kept.items():
+            p.grad = gradient
 
     def _place(self) -> list:
         """What tells whether the model and its gradients are those of the first look."""
         return [(p._version, p.grad is None) for p in self.model.parameters]
 
-    def _look(self) -> Any:
+    def _loss(self) -> Any:
         """The loss, for the optimizer; the first look may have been taken, if it is from where the model is."""
-        if not self.looks.taken or self.seen == self._place():
+        if not self.looked or self.seen == self._place():
             self.seen = None
-            return self.looks.first()
+            return self.look()
         if self.seen is not None or not self.in_place:
             raise ConfigError(
                 "this optimizer looks at the loss more than once a step, or from elsewhere, and the method needs the "
                 "gradient before it moves; take another of the two"
             )
-        return self.looks.again()
+        return self.closure()
 
 
 def pretended(optimizer: torch.optim.Optimizer) -> bool:
     """Whether torch.distributed.checkpoint takes this step, of rate zero, only to make the optimizer's state."""
     if any(group.get("lr") is None or group["lr"] != 0 for group in optimizer.param_groups):
         return False
-    frame = sys._getframe()
-    while (frame := frame.f_back) is not None:  # a worker's own step can have that rate, too, as where it warms up
-        if frame.f_globals.get("__name__", "").startswith("torch.distributed.checkpoint"):
-            return True
-    return False
+    # A worker's own step can have that rate, too, as where it warms up.
+    callers = (frame.f_globals.get("__name__", "") for frame, _ in walk_stack(sys._getframe()))
+    return any(name.startswith("torch.distributed.checkpoint") for name in callers)
 
 
-def usual(algorithm: Algorithm, *hooks: str) -> bool:
-    """Whether a method, and all that it wraps, leave these hooks as they are in ``Algorithm``."""
-
-    def left(kind: type) -> bool:
-        return all(getattr(type(algorithm), h) is getattr(kind, h) and h not in vars(algorithm) for h in hooks)
-
-    while isinstance(algorithm, Wrapper) and left(Wrapper):
-        algorithm = algorithm.core
-    return left(Algorithm)
+def along_gradients(algorithm: Any) -> bool:
+    """Whether workers move along their own gradients, so that the optimizer finds them in place."""
+    update = getattr(algorithm.update, "__func__", None)
+    return along_gradients(algorithm.core) if update is Wrapper.update else update is Algorithm.update
 
 
 def fitting(algorithm: Any) -> Algorithm:
@@ -170,16 +210,43 @@ def check_step(step: Step) -> None:
         raise ConfigError(f"judge {step.judge!r} needs batches beside the loop's own; take judge='batch'")
 
 
+def check_wrapped(optimizer: Any, model: Any) -> None:
+    """Raise ConfigError where these are no optimizer of one whole model and the model."""
+    if not (isinstance(optimizer, torch.optim.Optimizer) and isinstance(model, nn.Module)):
+        given = f"{type(optimizer).__name__} and {type(model).__name__}"
+        raise ConfigError(f"give an optimizer of torch.optim and its model, in this order, not {given}")
+    if any(isinstance(each, OptimizerProxy) for each in (optimizer, getattr(optimizer, "optimizer", None))):
+        raise ConfigError("the optimizer exchanges models already; wrap it once, by hand or by a framework's part")
+    if type(optimizer).__module__.startswith("torch.distributed."):
+        # As ZeroRedundancyOptimizer, which moves a part of the model in each process.
+        name = type(optimizer).__name__
+        raise ConfigError(f"{name} shares out the model's move among the processes; wrap the optimizer inside it")
+    # The part of a model that each process holds has nothing in common with the others'.
+    kinds = {*map(type, model.modules()), *map(type, model.parameters())}
+    if any(
+        base.__module__.startswith(("torch.distributed.fsdp", "torch.distributed.tensor"))
+        for kind in kinds
+        for base in kind.__mro__
+    ):
+        raise ConfigError(
+            "each process holds a part of the model, as with FullyShardedDataParallel, and only whole ones can be "
+            "averaged; leave the wrapper out"
+        )
+
+
+def instances(kind: type) -> list[Any]:
+    """All objects of a class that there are: what wraps a model, or schedules an optimizer, is not known to it."""
+    kinds = [kind]
+    for each in kinds:
+        kinds += each.__subclasses__()
+    return [found for found in gc.get_referrers(*kinds) if type(found) in kinds]  # objects refer to their classes
+
+
 def check_unwrapped(parameter: nn.Parameter) -> None:
     """Raise ConfigError where a DistributedDataParallel holds the parameter: frameworks wrap models without a word, and
     then all have the same gradient."""
-    kinds = [DistributedDataParallel]
-    for kind in kinds:
-        kinds += kind.__subclasses__()
-    wrappers = frozenset(kinds)  # issubclass takes seconds for all objects that there are
-    for found in gc.get_objects():
-        if type(found) in wrappers and any(p is parameter for p in found.parameters()):
-            raise ConfigError(
-                "DistributedDataParallel averages the gradients of this model, so that nothing is left to gossip; "
-                "leave it out (docs/own_work.md says how in Lightning and Hugging Face)"
-            )
+    if any(p is parameter for found in instances(DistributedDataParallel) for p in found.parameters()):
+        raise ConfigError(
+            "DistributedDataParallel averages the gradients of this model, so that nothing is left to gossip; "
+            "leave it out (docs/own_work.md says how in Lightning and Hugging Face)"
+        )

@@ -15,9 +15,10 @@ from aldsgd.data.datasets import load
 from aldsgd.graphs import paper_graph
 from aldsgd.graphs.links import Pairs
 from aldsgd.network import world
+from aldsgd.network.launcher import meet, own_device
 from aldsgd.network.one_process import LocalNetwork
 from aldsgd.network.processes import ProcessNetwork, SharedNeighbourhood
-from aldsgd.network.world import PeerError, World, join, meet, own_device
+from aldsgd.network.world import PeerError, World, join
 from aldsgd.support.errors import ConfigError
 from aldsgd.training.trainer import Trainer
 from baselines.matcha import MATCHA

@@ -188,13 +188,15 @@ class Seen:  # as what a process counts of its own samples
 seen = Seen()
 seen.count = np.full(1, accelerator.process_index)
 accelerator.register_for_checkpointing(seen, smooth)
+plateau = accelerator.prepare(torch.optim.lr_scheduler.ReduceLROnPlateau(optimizer.optimizer)).scheduler
+plateau.step(accelerator.process_index)
 accelerator.save_state("kept")
 seen.count = None
 for p in (*model.parameters(), *smooth.parameters()):
     p.data.zero_()
 accelerator.load_state("kept")
 assert torch.equal(everyone(model), trained) and torch.equal(everyone(smooth), trained)
-assert seen.count == accelerator.process_index
+assert seen.count == plateau.best == accelerator.process_index
 again = accelerator.prepare(torch.optim.Adam(model.parameters()))
 assert torch.equal(everyone(model), trained), "the next stage goes on with each worker's own"
 with optimizer.optimizer.averaged() as averaged:

@@ -58,7 +58,9 @@ def launched(script, folder, size):
 
 def test_a_killed_worker_is_replaced_and_training_goes_on(tmp_path):
     assert len(listing("elastic").splitlines()) <= 30
-    script = listing("elastic").replace("lr=0.1", "lr=0.1, momentum=0.5")
+    # A rate of NumPy's, and a tensor that is trained beside the model.
+    script = "import numpy\n" + listing("elastic").replace("lr=0.1", "lr=numpy.float64(0.1), momentum=0.5")
+    script = script.replace("model.parameters()", "[*model.parameters(), torch.ones(1, requires_grad=True)]")
     scheduled = "schedule = torch.optim.lr_scheduler.CosineAnnealingLR(optimizer, 400)\nwhile"
     script = script.replace("while", scheduled).replace("step(loss=loss)", "step(loss=loss)\n    schedule.step()")
     alike = (
@@ -221,7 +223,7 @@ def test_a_step_whose_neighbours_are_lost_is_one_without_them(method, counted, m
     members = optimizer.members
     members.names = (members.name, "000001 a", "000002 b", "000003 c")
     optimizer.algorithm = members.fitting(4)
-    optimizer.world = elastic.Group(0, 4, 1.0, None, lambda: None)
+    optimizer.world = elastic.Group("cpu", 0, 4, 1.0)
     optimizer._network = elastic.ElasticNetwork(optimizer.world, optimizer.exchanged)
     take(optimizer)
     torch.testing.assert_close(optimizer.row, expected.row, rtol=0, atol=0)

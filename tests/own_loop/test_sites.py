@@ -143,6 +143,16 @@ def test_two_sites_train_one_model_and_predict_with_it(tmp_path):
         assert np.mean(np.array(saved.predict(tmp_path / name)) == answers) > 0.8
 
 
+def test_diagnoses_that_the_first_site_lacks_are_told_apart(tmp_path):
+    for name, ill, well in (("north", "I21", "I50"), ("west", "E11", "N17")):
+        rows = {"age": np.arange(20, 100), "code": [ill, well] * 40, "readmitted": ["yes", "no"] * 40}
+        pd.DataFrame(rows).to_csv(tmp_path / f"{name}.csv", index=False)
+    done = launched.launch(tmp_path, listing("sites"), 2)
+    assert done.returncode == 0, done.stderr
+    saved = load_model(tmp_path / "shared", build=lambda: torch.nn.Linear(5, 2))
+    assert [*saved.predict(tmp_path / "west.csv")] == ["yes", "no"] * 40
+
+
 def test_a_method_begins_anew_where_a_state_is_of_more_workers():
     def trained(workers: int = 1, state: dict | None = None) -> DecentralizedOptimizer:
         model = torch.nn.Linear(1, 1)

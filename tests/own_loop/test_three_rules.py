@@ -89,6 +89,54 @@ def test_an_optimizer_made_anew_goes_on_with_each_workers_own(tmp_path):
     assert done.returncode == 0, done.stderr
 
 
+#: Between stages layers are swapped and wrapped, and parameters added; rounds are too short for any exchange.
+STAGES = """
+import gc
+import threading
+
+model = nn.Sequential(nn.Linear(4, 3), nn.Linear(3, 1))
+step(model, wrapped(model))
+own, swapped = [layer.weight.clone() for layer in model], nn.Linear(3, 1)
+nn.utils.parametrize.register_parametrization(model[0], "weight", nn.Identity())
+swapped.weight, model[1] = model[1].weight, swapped  # as for quantization
+model[0].gain = nn.Parameter(torch.randn(3))
+wrapped(model)
+assert all(torch.equal(layer.weight, weight) for layer, weight in zip(model, own)), "each goes on with its own"
+assert torch.equal(*everyone(model[0].gain)) and torch.equal(*everyone(swapped.bias)), "what is new begins alike"
+threads = threading.active_count()
+for _ in range(4):
+    step(model, wrapped(model))
+assert threading.active_count() == threads
+with warnings.catch_warnings(record=True) as said:
+    del model
+    gc.collect()
+assert ["no model was exchanged in 5 steps" in str(each.message) for each in said] == [True] * (rank == 0)
+
+
+def rounds(kept):
+    torch.manual_seed(rank)
+    model = nn.Linear(4, 1)
+    for _ in range(3):
+        kept(optimizer := wrapped(model, DPSGD(line(2), form="combine_while_adapt"), timeout=60))
+        step(model, optimizer), step(model, optimizer)
+    return model
+
+
+model = rounds(lambda optimizer: None)
+assert torch.equal(rounds([].append if rank else id).weight, model.weight), "an old optimizer sends nothing ahead"
+optimizer = wrapped(model, DPSGD(line(2), form="combine_while_adapt"))
+step(model, optimizer)
+dist.barrier()
+dist.destroy_process_group()
+model(torch.ones(4)).backward()
+"""
+
+
+def test_stages_and_rounds_are_one_job(tmp_path):
+    done = launched.launch(tmp_path, SHARED + STAGES, 2)
+    assert done.returncode == 0, done.stderr
+
+
 #: Workers with other data, and one with fewer batches.
 BUFFERS = """
 class Keeps(nn.Module):
@@ -132,6 +180,39 @@ with warnings.catch_warnings(record=True) as said, optimizer.averaged(calibratio
     assert (found[0] / expected.var(0) - 1).abs().max() < 0.3  # its first batches came while the first layer learned
 assert len(said) == 1
 assert all(torch.equal(value, held[name]) for name, value in model.state_dict().items())
+with warnings.catch_warnings(record=True) as said:
+    optimizer.evaluate(lambda model: 0.0)
+assert "give your training loader as calibration" in str(said[-1].message)
+
+
+def holding(**buffers):
+    part = nn.Module()
+    for name, value in buffers.items():
+        part.register_buffer(name, value)
+    return part
+
+
+def kinds(rank):
+    one = torch.ones(1)
+    return nn.ModuleDict({
+        "inputs": holding(mean=4 * rank * one, std=(1 + 6 * rank) * one, count=torch.tensor(5.0 + rank)),
+        "codes": holding(ema_codes=torch.full((4, 3), 1.0 + rank), ema_sizes=torch.full((4,), 1.0 + rank)),
+        "rest": holding(
+            mask=torch.eye(2).roll(rank, 1), best=one / (1 - rank), seed=torch.tensor(2**60 + 1 + rank),
+            phase=one * 1j + rank, empty=torch.tensor([]), seen=None if rank else one,
+        ),
+        "layer": nn.Linear(4, 1),
+    })
+
+
+model = kinds(rank)
+with warnings.catch_warnings(record=True) as said, wrapped(model, synchronise=False).averaged():
+    torch.testing.assert_close(torch.cat([model.inputs.mean, model.inputs.std]), torch.tensor([2.0, 29**0.5]))
+    apart = [name for name, value in model.named_buffers() if not torch.equal(value, kinds(0).get_buffer(name))]
+    assert apart == ["inputs.mean", "inputs.std"], "all others are the first worker's"
+named = [str(each.message).partition(" of the model")[0] for each in said]
+assert named == ["rest.seen", "codes.ema_codes, codes.ema_sizes, inputs.count, rest.best, rest.mask"], named
+assert all(map(torch.equal, model.buffers(), kinds(rank).buffers()))
 """
 
 
@@ -180,6 +261,21 @@ def test_a_state_loads_with_each_of_torchs_options(options, method):
     torch.testing.assert_close(again.state_dict(), model.state_dict(), rtol=0, atol=0)
 
 
+def test_a_state_loads_where_the_first_group_is_empty():
+    def made():
+        model = nn.Linear(4, 1)
+        groups = [{"params": []}, {"params": model.parameters()}]
+        return model, DecentralizedOptimizer(torch.optim.AdamW(groups), model, AllReduce(1))
+
+    (model, optimizer), (again, other), options = made(), made(), StateDictOptions(full_state_dict=True)
+    model(torch.ones(4)).backward()
+    optimizer.step()
+    weights, state = get_state_dict(model, optimizer, options=options)
+    set_state_dict(again, other, model_state_dict=weights, optim_state_dict=state, options=options)
+    assert other.taken == other.state_dict()["taken"] == 1
+    assert [*map(id, other.parameters)] == [*map(id, again.parameters())]
+
+
 #: A worker comes late where torch checks each operation, for which messages have a group of their own.
 LATE = """
 import os, time
@@ -189,6 +285,7 @@ from aldsgd.graphs import line
 
 torch.distributed.set_debug_level_from_env()
 model = torch.nn.Linear(4, 1)
+BEFORE
 optimizer = DecentralizedOptimizer(torch.optim.SGD(model.parameters(), lr=0.1), model, DPSGD(line(2)), timeout=3)
 optimizer.step()
 if os.environ["RANK"] == "1":
@@ -204,8 +301,9 @@ else:
 """
 
 
-def test_the_time_out_holds_where_torch_looks_at_each_operation(tmp_path):
-    done = launched.launch(tmp_path, LATE, 2, TORCH_DISTRIBUTED_DEBUG="DETAIL")
+@pytest.mark.parametrize("before", ["", "torch.distributed.init_process_group('gloo')"], ids=["made here", "there"])
+def test_the_time_out_holds_where_torch_looks_at_each_operation(before, tmp_path):
+    done = launched.launch(tmp_path, LATE.replace("BEFORE", before), 2, TORCH_DISTRIBUTED_DEBUG="DETAIL")
     assert done.returncode == 0, done.stderr
 
 
@@ -216,13 +314,13 @@ def test_all_sites_have_the_categories_of_each(tmp_path):
         rows = {"age": np.arange(40), "code": codes * 20, "ill": ["yes", "no", "no", "yes"] * 10}
         pd.DataFrame(rows).to_csv(tmp_path / f"{name}.csv", index=False)
         tables.append(load(f"table:{tmp_path / name}.csv", classes=("no", "yes")).table)
-    told = [json.dumps({"code": table.columns[1].values}) for table in tables]
+    told = [{"code": table.columns[1].values} for table in tables]
 
-    def exchange(text):
-        assert json.loads(text) in map(json.loads, told)  # no number, and no share
+    def everyone(own):
+        assert own in told  # no number, and no share
         return told
 
-    first = SimpleNamespace(_exchange=exchange, first=lambda _: json.dumps(asdict(tables[0])))
+    first = SimpleNamespace(everyone=everyone, first=lambda _: json.dumps(asdict(tables[0])))
     table, *others = [one_table(first, own) for own in tables]
     assert others == [table] * 2 and table.columns[1].values == ("I21", "I50", "N17", "E11")
     data = load(f"table:{tmp_path / 'b'}.csv", classes=("no", "yes"), table=table)

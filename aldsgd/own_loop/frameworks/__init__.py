@@ -17,6 +17,9 @@ from aldsgd.own_loop import DecentralizedOptimizer
 from aldsgd.own_loop.method_state import parted
 from aldsgd.support.errors import ConfigError
 
+#: Where a worker keeps what is its own.
+OWN_FILE = "worker-{}.pt"
+
 
 class ToldOptimizer(DecentralizedOptimizer):
     """One in the loop of a framework, which tells it of losses, and loads what was saved."""
@@ -59,14 +62,9 @@ def gradients(optimizer: torch.optim.Optimizer) -> list:
     return [None if gradient is None else (id(gradient), gradient._version) for gradient in each]
 
 
-def own_file(folder: str | Path, rank: int) -> Path:
-    """Where a worker keeps what is its own."""
-    return Path(folder) / f"worker-{rank}.pt"
-
-
 def keep(folder: str | Path, rank: int, states: list[dict]) -> None:
     """Save the states of a worker's models and optimizers; the file is whole, or not there."""
-    place = own_file(folder, rank)
+    place = Path(folder, OWN_FILE.format(rank))
     place.parent.mkdir(parents=True, exist_ok=True)
     torch.save(states, part := place.with_suffix(".part"))
     os.replace(part, place)
@@ -83,10 +81,10 @@ def go_on(folder: str | Path, rank: int, parts: list[Any], weights_only: bool = 
 
     weights_only: as for ``torch.load``. A file of earlier versions lacks the last parts, which a framework has loaded.
     """
-    place = own_file(folder, rank)
+    place = Path(folder, OWN_FILE.format(rank))
     if not place.exists():
         warn_missing(place, rank)
-        place = own_file(folder, 0)  # all load a state, or none
+        place = Path(folder, OWN_FILE.format(0))  # all load a state, or none
         if not place.exists():
             return
     for part, state in zip(parts, torch.load(place, map_location="cpu", weights_only=weights_only), strict=False):

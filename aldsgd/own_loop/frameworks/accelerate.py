@@ -42,9 +42,9 @@ class GossipAccelerator(Accelerator):
             super().backward(loss, **named)
 
     def _own(self) -> list[Any]:
-        """What differs between workers, as what is registered; averages of weights come first, as ever."""
+        """What differs between workers, also what is registered or follows a loss; in the order of older files."""
         registered = sorted(self._custom_objects, key=lambda each: not isinstance(each, nn.Module))
-        return [*map(self.unwrap_model, self._models), *self._optimizers, *registered]
+        return [*map(self.unwrap_model, self._models), *self._optimizers, *registered, *self._schedulers]
 
     def save_state(self, output_dir: str | None = None, *given: Any, **named: Any) -> str:
         folder = super().save_state(output_dir, *given, **named)

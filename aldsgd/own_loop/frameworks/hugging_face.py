@@ -31,8 +31,8 @@ class GossipTrainer(Trainer):
         made = self.optimizer, getattr(self.optimizer, "optimizer", None)
         if not any(isinstance(each, DecentralizedOptimizer) for each in made):
             self.optimizer = ToldOptimizer(super().create_optimizer(*given), self.model, self.algorithm)
-            # The model is prepared without the wrapper that averages gradients, as for a test.
-            self.accelerator.prepare_model = partial(self.accelerator.prepare_model, evaluation_mode=True)
+        # The model is prepared without the wrapper that averages gradients, as for a test.
+        self.accelerator.prepare_model = partial(self.accelerator.prepare_model, evaluation_mode=True)
         return self.optimizer
 
     def training_step(self, *given: Any, **named: Any) -> Tensor:

@@ -12,7 +12,7 @@ from torch import Tensor, nn
 
 from aldsgd.method.algorithm import Algorithm
 from aldsgd.own_loop.frameworks import ToldOptimizer, told, warn_missing
-from aldsgd.own_loop.trained_parameters import BEGUN
+from aldsgd.own_loop.model_row import begun
 
 
 class GossipStrategy(DDPStrategy):
@@ -80,8 +80,7 @@ class GossipStrategy(DDPStrategy):
         if not get_filesystem(own).exists(own):
             warn_missing(own, self.global_rank)
             own = path
-        for part in self.lightning_module.modules():
-            vars(part)[BEGUN] = True  # each worker goes on with its own
+        begun(self.lightning_module)  # each worker goes on with its own
         return super().load_checkpoint(own, *given, **named)
 
     def remove_checkpoint(self, filepath: Any) -> None:
