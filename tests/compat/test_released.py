@@ -180,6 +180,11 @@ def smoothed(outputs, targets):
     return nn.functional.cross_entropy(outputs, targets, label_smoothing=0.1)
 
 
+def unbiased():
+    """The gradient of a bias before BatchNorm is rounding alone, which Adam makes large: another on each processor."""
+    return nn.Sequential(nn.Flatten(), nn.Linear(64, 8, bias=False), nn.BatchNorm1d(8), nn.ReLU(), nn.Linear(8, 10))
+
+
 def test_functions_that_a_checkpoint_knew_by_their_code_are_those_of_today(tmp_path):
     own = RELEASED / "3b9a5476" / "functions"
     folder = Path(shutil.copytree(own / "checkpoints", tmp_path / "kept"))
@@ -190,9 +195,9 @@ def test_functions_that_a_checkpoint_knew_by_their_code_are_those_of_today(tmp_p
     }
     for other, said in (({"lr": 0.02}, "lr 0.01 there, 0.02 here"), ({"optimizer": "adam"}, "'AdamW' there")):
         with pytest.raises(ConfigError, match=f"another run .*{said}"):
-            own_trainer(loss=smoothed, settings=settings | other).run(checkpoints=folder)
+            own_trainer(unbiased, smoothed, settings | other).run(checkpoints=folder)
     with pytest.warns(UserWarning, match="does not prove that this run has the same loss"):
-        found = own_trainer(loss=smoothed, settings=settings).run(checkpoints=folder, checkpoint_every=3).rows
+        found = own_trainer(unbiased, smoothed, settings).run(checkpoints=folder, checkpoint_every=3).rows
     same(pd.DataFrame(found), pd.DataFrame(json.loads((own / "rows.json").read_text())))
 
 
