@@ -1,23 +1,22 @@
-"""Methods written for earlier versions: other functions in the place of ``step`` and ``update``.
+"""Methods written for earlier versions. ``translated`` gives such a class, once, where it is defined, the ``update`` of
+its hooks (``aldsgd.compat.hooks``) or the ``step`` that functions of the first version describe.
 
-Of the first version: one iteration was ``X <- C_t (B_t X - eta G)``. Over the edges of ``matchings(t)``,
+In the first version one iteration was ``X <- C_t (B_t X - eta G)``. Over the edges of ``matchings(t)``,
 ``before(t, hood, lr)`` gave the rows of B_t and ``after(t, hood)`` those of C_t, or ``AVERAGE`` for the mean of all, or
 None for nothing; ``needs_loss(t)`` asked for the losses of the neighbours in ``hood.loss``. A class derived from a
 method of that version may override one of them, D-PSGD's ``gossip_rows`` or AL-DSGD's ``leaders``; the others follow
 from today's step.
-
-Of the second to the fourth: ``observe``, ``move``, ``before_sending`` and ``settle``, around and between the exchanges.
-
-``translated`` is called once, where a class is defined.
 """
 
 import sys
 import warnings
-from collections.abc import Callable, Iterator
+from collections.abc import Callable
 from dataclasses import dataclass, field
 from functools import lru_cache
+from itertools import takewhile
 from typing import TYPE_CHECKING, Any, cast
 
+from aldsgd.compat.hooks import BY_HOOKS, HOOKS, Hooks
 from aldsgd.graphs.links import AllReduce, Arcs, Pairs
 from aldsgd.graphs.matchings import Matching
 from aldsgd.method.step import Exchange, Step, by_entry
@@ -33,8 +32,6 @@ AVERAGE = "average"
 #: Functions of the first version, and its methods that called them.
 ROWS = ("matchings", "needs_loss", "before", "after", "gossip_rows", "leaders")
 FIRST = ("Algorithm", "ALDSGD", "Averaged", "DPSGD", "MATCHA", "ReleasedDPSGD", "Single")
-#: Functions of the versions after it.
-HOOKS = ("observe", "move", "before_sending", "settle")
 
 
 class Read:
@@ -47,7 +44,7 @@ class Read:
         return self if owner is None else self.found(owner)
 
 
-class Earlier:
+class Earlier(Hooks):
     """What an ``Algorithm`` had: a class of earlier versions overrides it, and calls it of other methods."""
 
     mixes_first = Read(lambda method: getattr(method, "first", False))
@@ -84,37 +81,23 @@ class Earlier:
         """S_N and S_tau, of AL-DSGD."""
         return sys.modules["aldsgd.al_dsgd"].selections(hood, hood.loss, self.candidates)
 
-    def observe(self, step: Step, state: Any) -> None:
-        vars(self).pop("rest", None)
-
-    def move(self, step: Step, state: Any, gradients: "Tensor", local: Any) -> None:
-        """The ``update`` of the class above, up to its first exchange after the move."""
-        above: Any = next(kind for kind in type(self).__mro__ if vars(kind).get("update", by_hooks) is not by_hooks)
-        vars(self)["rest"] = rest = above.update(self, step, state, gradients, local)
-        for _ in range(len(step.before) + 1):
-            next(rest, None)
-
-    def before_sending(self, step: Step, exchange: Exchange, state: Any, local: Any) -> None:
-        if exchange is not step.after[0]:
-            next(vars(self).get("rest", iter(())), None)
-
-    def settle(self, step: Step, state: Any, local: Any) -> None:
-        for _ in vars(self).pop("rest", ()):
-            pass
-
 
 def translated(method: Any) -> None:
     """Give a class the ``update`` or the ``step`` that functions of earlier versions describe.
 
     Raises ConfigError where they would change a method that does not call them.
     """
-    own = [name for name in (*ROWS, *HOOKS) if callable(vars(method).get(name)) and not calls(method, name)]
+    # Its own body, and those of classes that it mixes in.
+    above = takewhile(lambda kind: not ours(kind), method.__mro__)
+    bodies = [method, *(kind for kind in above if not issubclass(kind, Earlier))]
+    given = {name for kind in bodies for name, part in vars(kind).items() if callable(part)}
+    own = [name for name in (*ROWS, *HOOKS) if name in given and not calls(method, name)]
     if ours(method) or method.asynchronous or not own:
         return
-    if "update" not in vars(method) and {*own} & {*HOOKS}:
-        method.update = by_hooks
+    if "update" not in given and {*own} & {*HOOKS}:
+        method.update = BY_HOOKS
     rows = [name for name in own if name in ROWS]
-    if not rows or "step" in vars(method) or method.step is by_rows:
+    if not rows or "step" in given or method.step is by_rows:
         return
     owner = next(kind.__name__ for kind in method.__mro__ if "step" in vars(kind))
     if owner not in FIRST:
@@ -137,17 +120,6 @@ def calls(method: type, name: str) -> bool:
     then is a helper of their own."""
     functions = (part for kind in method.__mro__ if not ours(kind) for key, part in vars(kind).items() if key != name)
     return any(name in part.__code__.co_names for part in functions if hasattr(part, "__code__"))
-
-
-def by_hooks(method: Any, step: Step, state: Any, gradients: "Tensor", local: Any) -> Iterator[Exchange]:
-    """The ``update`` of a class with some of HOOKS."""
-    method.observe(step, state)
-    yield from step.before
-    method.move(step, state, gradients, local)
-    for exchange in step.after:
-        method.before_sending(step, exchange, state, local)
-        yield exchange
-    method.settle(step, state, local)
 
 
 @dataclass(frozen=True)

@@ -16,6 +16,7 @@ from inspect import signature
 import torch
 from torch import Tensor, nn, optim
 
+from aldsgd.compat.optimizers import made_by
 from aldsgd.support.choices import SCHEDULES
 from aldsgd.support.errors import ConfigError, checked_choice, one_line
 from aldsgd.workers.muon import Muon
@@ -291,7 +292,7 @@ def options_of(optimizer: optim.Optimizer) -> tuple:
 def at_rate(factory: Callable, asked: bool, parameters: Sequence[Tensor], lr: float) -> optim.Optimizer:
     """The optimizer of the user's; where it passes over a rate that was ``asked`` for, it would train at torch's
     default. Raises ConfigError where it was made for other tensors, and so would not train these."""
-    optimizer = factory(parameters, lr=lr)
+    optimizer = made_by(factory, parameters, lr)
     given = {id(p) for p in parameters}
     if any(id(p) not in given for group in optimizer.param_groups for p in group["params"]):
         raise ConfigError("it holds other parameters than those of the worker, which are its first argument")
