@@ -11,6 +11,7 @@ from importlib import import_module
 from importlib.abc import InspectLoader
 from importlib.machinery import ModuleSpec, PathFinder
 from importlib.util import find_spec
+from pathlib import Path
 from pkgutil import resolve_name
 from types import CodeType, ModuleType
 from typing import Any
@@ -44,11 +45,18 @@ class OldModule(ModuleType):
 
 
 def install() -> None:
-    """Let modules that are gone be imported; PyTables is called as some of them were."""
-    others = PathFinder.find_spec("tables")
+    """Let modules that are gone be imported."""
+    taken = "tables" if pytables() else None
     for name in MOVED:
-        if name.partition(".")[0] != "tables" or others is None or others.loader is None:
+        if name.partition(".")[0] != taken:
             sys.modules.setdefault(name, OldModule(name))
+
+
+def pytables() -> ModuleSpec | None:
+    """PyTables, or a module of the user's, that is called as some which are gone; not ``tables.py`` of a checkout."""
+    own = Path(__file__).resolve().parents[2] / "tables.py"
+    found = PathFinder.find_spec("tables", [place for place in sys.path if Path(place).resolve() / own.name != own])
+    return found if found and found.loader else None
 
 
 def lost(module: str) -> Callable[[str], Any]:

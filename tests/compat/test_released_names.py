@@ -5,6 +5,9 @@ and 3b9a5476 name: its module, its own name, and those of its arguments. What ha
 docs/upgrading.md.
 """
 
+import os
+import subprocess
+import sys
 import warnings
 from importlib import import_module
 from inspect import signature
@@ -13,6 +16,7 @@ from pathlib import Path
 import pytest
 
 from aldsgd.compat import places
+from aldsgd.compat.names import pytables
 
 NAMES = Path(__file__).parents[1] / "released" / "names.txt"
 
@@ -46,3 +50,16 @@ def test_every_name_of_a_released_version_takes_its_arguments():
 def test_a_name_that_no_release_had_is_not_there(module):
     """Pickle asks every loaded module for a name, as torch.compile does through it."""
     assert not hasattr(import_module(module), "no_such_name")
+
+
+def test_tables_may_be_the_first_import_unless_that_is_pytables(tmp_path):
+    def printed(code):
+        env = os.environ | {"PYTHONPATH": f"{NAMES.parents[2]}{os.pathsep}{tmp_path}"}
+        return subprocess.run([sys.executable, "-c", code], env=env, capture_output=True, text=True, check=True).stdout
+
+    if not pytables():
+        assert printed("from tables.prose import __name__ as name; print(name)") == "tables.prose\n"
+    (tmp_path / "tables").mkdir()
+    (tmp_path / "tables" / "__init__.py").write_text("from tables.base import OWN")
+    (tmp_path / "tables" / "base.py").write_text("OWN = 7")
+    assert printed("import tables; print(tables.OWN)") == printed("import aldsgd, tables; print(tables.OWN)") == "7\n"
