@@ -23,6 +23,7 @@ from aldsgd.support.cache import flush
 from aldsgd.support.errors import ConfigError
 from experiments.running.command import Session, command
 from experiments.running.options import Parser
+from experiments.running.outdated import check_current
 
 
 def main(session: Session) -> None:
@@ -52,6 +53,7 @@ def add(root: Path, other: Path) -> str:
     store.check_writable()
     known = store.found([run.key for run in theirs])
     new = [run for run in theirs if run.key not in known]
+    check_current([*theirs, *store.runs()])
     for run in new:
         run.lay_out(store.folder)
     for (name, preset), runs in listed.items():

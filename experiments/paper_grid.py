@@ -17,6 +17,7 @@ Needs torch and NumPy, and what reads the images: torchvision, or Pillow for fol
 """
 
 import argparse
+import sys
 from collections.abc import Collection
 from dataclasses import dataclass
 from itertools import product
@@ -76,6 +77,9 @@ STAGES = (
     Stage(7, "CIFAR-100, WRN-28-10, 53.8 %", FIVE, {"dataset": "cifar100", "model": "wrn28_10"}, (0, 1, 2, 3, 4)),
 )
 
+#: Number in the third release, which counted the stages in their order -> that in all others.
+COUNTED = {place: stage.number for place, stage in enumerate(STAGES, 1)}
+
 #: (number of the stage, label, configuration), each run once.
 Line = tuple[int, str, RunConfig]
 
@@ -104,6 +108,26 @@ def grid(preset: str, precision: str = "float32", stages: Collection[int] | None
                     several = f", {graphs} graphs" if (graphs or 1) > 1 else ""
                     found.append((stage.number, f"{title}: {label}{several}", config))
     return found
+
+
+def meant(options: argparse.Namespace) -> list[int] | None:
+    """The stages that a command names, and a note on what they are, since the third release had other numbers.
+
+    Raises ConfigError for a number that no stage has.
+    """
+    if options.stages is None:
+        return None
+    if not {*options.stages} <= {*COUNTED}:
+        raise ConfigError(f"--stages are numbers from 1 to {len(STAGES)}")
+    stages, then = options.stages, [COUNTED[number] for number in options.stages]
+    said = f"for those of the third release write --stages {' '.join(map(str, then))}"
+    # The command of that release's docs/machines.md, which no other release showed.
+    if (stages, [*(options.seeds or ())], options.precision) == ([2, 5], [0, 1, 2], "bf16"):
+        stages, said = then, "these were 2 and 5 in the third release; for today's write --stages 5 2"
+    titles = "; ".join(f"{stage.number} is {stage.title}" for stage in STAGES if stage.number in stages)
+    if len({*stages}) < len(STAGES):
+        print(f"note: stage {titles} ({said})", file=sys.stderr)
+    return stages
 
 
 def minutes(run: Run | None) -> float | None:
@@ -192,9 +216,7 @@ def main(session: Session) -> None:
     p.add_argument("--compare", choices=("tf32", "bf16"), help="compare the store's runs with float32, train nothing")
     options = p.parse_args()
     how = execution(options)
-    if not all(1 <= stage <= len(STAGES) for stage in options.stages or ()):
-        raise ConfigError(f"--stages are numbers from 1 to {len(STAGES)}")
-    lines = grid(options.preset, options.compare or options.precision, options.stages)
+    lines = grid(options.preset, options.compare or options.precision, meant(options))
     if options.seeds is not None:
         lines = [line for line in lines if line[2].seed in options.seeds]
     if not lines:

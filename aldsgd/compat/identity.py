@@ -1,16 +1,15 @@
-"""Identities in checkpoints of formats 2 and 3, compared with a run of today.
+"""Checkpoints of formats 2 and 3: their identities, compared with a run of today, and what they lack.
 
 They knew functions by their names and by hashes of their code, of which nothing can be said any more.
 """
 
 import json
 import re
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator
 from dataclasses import fields
 from functools import partial
 from typing import Any
 
-import torch
 from torch import Tensor, nn
 
 from aldsgd.asynchronous.clocks import Clock
@@ -40,7 +39,21 @@ def compared_then(there: dict, form: int, trainer: Any) -> tuple[dict, dict, lis
     here["normalisation"] = [None if v is None else v.tolist() for v in (trainer.data.mean, trainer.data.std)]
     here["exchanges"] = exchanges_hash(trainer.algorithm, trainer.steps)
     there["method"] = RENAMED.get(there["method"], there["method"])
-    return second(there, here, today, trainer) if form == 2 else third(there, here, today, trainer)
+    there, here, unproven = (second if form == 2 else third)(there, here, today, trainer)
+    for name, then, now in corrected(trainer.algorithm, form):
+        there[name], here[name] = then, now
+    return there, here, unproven
+
+
+def corrected(method: Any, form: int) -> Iterator[tuple[str, str, str]]:
+    """What a method does otherwise than in the versions of a format, whose run it would end as another: (what, how
+    then, how now). ``experiments.running.outdated`` knows the complete runs of these."""
+    outer, inner = ({kind.__name__ for kind in type(each).__mro__} for each in (method, getattr(method, "core", None)))
+    sparse, partly = "SparseLoCo" in outer, outer & {"SparseLoCo", "StreamingDiLoCo"}
+    if sparse and method.codec and form == 2:
+        yield "entries sent", "the largest of the model", "the largest of each block"
+    if "OuterStep" in outer and (inner & {"AdaptiveConsensus", "DecentLaM"} or "QuasiGlobal" in inner and not partly):
+        yield "outer step", "before the method inside has ended its step", "after that"
 
 
 def second(there: dict, here: dict, today: dict, trainer: Any) -> tuple[dict, dict, list[str]]:
@@ -143,20 +156,41 @@ def numbers(method: Algorithm, name: str = "method") -> Iterator[tuple[str, Any]
             yield f"{name}.{key}", plain(value)
 
 
-def by_tensor(kept: dict[str, Tensor], own: dict[str, Tensor], shapes: Sequence[torch.Size]) -> dict[str, Tensor]:
-    """What a checkpoint keeps of a worker, by the names of ``own``: an optimizer of the user's once kept a row for the
-    whole model where it now keeps each tensor's part, with its options."""
-    found, sizes = {}, [shape.numel() for shape in shapes]
-    for name, value in own.items():
-        old = "optimizer." + name.rpartition(".")[2]
-        if name.startswith("optimizer.state.") and name not in kept and old in kept:
+def completed(snapshot: Any, i: int, trainer: Any) -> dict[str, Tensor]:
+    """What a checkpoint of any format holds of a worker or a centre, by today's names. In format 2 an optimizer of the
+    user's kept a row for the whole model where it now keeps each tensor's part, with its options."""
+    kept = came_later(i, trainer) | snapshot.worker(i)
+    if not (snapshot.format == 2 and trainer.local.whole):
+        return kept
+    found, shapes = {}, trainer.state.shapes
+    for name, value in trainer.stepper.tensors(i).items():
+        row = kept.get("optimizer." + name.rpartition(".")[2])
+        if name.startswith("optimizer.state.") and name not in kept and row is not None:
             k = int(name.split(".")[2])
-            found[name] = kept[old].split(sizes)[k].view(shapes[k]) if kept[old].ndim else kept[old].to(value.dtype)
-        elif name.startswith("optimizer.param_groups.") and name not in kept:
-            found[name] = value
+            found[name] = row.split(trainer.state.sizes)[k].view(shapes[k]) if row.ndim else row.to(value.dtype)
         else:
-            found[name] = kept[name]
+            found[name] = kept.get(name, value) if name.startswith("optimizer.param_groups.") else kept[name]
     return found
+
+
+def came_later(i: int, trainer: Any) -> dict[str, Tensor]:
+    """What older checkpoints may lack: parameters that a model moves by itself, and the optimizer of a server."""
+    served, tensors = "optimizer." if i >= trainer.algorithm.n else (), trainer.stepper.tensors(i)
+    return {k: value for k, value in tensors.items() if isinstance(value, nn.Parameter) or k.startswith(served)}
+
+
+def recount(progress: dict, stepper: Any) -> None:
+    """Add the bytes of lost messages that were sent again, which format 2 did not count: the clock is run anew."""
+    kept = progress.get("virtual", {}).get("clock", {})
+    if kept.get("lost") and "repeated" not in kept:
+        repeated = [0.0]
+        for t in range(progress["virtual"]["steps"]):
+            stepper.clock.now = stepper.clock.after(stepper.algorithm.step(t))
+            repeated.append(stepper.clock.now.repeated)
+        kept["repeated"] = repeated[-1]
+        for row in progress["rows"]:
+            if row["worker"] is None:
+                row["logical_bytes"] += round(repeated[row["step"]])
 
 
 def described(value: Any, was: Any = None) -> Any:

@@ -8,6 +8,8 @@ from functools import cache
 from importlib import metadata
 from pathlib import Path
 
+import aldsgd
+
 PACKAGES = ("torch", "torchvision", "numpy", "scipy", "pandas", "networkx", "cvxpy", "scikit-learn")
 
 
@@ -22,7 +24,8 @@ def environment(device_name: str | None = None, threads: int | None = None) -> d
         ``versions`` (None where not installed), ``hardware``, ``commit`` (None outside a git checkout of this
         repository) and ``clean`` (nothing outside ``results/`` and ``figures/`` differs from it).
     """
-    versions = {"python": platform.python_version(), **{package: _version(package) for package in PACKAGES}}
+    versions: dict[str, str | None] = {"python": platform.python_version(), "aldsgd": aldsgd.__version__}
+    versions |= {package: _version(package) for package in PACKAGES}
     hardware = {
         "cpu": _cpu_model(),
         "cores": os.cpu_count(),

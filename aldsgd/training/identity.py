@@ -80,8 +80,7 @@ def options_of(name: str, value: Any, usual: Any = ..., own: bool = False, commo
 
 def first_steps(algorithm: Algorithm, settings: Settings, steps: int) -> list[float]:
     """What the first steps of a method make of a few numbers for each worker, by the optimizer of a run: a number for
-    each step, as long as they can be taken: a method may be written for the tensors of one model alone.
-    None where it can only move the model that it was written for."""
+    each step, as long as they can be taken: a method may be written for the tensors of one model alone."""
     many = min(FIRST, settings.epochs * steps)
     for t in range(many):
         check_step(algorithm, algorithm.step(t))

@@ -12,7 +12,7 @@ import torch
 from torch import Tensor, nn
 from torch.utils.hooks import RemovableHandle
 
-from aldsgd.compat.identity import by_tensor, compared_then
+from aldsgd.compat.identity import came_later, compared_then, completed, recount
 from aldsgd.compat.training import Earlier, kept_by_place, set_rate
 from aldsgd.data.datasets import Data
 from aldsgd.data.shards import Batches
@@ -49,8 +49,7 @@ class Trainer(Earlier):
         settings: see ``Settings``.
         loss: (outputs, targets) -> scalar; None: that of the data's task (``aldsgd.data.tasks``).
         network: where the workers live: None, all in this process (``aldsgd.network.one_process``), else a
-        ``ProcessNetwork``
-            on the device of ``settings``.
+            ``ProcessNetwork`` on the device of ``settings``.
         stepper: what takes the steps (``aldsgd.training.stepper``); ``aldsgd.training.start_run.trainer_for`` chooses.
         hosting: ``network``, as earlier versions called it.
 
@@ -329,11 +328,12 @@ class Trainer(Earlier):
         if (epoch := self.network.agree(progress.get("epoch", 0))) == 0:
             return 0, []
         if snapshot:
+            recount(progress, self.stepper)
             self._restore(progress)
         optimizers = []
         for i in range(self.stepper.files):
             tensors = self.stepper.tensors(i)
-            saved = self._saved(snapshot, i) if snapshot else tensors
+            saved = completed(snapshot, i, self) if snapshot else tensors
             kept = dict(zip(tensors, self.network.hand_out(i, [saved[name] for name in tensors]), strict=True))
             if i in self.stepper.hosted:
                 optimizers.append(
@@ -375,31 +375,14 @@ class Trainer(Earlier):
         wanted = self.stepper.layouts(state)
         if snapshot.tensors == wanted:
             return
-        if {i: layout(self._saved(snapshot, i)) for i in snapshot.tensors} != wanted:
+        if {i: layout(completed(snapshot, i, self)) for i in snapshot.tensors} != wanted:
             raise ValueError("its tensors are not those of this run's workers")
-        if self._later(0).keys() - snapshot.tensors[0].keys():
+        if came_later(0, self).keys() - snapshot.tensors[0].keys():
             warnings.warn(
                 f"the checkpoint {snapshot.path} lacks the parameters that the model moves by itself, as those of a "
                 "teacher, which begin anew",
                 stacklevel=2,
             )
-
-    def _saved(self, snapshot: Snapshot, i: int) -> dict[str, Tensor]:
-        """What a checkpoint holds of a worker or a centre, by today's names."""
-        kept = self._later(i) | snapshot.worker(i)
-        if snapshot.format == 2 and self.local.whole:
-            return by_tensor(kept, self.stepper.tensors(i), self.state.shapes)
-        return kept
-
-    def _later(self, i: int) -> dict[str, Tensor]:
-        """What older checkpoints may lack, by its names there: parameters that a worker's model moves by itself, and
-        the optimizer of a server."""
-        served = "optimizer." if i >= self.algorithm.n else ()
-        return {
-            name: value
-            for name, value in self.stepper.tensors(i).items()
-            if isinstance(value, nn.Parameter) or name.startswith(served)
-        }
 
     def identity(self) -> dict:
         """What tells this run from others (``aldsgd.training.identity``)."""

@@ -31,6 +31,7 @@ from experiments.report.captions import brief
 from experiments.report.cells import Cell, Table, Unit
 from experiments.report.runs import REFERENCE, Entry, Runs, agree, own_fields
 from experiments.running.configuration import DEFAULTS
+from experiments.running.outdated import check_current
 
 #: What is made equal -> the column of it, as a function of a run's rows, and its unit.
 AXES = {
@@ -291,6 +292,7 @@ def compared(
     """One row a selection; differences are to the first, paired by seed. until: of the axis, where not at the end that
     all reach. Raises ConfigError where not all come so far."""
     selections = distinct(selections)
+    check_current(run for one in selections for run in one.runs.values())
     if axis == "time" and (real := [one.name for one in selections if one.first.config.get("real")]):
         raise ConfigError(f"{real[0]} ran in real time, of which no modelled seconds are known: name another --at")
     columns, x = columns_of(selections, metric), common_end(selections, axis)

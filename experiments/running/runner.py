@@ -29,6 +29,7 @@ from experiments.running.command import Session, plain_warnings
 from experiments.running.configuration import RunConfig
 from experiments.running.one_run import check, checkpoints_of, train_run
 from experiments.running.options import Execution
+from experiments.running.outdated import check_current
 from experiments.running.pool import Pool
 from experiments.running.samples import content, samples_of
 
@@ -160,23 +161,21 @@ def refuse_failed(ended: list[tuple[Planned, str | None]]) -> None:
 def absent(store: RunStore, entries: list[Planned], execution: Execution) -> list[int]:
     """Which entries the store lacks, each of which keeps its key; what is left of checkpoints of the others is dropped.
 
-    Raises ConfigError where a complete run was trained on other data than there is now, as far as both are known.
+    Raises ConfigError where a complete run was trained on other data than there is now, as far as both are known,
+    or by a version that computed other models.
     """
-    todo = []
-    for i, (_, _, config) in enumerate(entries):
+    todo, runs = [], []
+    for _, _, config in entries:
         config.hold()
-        run, noisy = store.load(config.record()), config.label_noise and config.noisy_workers
+        runs.append(store.load(config.record()))
+    check_current(filter(None, runs), refuse=True)
+    for i, ((_, _, config), run) in enumerate(zip(entries, runs, strict=True)):
         if run is None:
-            if noisy:
+            if config.label_noise and config.noisy_workers:
                 checkpoints_of(store, config).drop_first_format()
             todo.append(i)
             continue
         known = run.meta.get("extra", {}).get("content", {}).get("data")
-        if noisy and not known:
-            raise ConfigError(
-                f"{run.file} was trained by a version that drew other wrong labels for the same seed; name another "
-                f"folder with --results, or {run.again} to train the run again"
-            )
         now = known and content(config, execution)
         if now and now != known and own_data(config.dataset):  # its files are the same, by the key of the run
             warnings.warn(

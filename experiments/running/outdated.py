@@ -1,0 +1,78 @@
+"""Stored runs whose numbers are not today's, although their key is: released versions computed these in another way.
+
+Their records name no version of this package, and a commit only where they were made in a checkout. So each kind is
+known by what the record itself holds.
+"""
+
+import math
+import warnings
+from collections.abc import Iterable
+from fractions import Fraction
+
+from aldsgd.graphs.links import Link
+from aldsgd.method.step import Meter
+from aldsgd.records.runs import Run
+from aldsgd.support.errors import ConfigError
+from experiments.running.configuration import from_record
+
+#: Methods with an outer step -> those inside them that ended their step only after it.
+ENDED_LATE = {
+    **dict.fromkeys(("diloco", "slowmo"), ("qg", "decentlam", "dsgd_ac")),
+    **dict.fromkeys(("sparseloco", "streaming_diloco"), ("decentlam", "dsgd_ac")),
+}
+#: The only difference that leaves the models as they are today.
+FEWER_BYTES = "did not count the bytes of lost messages that were sent again"
+
+
+def outdated(run: Run) -> str | None:
+    """What the version that trained a run did otherwise; None where today's would give the same."""
+    config, extra = run.config, run.meta.get("extra", {})
+    if run.meta.get("environment", {}).get("versions", {}).get("aldsgd"):
+        return None
+    if config.get("label_noise") and config.get("noisy_workers") and "content" not in extra:
+        return "drew other wrong labels for the same seed"
+    if config["dataset"].startswith("table:") and "rmse" in run.metrics and "more_is_better" not in extra:
+        return "did not standardise the targets of a table"
+    if config.get("inner") in ENDED_LATE.get(config["method"], ()):
+        return "took the outer step before the method inside had ended its own"
+    if config["method"] == "sparseloco" and run.final["step"] >= config["tau"] and sent_plainly(run):
+        return "let SparseLoCo send the largest entries of the whole model, not of each block"
+    if config.get("virtual") and run.final.get("messages_lost") and sent_plainly(run):
+        return FEWER_BYTES
+    return None
+
+
+def sent_plainly(run: Run) -> bool:
+    """Whether the bytes of a run are those of its steps with each message sent once, and with a model as one block,
+    which it is to a method that has not begun."""
+    extra = run.meta["extra"]
+    try:
+        method = from_record(run.config).algorithm(extra["steps_per_epoch"])
+    except ConfigError:  # the file of its graph or of its method is gone
+        return False
+    row, size = extra["parameters"], 8 if run.config["precision"] == "float64" else 4
+    widths = {"x": row}
+    for name, shape in method.state.items():
+        counted = {"row": row, "number": 1, "tensors": 1}[shape] if isinstance(shape, str) else shape
+        widths[name] = math.ceil(counted * row) if isinstance(counted, Fraction) else counted
+    meter = Meter({name: (width, size) for name, width in widths.items()}, method.n, Link())
+    for t in range(int(run.final["step"])):
+        meter.count(method.step(t))
+    return meter.bytes == run.final["logical_bytes"]
+
+
+def check_current(runs: Iterable[Run], refuse: bool = False) -> None:
+    """Warn of outdated runs, once for each kind. refuse: raise ConfigError instead, where their models differ."""
+    found: dict[str, list[Run]] = {}
+    for run in runs:
+        if how := outdated(run):
+            found.setdefault(how, []).append(run)
+    for how, (run, *others) in found.items():
+        which = f"{run.file} was" if not others else f"{run.file} and {len(others)} more runs were"
+        said = (
+            f"{which} trained by a version that {how}; name another folder with --results, or {run.again} to train "
+            "the run again"
+        )
+        if refuse and how != FEWER_BYTES:
+            raise ConfigError(said)
+        warnings.warn(said, stacklevel=2)
