@@ -11,6 +11,7 @@ from torch.nn import functional as F
 from aldsgd.data.arrays import classes_in
 from aldsgd.method.algorithm import Algorithm
 from aldsgd.own_loop.one_worker import FEW
+from aldsgd.support.as_python import ours
 from aldsgd.training.result import Result
 from aldsgd.training.trainer import Trainer
 
@@ -59,6 +60,7 @@ def undone(trainer: Trainer, result: Result, option: Callable[[str], str] = str)
             )
         elif not sent:
             yield "no model was exchanged, so every worker trained alone; take more epochs, or exchange more often"
+    yield from amplified(algorithm, result, option)
     if settings.batch > (most := max(map(len, trainer.batches.shards))):
         twice = f"{option('batch')} {settings.batch} took samples more than once in a step"
         yield f"{twice}, since no worker has more than {most}"
@@ -78,6 +80,18 @@ def undone(trainer: Trainer, result: Result, option: Callable[[str], str] = str)
         for name in ("lies", "lead_cap"):
             if getattr(settings, name):
                 yield f"{option(name)} had no effect, since no worker led another"
+
+
+def amplified(algorithm: Algorithm, result: Result, option: Callable[[str], str]) -> Iterator[str]:
+    """That an outer step may be why the loss rose. Its defaults suit many runs, so nothing is said of others."""
+    losses = [row["train_loss"] for row in result.rows if row["worker"] is None]
+    nu, mu = (getattr(algorithm, name, None) for name in ("nu", "mu"))
+    outer = ours(type(algorithm)) and nu and mu and nu > 1 - mu
+    if outer and losses and None not in losses and losses[-1] > losses[0]:
+        yield (
+            f"the training loss rose from {losses[0]:.3g} to {losses[-1]:.3g}, and the outer step takes the workers up "
+            f"to {nu / (1 - mu):.2g} times as far as they went; try a smaller {option('lr')}, or {option('mu')}"
+        )
 
 
 def steps_alone(algorithm: Algorithm, steps: int) -> int:

@@ -1,5 +1,8 @@
 """Local steps, outer steps, and when bytes are spent: against plain transcriptions, identities, and bytes by hand."""
 
+import copy
+import warnings
+
 import numpy as np
 import pytest
 
@@ -10,6 +13,7 @@ from aldsgd.graphs.links import Link
 from aldsgd.graphs.schedules import drawn, hypercube
 from aldsgd.method.step import ALONE, Meter
 from aldsgd.support.errors import ConfigError
+from aldsgd.training.start_run import train
 from aldsgd.training.trainer import Trainer
 from baselines.allreduce import AllReduce
 from baselines.decentlam import DecentLaM
@@ -20,7 +24,7 @@ from baselines.exact_diffusion import ExactDiffusion
 from baselines.kgt import KGT
 from baselines.local_sgd import LocalSteps
 from baselines.noloco import NoLoCo
-from baselines.outer_step import OuterStep
+from baselines.outer_step import DiLoCo, OuterStep
 from baselines.quasi_global import QuasiGlobal
 from baselines.single import Single
 from experiments import run
@@ -383,3 +387,13 @@ def test_a_method_that_would_go_back_is_refused_inside_an_outer_step():
     for inner in (ExactDiffusion(core), KGT(core), LocalSteps(KGT(core)), NoLoCo(5)):
         with pytest.raises(ConfigError, match="remembers where the models were, and an outer step moves them"):
             OuterStep(inner)
+
+
+def test_an_outer_step_is_named_where_the_loss_rises_and_nowhere_else():
+    """Fine-tuning at a rate that suits all-reduce."""
+    data, how = load("digits").subset(512, 100), dict(epochs=3, optimizer="adamw", start="same")
+    trained = train(AllReduce(4), "mlp", data, epochs=5, lr=0.01, optimizer="adamw").workers.modules[0]
+    with pytest.warns(UserWarning, match=r"the training loss rose from .* up to 7 times as far .* a smaller lr, or mu"):
+        train(DiLoCo(4, 8, 3.5, 0.5), lambda: copy.deepcopy(trained), data, lr=0.02, **how)
+    with warnings.catch_warnings(action="error"):
+        train(DiLoCo(4, 8), lambda: copy.deepcopy(trained), data, lr=0.001, **how)
