@@ -1,14 +1,15 @@
 """Claim: each method of ``gossip_diloco`` has the best of as many tries, chosen without the text that it is tested on.
 
 Topic:    Learning rates: inner and outer, of DiLoCo and gossip
-What:     six whole runs of each method and model, with one seed (100) that no experiment uses. A method with an outer
-          step tries three inner rates, each with its own defaults and with an outer rate of 1.2 at a momentum of 0.5;
-          any other tries six rates. The rule: the lowest loss of the averaged model on validation windows.
+What:     eight whole runs of each method and model, with one seed (100) that no experiment uses. A method with an outer
+          step tries four inner rates, each with its own defaults and with an outer rate of 1.2 at a momentum of 0.5;
+          any other tries eight rates. The rule: the lowest loss of the averaged model on validation windows.
 Command:  python -m experiments.gossip_diloco_rates --preset cpu --results DIR
-Hardware: one CPU core; 84 runs of about 35 s.
+Hardware: one CPU core; 112 runs of about 35 s.
 Expect:   written before the runs: each best rate lies inside its grid. Where that of DiLoCo, NoLoCo or GASLoC lies at
           an edge, every method of that model gets two more tries, once: one more inner rate for these three, on the
-          side of that edge, and two more rates for the others.
+          side of that edge, and two more rates for the others. DiLoCo's was the smallest with both models, so that the
+          grids have the smallest rate of each now, and 1.4 times the model's.
 """
 
 import math
@@ -24,7 +25,7 @@ from experiments.shared.scales import TUNING_SEED, Entry
 
 SEEDS = dict.fromkeys(("smoke", "cpu"), (TUNING_SEED,))
 #: Inner rates as multiples of the model's: of methods with an outer step, and of the others.
-INNER, RATES = (0.3, 1, 3), (0.15, 0.3, 0.6, 1, 2, 4)
+INNER, RATES = (0.1, 0.3, 1, 3), (0.075, 0.15, 0.3, 0.6, 1, 1.4, 2, 4)
 #: Outer rate and momentum beside a method's defaults, by what a label says of them.
 OUTER = {"": {}, ", outer 1.2": {"nu": 1.2, "mu": 0.5}}
 
