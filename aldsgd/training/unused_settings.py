@@ -15,6 +15,9 @@ from aldsgd.support.as_python import ours
 from aldsgd.training.result import Result
 from aldsgd.training.trainer import Trainer
 
+#: Share by which a loss must have grown since the first test to be more than noise.
+RISE = 0.02
+
 
 def passed_over(trainer: Trainer, given: Mapping[str, Any]) -> Iterator[str]:
     """What to say of settings that a run does not use or reach, or that nobody chose; given: those that somebody
@@ -84,14 +87,18 @@ def undone(trainer: Trainer, result: Result, option: Callable[[str], str] = str)
 
 def amplified(algorithm: Algorithm, result: Result, option: Callable[[str], str]) -> Iterator[str]:
     """That an outer step may be why the loss rose. Its defaults suit many runs, so nothing is said of others."""
-    losses = [row["train_loss"] for row in result.rows if row["worker"] is None]
     nu, mu = (getattr(algorithm, name, None) for name in ("nu", "mu"))
-    outer = ours(type(algorithm)) and nu and mu and nu > 1 - mu
-    if outer and losses and None not in losses and losses[-1] > losses[0]:
-        yield (
-            f"the training loss rose from {losses[0]:.3g} to {losses[-1]:.3g}, and the outer step takes the workers up "
-            f"to {nu / (1 - mu):.2g} times as far as they went; try a smaller {option('lr')}, or {option('mu')}"
-        )
+    if not (ours(type(algorithm)) and nu and mu and nu > 1 - mu and result.rows):
+        return
+    first = next(row for row in result.rows if row["worker"] is None)
+    for name, column in (("training", "train_loss"), ("test", "averaged_loss")):
+        before, after = first.get(column), result.final.get(column)
+        if before and after and after - before > RISE * abs(before):
+            yield (
+                f"the {name} loss rose from {before:.3g} to {after:.3g}, and the outer step takes the workers up to "
+                f"{nu / (1 - mu):.2g} times as far as they went; try a smaller {option('lr')}, or {option('mu')}"
+            )
+            return
 
 
 def steps_alone(algorithm: Algorithm, steps: int) -> int:
