@@ -7,11 +7,12 @@ ROOMS = {
     "training.peers:peers training.virtual_time:virtual_time virtual:virtual_time",
     "aldsgd.data": "datasets differences:heterogeneity judging:leader_samples tasks "
     "data.published:torchvision_sets data.judging:leader_samples",
-    "aldsgd.files": "data.arff:arff data.cells:cells data.columns:columns data.files:loading "
+    "aldsgd.files": "data.arff:table_formats data.cells:cells data.columns:columns data.files:loading "
     "data.gaps:missing_codes data.headings:headings data.images:images data.letters:encodings "
     "data.own_names:data_names data.pixels:pixels data.rows:text_rows data.sheets:table_formats data.tables:tables "
-    "data.targets:targets data.totals:total_rows data.workbooks:workbooks edge_file:graph_file graph_formats "
-    "graph_layouts graph_matrix graph_reading graph_table graph_words own_files:loading own_names:data_names",
+    "data.targets:columns data.totals:total_rows data.workbooks:workbooks edge_file:graph_file "
+    "graph_formats:graph_file graph_layouts graph_matrix:graph_layouts graph_reading graph_table "
+    "graph_words:graph_reading own_files:loading own_names:data_names",
     "aldsgd.graphs": "links matchings mixing:weights paper_graphs:paper schedules topology",
     "aldsgd.method": "algorithm codecs iteration methods:catalogue neighbourhood step wrapper:algorithm",
     "aldsgd.network": "crossings:messages defences distrust:faulty_network faults finite:nonfinite "

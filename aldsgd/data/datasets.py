@@ -40,9 +40,9 @@ from aldsgd.data.summary import summary
 from aldsgd.data.torch_datasets import numbers_of, read, shared
 from aldsgd.data.torchvision_sets import Source, from_idx, from_torchvision, idx_files
 from aldsgd.files import loading as own_files
+from aldsgd.files.cells import Asked
 from aldsgd.files.data_names import FILES, own_data
 from aldsgd.files.images import from_folders
-from aldsgd.files.table_formats import Asked
 from aldsgd.support.choices import OF_TABLES
 from aldsgd.support.errors import ConfigError, brief, whole
 from aldsgd.support.streams import FIXED_SEED, rng
@@ -279,7 +279,7 @@ def load(
     no folder, tinyshakespeare is ROOT/tinyshakespeare.txt. task: "classification" or "regression", where the target of
     a table is taken for the wrong one.
     image_size: side of the squares to which the images of folder:PATH are scaled, where they should not keep their own.
-    decimal, day_first, sheet, no_header: what a table leaves open (``aldsgd.files.table_formats.Asked``).
+    decimal, day_first, sheet, no_header: what a table leaves open (``aldsgd.files.cells.Asked``).
     classes: of files of one's own, all that there are, in their order, where this one may lack some; of a text its
     letters. table: that of another site's data, by which the columns of this one become the same inputs.
 

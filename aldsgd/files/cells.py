@@ -10,8 +10,8 @@ from contextlib import suppress
 from dataclasses import dataclass
 from datetime import datetime, timedelta
 from functools import cache
-from itertools import pairwise
-from typing import Any, Literal
+from itertools import pairwise, repeat, takewhile
+from typing import Literal
 
 import numpy as np
 
@@ -44,6 +44,8 @@ PLACE = re.compile(r"\d+[A-JN-UX-Z]")
 SIGN = "[-+−–]?"
 MONTHS = "jan feb mar apr may jun jul aug sep oct nov dec".split()
 MONTH = rf"(?P<month>{'|'.join(MONTHS)})[a-z]*\.?"
+#: A word before a date, but no month: "Mar 21 - Apr 20" is no day of 2020.
+WEEKDAY = rf"(?:(?!{'|'.join(MONTHS)})[a-z]{{3,9}},? )?"
 CLOCK = (
     r"(?P<hour>\d\d?)(?P<minutes>:\d\d(?::\d\d(?:[.,]\d+)?)?)(?: ?(?P<half>[ap])\.?m\.?)?"
     r"(?: ?(?:Z|UTC|GMT|(?P<zone>[-+]\d\d:?\d\d)))?"
@@ -56,9 +58,8 @@ YEAR_FIRST, YEAR_LAST, MONTH_YEAR, *IN_WORDS, TIME = (
         rf"(?P<one>\d\d?)(?P<mark>[-/.])(?P<other>\d\d?)(?P=mark)(?P<year>\d{{4}}|\d\d)(?:,? {CLOCK})?",
         rf"(?P<month>0?[1-9]|1[0-2])[-/.](?P<year>(?:19|20)\d\d)(?:,? {CLOCK})?",
         rf"(?P<year>\d{{4}})[-. ]*{MONTH}(?:[-. ]+(?P<day>\d\d?))?(?: {CLOCK})?",
-        rf"(?:[a-z]{{3,9}},? )?(?P<day>\d\d?)[-. ]+{MONTH},?[-. ]*(?P<year>\d{{4}}|\d\d)(?:,? {CLOCK})?",
-        rf"(?:[a-z]{{3,9}},? )?{MONTH}(?:[- ](?P<day>\d\d?)\b(?=,?[-. ]+\d))?,?[-. ]*(?P<year>\d{{4}}|\d\d)"
-        rf"(?:,? {CLOCK})?",
+        rf"{WEEKDAY}(?P<day>\d\d?)[-. ]+{MONTH},?[-. ]*(?P<year>\d{{4}}|\d\d)(?:,? {CLOCK})?",
+        rf"{WEEKDAY}{MONTH}(?:[- ](?P<day>\d\d?)\b(?=,?[-. ]+\d))?,?[-. ]*(?P<year>\d{{4}}|\d\d)(?:,? {CLOCK})?",
         CLOCK,
     )
 )
@@ -109,10 +110,6 @@ class Asked:
     def spelt(self) -> Spelling:
         """What that says of numbers and dates."""
         return Spelling(self.decimal, self.day_first)
-
-
-#: Nothing was said.
-UNSAID = Asked()
 
 
 def tidy(text: str, form: Literal["NFC", "NFKC"] = "NFKC") -> str:
@@ -208,27 +205,18 @@ def is_value(cell: str) -> bool:
 def readings(texts: Sequence[str], read: Callable, answers: tuple, unclear: Callable) -> dict:
     """Answer -> what ``read(text, answer)`` makes of the texts, of each answer by which it reads all of them; None is
     the answer where both say the same. unclear: whether a text may say two things."""
-    found, two = {}, any(map(unclear, texts))
-    for answer in answers if two else answers[:1]:
-        values = []
-        for text in texts:
-            if (value := read(text, answer)) is None:
-                break
-            values.append(value)
-        else:
-            found[answer] = values
-    same = not two or len(found) == 2 and found[answers[0]] == found[answers[1]]
-    return {None: found[answers[0]]} if found and same else found
+    tried, found = answers if any(map(unclear, texts)) else answers[:1], {}
+    for answer in tried:
+        values = [*takewhile(lambda value: value is not None, map(read, texts, repeat(answer)))]
+        found |= {answer: values} if len(values) == len(texts) else {}
+    same = len(found) == len(tried) and found[tried[0]] == found[tried[-1]]
+    return {None: found[tried[0]]} if same else found
 
 
 def are_codes(texts: Sequence[str]) -> bool:
     """Whether tidy texts are whole numbers of which some have letters that are no unit, as 2WD, and 12A beside 12."""
     some = [text for text in texts if not text.isdecimal()]
-    return (
-        bool(some)
-        and all(map(CODE.fullmatch, some))
-        and any(PLACE.fullmatch(text) or not number(text, ".") for text in some)
-    )
+    return all(map(CODE.fullmatch, some)) and any(PLACE.fullmatch(text) or not number(text, ".") for text in some)
 
 
 def of_numbers(texts: Sequence[str]) -> dict[str | None, list[tuple[float, str]]]:
@@ -277,7 +265,7 @@ def of_dates(texts: Sequence[str]) -> dict[bool | None, list[float]]:
     short = [(one, year) for one, _, year in parts]
     short += [(found["month"], found["year"]) for text in texts if (found := MONTH_ALONE.fullmatch(text))]
     first, last = ({*each} for each in zip(*short, strict=True)) if short else ((), ())
-    if short and max(map(int, last)) < 32 and max(map(len, last)) == 2:
+    if short and max(map(int, last)) < 32 and max(map(len, last)) == 2 and max(map(int, months), default=0) < 13:
         # With dashes the year often comes first, too; some day after the 28th tells where it does not.
         either = all("-" in text for text in texts) and all(one.isdecimal() and int(one) < 29 for one in first)
         if len(last) > len(first) / (1 + either):
@@ -300,17 +288,8 @@ def filled(cells: Iterable[str]) -> list[str]:
 def spelling(columns: Iterable[Sequence[str]]) -> Spelling:
     """How a table writes numbers and dates, by the columns of tidy cells that can be read in one way only."""
     texts = [filled({*column}) for column in columns]
-
-    def only(read: Callable[[list[str]], dict], one: Callable, answers: tuple) -> Any:
-        known: set = set()
-        for each in texts:
-            # One answer is known by the first columns; of the others those matter that can have another one.
-            if known and any(all(one(text, other) is None for other in {*answers} - known) for text in each):
-                continue
-            known |= {*found} - {None} if len(found := read(each)) == 1 else set()
-        return known.pop() if len(known) == 1 else None
-
-    return Spelling(only(of_numbers, number, (".", ",")), only(of_dates, day, (True, False)))
+    told = ({[*found][0] for found in map(read, texts) if len(found) == 1} - {None} for read in (of_numbers, of_dates))
+    return Spelling(*(answers.pop() if len(answers) == 1 else None for answers in told))
 
 
 def settled(texts: Sequence[str], found: dict, known: object, place: str) -> tuple | None:

@@ -1,26 +1,37 @@
-"""What the cells of one column are: numbers, dates or texts, all of them read alike or refused."""
+"""What a column is taken for: numbers, dates or texts, all of its cells read alike or refused; and its inputs."""
 
 import re
 import warnings
-from collections.abc import Iterable, Mapping, Sequence
-from contextlib import suppress
+from collections.abc import Iterable, MutableMapping, Sequence
 from dataclasses import dataclass
-from typing import Any
+from math import inf, isnan
 
 import numpy as np
 import pandas as pd
 
 from aldsgd.files import cells as written
 from aldsgd.files.cells import Spelling, same, tidy
-from aldsgd.files.missing_codes import are_ratios, codes_in, refuse_nines
-from aldsgd.support.errors import ConfigError, brief
+from aldsgd.files.missing_codes import codes_in
+from aldsgd.support.errors import ConfigError, amount, brief
 
 #: So many different values are few.
 FEW = 20
+#: Values of a column of text that have inputs of their own; the rarer ones share one.
+MOST_VALUES = 256
+#: What to do about a number that is none.
+EMPTY = "empty these cells if they stand for no value"
+#: Names of columns that number the rows, or what they are about.
+ID = re.compile(
+    r"(?i:(?:index|idx|key|#|(?:row|sl?\.?)?[ _.]?(?:id|no|nr|num|number|names?)\.?|row|unnamed: 0(?:\.\d+)?|level_0))"
+    r"|(?:.*[\s_.\-])?(?i:id|uuid|guid)|.*[a-z](?:Id|ID)"
+)
+#: Headings of classes, which some programs write as 0.0, 1.0, 2.0.
+CLASSES = re.compile("class|label|categor|species", re.IGNORECASE)
 #: A number with a note, or with a power.
 RAISED = re.compile("\\d[⁰¹²³⁴-⁹]")
-#: What ``itertuples`` calls a column whose name is no identifier.
-RENAMED = re.compile(r"_\d+").fullmatch
+#: 1:10 and 1:50, which may be hours with minutes, or one part in ten; and names of ratios, unlike a duration.
+PARTS = re.compile(r"1:[1-9]\d").fullmatch
+RATIO = re.compile("ratio(?!n)|dilut|odds|scale|proportion", re.I)
 
 
 @dataclass(frozen=True)
@@ -33,6 +44,171 @@ class Measured:
     whole: bool = False
     unit: str = ""
     spelt: Spelling = Spelling()
+
+
+@dataclass(frozen=True)
+class Column:
+    """What a column is taken for.
+
+    kind: "number", "date" (in days) or "text", of which each of ``values`` has an input of its own, and all others
+    share the last one if there is a ``rest``. spelt: how it writes numbers and dates. mean, std: of each input over the
+    training rows. about: what there is to say of it.
+    """
+
+    name: str
+    kind: str
+    about: str
+    values: tuple[str, ...] = ()
+    rest: bool = False
+    spelt: Spelling = Spelling()
+    mean: tuple[float, ...] = ()
+    std: tuple[float, ...] = ()
+
+    @property
+    def width(self) -> int:
+        """How many inputs it becomes."""
+        return len(self.values) + self.rest if self.kind == "text" else 1
+
+    @property
+    def ends(self) -> tuple[float, float, str]:
+        """Between which its numbers are, and their unit, as in "numbers from 1 to 9 kg"."""
+        found = re.match(r"numbers from (\S+) to (\S*\d)(?: ([^\s,]+))?", self.about)
+        low, high = (float(end.replace(",", "")) for end in found.groups()[:2]) if found else (0.0, 0.0)
+        return low, high, found and found[3] or ""
+
+    def inputs(self, cells: pd.Series, place: str, spelt: Spelling, usual: Spelling) -> np.ndarray:
+        """Standardised inputs float32 (N, width); a gap among numbers has their mean. spelt, usual: how these rows
+        write numbers and dates, and how the table did. Raises ConfigError."""
+        mean, std, where = np.array(self.mean), np.array(self.std), f"column {brief(self.name)} of {place}"
+        if self.kind == "text":  # the last row is that of no value
+            each = np.where(np.eye(self.width + 1, self.width), 1 - mean, -mean) / std
+            return each.astype(np.float32)[self.codes(cells)]
+        if written.are_codes([f"1{self.ends[2]}"]):  # letters that were a unit when this model was saved
+            cells = cells.astype(str).str.removesuffix(self.ends[2])
+        read = measured(cells, spelt.beside(self.spelt, usual), self.name, place)
+        read = dated(read) if read and self.kind == "date" else read
+        if read is None or read.kind != self.kind and not np.isnan(read.values).all():
+            raise ConfigError(f"{where} must hold {self.kind}s, as in training")
+        if self.kind == "number":
+            self.check(read, where)
+            if max(map(abs, self.ends[:2])) < 1000 <= np.nanmax(np.abs(read.values), initial=0):
+                measured(cells, spelt, self.name, place)  # 1.125 may be the first of thousands: these rows have to tell
+        last, latest = re.search(r" to (\d+)-", self.about), 1970 + np.nanmax(read.values, initial=-np.inf) / 365.25
+        late = self.kind == "date" and last and latest > int(last[1]) + 50
+        if late and not re.search(r"\d{4}", str(cells.iloc[np.nanargmax(read.values)])):  # 45 was 1945
+            told = f"{where} has a day in {latest:.0f}, and none after {last[1]} in training"
+            raise ConfigError(f"{told}: write years of four digits")
+        return np.nan_to_num((read.values[:, None] - mean) / std, copy=False).astype(np.float32)
+
+    def check(self, read: Measured, where: str) -> None:
+        """Raise ConfigError for numbers that are not finite, or in another unit than in training, which a sign of money
+        alone does not tell."""
+        most, (low, high, unit) = np.nanmax(np.abs(read.values), initial=0.0), self.ends
+        if np.isinf(most):
+            raise ConfigError(f"{where} has numbers that are not finite: leave these cells empty")
+        if read.unit not in ("", unit) and (unit or not re.fullmatch(written.CURRENCY, read.unit)):
+            raise ConfigError(f"{where} is in {read.unit}, and had {unit or 'no unit'} in training: write it so")
+        if unit == "%" and not read.unit and 0 < most <= 1:
+            raise ConfigError(f"{where} has {most:g}, which is {most:g} % or {100 * most:g} %: write the sign")
+        if codes := codes_in(read.values, where, (low, high)):
+            warnings.warn(f"{where} has {codes}, apart from those of training: {EMPTY}", stacklevel=2)
+        slack = 0.1 * (high - low)
+        outside = low < high and ((read.values < low - slack) | (read.values > high + slack)).any()  # medians take long
+        if outside and not low - slack <= (usual := np.nanmedian(read.values)) <= high + slack:
+            told = f"{where} is about {usual:.6g}, and was from {low:.6g} to {high:.6g} in training"
+            warnings.warn(f"{told}: look whether both are in one unit", stacklevel=2)
+
+    def codes(self, cells: pd.Series) -> np.ndarray:
+        """Which of its inputs is 1 for each cell, int64 (N,); -1 for none."""
+        place = {key(value): i for key in (same, str) for i, value in enumerate(self.values)}
+        other = len(self.values) if self.rest else -1
+        codes, texts = texts_of(cells)
+        if other < 0 and (new := [text for text in written.filled(texts) if same(text) not in place]):
+            told = f"column {brief(self.name)} has {brief(new[0])}, which training never saw: a gap"
+            warnings.warn(told, stacklevel=2)
+        gaps = dict.fromkeys(written.GAPS, place.get("", other))  # words for it, too, where training had no such value
+        places = [place.get(text, place.get(same(text), gaps.get(text.lower(), other))) for text in texts]
+        return np.array(places, dtype=np.int64)[codes]
+
+
+def column_of(
+    cells: pd.Series, spelt: Spelling, place: str, train: np.ndarray, doubts: MutableMapping[str, str]
+) -> Column | str:
+    """What a column is taken for, with the statistics of the rows ``train`` (N,) bool; or why it is left out. doubts:
+    gets its numbers that perhaps stand for no value."""
+    name = str(cells.name)
+    read = measured(cells, spelt, name, place)
+    if read is None:
+        return column_of_text(cells, name, train)
+    read = dated(read)
+    values, gaps = read.values, np.isnan(read.values)
+    if gaps.all():
+        return "no values"
+    doubts[name] = codes_of(cells, read, f"column {brief(name)} of {place}")
+    if not np.nanmax(np.abs(values)) < 1e150:  # whose squares are none
+        raise ConfigError(f"column {brief(name)} of {place} has numbers that are not finite: leave these cells empty")
+    steps = np.diff(values) == 1 if read.kind == "number" and whole(values) and len(values) > 1 else np.zeros(1)
+    # Ids of sites or patients come again; one that counts up tells nothing but how the table was sorted.
+    counted = ID.fullmatch(name) and steps.mean() > 0.5 and (np.diff(values) > 0).all()
+    if counted or name.startswith("Unnamed: ") and read.kind == "number" and (steps.mean() > 0.5 or are_places(values)):
+        return "the numbers of the rows"
+    own = values[train & ~gaps] if (train & ~gaps).any() else values[~gaps]
+    ends = np.nanmin(values), np.nanmax(values)
+    low, high = (written.shown_day(end) if read.kind == "date" else f"{end:,.6g}" for end in ends)
+    about = [f"{read.kind}s from {low} to {high} {read.unit}".strip()]
+    about += ["by its name an id"] * bool(ID.fullmatch(name))
+    about += ["counting the rows"] * bool(steps.all()) + [amount(gaps.sum(), "gap")] * bool(gaps.any())
+    return Column(name, read.kind, ", ".join(about), spelt=read.spelt, mean=(own.mean(),), std=(own.std() or 1.0,))
+
+
+def column_of_text(cells: pd.Series, name: str, train: np.ndarray) -> Column | str:
+    """``column_of`` for text."""
+    codes, names = classes_of(cells)
+    counts = np.bincount(codes, minlength=len(names))
+    blank = int(names[0] == "")
+    if len(names) > len(codes) / 2 or len(names) - blank > max(FEW, counts[blank:].sum() / 2):
+        return f"text of {len(names) - blank:,} different values"
+    kept = np.sort(np.argsort(-counts, kind="stable")[: len(names) if len(names) <= MOST_VALUES else MOST_VALUES - 1])
+    rest = len(kept) < len(names)
+    shares = np.bincount(codes[train], minlength=len(names)) / train.sum()
+    mean = [*shares[kept], *[1 - shares[kept].sum()] * rest]
+    std = [np.sqrt(share * (1 - share)) or 1.0 for share in np.clip(mean, 0, 1)]
+    shown = ", ".join(names[i] or "(blank)" for i in kept[:5]) + ", ..." * (len(names) > 5)
+    about = f"text of {len(names)} values ({shown})" + f", the {len(names) - len(kept)} rarest as one" * rest
+    about += f", {apart}" if (apart := spelt_apart(names)) else ""
+    if blank and len(names) > 2 and counts[1:].max() == 1:
+        about += ", each in one row: fill the blank cells, where they mean the one above"
+    return Column(name, "text", about, tuple(names[i] for i in kept), rest, mean=tuple(mean), std=tuple(std))
+
+
+def targets_of(
+    cells: pd.Series, spelt: Spelling, place: str, task: str | None, doubts: MutableMapping[str, str], few: bool = False
+) -> tuple[np.ndarray, tuple[str, ...] | None, str]:
+    """Classes int64 (N,), -1 for a gap, and their names; or numbers to regress on, NaN for a gap, None, and their
+    unit. doubts: gets numbers that perhaps stand for no value. few: whether it may be one value."""
+    name, where = str(cells.name), f"column {brief(str(cells.name))} of {place}"
+    answers = cells.dtype.kind == "b" or cells.dtype.kind == "O" and truths(texts_of(cells)[1])
+    if read := None if answers else measured(cells, spelt, name, place):
+        read = dated(read)
+        doubts[name], known = codes_of(cells, read, where), read.values[~np.isnan(read.values)]
+        found = np.unique(known)
+        # Whole numbers are classes, unless hardly any of them comes again; 1.0 is one to regress on, but in a column of
+        # classes.
+        named = CLASSES.search(name) and len(found) <= FEW and whole(found)
+        classes = not read.unit and (read.whole or named) and len(found) <= len(known) / 2
+        if (few or len(found) != 1) and (task == "regression" or task is None and not classes):
+            return read.values, None, "days since 1970-01-01" if read.kind == "date" else read.unit
+    elif task == "regression":
+        raise ConfigError(f"{where} is text, on which nothing regresses: leave the task out")
+    codes, names = classes_of(cells, read)
+    blank = int(names[:1] == [""])
+    codes, names = codes - blank, names[blank:]
+    if not few and len(names) > (codes >= 0).sum() / 2:
+        told = f"{where} has a class for nearly every row, such as {brief(names[0])}"
+        raise ConfigError(f"{told}: write plain numbers there, or name another target")
+    if len(names) < (1 if few else 2):
+        raise ConfigError(f"{where} has one value, {brief(''.join(names))}: predict another, as {place},COLUMN")
+    return codes.astype(np.int64), tuple(names), ""
 
 
 def truths(texts: Sequence[str]) -> list[float] | None:
@@ -69,32 +245,31 @@ def measured(cells: pd.Series, spelt: Spelling, name: str, place: str) -> Measur
         return Measured(days, "date") if dates else Measured(days, unit="days")
     if pd.api.types.is_numeric_dtype(cells):
         values = cells.to_numpy(dtype=float, na_value=np.nan)
-        # Whole numbers with a gap are floats to pandas.
-        return Measured(
-            values, whole=not pd.api.types.is_float_dtype(cells) or bool(np.isnan(values).any() and whole(values))
-        )
-    about: dict[str, Any]
-    codes, texts = texts_of(cells)
-    if answers := truths(texts):
+        gaps = bool(np.isnan(values).any())  # with which whole numbers are floats to pandas
+        return Measured(values, whole=not pd.api.types.is_float_dtype(cells) or gaps and whole(values))
+    codes, seen = texts_of(cells)
+    if answers := truths(seen):
         return Measured(np.array(answers)[codes], whole=True)
-    texts = [*map(tidy, texts)]
-    known, where = written.filled(texts), f"column {brief(name)} of {place}"
+    texts, where = [*map(tidy, seen)], f"column {brief(name)} of {place}"
+    # Among many numbers stars stand for those that are withheld; elsewhere they may be marks.
+    known = [text for text in written.filled(texts) if text.strip("*") or len(texts) <= FEW]
+
+    def of_cells(values: Iterable[float]) -> np.ndarray:
+        return np.array([*map(dict(zip(known, values, strict=True)).get, texts)], dtype=float)[codes]
+
     if read := written.settled(known, written.of_numbers(known), spelt.mark, where):
-        refuse_raised(cells, where)
-        units = {unit for _, unit in read[1]}
-        values, found = [value for value, _ in read[1]], Spelling(mark=read[0])
-        point = read[0] or "."
-        gaps = len(known) + 1 < len(texts) or bool((codes < 0).any())
+        if raised := next(filter(RAISED.search, seen), None):
+            raise ConfigError(f"{where} has {raised}, with a note or a power: write the number alone, as 12.5 or 1e4")
+        values, point = of_cells(value for value, _ in read[1]), read[0] or "."
         # Whole numbers with a gap are floats to pandas, which saves them as 1.0.
-        plain = gaps and all(text.endswith(f"{point}0") for text in known) or not any(point in text for text in known)
-        about = {"whole": plain and whole(np.array(values)), "unit": max(units, default="")}
-    elif read := written.settled(known, written.of_dates(known), spelt.dayfirst, where):
-        about, values, found = {"kind": "date"}, read[1], Spelling(dayfirst=read[0])
-    else:
+        floats = np.isnan(values).any() and all(text.endswith(f"{point}0") for text in known)
+        plain = bool(floats or not any(point in text for text in known)) and whole(values)
+        return Measured(values, "number", plain, max((unit for _, unit in read[1]), default=""), Spelling(mark=read[0]))
+    if read := written.settled(known, written.of_dates(known), spelt.dayfirst, where):
+        return Measured(of_cells(read[1]), "date", spelt=Spelling(dayfirst=read[0]))
+    if len(texts) > min(FEW, len(codes) / 2) and not written.are_seasons(known) and not written.are_codes(known):
         refuse_odd(cells, codes, texts, where)
-        return None
-    place_of = dict(zip(known, values, strict=True))
-    return Measured(np.array([place_of.get(text, np.nan) for text in texts])[codes], spelt=found, **about)
+    return None
 
 
 def dated(read: Measured) -> Measured:
@@ -114,13 +289,6 @@ def whole(values: np.ndarray) -> bool:
     return not (np.floor(values) < values).any()
 
 
-def refuse_raised(cells: pd.Series, where: str) -> None:
-    """Raise ConfigError for a raised digit behind others, which is none of the number."""
-    for text in cells.dropna().unique():
-        if isinstance(text, str) and not text.isascii() and RAISED.search(text):
-            raise ConfigError(f"{where} has {text}, with a note or a power: write the number alone, as 12.5 or 1e4")
-
-
 def codes_of(cells: pd.Series, read: Measured, where: str) -> str:
     """Numbers of a column that perhaps stand for no value, as ``codes_in`` has them. Warns of times that may be ratios.
 
@@ -128,67 +296,46 @@ def codes_of(cells: pd.Series, read: Measured, where: str) -> str:
     least of them stands for a gap.
     """
     if read.kind == "date":
-        if are_ratios(cells):
+        texts = {str(text).strip() for text in cells.dropna().unique()[:1000]}
+        named = RATIO.search(str(cells.name)) and all(re.fullmatch(r"\d+:\d+", text) for text in texts)
+        if named or 1 < len(texts) <= FEW / 2 and all(map(PARTS, texts)):  # lengths of time are more than dilutions
             told = f"{where} has {cells.dropna().iloc[0]}, which is read as a time"
             warnings.warn(f"{told}: if it is a ratio, write it as a number, such as 0.1", stacklevel=2)
         return ""
-    known = read.values[~np.isnan(read.values)]
-    if len(known):
-        refuse_nines(known, known.min(initial=np.inf, where=known > known.min()), where)
-    if len(known) and -2100 < known.min() <= known.max() <= -1800 and (text := str(cells.dropna().iloc[0]))[0] == "(":
+    years = -2100 < np.fmin.reduce(read.values, initial=inf) <= -1800 and np.nanmax(read.values) <= -1800
+    if years and (text := str(cells.dropna().iloc[0]))[0] == "(":
         raise ConfigError(f"{where} has {text}, a year or a number below zero: write it without brackets")
-    return codes_in(known)
+    return codes_in(read.values, where)
 
 
 def refuse_odd(cells: pd.Series, codes: np.ndarray, texts: list[str], where: str) -> None:
     """Raise ConfigError where nearly all of many cells are numbers, or dates, and a few are not, or the same few words
     stand in many."""
-    if (
-        len(texts) <= min(FEW, len(codes) / 2)
-        or written.are_seasons(known := written.filled(texts))
-        or written.are_codes(known)
-    ):
-        return
     filled = np.array([text.lower() not in written.GAPS for text in texts])
-    for what, is_one in (
-        ("numbers", lambda text: written.number(text, ".") or written.number(text, ",")),
-        ("dates", written.when),
-    ):
-        strange = filled & ~np.array([bool(is_one(text)) for text in texts])
+    numbers = (written.number(text, ".") or written.number(text, ",") for text in texts)
+    for what, found in (("numbers", numbers), ("dates", map(written.when, texts))):
+        strange = filled & ~np.array([*map(bool, found)])
         odd, some = strange[codes], filled[codes].sum()
         if not odd.any():
-            raise ConfigError(
-                f"{where} has {what} of several units or forms: write all alike, dates as 2024-12-31, or "
-                "remove the column"
-            )
+            told = f"{where} has {what} of several units or forms"
+            raise ConfigError(f"{told}: write all alike, dates as 2024-12-31, or remove the column")
         if odd.sum() < 0.1 * some or strange.sum() < 0.05 * filled.sum():
-            first = f"{brief(texts[codes[odd.argmax()]])} in line {cells.index[odd.argmax()]}"
-            raise ConfigError(
-                f"{where} holds {what}, but {first}: write one there, empty the cell, or remove the column"
-            )
+            told = f"{where} holds {what}, but {brief(texts[codes[odd.argmax()]])} in line {cells.index[odd.argmax()]}"
+            raise ConfigError(f"{told}: write one there, empty the cell, or remove the column")
 
 
-def classes_of(cells: pd.Series) -> tuple[np.ndarray, list[str]]:
-    """Which value each cell of text has, int64 (N,), and the values, sorted."""
+def classes_of(cells: pd.Series, read: Measured | None = None) -> tuple[np.ndarray, list[str]]:
+    """Which value each cell has, int64 (N,), and the values, sorted, "" for gaps first. read: the numbers of the cells,
+    by which these are sorted then. Digits keep their form, in which 007 is not 7 and long ids differ."""
     codes, texts = texts_of(cells)
-    texts = ["" if text in written.BLANKS else text for text in texts]
-    names = sorted({texts[code] for code in np.unique(codes)})
-    place = {name: i for i, name in enumerate(names)}
-    return np.array([place.get(text, -1) for text in texts])[codes], names
-
-
-def numbered(cells: pd.Series, read: Measured) -> tuple[np.ndarray, list[str]]:
-    """``classes_of`` for numbers, -1 for a gap, in their order. Digits keep their form, in which 007 is not 7 and long
-    ids differ."""
-    codes, texts = texts_of(cells)
-    used, first = np.unique(codes, return_index=True)
-    found = {}
-    for code, value in zip(used.tolist(), read.values[first].tolist(), strict=True):
-        if not np.isnan(value):
-            plain = read.kind == "number" and not read.unit and not texts[code].isdecimal()
-            found[code] = (value, f"{value:.15g}" if plain else texts[code])
-    place = {name: i for i, (_, name) in enumerate(sorted({*found.values()}))}
-    return np.array([place.get(found.get(code, (0, ""))[1], -1) for code in range(len(texts))])[codes], [*place]
+    values, plain = np.full(len(texts), np.nan), read and read.kind == "number" and not read.unit
+    values[codes] = read.values if read else 0
+    keys = []
+    for value, text in zip(values.tolist(), texts, strict=True):
+        name = f"{value:.15g}" if plain and not text.isdecimal() else text
+        keys.append((-inf, "") if isnan(value) or text in written.BLANKS else (value, name))
+    place = {name: i for i, (_, name) in enumerate(sorted({keys[code] for code in pd.unique(codes)}))}
+    return np.array([place.get(name, -1) for _, name in keys])[codes], [*place]
 
 
 def are_places(values: np.ndarray) -> bool:
@@ -205,54 +352,3 @@ def spelt_apart(names: Iterable[str]) -> str:
         spellings.setdefault(same(name), []).append(name)
     found = [" and ".join(each) for key, each in spellings.items() if key and len(each) > 1]
     return f"{'; '.join(found[:3])} apart" if found else ""
-
-
-def spread(frame: pd.DataFrame) -> pd.DataFrame:
-    """With a column for each entry of cells that hold several: "place.lat" of records, "embedding.0" where each cell
-    has as many numbers."""
-    parts = []
-    for name, cells in frame.items():
-        held, own = cells.dropna() if cells.dtype == object else cells[:0], None
-        if len(held) and all(isinstance(cell, Mapping) for cell in held):
-            own = spread(pd.DataFrame([*held], index=held.index))
-        elif len(held) and isinstance(held.iloc[0], list | np.ndarray):
-            with suppress(TypeError, ValueError):  # texts, or another number in each
-                own = pd.DataFrame(np.array([*held], dtype=float), index=held.index)
-        parts.append(cells if own is None else own.reindex(frame.index).rename(columns=f"{name}.{{}}".format))
-    return frame if all(part.ndim == 1 for part in parts) else pd.concat(parts, axis=1)
-
-
-def frame_of(rows: Any, names: Sequence[str]) -> tuple[pd.DataFrame, bool]:
-    """Rows as a frame, and whether they know the names of their columns: a frame of any library, columns by name, rows
-    that know their names, or just cells in the order of ``names``. Raises ConfigError for anything else."""
-    if isinstance(rows, np.ndarray | np.void) and rows.dtype.names:
-        return pd.DataFrame(np.atleast_1d(rows)), True
-    rows = by_name(rows.to_pandas() if hasattr(rows, "to_pandas") else rows, names)
-    rows = [by_name(row, names) for row in rows] if isinstance(rows, list | tuple) else rows
-    if isinstance(rows, Mapping):
-        rows = [rows] if all(np.ndim(value) == 0 for value in rows.values()) else dict(rows)
-    try:
-        if isinstance(rows, pd.DataFrame | dict) or len(rows) and isinstance(rows[0], Mapping):
-            return pd.DataFrame(rows), True
-        cells = np.asarray(rows)
-        if cells.dtype.kind in "US":
-            cells = np.asarray(rows, dtype=object)  # a number beside texts stays one, whose point is decimal
-        return pd.DataFrame(np.atleast_2d(cells) if len(cells) else None, columns=names), False
-    except (TypeError, ValueError):
-        shown = f"{len(names)} columns ({brief(', '.join(names), 200)})"
-        raise ConfigError(f"these are no rows of {shown}: give a DataFrame, a dict or a file") from None
-
-
-def by_name(row: Any, names: Sequence[str]) -> Any:
-    """The cells of a row by name where it knows names, as one of a frame, of ``itertuples`` or of a database does.
-    names: of the table's columns, one of which ``itertuples`` may not have told."""
-    if isinstance(row, pd.Series):
-        return row.to_dict()
-    if hasattr(row, "_asdict"):
-        told = {name: cell for name, cell in row._asdict().items() if name != "Index" or name in names}
-        # In another order, one of the table's columns gets no cell, which is refused later.
-        places = dict(enumerate(names))
-        return {places.get(i, name) if RENAMED(name) else name: cell for i, (name, cell) in enumerate(told.items())}
-    if hasattr(row, "keys") and not isinstance(row, Mapping | pd.DataFrame):
-        return {name: row[name] for name in row.keys()}
-    return row

@@ -1,9 +1,7 @@
 """The text of a file, in whatever letters and packing it was saved."""
 
 import bz2
-import codecs
 import gzip
-import io
 import lzma
 import re
 import zipfile
@@ -11,17 +9,14 @@ from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from itertools import combinations
 from pathlib import Path
-from typing import IO
 
 from charset_normalizer import from_bytes
 
 from aldsgd.support.errors import ConfigError, brief, one_line, plain
 
 PACKED: dict[bytes, Callable] = {b"\x1f\x8b": gzip.open, b"BZh": bz2.open, b"\xfd7zXZ": lzma.open}
-MARKS = {
-    codecs.BOM_UTF32_LE: "utf-32", codecs.BOM_UTF32_BE: "utf-32", codecs.BOM_UTF16_LE: "utf-16",
-    codecs.BOM_UTF16_BE: "utf-16",
-}  # fmt: skip
+#: How texts begin that say that their letters have 32 bits, or 16.
+MARKS = {"\ufeff".encode(f"utf-{bits}-{order}"): f"utf-{bits}" for bits in (32, 16) for order in ("le", "be")}
 #: Encodings of Chinese, Japanese and Korean from before UTF-8.
 ASIAN = ["cp932", "gb18030", "big5", "cp949", "euc_jp"]
 #: Windows' code pages: the letters beside a to z of some languages of each, and where some of them never stand.
@@ -47,32 +42,31 @@ def reading(path: Path) -> Iterator[None]:
         raise ConfigError(f"{plain(str(path))} cannot be read ({reason}): name a whole file, such as a CSV") from None
 
 
-def opened(path: Path) -> IO[bytes]:
-    """The bytes of a file, unpacked by what it begins with."""
-    if path.exists() and not path.is_file():  # a pipe or a device might never end
-        raise OSError("it is not a file")
-    with open(path, "rb") as file:
-        start = file.read(8)
-    if start.startswith(b"PK\3\4"):
-        with zipfile.ZipFile(path) as packed:
-            names = [name for name in packed.namelist() if not name.startswith("__MACOSX") and name[-1] != "/"]
-            if not {"[Content_Types].xml", "mimetype"} & set(names):  # no workbook
-                if len(names) != 1:
-                    raise ConfigError(f"{path} holds {len(names)} files: unpack it, and name one")
-                return io.BytesIO(packed.read(names[0]))
-    return next((unpack for mark, unpack in PACKED.items() if start.startswith(mark)), open)(path, "rb")
+def content_of(path: Path, most: int = -1) -> bytes:
+    """The bytes of a file, or at ``most`` so many, unpacked by what it begins with. Raises ConfigError."""
+    with reading(path):
+        if path.exists() and not path.is_file():  # a pipe or a device might never end
+            raise OSError("it is not a file")
+        with open(path, "rb") as file:
+            start = file.read(8)
+        if start.startswith(b"PK\3\4"):
+            with zipfile.ZipFile(path) as packed:
+                names = [name for name in packed.namelist() if not name.startswith("__MACOSX") and name[-1] != "/"]
+                if not {"[Content_Types].xml", "mimetype"} & set(names):  # no workbook
+                    if len(names) != 1:
+                        raise ConfigError(f"{path} holds {len(names)} files: unpack it, and name one")
+                    return packed.open(names[0]).read(most)
+        with next((unpack for mark, unpack in PACKED.items() if start.startswith(mark)), open)(path, "rb") as file:
+            return file.read(most)
 
 
-def text_of(path: Path) -> tuple[str, tuple[str, ...]]:
+def text_of(content: bytes, path: Path) -> tuple[str, tuple[str, ...]]:
     """The text of a file in whatever letters, and what to say of it. Raises ConfigError for what is no text."""
-    with opened(path) as file:
-        content = file.read()
     encoding = next((encoding for mark, encoding in MARKS.items() if content.startswith(mark)), "utf-8-sig")
     notes: tuple[str, ...] = ()
     zeros = [content[place : 2**16 : 2].count(0) for place in (0, 1)] if encoding == "utf-8-sig" else [0, 0]
-    if max(zeros) > min(len(content), 2**16) / 50 and not min(
-        zeros
-    ):  # blanks, line ends and Latin letters have one each
+    # Blanks, line ends and Latin letters have one each.
+    if max(zeros) > min(len(content), 2**16) / 50 and not min(zeros):
         encoding = "utf-16-be" if zeros[0] else "utf-16-le"
     try:
         text = content.decode(encoding)
@@ -96,16 +90,10 @@ def of_page(content: bytes, path: Path) -> tuple[str, tuple[str, ...]]:
         table = {0xDC00 + i: bytes([i]).decode(page, "replace") for i in range(128, 256)}
         read = " ".join(words).translate(table)
         letters = {*re.findall(r"(?![a-z–—’µªº])(?:[^\W\d_]|\ufffd|(?<=[a-z])\S(?=[a-z]))", read.lower())}
-        some = (
-            count
-            for count in range(1, 6)
-            for each in combinations(languages.split(), count)
-            if letters <= {*"".join(each)}
-        )
-        if fewest := next(some, 0):
-            ways.append(
-                (fewest, bool(re.search(never, read.lower())), f"Windows-{page[2:]}, as in {brief(read)}", table)
-            )
+        groups = (each for count in range(1, 6) for each in combinations(languages.split(), count))
+        if fewest := next((len(each) for each in groups if letters <= {*"".join(each)}), 0):
+            odd = bool(re.search(never, read.lower()))
+            ways.append((fewest, odd, f"Windows-{page[2:]}, as in {brief(read)}", table))
     ways = [way for way in ways if way[:2] == min(each[:2] for each in ways)]
     # Words of other alphabets have no letter from a to z.
     if not ways or sum(len(word) > 1 and not re.search("[a-zA-Z]", word) for word in words) > len(words) / 2:

@@ -1,42 +1,28 @@
-"""Graphs in files, as users, networkx and public collections write them: a format of networkx, or rows in one of the
-layouts of ``aldsgd.files.graph_layouts``. Read whole, or refused in a sentence."""
+"""Graphs in files, as users, networkx and public collections write them: GML, GraphML, GEXF, Pajek, JSON, Matrix Market
+and the like, or rows in a layout of ``aldsgd.files.graph_layouts``. Read whole, or refused in a sentence."""
 
-import ast
 import csv
+import io
 import json
 import re
 import warnings
-from itertools import chain
+from collections.abc import Callable
 from pathlib import Path
+from xml.etree import ElementTree
 
-from aldsgd.files.encodings import opened, reading, text_of
-from aldsgd.files.graph_formats import read_format
+import networkx as nx
+
+from aldsgd.files import table_formats
+from aldsgd.files.cells import Asked, same
+from aldsgd.files.encodings import content_of, text_of
 from aldsgd.files.graph_layouts import read_table
-from aldsgd.files.graph_reading import of_graph, said
-from aldsgd.files.graph_table import NoLinkError, Table
-from aldsgd.files.graph_words import ends_of
-from aldsgd.files.table_formats import FORMATS as OF_TABLES
-from aldsgd.files.table_formats import read_cells
-from aldsgd.files.text_rows import DRAWN, SEPARATORS, cut, joined, lines_of, split
-from aldsgd.graphs.matchings import MOST_EDGES, Edge, edge_count
-from aldsgd.support.errors import ConfigError, brief, one_line, package, plain
+from aldsgd.files.graph_reading import NONE, Link, Reading, graph_of
+from aldsgd.files.graph_table import NoLinkError, table_of
+from aldsgd.files.text_rows import SEPARATORS
+from aldsgd.graphs.matchings import MOST_EDGES, Edge, edge_count, worker_count
+from aldsgd.support.errors import ConfigError, brief, one_line, plain
 
 MOST_BYTES = 32 * MOST_EDGES
-#: A comment: what follows such a mark at the start of a line or after a blank, unless it numbers something ("Pump #2");
-#: and a link that is commented out.
-COMMENT = re.compile(r"^\s*%.*|^\s*(?:#|//)[\d\s,;|.]+$|(?:^|\s)(?:#|//)(?!\d).*|^([\d\s,;|.]+)(?:#|//).*")
-#: Names of columns with commas, as messages ask for them, whatever separates the cells below.
-HEADING = re.compile(r"[^\W\d]\w*(?:,[^\W\d]\w*)+")
-#: What stands behind a neighbour for its weight, as in "b:2" and "b (2)".
-WEIGHT = r"(?<!\s)\s*[:=(]\s*[-+]?(?:\d+(?:\.\d*)?|\.\d+)(?:e[-+]?\d+)?\)?(?=[\s,;|]|$)"
-#: Lines that by their signs hold a worker and what it is linked to: neighbours that each have a weight, neighbours
-#: behind a colon or in brackets, and another worker behind an arrow or a dash.
-WEIGHED = re.compile(rf"([^\s:=,;|()]+)(?:\s*:(?=\s|$)|[\s,;|]|$)((?:[\s,;|]*[^\s:=,;|()]+{WEIGHT})*)[\s,;|]*", re.I)
-LIST = re.compile(
-    r"(?!\d+:\d\d(?::\d\d)?\s+\S)([^\s:,;|]+|[^:,;|\t]*[^:,;|\s](?=\s*:(?:\s|$)))"
-    r"(?:\s*:|(?=\s+[\[({][^\[\](){}]*[\])}][,;]?$))([^:]*)"
-)
-ARROW = re.compile(r"([^\s,;|]+?)(?:\s*(?:<?[-=]{1,9}>|--|[→↔])\s*|\s+[-–—]\s+|(?<=\d)-(?=\d+$))((?:(?!--|->|[→↔]).)+)")
 
 
 def read_edges(path: str | Path) -> tuple[int | None, dict[int, Edge], tuple[str, ...]]:
@@ -47,9 +33,11 @@ def read_edges(path: str | Path) -> tuple[int | None, dict[int, Edge], tuple[str
     Raises ConfigError for a file that cannot be read, or holds no graph.
     """
     shown, text = plain(str(path)), _text(Path(path))
+    read = next((FORMATS[form] for form in FORMATS if re.search(form, text[:10_000], re.I | re.M)), None)
     try:
-        graph = read_format(text)
-        n, edges, names, notes, *_ = read_table(_table(text, shown)) if graph is None else of_graph(graph)
+        if isinstance(read, str):
+            raise ValueError(read)
+        n, edges, names, notes, *_ = read and read(text) or read_table(table_of(text, shown))
     except ConfigError:
         raise
     except (NoLinkError, csv.Error) as error:
@@ -61,85 +49,193 @@ def read_edges(path: str | Path) -> tuple[int | None, dict[int, Edge], tuple[str
     edge_count(len(edges))
     if n is None and not edges:
         raise ConfigError(f"the edge list {shown} is empty: write 'i j' lines, or 'n COUNT' for no edges")
-    for note in notes:
+    for note in filter(None, notes):
         warnings.warn(f"the graph's file: {note}", stacklevel=3)
     return n, edges, names
 
 
 def _text(path: Path) -> str:
     """The text of a file; a table in another format as CSV."""
-    with reading(path), opened(path) as file:
-        content = file.read(MOST_BYTES + 1)
+    content = content_of(path, MOST_BYTES + 1)
     if len(content) > MOST_BYTES:
         raise ConfigError(f"{path} is too large: {MOST_BYTES // 2**20} MB and {MOST_EDGES} edges are meant to work")
-    if content.startswith(tuple(OF_TABLES)):
-        frame = read_cells(path).frame
-        names = ["" if name.startswith("Unnamed: ") else name for name in frame.columns]
-        return frame.to_csv(index=False, header=names if names[0] != "column 1" else False)
-    with reading(path):
-        return text_of(path)[0]
+    if not content.startswith(tuple(table_formats.FORMATS)):
+        return text_of(content, path)[0]
+    frame = table_formats.read_cells(path, {}, Asked()).frame
+    names = ["" if name.startswith("Unnamed: ") else name for name in frame.columns]
+    return frame.to_csv(index=False, header=names if names[0] != "column 1" else False)
 
 
-def _table(text: str, shown: str) -> Table:
-    """The rows of a text; a list as Python or JSON writes it has its items as rows."""
-    edge_count(text.count("\n") // 2)  # a link has a row, or one for each direction
-    if text.lstrip().startswith("["):
-        try:
-            items = json.loads(text)
-        except ValueError:
-            items = ast.literal_eval(text.strip())
-        frame = package("pandas", "a list of links").DataFrame(items, dtype=object)
-        text = frame.to_csv(sep="\t", index=False, header=isinstance(items[0], dict))
-    # What networkx writes of an edge's data is one cell.
-    text = re.sub(r"\{(?:[^{}\n]*:[^{}\n]*)?\}", lambda data: re.sub(r"[\s:,;|\"]", "", data[0]), text)
-    text = re.sub(r"^\s*\((.*)\)\s*$", r"\1", text, flags=re.M)  # printed pairs
-    signless, lists, notes = _by_signs([COMMENT.sub(r"\1", line) for line in text.split("\n")])
-    spaced, separator, *_ = cut("\n".join(signless), words=True)
-    lines = lines_of(joined(spaced, separator, shown))
-    if separator == "\t":  # some lines of numbers may have been typed with blanks, or cut where they have none
-        typed = re.compile(r"\s*\d+( +\d+)+\s*" if "\t" in text else r"[\d.\s]+").fullmatch
-        lines = ((number, re.sub(" +", "\t", line.strip(" ")) if typed(line) else line) for number, line in lines)
-    rows = ((number, split([line], separator)[0]) for number, line in lines if line.strip(DRAWN))
-    return Table(shown, [(number, row) for number, row in rows if any(row)], lists=lists, notes=notes)
+def _of_networkx(graph: nx.Graph) -> Reading:
+    return graph_of(graph.nodes, [*graph.edges(data=True)], graph.is_directed())
 
 
-def _by_signs(lines: list[str]) -> tuple[list[str], bool, tuple[str, ...]]:
-    """The same lines, or, where signs tell in each what a worker is linked to, without these signs and weights; whether
-    that is a list of its neighbours; and what is said of the weights."""
-    rows = {i: line.strip() for i, line in enumerate(lines) if line.strip()}
-    first, above = next(iter(rows.items()), (0, ""))
-    named = HEADING.fullmatch(above) is not None
-    text = "".join(line for i, line in rows.items() if i > first or not named)
-    mark = next((mark for mark in SEPARATORS if mark in text), " ")
-    if named and "," not in text:
-        lines[first] = above.replace(",", mark)
-    headed = named and ends_of(above.split(","))[1]
-    if headed or re.fullmatch(r"n\s+\d+", above):
-        del rows[first]
-    for form in (WEIGHED, LIST, ARROW):
-        if not all(map(form.fullmatch, rows.values())):
-            continue
-        found = {i: form.fullmatch(line) for i, line in rows.items()}
-        pairs = {i: (match[1].strip(" \"'"), match[2].strip()) for i, match in found.items() if match}
-        if not any(near for _, near in pairs.values()):
-            continue
-        if form is LIST:  # as Python has them, too: in brackets and quotes
-            bare = {i: re.sub(r"^[\[({]|[\])}][,;]?$", "", near) for i, (_, near) in pairs.items()}
-            pairs = {i: (pairs[i][0], re.sub(r"(?<!\w)'([^']*)'(?!\w)", r'"\1"', near)) for i, near in bare.items()}
-        weights: set[str] = set()
-        if form is WEIGHED:
-            weights = {weight for _, near in pairs.values() for weight in re.findall(WEIGHT, near, re.I)}
-            pairs = {i: (worker, re.sub(WEIGHT, "", near, flags=re.I)) for i, (worker, near) in pairs.items()}
-            near = [re.split(r"[\s,;|]+", others) for _, others in pairs.values()]
-            clear = any(re.match(r"[^\s,;|(]+:", line) for line in rows.values()) or "(" not in "".join(weights)
-            if not (clear and max(map(len, near)) > 1) and {worker for worker, _ in pairs.values()}.isdisjoint(
-                chain.from_iterable(near)
-            ):
-                continue  # "gate host:80" has a name with a colon, and "hub Pump(1) Pump(2)" has two with brackets
-        told = {
-            i: f'"{worker}"{mark}{near}' if " " in worker else worker + mark + near
-            for i, (worker, near) in pairs.items()
-        }
-        lists = form is not ARROW and not headed
-        return [told.get(i, line) for i, line in enumerate(lines)], lists, said(weights=weights)
-    return lines, False, ()
+def _of_matrix(text: str) -> Reading:
+    """A square matrix, whose entries off the diagonal are edges."""
+    from scipy.io import mmread
+    from scipy.sparse import coo_array
+
+    graph = nx.from_scipy_sparse_array(coo_array(mmread(io.BytesIO(text.encode()))), create_using=nx.DiGraph)
+    return graph_of(graph, [(a, b, data) for a, b, data in graph.edges(data=True) if a != b and data["weight"]], True)
+
+
+def _of_gml(text: str) -> Reading:
+    """By the labels of its nodes, which networkx takes for their names; by their ids where not all have their own."""
+    text = re.sub(r"^\s*multigraph\s+\d", "", text, flags=re.M)
+    text = re.sub(
+        r"^(\s*\w+\s+)(\d[\d.]*[a-df-z]\w*|[-+]?inf|nan)\s*$", r'\1"\2"', text, flags=re.M | re.I
+    )  # 10G has no quotes
+    # Not all say so whose links are there in both directions.
+    text = re.sub(r"^\s*graph\s*\[", "graph [\n multigraph 1\n", text, count=1, flags=re.M | re.I)
+    try:
+        return _of_networkx(nx.parse_gml(text))
+    except nx.NetworkXError:
+        return _of_networkx(nx.parse_gml(text, label="id"))
+
+
+def _of_xml(text: str) -> Reading:
+    """GraphML and GEXF of any version: nodes and edges, with what their attributes and the elements in them say."""
+    root = ElementTree.fromstring(text.lstrip())
+    for part in root.iter():
+        part.tag = part.tag.rpartition("}")[2]
+    keys = {key.get("id"): key.get("attr.name") or key.get("title") for key in root.iter() if key.get("id")}
+
+    def told(part: ElementTree.Element) -> dict[str, str | None]:
+        own = {keys.get(each.get("key", each.get("for"))): each.get("value", each.text) for each in part.iter()}
+        label = part.find(".//NodeLabel")  # of yEd
+        return {"label": label.text} if label is not None else part.attrib | {key: own[key] for key in own if key}
+
+    nodes, links = {node.get("id"): node for node in root.iter("node")}, [*root.iter("edge")]
+    if within := sum(len([*node.iter("node")]) - 1 for node in nodes.values()):
+        raise ValueError(f"of {len(nodes)} workers and {len(links)} links {within} stand within another worker")
+    usual = {graph.get("edgedefault", graph.get("defaultedgetype")) for graph in root.iter("graph")}
+    ends = [(link.get("source"), link.get("target"), told(link)) for link in links]
+    return graph_of({name: told(node) for name, node in nodes.items()}, ends, "directed" in usual)
+
+
+def _of_json(text: str) -> Reading:
+    """Nodes and links, whose ends are ids or names of nodes, or their places; or the neighbours of each by its name."""
+    found = json.loads(text)
+    if "adjacency" in found:
+        return _of_networkx(nx.adjacency_graph(found))
+    for part in ("elements", "graph"):  # of Cytoscape, and of JSON Graph Format
+        found = found[part] if isinstance(found.get(part), dict) and "nodes" in found[part] else found
+    nodes, links = found.get("nodes"), found.get("links", found.get("edges"))
+    if nodes is None and links is None:
+        return _of_names(found)
+    if nodes is None or links is None:
+        raise ValueError("it needs both nodes and links")
+    nodes, links = ([*map(_fields, several)] for several in (nodes, links))
+    links = [
+        (str(link.get("source", link.get("from"))), str(link.get("target", link.get("to"))), link) for link in links
+    ]
+    for key in ("id", "key", "name", "label", None):
+        named = {str(i if key is None else node.get(key)): node for i, node in enumerate(nodes)}
+        if len(named) == len(nodes) and all(a in named and b in named for a, b, _ in links):
+            break
+    return graph_of(named, links, bool(found.get("directed")))
+
+
+def _fields(item: object) -> dict:
+    """What a node or a link says; without names a node is its id, and a link its ends and weight."""
+    if isinstance(item, dict):
+        return item.get("data", item)
+    return dict(zip(("source", "target", "weight"), item, strict=False)) if isinstance(item, list) else {"id": item}
+
+
+def _of_names(found: dict) -> Reading:
+    """The neighbours of each worker by its name: one, a list, or each with what its link weighs, 0 for none."""
+    names, links = {same(name): name for name in found}, []  # "Gate" and "gate" are one
+    odd = ValueError("it has neither nodes and links nor the neighbours of each worker")
+    for name, near in found.items():
+        others = near if isinstance(near, list) else [near]
+        for other, weight in near.items() if isinstance(near, dict) else [(other, 1) for other in others]:
+            if isinstance(other, dict | list) or isinstance(weight, list):
+                raise odd
+            if None not in (other, weight) and str(weight).lower() not in NONE:
+                links.append((names[same(name)], names.setdefault(same(str(other)), str(other)), {"weight": weight}))
+    if len(found) > 1 and {*map(same, found)}.isdisjoint(same(other) for _, other, _ in links):
+        raise odd
+    return graph_of(names.values(), links)
+
+
+def _of_pajek(text: str) -> Reading:
+    """Vertices, and sections of links, of neighbours or of a matrix, of which networkx reads a single one of links."""
+    names: dict[int, str] = {}
+    links: list[Link] = []
+    count, others = 0, 0
+    for section in re.split(r"^\s*\*+", re.sub(r"^\s*%.*", "", text, flags=re.M), flags=re.M)[1:]:
+        (title, *said), *rows = (line.split() for line in section.split("\n") if line.strip())
+        kind = title.strip("*:").lower()
+        if kind == "vertices" and not count:
+            # Of two kinds of vertices, the first has the rows of a matrix, and the others have its columns.
+            count, others = worker_count(int(said[0])), int(said[1]) if said[1:] and said[1].isdecimal() else 0
+            named = re.findall(r'\n\s*(\d+)[ \t]+(?:"(.*?)"|(\S+))', section)
+            names = {int(number): quoted or bare for number, quoted, bare in named}
+        elif kind == "matrix":
+            entries = ((i, j) for i, row in enumerate(rows, 1) for j, word in enumerate(row, 1 + others) if float(word))
+            links += [(i, j, {}) for i, j in entries if i != j]
+        elif kind in ("edges", "arcs", "edgeslist", "arcslist"):
+            last, weight = (None, 2) if kind.endswith("list") else (2, 3)
+            own = [(int(row[0]), int(other), {"weight": row[2:weight]}) for row in rows for other in row[1:last]]
+            links += own + [(b, a, data) for a, b, data in own if kind.startswith("edges") and a != b]
+        elif kind != "network":
+            raise ValueError(f"it has several graphs, or a section that is not read, *{title}")
+    if len({*names.values()}) == count:
+        return graph_of(names.values(), [(names.get(a), names.get(b), data) for a, b, data in links], True)
+    return graph_of(
+        names if len(names) == count else range(1, count + 1), links, True
+    )  # not all have a line of their own
+
+
+def _of_dimacs(text: str) -> Reading:
+    """A letter tells what a line is: p of the problem, with the number of nodes; e or a of a link; c of a comment."""
+    rows = [line.split() for line in text.splitlines() if line.strip() and not line.startswith("c")]
+    if odd := {row[0] for row in rows} - {*"pnea"}:
+        raise ValueError(f"lines that begin with {min(odd)} are not read")
+    links = [(int(row[1]), int(row[2]), {"weight": row[3:]}) for row in rows if row[0] in "ea"]
+    return graph_of(range(1, 1 + worker_count(next(int(row[2]) for row in rows if row[0] == "p"))), links)
+
+
+def _of_metis(text: str) -> Reading | None:
+    """How many workers and links there are, and which weights; then the neighbours of each, perhaps none, among whose
+    neighbours it is in turn. None for other numbers."""
+    (count, links, *form), *lines = (line.split() for line in text.split("\n") if not line.startswith("%"))
+    n, kinds = int(count), f"{form[0] if form else 0:0>3}"
+    if any(lines[n:]) or n > MOST_EDGES or len(kinds) > 3:
+        return None
+    own = (kinds[0] == "1") + (kinds[1] == "1") * int(form[1] if len(form) > 1 else 1)  # the worker's size and weights
+    near = [{*words[own :: 1 + (kinds[2] == "1")]} for words in lines[:n]]
+    pairs = {(str(i), j) for i, others in enumerate(near, start=1) for j in others}
+    if not 0 < len(pairs) == 2 * int(links) or any((j, i) not in pairs or i == j for i, j in pairs):
+        return None
+    return graph_of(range(1, n + 1), [(int(i), int(j), {}) for i, j in pairs])
+
+
+def _of_adjacency(text: str) -> Reading:
+    """A worker and its neighbours a line, or a neighbour a line with its data."""
+    lines = [line for line in text.split("\n") if not line.startswith("#")]
+    read = nx.parse_multiline_adjlist if any(line.endswith("}") for line in lines) else nx.parse_adjlist
+    return _of_networkx(read(iter(lines), delimiter=next((mark for mark in SEPARATORS if mark in text), None)))
+
+
+#: How files of other formats look, and what reads them, or what to do instead.
+FORMATS: dict[str, Callable[[str], Reading | None] | str] = {
+    r"\A\s*%%matrixmarket": _of_matrix,
+    r"\A\s*(?:<[^\n]*\bsparse (?:array|matrix)\b|\(\d+, \d+\)[ \t]+[-\d])": (
+        "a printed sparse matrix may lack lines; scipy.io.mmwrite writes all"
+    ),
+    r"\A(?:\d+[ \t]+[^\d\s#][^\n]*\n)+#[ \t]*\n": "TGF is not read; yEd saves GraphML, too",
+    r"\A\s*<": _of_xml,
+    r"\A\s*\{": _of_json,
+    r"^\s*\*vertices": _of_pajek,
+    r"\A>>graph6<<": lambda text: _of_networkx(nx.from_graph6_bytes(text.strip().encode())),
+    r"\A>>sparse6<<": lambda text: _of_networkx(nx.from_sparse6_bytes(text.strip().encode())),
+    r"^\s*graph\s*\[": _of_gml,
+    r"^\s*(?:strict\s+)?(?:di)?graph\b[^\n]*\{": "DOT is not read; Graphviz's gv2gml makes GML of it",
+    r"\A\s*dl\s+(?:n|nr|nm|format)\s*=": "UCINET's DL is not read; keep only the links or the matrix below DATA",
+    r"^mpc\.\w+\s*=": "cases of MATPOWER are not read; keep the first two columns of mpc.branch",
+    r"^# GMT ": _of_adjacency,
+    r"^p\s+\w+\s+\d+\s+\d+\s*$": _of_dimacs,
+    r"\A(?:%.*\n)*[ \t]*[1-9]\d*[ \t]+\d+(?:[ \t]+[01]{1,3}(?:[ \t]+\d)?)?[ \t]*\n": _of_metis,
+}

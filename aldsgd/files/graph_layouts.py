@@ -2,20 +2,25 @@
 several the user is asked."""
 
 import re
-from collections.abc import Callable, Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import replace
+from itertools import chain
 
-from aldsgd.files.cells import GAPS, is_date, same
-from aldsgd.files.graph_matrix import read_matrix
-from aldsgd.files.graph_reading import ONE_WAY, Reading, of_graph, once, said
+import numpy as np
+
+from aldsgd.files import graph_reading as said
+from aldsgd.files.cells import GAPS, is_date, number, same
+from aldsgd.files.graph_reading import FLAGS, LINK, NONE, ZERO, Reading, ends_of, graph_of, is_name, worker_number
 from aldsgd.files.graph_table import NEAR, PAIR, NoLinkError, Row, Table
-from aldsgd.files.graph_words import FLAGS, LINK, NONE, ZERO, ends_of, is_name, is_of_end, worker_number
 from aldsgd.files.headings import counts_up
-from aldsgd.graphs.matchings import Edge, is_number
-from aldsgd.support.errors import ConfigError, amount, brief, package
+from aldsgd.graphs.matchings import MOST_WORKERS, Edge, is_number
+from aldsgd.support.errors import ConfigError, amount, brief
 
 ARROWS = frozenset("-- -> --> <-> => → ↔".split())
 WRITE_ENDS = "write 'source' and 'target' above the two that hold the ends of a link"
+#: What entries mean, beside numbers; and letters, where names above and beside a matrix tell that it is one.
+MARKS = dict.fromkeys(NONE | GAPS | {"inf", "infinity", "∞"}, 0.0) | dict.fromkeys(LINK | {"✓", "✔"}, 1.0)
+LETTERS = {"x": 1.0, "y": 1.0, "t": 1.0, "n": 0.0, "f": 0.0}
 
 
 def read_table(table: Table) -> Reading:
@@ -27,7 +32,8 @@ def read_table(table: Table) -> Reading:
     found: list[Reading] = []
     asked: list[ConfigError] = []
     odd = [NoLinkError(table.rows[0][0])]
-    for layout in (neighbours,) if table.lists else LAYOUTS:
+    # Those that say more of the same rows stand first, and ask in their words.
+    for layout in [neighbours] if table.lists else [neighbours, matrix, counted, ends_in_rows, numbered, kinds, links]:
         try:
             found += filter(None, [layout(table)])
         except NoLinkError as error:
@@ -58,9 +64,8 @@ def _below_titles(table: Table) -> Table:
             titles = i  # which stands above each part where files were joined
             rows = rows[: i + 1] + [row for row in rows[i + 1 :] if row[1] != words]
             break
-    if table.lists:  # where a worker without neighbours stands alone
-        titles = 0
-    notes = table.notes + said(f"{amount(titles, 'line')} above the links left out" if titles else "")
+    titles = 0 if table.lists else titles  # where a worker without neighbours stands alone
+    notes = *table.notes, f"{amount(titles, 'line')} above the links left out" * (titles > 0)
     return replace(table, n=n, rows=rows[titles:], notes=notes)
 
 
@@ -72,7 +77,7 @@ def neighbours(table: Table) -> Reading | None:
     if not rows or not told and max(widths) < 3:
         return None
     names: dict[str | int | None, str] = {}  # as first written; "Gate" and "gate" are one
-    pairs: dict[tuple[str, str], None] = {}  # in their order
+    ends: list[said.Link] = []
     numbers, twice = worker_number(rows[0][1][0]) is not None, 0
     place: dict[str, int] = {}
     for line, words in rows:
@@ -85,10 +90,11 @@ def neighbours(table: Table) -> Reading | None:
         )
         place.setdefault(worker, line)
         twice = twice or line * (len({*others}) < len(others))
-        pairs |= dict.fromkeys((worker, other) for other in others)
+        ends += [(worker, other, {}) for other in others]
 
     if not numbers and table.n not in (None, len(names)):  # some have no name
         raise NoLinkError(rows[0][0])
+    pairs = {link[:2] for link in ends}
     known = place.keys() >= {other for _, other in pairs}
     if not told and not known and len(widths) == 1 and (numbers or len(rows) > 1):  # which are links with weights
         return None
@@ -103,13 +109,8 @@ def neighbours(table: Table) -> Reading | None:
     )
     if not sure and not told and len(widths) > 1:  # or some weights are missing
         raise ConfigError(question)
-    graph = package("networkx", "a list of neighbours").Graph()
-    graph.add_nodes_from(names.values())
-    graph.add_edges_from(pairs)
-    reading = of_graph(graph, table.n)
-    notes = reading.notes + said(ONE_WAY if 0 < back < len(pairs) else "")
-    notes += said("neighbours that are named several times count once" if twice else "")
-    return reading._replace(notes=notes, sure=2 if told and (known or not headed) else int(sure), question=question)
+    reading = graph_of(names.values(), ends, back > 0, table.n)
+    return reading._replace(sure=2 if told and (known or not headed) else int(sure), question=question)
 
 
 def _spread(rows: list[Row]) -> tuple[list[Row], bool]:
@@ -127,11 +128,76 @@ def _spread(rows: list[Row]) -> tuple[list[Row], bool]:
 
 
 def matrix(table: Table) -> Reading | None:
-    """A row and a column for each worker."""
-    found = read_matrix(table.cells, table.shown) if table.n is None else None
-    if not found or found[1] and table.names_neighbours:
+    """A row and a column for each worker, with their names or without. Raises ConfigError for one that does not say of
+    each pair whether it has a link."""
+    cells, shown = table.cells, table.shown
+    if table.n is not None:
         return None
-    return of_graph(found[0])._replace(sure=not found[1], question=found[1])
+    names, side = [*filter(None, cells[0])], [row[0] for row in cells[1:]]
+    top = cells[0][len(cells[0]) == len(cells[-1]) :]  # some leave the corner out
+    if {*top} != {*side}:
+        top = [re.sub(r"^[VX](?=\d)", "", name) for name in top]  # as R calls columns of numbers
+    place, corner = {name: 1 + i for i, name in enumerate(top)}, cells[0][0]
+    named = len(side) == len(top) == len(place) > 1 and place.keys() == {*side}
+    named &= all(len(row) == len(side) + 1 for row in cells[1:])
+    named &= not corner or is_name(corner) and corner.lower() not in MARKS  # which is, as a unit is, no entry
+    if named and not corner and not any(map(is_name, side)) and not any(row[i] for i, row in enumerate(cells)):
+        raise ConfigError(f"the first row of {shown} may be the workers or their links: write 0 where there is no link")
+    if named:
+        names, cells = side, [[row[place[name]] for name in side] for row in cells[1:]]
+    elif not corner and len([*filter(is_name, place.keys() & {*side})]) > 1 and (odd := place.keys() ^ {*side}):
+        raise ConfigError(f"the matrix in {shown} has {brief(min(odd))} only above or only beside it: remove it")
+    elif len(cells) == len(names) + 1 == len({*names}) + 1 == len(cells[0]) + 1:
+        cells = cells[1:]
+    else:
+        names = [*map(str, range(len(cells)))]
+    if not 1 < len(cells) <= MOST_WORKERS or any(len(row) != len(cells) for row in cells):
+        return None
+
+    says: dict[str, float | None] = {}
+    for word in {word for row in cells for word in row}:
+        value = number(word, ".") or number(word, ",")
+        says[word] = value[0] if value else (MARKS | LETTERS if named else MARKS).get(word.lower())
+    if unclear := [word for word, value in says.items() if value is None]:
+        if named and not corner:
+            raise ConfigError(f"{brief(min(unclear))} in the matrix in {shown} may be a link or none: write 1 or 0")
+        return None
+    entries = np.array([[says[word] for word in row] for row in cells], dtype=float)
+    entries[~np.isfinite(entries)] = 0
+    if len(cells) == 2 and not named:  # "0 6" above "6 0" is one, and "1 2" above "2 1" a link in both directions
+        (one, link), (back, other) = entries
+        if not link or link != back or one != other or one and one.is_integer() or "" in says or ends_of(names)[1]:
+            return None
+    question = ""
+    alike, even = (entries == entries.T).all(), not np.ptp(entries.diagonal())
+    if not named and "" in says and not even and not (alike and entries.max() <= 1):  # rows of different lengths
+        return None
+    if not named and ends_of(names)[1] and not said.are_alike({*names}):  # "source,target,weight" above three links
+        return None
+    if not named and all(worker_number(word) is not None for row in cells for word in row[:2]):
+        own = any(row[0] == row[1] for row in cells)  # no worker has a link to itself
+        if len(cells) == 3 and not own and not (alike and even) or ends_of(names)[1] and not (alike or even):
+            return None
+        if not (alike or even and len(cells) > 3):
+            question = (
+                f"{shown} may hold a matrix, or links with weights: write the workers' names above and beside the one, "
+                "'source', 'target' and so on above the other"
+            )
+    if named and entries[-1].any() and (entries[-1] == entries[:-1].sum(axis=0)).all():
+        raise ConfigError(
+            f"the last row of the matrix in {shown}, {brief(names[-1])}, is the sum of the others: remove it"
+        )
+    np.fill_diagonal(entries, 0)
+    largest, *smaller = sorted({*entries.flat}, reverse=True)
+    if re.fullmatch("9{3,}|10{8,}", f"{largest:.0f}") and smaller and largest > 10 * smaller[0]:
+        raise ConfigError(f"{largest:.0f} in the matrix in {shown} may weigh a link, or mean none: write 1 or 0")
+    if np.count_nonzero(entries) == len(cells) * (len(cells) - 1) and entries.min() < 0 < entries.max():
+        raise ConfigError(f"numbers below 0 in the matrix in {shown} may be links or none: write 0 for none")
+    ends = [(names[i], names[j], {"weight": entries[i, j]}) for i, j in np.argwhere(entries)]
+    reading = graph_of(
+        names, ends, bool(np.tril(entries).any() and np.triu(entries).any())
+    )  # some write one half alone
+    return None if question and table.names_neighbours else reading._replace(sure=not question, question=question)
 
 
 def counted(table: Table) -> Reading | None:
@@ -186,7 +252,7 @@ def numbered(table: Table) -> Reading | None:
     question = f"the first column of {table.shown} may number links, or hold one end of each: {WRITE_ENDS}"
     reading = links(table, (1, 2))
     if sure and not reading.names:  # numbers of devices rather than of workers
-        plain = of_graph(package("networkx", "a list of contacts").Graph([*reading.edges.values()]))
+        plain = graph_of({*chain(*reading.edges.values())}, [(i, j, {}) for i, j in reading.edges.values()])
         reading = plain._replace(notes=plain.notes + reading.notes)
     return reading._replace(sure=sure, question=question)
 
@@ -212,70 +278,48 @@ def links(table: Table, ends: Edge | None = None) -> Reading:
     if not rows:
         return Reading(table.n, {})
     one, other = ends or usual
-    if odd := next((line for line, words in rows if not ARROWS.isdisjoint(words[2:-1])), None):
-        raise NoLinkError(odd)  # "a b -> c" is no link between a and b
-    n, pairs, names = _numbered([(line, words[one], words[other]) for line, words in rows], table.n, known)
+    # Where a heading says that these are the ends, some may have numbers as names.
+    named = table.n is None and (any if known else all)(is_name(rows[0][1][end]) for end in (one, other))
+    called: dict[str, tuple[int, str]] = {}  # numbered, as first written; "Gate" and "gate" are one
+
+    def place(word: str) -> int | None:
+        return called.setdefault(same(word), (len(called), word))[0] if is_name(word) or known and word else None
+
+    pairs, number_of = {}, place if named else worker_number
+    for line, words in rows:
+        i, j = number_of(words[one]), number_of(words[other])
+        if i is None or j is None or not ARROWS.isdisjoint(words[2:-1]):  # "a b -> c" is no link between a and b
+            raise NoLinkError(line)
+        pairs[line] = i, j
+    columns = dict(enumerate(zip(*(words for _, words in rows), strict=True)))
     if ends is None and not known:
-        _check_others([words for _, words in rows], {one, other}, heading, table.shown)
-    kept = _beside([words for _, words in rows], {one, other}, heading)
-    beside = [(line, [words[place] for place in kept]) for line, words in rows]
-    missing, notes = _missing(beside, {frozenset(pair) for _, pair in pairs}, table.shown)
-    workers = {end for _, pair in pairs for end in pair}
-    alone = missing or any(i == j for _, (i, j) in pairs)
+        _check_others(columns, (one, other), heading, table.shown)
+    missing, notes = _missing(_beside(columns, (one, other), heading), pairs, table.shown)
+    n, workers, names = len(called) or table.n, {*chain(*pairs.values())}, tuple(name for _, name in called.values())
+    alone = missing or any(i == j for i, j in pairs.values())
     if alone and n is None and len(workers) > 1 and (base := min(workers)) < 2 and max(workers) < len(workers) + base:
         n = len(workers)  # those that have no link are there, too
-        pairs = [(line, (i - base, j - base)) for line, (i, j) in pairs]
-    edges, more = once((line, pair) for line, pair in pairs if line not in missing)
-    there = {pair for line, pair in pairs if line not in missing}
-    notes += said(ONE_WAY if any(line in missing and (j, i) in there for line, (i, j) in pairs) else "")
-    return Reading(n, edges, names, said(names=names) + notes + more)
+        pairs = {line: (i - base, j - base) for line, (i, j) in pairs.items()}
+    there = {line: pair for line, pair in pairs.items() if line not in missing}
+    edges, more = said.once(there)
+    one_way = not {pairs[line][::-1] for line in missing}.isdisjoint(there.values())
+    return Reading(n, edges, names, (said.in_order(names), *notes, said.ONE_WAY * one_way, *more))
 
 
-#: Those that say more of the same rows stand first, and ask in their words.
-LAYOUTS: tuple[Callable[[Table], Reading | None], ...] = (
-    neighbours, matrix, counted, ends_in_rows, numbered, kinds, links
-)  # fmt: skip
-
-
-def _check_others(cells: list[list[str]], ends: set[int], heading: list[str], shown: str) -> None:
+def _check_others(columns: Mapping[int, Sequence[str]], ends: Edge, heading: list[str], shown: str) -> None:
     """Raise ConfigError where no heading says which columns hold the ends of links, and others name workers, too, as
     weights do not."""
-    workers = {same(words[end]) for words in cells for end in ends}
-    for place, column in enumerate(zip(*cells, strict=True)):
-        if place in ends:
-            continue
-        values = {*map(same, {*column})} - {""}
+    workers = {same(word) for end in ends for word in columns[end]}
+    for place in sorted(columns.keys() - ends):
+        values = {*map(same, {*columns[place]})} - {""}
         both = values & workers
-        if any(map(is_name, both)) or (
-            heading and heading[place] and values == both and 2 * len(both) > len(workers)
-        ):  # fmt: skip
-            raise ConfigError(
-                f"columns {min(ends) + 1}, {max(ends) + 1} and {place + 1} of {shown} name workers: {WRITE_ENDS}"
-            )
+        if any(map(is_name, both)) or heading and heading[place] and values == both and 2 * len(both) > len(workers):
+            told = f"columns {min(ends) + 1}, {max(ends) + 1} and {place + 1} of {shown} name workers"
+            raise ConfigError(f"{told}: {WRITE_ENDS}")
         values -= LINK | NONE | GAPS
         words = [] if heading else [word for word in values if not re.search(r"\d", word) and is_name(word)]
         if words and not all(map(is_name, values)):  # "broken" beside weights
             raise ConfigError(f"{brief(min(words))} beside numbers in {shown} may be a link or none: write 1 or 0")
-
-
-def _numbered(
-    rows: list[tuple[int, str, str]], n: int | None, known: bool = False
-) -> tuple[int | None, list[tuple[int, Edge]], tuple[str, ...]]:
-    """Links by line, with numbers for the names of workers, and these names; then n is how many there are. known: a
-    heading says that these are the ends, of which some may have numbers as names. Raises NoLinkError."""
-    names: dict[str, tuple[int, str]] = {}  # numbered, as first written; "Gate" and "gate" are one
-
-    def place(word: str) -> int | None:
-        return names.setdefault(same(word), (len(names), word))[0] if is_name(word) or known and word else None
-
-    named = n is None and (any if known else all)(map(is_name, rows[0][1:]))
-    found, number_of = [], place if named else worker_number
-    for line, *pair in rows:
-        one, other = map(number_of, pair)
-        if one is None or other is None:
-            raise NoLinkError(line)
-        found.append((line, (one, other)))
-    return len(names) or n, found, tuple(name for _, name in names.values())
 
 
 def _are_links(ones: Sequence[str], others: Sequence[str]) -> bool:
@@ -290,40 +334,34 @@ def _count_workers(words: set[str]) -> bool:
     return len(numbers) == len(words) and numbers in ([*range(len(words))], [*range(1, len(words) + 1)])
 
 
-def _beside(cells: list[list[str]], ends: set[int], heading: list[str]) -> list[int]:
+def _beside(columns: Mapping[int, Sequence[str]], ends: Edge, heading: list[str]) -> list[Sequence[str]]:
     """The columns that may say of a link whether it is there, or what it weighs: those after its ends, and before them
     those of yes and no, or of numbers other than those of rows. What is said of an end is nothing of the link."""
     found = []
-    for place, column in enumerate(zip(*cells, strict=True)):
-        if place in ends or heading and is_of_end(heading[place]):
-            continue
-        if place < max(ends):
+    for place, column in columns.items():
+        if place not in ends and not (heading and said.is_of_end(heading[place])):
             words = {cell.lower() for cell in {*column} if is_name(cell)}
             rows = counts_up(column) or heading and not heading[place] or {*column} <= FLAGS  # or layers 0 and 1
-            if not words <= LINK | NONE or rows and not words:
-                continue
-        found.append(place)
+            found += [column] if place > max(ends) or (words <= LINK | NONE if words else not rows) else []
     return found
 
 
-def _missing(rows: list[Row], pairs: set[frozenset[int]], shown: str) -> tuple[set[int], tuple[str, ...]]:
+def _missing(beside: list[Sequence[str]], pairs: Mapping[int, Edge], shown: str) -> tuple[set[int], list[str]]:
     """The lines that say of a pair that it has no link: as "down", 0 beside 1, or 0 in a list of all pairs; and what is
-    told of that. rows: what stands beside the ends. Raises ConfigError where it is "up" or "down" in some and another
-    word in others."""
-    workers = len(frozenset().union(*pairs))
-    every = len([pair for pair in pairs if len(pair) == 2]) == workers * (workers - 1) / 2
-    missing: set[int] = set()
-    notes: tuple[str, ...] = ()
-    for column in zip(*(words for _, words in rows), strict=True):
+    told of that. Raises ConfigError where it is "up" or "down" in some and another word in others."""
+    workers = len({*chain(*pairs.values())})
+    every = len({frozenset((i, j)) for i, j in pairs.values() if i != j}) == workers * (workers - 1) / 2
+    missing, notes = set(), []
+    for column in beside:
         cells = [cell.lower() for cell in column]
         values, none = {*cells}, {*cells} & NONE
-        notes += said(ONE_WAY if "directed" in values else "")
+        notes.append(said.ONE_WAY * ("directed" in values))
         clear = values & (LINK | NONE - ZERO)
         if clear and (odd := values - clear - FLAGS):
-            raise ConfigError(
-                f"{brief(min(odd))} beside {brief(min(clear))} in {shown} may be a link or none: write 1 or 0"
-            )
+            told = f"{brief(min(odd))} beside {brief(min(clear))} in {shown}"
+            raise ConfigError(f"{told} may be a link or none: write 1 or 0")
         if len(values) > 1 and none and not counts_up(cells) and (not none <= ZERO or values <= FLAGS or every):
-            missing |= {line for (line, _), cell in zip(rows, cells, strict=True) if cell in none}
-            notes += said(f"rows with {' or '.join(sorted(word or 'a blank' for word in none))} are no links")
-    return missing, notes + said(weights={tuple(words) for line, words in rows if line not in missing})
+            missing |= {line for line, cell in zip(pairs, cells, strict=True) if cell in none}
+            notes.append(f"rows with {' or '.join(sorted(word or 'a blank' for word in none))} are no links")
+    weights = {tuple(words) for line, *words in zip(pairs, *beside, strict=True) if line not in missing}
+    return missing, [*notes, said.WEIGHTS * (len(weights) > 1)]

@@ -1,22 +1,36 @@
-"""What a graph's file was read as: links between numbered workers, their names, and what the user is told of it."""
+"""What the words of a graph's file mean, and what the file is read as: links between numbered workers, their names,
+and what the user is told of it."""
 
 import re
 import textwrap
 from collections import Counter
-from collections.abc import Collection, Iterable, Sequence
-from itertools import chain
-from typing import TYPE_CHECKING, NamedTuple
+from collections.abc import Iterable, Mapping, Sequence
+from itertools import chain, product
+from typing import Any, NamedTuple
 
 from aldsgd.files.cells import same
-from aldsgd.files.graph_words import is_name, is_off
-from aldsgd.graphs.matchings import Edge
+from aldsgd.graphs.matchings import Edge, is_number
 from aldsgd.support.errors import amount
 
-if TYPE_CHECKING:
-    import networkx as nx
-
-#: What is said of links from one worker to another.
+#: What says of a pair that it has no link: in numbers, also in words.
+ZERO = frozenset(("0", "0.0", "", "nan"))
+NONE = ZERO.union("false no off down inactive disabled".split())
+#: Numbers that mean no or yes of a link, and words that mean yes.
+FLAGS = ZERO.union(("1", "1.0"))
+LINK = frozenset("true yes on up active enabled".split())
+#: Names of the columns that hold the one and the other end of a link, or words in them, in lower case, clearest first;
+#: those below each other go together.
+ENDS = (
+    "source from fromnodeid src origin sender ego citing follower node1 node_1 i u a start hostname".split(),
+    "target to tonodeid dst destination receiver alter cited followee node2 node_2 j v b end neighbour".split(),
+)
+#: What stands for a node in names such as "id1" and "person 2".
+NODE = re.compile(r"(?:id|person|user|name|site|station|agent|actor|vertex|city|gene|protein)[ _]?(?=[12]$)")
+#: What is said of links from one worker to another, and of weights that differ.
 ONE_WAY = "some links have one direction, and are taken in both"
+WEIGHTS = "it has weights, which are left out: each method weighs links by its own rule"
+#: The ends of a link, and its attributes.
+Link = tuple[Any, Any, Mapping]
 
 
 class Reading(NamedTuple):
@@ -28,7 +42,7 @@ class Reading(NamedTuple):
     edges: dict[int, Edge]
     #: What the workers are called, if they have names.
     names: tuple[str, ...] = ()
-    #: What is said of it before training.
+    #: What is said of it before training; an empty note is none.
     notes: tuple[str, ...] = ()
     #: 2 where signs or a heading name the layout, 1 where the file says all twice, as with links in both directions.
     sure: int = 0
@@ -42,71 +56,108 @@ class Reading(NamedTuple):
         return frozenset(frozenset(called[end] for end in edge) for edge in self.edges.values())
 
 
-def said(text: str = "", names: Sequence[str] = (), weights: Collection = ()) -> tuple[str, ...]:
-    """Notes on how a graph is read: who is which worker, where they have names, and that weights are left out."""
+def is_name(word: str) -> bool:
+    """Whether a word can name a worker, as an address does, too; a number, a link or a part of a pair does not."""
+    if re.search(r"--|->", word) or word.count("(") != word.count(")"):
+        return False
+    return bool(re.search(r"\w", word)) and not re.fullmatch(r"[-+]?\d*\.?\d*(e[-+]?\d+)?", word, re.I)
+
+
+def worker_number(word: str) -> int | None:
+    """The worker number that a word writes, as a float too; None for anything else."""
+    if is_number(word):
+        return int(word)
+    written = float(word) if re.fullmatch(r"\d+\.\d*(e[+-]?\d{1,3})?", word, re.I) else 0.5
+    return int(written) if written < 2**53 and written.is_integer() else None
+
+
+def is_of_end(name: str) -> bool:
+    """Whether a column of this name is of one end of a link, as "target_id" is."""
+    known = {word for side in ENDS for word in side if len(word) > 2}  # "a" and "to" are other words, too
+    return not known.isdisjoint(re.split(r"[\W_]+", name.lower()))
+
+
+def is_off(attributes: Mapping) -> bool:
+    """Whether a link says that it is none, as by "status": "down" or "enabled": false."""
+    said = ((str(key).lower(), str(value).lower()) for key, value in attributes.items())
+    return any(
+        word in (NONE if key in LINK else NONE - ZERO - {"false", "no"}) and not is_of_end(key) for key, word in said
+    )
+
+
+def ends_of(heading: Sequence[str]) -> tuple[tuple[int, int], bool]:
+    """The columns that hold the two ends of a link, and whether their names, or words of these, say so; else the first
+    two that have a name."""
+    names = [NODE.sub("node", word.lower().replace("neighbor", "neighbour")) for word in heading]
+    for words in ([[name] for name in names], [re.split(r"[\W_]+", name) for name in names]):
+        place = {word: i for i, own in reversed([*enumerate(words)]) for word in own}
+        # "start" may be a time, and "from" beside other ends, too.
+        pairs = [pair for pair in zip(*ENDS, strict=False) if {*pair} <= place.keys()]
+        pairs.sort(key=lambda pair: (pair[0] != "source", pair[0] == "start", place[pair[0]]))
+        for one, other in (*pairs, *product(*ENDS)):
+            if one in place and other in place and place[one] != place[other]:
+                return (place[one], place[other]), True
+    named = [i for i, name in enumerate(names) if name]  # pandas' row numbers have none
+    return (named[0], named[1]) if len(named) > 1 else (0, 1), False
+
+
+def are_alike(names: set[str]) -> bool:
+    """Whether all are called alike, as "node1" and "node2", or "a" and "b"."""
+    return len({re.sub(r"\d+|^\w$", "", name) for name in names}) == 1
+
+
+def in_order(names: Sequence) -> str:
+    """The note on who is which worker, where they have names."""
     order = textwrap.shorten(", ".join(map(str, names)), 300, placeholder="...")
-    told = [text, f"workers are numbered from 0 in the order of {order}" * bool(names)]
-    told += ["it has weights, which are left out: each method weighs links by its own rule"] * (len(weights) > 1)
-    return tuple(filter(None, told))
+    return order and f"workers are numbered from 0 in the order of {order}"
 
 
-def names_of(graph: "nx.Graph", nodes: Sequence) -> tuple[str, ...]:
+def names_of(attributes: Mapping, nodes: Sequence) -> tuple[str, ...]:
     """What the nodes of a graph are called, in this order: where they are only numbered, as 3 or n3, by their labels,
     if each has one of its own; none where they are numbers."""
     names = tuple(map(str, nodes))
     if all(re.fullmatch(r"[a-z]?\d+", name, re.I) for name in names):
         for key in ("label", "name"):
-            labels = tuple(str(graph.nodes[node].get(key, "")) for node in nodes)
+            labels = tuple(str(attributes[node].get(key, "")) for node in nodes)
             if all(map(is_name, labels)) and len({*labels}) == len(labels):
                 return labels
     return () if all(map(str.isdecimal, names)) else names
 
 
-def weights_of(graph: "nx.Graph") -> set[str]:
-    """What is said of the weights of links, as most programs call them."""
-    return {str([data.get(key) for key in ("weight", "value")]) for *_, data in graph.edges(data=True)}
+def has_weights(links: Iterable[Link]) -> bool:
+    """Whether links differ in their weights, as most programs call them."""
+    return len({str([data.get(key) for key in ("weight", "value")]) for *_, data in links}) > 1
 
 
-def off_links(graph: "nx.Graph") -> list[tuple]:
-    """The links that say that they are none, as "down"; of several between two workers by their keys, too."""
-    keyed = {"keys": True} if graph.is_multigraph() else {}
-    links = graph.edges(data=True, **keyed)
-    return [tuple(link) for *link, data in links if any(is_off(str(key), data[key]) for key in data)]
-
-
-def once(pairs: Iterable[tuple[int, Edge]], directed: bool = False) -> tuple[dict[int, Edge], tuple[str, ...]]:
+def once(pairs: Mapping[int, Edge], directed: bool = False) -> tuple[dict[int, Edge], tuple[str, ...]]:
     """Each link by its first line, without those of a worker to itself, and what is said of that: nothing of links that
     are there once in each direction, if all are, or have one."""
-    edges: dict[Edge, tuple[int, Edge]] = {}
-    seen: Counter = Counter()
-    for line, (i, j) in pairs:
-        seen[i, j] += 1
+    seen, first = Counter(pairs.values()), {}
+    for line, (i, j) in pairs.items():
         if i != j:
-            edges.setdefault((min(i, j), max(i, j)), (line, (i, j)))
-    own = sum(i == j for i, j in seen)
-    twice = [pair for pair in edges if seen[pair] + seen[pair[::-1]] > 1]
-    both = max(seen.values(), default=0) < 2 and (directed or len(twice) in (0, len(edges)))
-    notes = said("" if both else f"{amount(len(twice), 'link')} named several times, which count once")
-    notes += said(f"{amount(own, 'worker')} linked to itself, which is no link" if own else "")
-    return dict(edges.values()), notes
+            first.setdefault((min(i, j), max(i, j)), line)
+    counts, own = [(seen[pair], seen[pair[::-1]]) for pair in first], sum(i == j for i, j in seen)
+    twice = sum((max if directed or {*counts} == {(1, 1)} else sum)(both) > 1 for both in counts)
+    return {line: pairs[line] for line in first.values()}, (
+        ONE_WAY * (directed and any(pair[::-1] not in seen for pair in seen)),
+        f"{amount(twice, 'link')} named several times, which count once" * (twice > 0),
+        f"{amount(own, 'worker')} linked to itself, which is no link" * (own > 0),
+    )
 
 
-def of_graph(graph: "nx.Graph", n: int | None = None) -> Reading:
-    """The reading of a graph whose nodes are numbered in their order, numbers by size. n: how many workers a file
-    states, whose numbers are then their own."""
-    numbers = all(str(node).isdecimal() for node in graph)
-    nodes = sorted(graph, key=int) if numbers else [*graph]
-    place = {node: i for i, node in enumerate(nodes)}
-    plain = numbers and [*map(int, nodes)] in ([*range(len(nodes))], [*range(1, len(nodes) + 1)])
-    names = names_of(graph, nodes)
-    if n is not None and numbers:
-        place, plain, names = {node: int(node) for node in nodes}, True, ()
-    notes = said(names=names or nodes[: 0 if plain else None], weights=weights_of(graph))
-    off = off_links(graph)
-    notes += said(f"{len(off)} links are off, down or the like, and left out" if off else "")
-    graph.remove_edges_from(off)
-    one_way = graph.is_directed() and any(not graph.has_edge(b, a) for a, b in graph.edges())
-    notes += said(ONE_WAY if one_way else "")
-    pairs = enumerate(((place[a], place[b]) for a, b in graph.edges()), start=1)
-    edges, more = once(pairs, graph.is_directed())
-    return Reading(len(place) if n is None or not numbers else n, edges, names, notes + more)
+def graph_of(nodes: Iterable, links: Sequence[Link], directed: bool = False, n: int | None = None) -> Reading:
+    """The reading of nodes, alone or with their attributes by name, which are numbered in their order, numbers by size.
+    n: how many workers a file states, whose numbers are then their own. Raises ValueError for links to other nodes."""
+    attributes = nodes if isinstance(nodes, Mapping) else {node: {} for node in nodes}
+    if not all(a in attributes and b in attributes for a, b, _ in links):
+        raise ValueError("its links name workers that are not among its nodes")
+    numbers = all(str(node).isdecimal() for node in attributes)
+    order, stated = sorted(attributes, key=int) if numbers else [*attributes], numbers and n is not None
+    place = {node: int(node) if stated else i for i, node in enumerate(order)}
+    plain = stated or numbers and [*map(int, order)] in ([*range(len(order))], [*range(1, len(order) + 1)])
+    names = () if stated else names_of(attributes, order)
+    pairs = [(place[a], place[b]) for a, b, data in links if not is_off(data)]
+    off = f"{len(links) - len(pairs)} links are off, down or the like, and left out" * (len(pairs) < len(links))
+    edges, more = once(dict(enumerate(pairs, start=1)), directed)
+    notes = in_order(names or (() if plain else order)), WEIGHTS * has_weights(links), off, *more
+    return Reading(n if stated else len(order), edges, names, notes)

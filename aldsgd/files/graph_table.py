@@ -1,23 +1,41 @@
-"""The rows of a graph's file, and what their heading says."""
+"""The rows of a graph's file, and what their heading and their signs say."""
 
+import ast
+import json
 import re
 from collections import Counter
 from dataclasses import dataclass
 from functools import cached_property
 
+import pandas as pd
+
 from aldsgd.files.cells import same, when
-from aldsgd.files.graph_words import ENDS, are_alike, ends_of, is_name
+from aldsgd.files.graph_reading import ENDS, WEIGHTS, are_alike, ends_of, is_name
 from aldsgd.files.headings import counts_up
-from aldsgd.graphs.matchings import Edge
+from aldsgd.files.text_rows import DRAWN, SEPARATORS, cut, joined, split
+from aldsgd.graphs.matchings import Edge, edge_count
 from aldsgd.support.errors import ConfigError
 
 #: Number of a line from 1, and its cells.
 Row = tuple[int, list[str]]
-
-
 #: What a line may be.
 PAIR = "'i j', two worker numbers with a space between them (or first 'n COUNT')"
 NEAR = "'i j k', a worker and its neighbours, as those above it are"
+#: A comment: what follows such a mark at the start of a line or after a blank, unless it numbers something ("Pump #2");
+#: and a link that is commented out.
+COMMENT = re.compile(r"^\s*%.*|^\s*(?:#|//)[\d\s,;|.]+$|(?:^|\s)(?:#|//)(?!\d).*|^([\d\s,;|.]+)(?:#|//).*")
+#: Names of columns with commas, as messages ask for them, whatever separates the cells below.
+HEADING = re.compile(r"[^\W\d]\w*(?:,[^\W\d]\w*)+")
+#: What stands behind a neighbour for its weight, as in "b:2" and "b (2)".
+WEIGHT = r"(?<!\s)\s*[:=(]\s*[-+]?(?:\d+(?:\.\d*)?|\.\d+)(?:e[-+]?\d+)?\)?(?=[\s,;|]|$)"
+#: Lines that by their signs hold a worker and what it is linked to: neighbours that each have a weight, neighbours
+#: behind a colon or in brackets, and another worker behind an arrow or a dash.
+WEIGHED = re.compile(rf"([^\s:=,;|()]+)(?:\s*:(?=\s|$)|[\s,;|]|$)((?:[\s,;|]*[^\s:=,;|()]+{WEIGHT})*)[\s,;|]*", re.I)
+LIST = re.compile(
+    r"(?!\d+:\d\d(?::\d\d)?\s+\S)([^\s:,;|]+|[^:,;|\t]*[^:,;|\s](?=\s*:(?:\s|$)))"
+    r"(?:\s*:|(?=\s+[\[({][^\[\](){}]*[\])}][,;]?$))([^:]*)"
+)
+ARROW = re.compile(r"([^\s,;|]+?)(?:\s*(?:<?[-=]{1,9}>|--|[→↔])\s*|\s+[-–—]\s+|(?<=\d)-(?=\d+$))((?:(?!--|->|[→↔]).)+)")
 
 
 class NoLinkError(Exception):
@@ -96,3 +114,66 @@ class Table:
         dated = [name.lower() not in plain and all(when(words[i]) for _, words in rows if words[i])
                  for i, name in enumerate(heading)]  # "valid from" names no end  # fmt: skip
         return heading, rows, *ends_of(["" if dates else name for name, dates in zip(heading, dated, strict=True)])
+
+
+def table_of(text: str, shown: str) -> Table:
+    """The rows of a text; a list as Python or JSON writes it has its items as rows."""
+    edge_count(text.count("\n") // 2)  # a link has a row, or one for each direction
+    if text.lstrip().startswith("["):
+        try:
+            items = json.loads(text)
+        except ValueError:
+            items = ast.literal_eval(text.strip())
+        # The neighbours of worker 0, of 1, and so on; where each list may be a link, if all say so of each other.
+        ends = [(i, j) for i, own in enumerate(items) for j in (own if isinstance(own, list) else [None])]
+        near = bool(ends) and all(type(j) is int and j != i and 0 <= j < len(items) for i, j in ends)
+        if near and (min(map(len, items)) < 2 or {*ends} == {(j, i) for i, j in ends}):
+            return Table(shown, [(i + 1, [*map(str, (i, *own))]) for i, own in enumerate(items)], lists=True)
+        text = pd.DataFrame(items, dtype=object).to_csv(sep="\t", index=False, header=isinstance(items[0], dict))
+    # What networkx writes of an edge's data is one cell.
+    text = re.sub(r"\{(?:[^{}\n]*:[^{}\n]*)?\}", lambda data: re.sub(r"[\s:,;|\"]", "", data[0]), text)
+    text = re.sub(r"^\s*\((.*)\)\s*$", r"\1", text, flags=re.M)  # printed pairs
+    signless, lists, weighed = _by_signs([COMMENT.sub(r"\1", line) for line in text.split("\n")])
+    spaced, separator, *_ = cut("\n".join(signless), words=True)
+    lines = joined(spaced, separator, shown).split("\n")
+    if separator == "\t":  # some lines of numbers may have been typed with blanks, or cut where they have none
+        typed = re.compile(r"\s*\d+( +\d+)+\s*" if "\t" in text else r"[\d.\s]+").fullmatch
+        lines = [re.sub(" +", "\t", line.strip(" ")) if typed(line) else line for line in lines]
+    rows = ((number, split([line], separator)[0]) for number, line in enumerate(lines, 1) if line.strip(DRAWN))
+    return Table(shown, [(number, row) for number, row in rows if any(row)], lists=lists, notes=(WEIGHTS * weighed,))
+
+
+def _by_signs(lines: list[str]) -> tuple[list[str], bool, bool]:
+    """The same lines, or, where signs tell in each what a worker is linked to, without these signs and weights; whether
+    that is a list of its neighbours; and whether the weights differed."""
+    rows = {i: line.strip() for i, line in enumerate(lines) if line.strip()}
+    first, above = next(iter(rows.items()), (0, ""))
+    named = HEADING.fullmatch(above) is not None
+    text = "".join(line for i, line in rows.items() if i > first or not named)
+    mark = next((mark for mark in SEPARATORS if mark in text), " ")
+    if named and "," not in text:
+        lines[first] = above.replace(",", mark)
+    headed = named and ends_of(above.split(","))[1]
+    if headed or re.fullmatch(r"n\s+\d+", above):
+        del rows[first]
+    for form in (WEIGHED, LIST, ARROW):
+        if not all(map(form.fullmatch, rows.values())):
+            continue
+        workers, near = ([form.fullmatch(line)[part].strip() for line in rows.values()] for part in (1, 2))
+        workers, weights = [worker.strip(" \"'") for worker in workers], set()
+        fits = any(near)
+        if fits and form is WEIGHED:
+            weights = {*re.findall(WEIGHT, " ".join(near), re.I)}
+            near = [re.sub(WEIGHT, "", others, flags=re.I) for others in near]
+            each = [re.split(r"[\s,;|]+", others) for others in near]
+            # "gate host:80" has a name with a colon, and "hub Pump(1) Pump(2)" has two with brackets.
+            clear = any(re.match(r"[^\s,;|(]+:", line) for line in rows.values()) or "(" not in "".join(weights)
+            fits = clear and max(map(len, each)) > 1 or any(map({*workers}.intersection, each))
+        if form is LIST:  # as Python has them, too: in brackets and quotes
+            near = [re.sub(r"^[\[({]|[\])}][,;]?$", "", others) for others in near]
+            near = [re.sub(r"(?<!\w)'([^']*)'(?!\w)", r'"\1"', others) for others in near]
+        if fits:
+            for i, worker, others in zip(rows, workers, near, strict=True):
+                lines[i] = (f'"{worker}"' if " " in worker else worker) + mark + others
+            return lines, form is not ARROW and not headed, len(weights) > 1
+    return lines, False, False

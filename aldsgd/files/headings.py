@@ -6,7 +6,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from itertools import chain, pairwise
 from pathlib import Path
 
-from aldsgd.files.cells import UNMARKED, UNSAID, Asked, filled, is_date, is_value
+from aldsgd.files.cells import UNMARKED, Asked, filled, is_date, is_value
 from aldsgd.support.errors import ConfigError, brief
 
 #: Names of columns in a file that has no heading.
@@ -14,11 +14,10 @@ NUMBERED = re.compile(r"column \d+", re.I)
 YEAR = re.compile(r"(?:18|19|20)\d\d").fullmatch
 #: Names of columns, with ``str`` for one whose cells are text, even where all look like numbers.
 Columns = Mapping[str, type | None]
-NONE: Columns = {}
 
 
 def heading(
-    rows: Sequence[list[str]], path: Path, known: Columns = NONE, asked: Asked = UNSAID, marked: Sequence[str] = ()
+    rows: Sequence[list[str]], path: Path, known: Columns, asked: Asked, marked: Sequence[str]
 ) -> tuple[int, Sequence[str] | None]:
     """Which row is the first below the heading and what comes before it, and the heading, None where there is none.
     marked: what a comment above may name the columns. Raises ConfigError for a row that may be either."""
@@ -59,15 +58,11 @@ def heading(
     if not named:
         return start, marked or None
     first = start + 1 + names_below(row, rows[start + 1 :])
-    if first > start + 1 and is_index(rows[first - 1]):  # pandas names columns in several rows, then the index
+    # pandas names columns in several rows, then the index in one of its own.
+    if first > start + 1 and rows[first - 1][0] and not any(rows[first - 1][1:]):
         levels = rows[start : first - 1] if len({*row}) < len(row) else [row]
         row[:] = [rows[first - 1][0], *map(" ".join, zip(*(level[1:] for level in levels), strict=True))]
     return first, row
-
-
-def is_index(row: Sequence[str]) -> bool:
-    """Whether a row has its first cell alone."""
-    return bool(row[0]) and not any(row[1:])
 
 
 def names_below(names: Sequence[str], rows: Sequence[Sequence[str]]) -> int:

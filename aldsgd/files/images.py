@@ -6,8 +6,8 @@ import re
 import warnings
 import zipfile
 from collections.abc import Callable, Sequence
-from dataclasses import replace
-from functools import cache, partial
+from contextlib import suppress
+from functools import cache
 from pathlib import Path
 from typing import Any
 
@@ -15,7 +15,7 @@ import numpy as np
 
 from aldsgd.data.torchvision_sets import Source
 from aldsgd.files.data_names import IMAGES, UNREAD
-from aldsgd.files.pixels import PAGED, Coloured, Sent, bits_of, common_shape, decoded, has_pages, size_of
+from aldsgd.files.pixels import Sent, bits_of, common_shape, decoded
 from aldsgd.support.cache import cache_dir, replace_file
 from aldsgd.support.errors import ConfigError, amount, one_line
 
@@ -25,13 +25,11 @@ DECODED = 5
 PARTS = {"train": "train", "training": "train", "test": "test", "testing": "test"} | dict.fromkeys(
     ("val", "valid", "validation", "dev"), "validation"
 )
-
-
 #: Names of folders whose images have no class, and of a mask of the image beside it.
 NO_CLASS = re.compile("(?:jpe?g|png)?(?:images?|imgs?|masks?|labels?|annotations?|ground_?truths?)", re.I)
 MASK = re.compile(r"(.+?)[ _-]?(?:mask|segmentation)(?:[ _-]?\d+)?", re.I)
-#: What ``list_images`` gives of a folder, perhaps remembered.
-Listing = Callable[[Path], dict[str, list[Path]]]
+#: The images of each class.
+Classes = dict[str, list[Path]]
 
 
 def part_of(name: str) -> str | None:
@@ -39,7 +37,7 @@ def part_of(name: str) -> str | None:
     return next((PARTS[word] for word in re.findall("[a-z]+", name.lower()) if word in PARTS), None)
 
 
-def inner(folder: Path, listed: Listing) -> Path:
+def inner(folder: Path, listed: Callable[[Path], Classes]) -> Path:
     """The folder itself, or the one below it where all images are in that one's own folders, as archives unpack."""
     found = listed(folder)
     below = folder / next(iter(found), "")
@@ -85,15 +83,8 @@ def own_folder(folder: Path, side: int | None, few: bool = False) -> tuple[list[
         )
     if all(NO_CLASS.fullmatch(name) or parts == ("",) and part_of(name) for name in images):
         raise ConfigError(f"{' and '.join(images)} in {folder} hold images of no class; put a folder per class in each")
-    first = size_of(next(iter(images.values()))[0])
-    for channels in sorted({first[0], 3}):
-        try:
-            source = Source("", "", (channels, side or 0, side or 0), len(images), (), ())
-            arrays, known = from_folders("folder", source, folder, parts, listed)
-            return arrays, known | {"notes": (*notes, *known["notes"])}
-        except Coloured:
-            continue
-    raise AssertionError("colour among images in colour")
+    arrays, known = cached("folder", folder, {part: listed(folder / part) for part in parts}, (0, side or 0, side or 0))
+    return arrays, known | {"notes": (*notes, *known["notes"])}
 
 
 def state_of(files: list[Path], folders: Path, shape: tuple[int, int, int]) -> str:
@@ -110,63 +101,42 @@ def state_of(files: list[Path], folders: Path, shape: tuple[int, int, int]) -> s
     return found.hexdigest()
 
 
-def from_folders(
-    name: str,
-    source: Source,
-    folders: Path,
-    parts: tuple[str, ...] = ("train", "test"),
-    listing: Listing | None = None,
-) -> tuple[list[np.ndarray], dict]:
-    """Images and labels of each part, a folder in ``folders``, from a folder per class, decoded once, then cached; and
-    fields of their ``Data``: the names of classes, what there is to say, and how many bits a pixel uses.
-
-    All images have the size of ``source``; where that is 0, they keep theirs, or are scaled if it differs.
-    """
-    listed = {part: (listing or list_images)(folders / part) for part in parts}
+def from_folders(name: str, source: Source, folders: Path) -> tuple[list[np.ndarray], dict]:
+    """``cached`` of a public data set, whose parts are train and test in ``folders``, with a folder per class."""
+    listed = {part: list_images(folders / part) for part in ("train", "test")}
     for part, found in listed.items():
         if len(found) != source.classes:
-            raise ConfigError(
-                f"{folders / part} has {len(found)} class folders with images instead of {source.classes}: "
-                f"complete it, one folder of images per class"
-            )
-    classes = tuple(listed[parts[0]])
-    if classes != tuple(listed[parts[-1]]):
-        differ = sorted(set(classes) ^ set(listed[parts[-1]]))
-        raise ConfigError(f"{folders} has class {differ[0]!r} in train or test only: use equal names")
+            told = f"{folders / part} has {len(found)} class folders with images instead of {source.classes}"
+            raise ConfigError(f"{told}: complete it, one folder of images per class")
+    return cached(name, folders, listed, source.shape)
 
+
+def cached(name: str, folders: Path, listed: dict[str, Classes], shape: tuple) -> tuple[list[np.ndarray], dict]:
+    """Images and labels of each part, decoded once; and fields of their ``Data``: the names of classes, what there is
+    to say, and how many bits a pixel uses. All have this shape, or, in a "folder", get their ``common_shape``."""
+    classes, *others = map(tuple, listed.values())
+    if others and (differ := {*classes} ^ {*others[0]}):
+        raise ConfigError(f"{folders} has class {min(differ)!r} in train or test only: use equal names")
     paths = {part: [path for images in found.values() for path in images] for part, found in listed.items()}
     every = [path for found in paths.values() for path in found]
-    key = state_of(every, folders, source.shape)
+    key = state_of(every, folders, shape)
     digest = hashlib.sha256(str(folders.resolve()).encode()).hexdigest()[:12]
-    cached = cache_dir() / "decoded" / f"{name}-{digest}.npz"
-    fields = [f"{part}_{what}" for part in parts for what in ("inputs", "targets")]
-    try:
-        with np.load(cached) as stored:
-            if str(stored["key"]) == key:
-                known = {"class_names": classes, "notes": tuple(stored["notes"].tolist()), "bits": int(stored["bits"])}
-                return [stored[field] for field in fields], known
-    except (OSError, ValueError, KeyError, EOFError, zipfile.BadZipFile):
-        pass
+    kept = cache_dir() / "decoded" / f"{name}-{digest}.npz"
+    fields = [f"{part}_{what}" for part in listed for what in ("inputs", "targets")]
+    with suppress(OSError, ValueError, KeyError, EOFError, zipfile.BadZipFile), np.load(kept) as stored:
+        if str(stored["key"]) == key:
+            known = {"class_names": classes, "notes": tuple(stored["notes"].tolist()), "bits": int(stored["bits"])}
+            return [stored[field] for field in fields], known
 
-    notes: list[str] = []
-    bits = bits_of(every)
-    decode = partial(decoded, bits=bits)
-    if name == "folder":
-        shape, notes = common_shape(every, source.shape)
-        source, decode = replace(source, shape=shape), partial(decode, scaled=True)
-        several = sum(path.suffix.lower() in PAGED and has_pages(path) for path in every)
-        notes += [f"{amount(several, 'image')} of several pages, of which the first counts"] * bool(several)
+    shape, notes = common_shape(every, shape[1]) if name == "folder" else (shape, [])
+    bits, arrays = bits_of(every), []
     notes += [f"images of 16 bits a pixel, of which {bits} are used"] * (bits < 16)
-    arrays = []
     for part, found in listed.items():
-        arrays.append(decode(paths[part], source.shape))
+        arrays.append(decoded(paths[part], shape, name == "folder", bits))
         arrays.append(np.repeat(np.arange(len(found)), [len(images) for images in found.values()]))
-    contents: dict[str, Any] = dict(zip(fields, arrays, strict=True))
+    contents: dict[str, Any] = dict(zip(fields, arrays, strict=True), key=key, notes=np.array(notes, str), bits=bits)
     try:
-        replace_file(
-            cached,
-            lambda temporary: np.savez(temporary, key=key, notes=np.array(notes, dtype=str), bits=bits, **contents),
-        )
+        replace_file(kept, lambda temporary: np.savez(temporary, **contents))
     except OSError as error:
         warnings.warn(f"decoded images are not kept for the next run: {one_line(error)}", stacklevel=3)
     return arrays, {"class_names": classes, "notes": tuple(notes), "bits": bits}
@@ -188,7 +158,7 @@ def images_in(folder: Path) -> list[Path]:
     return found
 
 
-def list_images(folder: Path) -> dict[str, list[Path]]:
+def list_images(folder: Path) -> Classes:
     """``images_in`` each folder FOLDER/<class> that has any. Raises ConfigError."""
     try:
         classes = sorted(

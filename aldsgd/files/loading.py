@@ -17,19 +17,17 @@ import numpy as np
 
 from aldsgd.data.arrays import held_out
 from aldsgd.data.torchvision_sets import from_idx, idx_files
+from aldsgd.files.cells import Asked
 from aldsgd.files.data_names import table_parts
-from aldsgd.files.encodings import reading, text_of
+from aldsgd.files.encodings import content_of, text_of
 from aldsgd.files.images import own_folder
-from aldsgd.files.table_formats import Asked
-from aldsgd.support.errors import ConfigError, brief, package, plain
+from aldsgd.support.errors import ConfigError, brief
 
 if TYPE_CHECKING:
     from aldsgd.files.tables import Table
 
 #: Characters in a window of a text.
 CONTEXT = 64
-
-
 #: Train inputs, train targets, test inputs, test targets, and fields of the ``Data`` that are known besides.
 Read = tuple[list[np.ndarray], dict]
 
@@ -47,8 +45,7 @@ def read(
     ConfigError for what cannot be read."""
     kind, _, path = name.partition(":")
     if kind == "table":
-        package("pandas", f"--data {plain(name)}")
-        from aldsgd.files.tables import read_table
+        from aldsgd.files.tables import read_table  # which loads pandas
 
         arrays, table, classes = read_table(*table_parts(path), task, asked or Asked(), table, few)
         return arrays, {"table": table, "class_names": classes, "notes": table.notes}
@@ -73,8 +70,7 @@ def _text(name: str) -> Read:
     """Windows of a text: inputs (N, CONTEXT) of character numbers, targets the characters that follow each; the last
     tenth of the text is the test set."""
     path = Path(name)
-    with reading(path):
-        text, notes = text_of(path)
+    text, notes = text_of(content_of(path), path)
     if len(text) < 20 * (CONTEXT + 1):
         raise ConfigError(
             f"the text {path} has {len(text)} characters: at least {20 * (CONTEXT + 1)} make a training set"
@@ -92,11 +88,8 @@ def windows(text: str) -> Read:
     codes, cut = np.array([number[letter] for letter in text], dtype=np.int64), len(text) * 9 // 10
     parts = []
     for part in (codes[:cut], codes[cut:]):
-        count = (len(part) - 1) // CONTEXT
-        parts += [
-            part[: count * CONTEXT].reshape(count, CONTEXT),
-            part[1 : count * CONTEXT + 1].reshape(count, CONTEXT),
-        ]
+        end = (len(part) - 1) // CONTEXT * CONTEXT
+        parts += [part[:end].reshape(-1, CONTEXT), part[1 : end + 1].reshape(-1, CONTEXT)]
     return parts, {"class_names": tuple(letters), "vocabulary": len(letters)}
 
 

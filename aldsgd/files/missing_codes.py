@@ -3,7 +3,6 @@
 import re
 
 import numpy as np
-import pandas as pd
 
 from aldsgd.support.errors import ConfigError
 
@@ -13,32 +12,23 @@ NINES = re.compile(r"-99+(\.9+)?")
 CODE = re.compile(r"[89]|-?(?:99+|9+[78]|88+|77+)(?:\.9+|\.25)?")
 #: So many other numbers tell that one of them stands apart.
 MANY = 20
-#: 1:10 and 1:50, which may be hours with minutes, or one part in ten.
-PARTS = re.compile(r"1:[1-9]\d").fullmatch
-#: Names of ratios, unlike a duration.
-RATIO = re.compile("ratio(?!n)|dilut|odds|scale|proportion", re.I)
-#: So many scales or dilutions a column has at most; lengths of time are more.
-FEW = 10
 
 
-def refuse_nines(values: np.ndarray, low: float, where: str) -> None:
-    """Raise ConfigError where the least number is such as -999, far below the others, of which ``low`` is the least, or
-    -9 several times, where no other is below zero."""
-    least = f"{np.nanmin(values, initial=0.0):.15g}"
-    often = re.fullmatch(r"-9(\.9+)?", least) and low >= 0 and (values == float(least)).sum() > 1
-    if (often or NINES.fullmatch(least)) and np.inf > low > float(least) / 2:
-        raise ConfigError(f"{where} has {least}, far below all others: empty these cells, which have no value")
-
-
-def codes_in(values: np.ndarray, ends: tuple[float, float] | None = None) -> str:
+def codes_in(values: np.ndarray, where: str, ends: tuple[float, float] | None = None) -> str:
     """Numbers that perhaps stand for no value, as in "999 (12 times)"; nothing where there are none.
 
     These are nines and the like more than twice as large as all others, unless most of these end in nine, as prices do;
     and the most frequent number, if it stands apart from many others. ends: between which the others are, where that is
-    known.
+    known. Raises ConfigError where the least is such as -999, far below the others, or -9 several times, where no other
+    is below zero.
     """
     known = values[~np.isnan(values)]
-    tips = {known.min(), known.max()} if len(known) else set()
+    least = known.min(initial=np.inf)
+    above = ends[0] if ends else known.min(initial=np.inf, where=known > least)
+    often = re.fullmatch(r"-9(\.9+)?", f"{least:.15g}") and above >= 0 and (known == least).sum() > 1
+    if (often or NINES.fullmatch(f"{least:.15g}")) and np.inf > above > least / 2:
+        raise ConfigError(f"{where} has {least:.15g}, far below all others: empty these cells, which have no value")
+    tips = {least, known.max()} if len(known) else set()
     if not any(CODE.fullmatch(f"{tip:.15g}") or not ends and is_apart(known, tip) for tip in tips):
         return ""  # as of most columns, without the time that sorting takes
     found, counts = np.unique(known, return_counts=True)
@@ -60,8 +50,8 @@ def codes_in(values: np.ndarray, ends: tuple[float, float] | None = None) -> str
     usual = counts[most] > 2 and (counts == counts[most]).sum() == 1
     if not ends and len(found) > MANY and usual and is_apart(found, found[most]):
         codes.add(most)
-    often = ["once" if count == 1 else f"{count:,} times" for count in counts[sorted(codes)]]
-    return ", ".join(f"{found[i]:.15g} ({each})" for i, each in zip(sorted(codes), often, strict=True))
+    times = ["once" if count == 1 else f"{count:,} times" for count in counts[sorted(codes)]]
+    return ", ".join(f"{found[i]:.15g} ({each})" for i, each in zip(sorted(codes), times, strict=True))
 
 
 def is_apart(values: np.ndarray, one: float) -> bool:
@@ -70,11 +60,3 @@ def is_apart(values: np.ndarray, one: float) -> bool:
     others = values[values != one]
     low, high = (others.min(), others.max()) if len(others) else (one, one)
     return bool(low < high and (one < 0 <= low or max(low - one, one - high) > high - low))
-
-
-def are_ratios(cells: pd.Series) -> bool:
-    """Whether what was read as times of day may be ratios."""
-    texts = {str(text).strip() for text in cells.dropna().unique()[:1000]}
-    if RATIO.search(str(cells.name)):
-        return all(re.fullmatch(r"\d+:\d+", text) for text in texts)
-    return 1 < len(texts) <= FEW and all(map(PARTS, texts))

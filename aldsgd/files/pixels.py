@@ -5,22 +5,23 @@ import os
 import re
 import sys
 import warnings
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from typing import Any
 
 import numpy as np
+from PIL import Image, ImageOps
 
-from aldsgd.support.errors import ConfigError, one_line
+from aldsgd.support.errors import ConfigError, amount, one_line
 
 #: The tag that says how a camera was held.
 ORIENTATION = 0x0112
 #: Images of many sizes, or too large to be held, are scaled to this.
 SIDE = 64
 MOST_BYTES = 2**31
-#: Images that may have several pages.
-PAGED = (".tif", ".tiff", ".gif", ".webp")
+#: Formats whose images may have several pages.
+PAGED = ("TIFF", "GIF", "WEBP")
 
 
 class Sent(io.BytesIO):
@@ -30,69 +31,59 @@ class Sent(io.BytesIO):
         return "an image of bytes"
 
 
-class Coloured(ConfigError):
-    """An image is in colour where the others are grey."""
+def each(paths: Sequence[Path | Sent], look: Callable[[Any, int], Any]) -> list:
+    """What ``look(image, place)`` makes of each file, on all cores. Raises ConfigError for one that is no image."""
+
+    def one(i: int) -> Any:
+        try:
+            with Image.open(paths[i]) as image:
+                return look(image, i)
+        except ConfigError:
+            raise
+        except Image.DecompressionBombError:
+            raise ConfigError(f"{paths[i]} is far larger than images are meant to be: replace it") from None
+        except (OSError, SyntaxError, ValueError) as error:
+            raise ConfigError(f"{paths[i]} is no readable image ({one_line(error)}): replace it") from error
+
+    with warnings.catch_warnings(), ThreadPoolExecutor(os.cpu_count()) as threads:
+        warnings.simplefilter("ignore")  # of large images, which are scaled or refused by their size
+        return [*threads.map(one, range(len(paths)))]
 
 
-def has_pages(path: Path) -> bool:
-    """Whether an image has several pages, or moves."""
-    from PIL import Image
-
-    try:
-        with Image.open(path) as image:
-            return getattr(image, "is_animated", False)
-    except (OSError, SyntaxError, ValueError, Image.DecompressionBombError):
-        return False  # refused where it is decoded
+def size_of(image: Any) -> tuple[int, int, int]:
+    """(channels, height, width) of an opened image as it is shown, one channel where it is grey: a camera held upright
+    may only note how to turn it."""
+    turned = image.getexif().get(ORIENTATION) in (5, 6, 7, 8)
+    return 1 if image.mode in ("1", "L") or _deep(image) else 3, *image.size[:: 1 if turned else -1]
 
 
 def bits_of(paths: list[Path]) -> int:
     """How many bits a pixel uses where images have 16, as cameras and scanners of 10 and 12 bits write; else 16."""
-    from PIL import Image
 
-    def largest(path: Path) -> int:
-        try:
-            with Image.open(path) as image:
-                extremes: Any = image.getextrema() if _deep(image) or _wide(image) else []
-                return extremes[1] if _deep(image) else max((256 * most + 255 for _, most in extremes), default=0)
-        except (OSError, SyntaxError, ValueError, Image.DecompressionBombError):
-            return 0  # refused where it is decoded
+    def largest(image: Any, _: int) -> int:
+        extremes = image.getextrema() if _deep(image) or _wide(image) else []
+        return extremes[1] if _deep(image) else max((256 * most + 255 for _, most in extremes), default=0)
 
-    with ThreadPoolExecutor(os.cpu_count()) as threads:
-        found = max(threads.map(largest, paths), default=0)
+    found = max(each(paths, largest), default=0)
     return next(bits for bits in (8, 10, 12, 14, 16) if found < 2**bits) if found else 16
 
 
-def common_shape(paths: list[Path], wanted: tuple[int, int, int]) -> tuple[tuple[int, int, int], list[str]]:
-    """The shape that all images get, their own if it is the same and they can be held; and what there is to say."""
-    with warnings.catch_warnings(), ThreadPoolExecutor(os.cpu_count()) as threads:
-        warnings.simplefilter("ignore")  # of large images, which are scaled
-        sizes = {size[1:] for size in threads.map(size_of, paths)}
+def common_shape(paths: list[Path], side: int) -> tuple[tuple[int, int, int], list[str]]:
+    """The shape that all images get: squares of ``side``, or where that is 0 their own if it is the same and they can
+    be held; grey where the first is, and none has colour. And what there is to say."""
+    found = each(paths, lambda image, _: (size_of(image), image.format in PAGED and image.is_animated))
+    sizes, paged = {size[1:] for size, _ in found}, sum(pages for _, pages in found)
+    others = [path for path, (size, _) in zip(paths, found, strict=True) if size[0] == 3]
+    coloured = paths[0] in others[:1] or any(each(others, lambda image, _: np.ptp(image.convert("RGB"), axis=2).any()))
+    channels = 3 if coloured else 1
+    notes = [f"{amount(paged, 'image')} of several pages, of which the first counts"] * bool(paged)
     height, width = max(sizes)
-    if not wanted[1] and len(sizes) == 1 and len(paths) * wanted[0] * height * width <= MOST_BYTES:
-        return (wanted[0], height, width), []
-    side = wanted[1] or min(SIDE, *map(min, sizes))
-    if sizes == {(side, side)}:
-        return (wanted[0], side, side), []
+    if not side and len(sizes) == 1 and len(paths) * channels * height * width <= MOST_BYTES:
+        return (channels, height, width), notes
+    side = side or min(SIDE, *map(min, sizes))
     what = f"images of {len(sizes)} sizes" if len(sizes) > 1 else f"images of {width}x{height}"
-    return (wanted[0], side, side), [f"{what}, scaled and cut to {side}x{side} (--image-size)"]
-
-
-def size_of(path: Path) -> tuple[int, int, int]:
-    """(channels, height, width) of an image file as it is shown: one channel where it is grey. Raises ConfigError."""
-    from PIL import Image
-
-    try:
-        with Image.open(path) as image:
-            width, height = shown_size(image)
-            return 1 if image.mode in ("1", "L") or _deep(image) else 3, height, width
-    except (OSError, SyntaxError, ValueError, Image.DecompressionBombError) as error:
-        raise ConfigError(f"{path} is no readable image ({one_line(error)}): replace it") from error
-
-
-def shown_size(image: Any) -> tuple[int, int]:
-    """(width, height) of an opened image when it is shown: a camera held upright may only note how to turn it."""
-    turned = image.getexif().get(ORIENTATION) in (5, 6, 7, 8)
-    return image.size[::-1] if turned else image.size
+    scaled = [f"{what}, scaled and cut to {side}x{side} (--image-size)"] * (sizes != {(side, side)})
+    return (channels, side, side), scaled + notes
 
 
 def _deep(image: Any) -> bool:
@@ -107,21 +98,16 @@ def _wide(image: Any) -> bool:
 
 def _narrowed(image: Any, path: Path | Sent, bits: int) -> Any:
     """Such an image by the upper 8 of the ``bits`` that it uses."""
-    from PIL import Image
-
     order = {"L": "B", "B": "L", "N": "B" if sys.byteorder == "little" else "L"}
 
-    def swapped(rawmode: Any) -> Any:
-        return (
-            re.sub(";16([LBN])", lambda mark: f";16{order[mark[1]]}", rawmode) if isinstance(rawmode, str) else rawmode
-        )
+    def swapped(mode: Any) -> Any:
+        if isinstance(mode, tuple):  # the raw mode, and what else its decoder takes
+            return swapped(mode[0]), *mode[1:]
+        return re.sub(";16([LBN])", lambda mark: f";16{order[mark[1]]}", mode)
 
     again = Sent(path.getvalue()) if isinstance(path, Sent) else path  # each reads at a place of its own
     with Image.open(again) as low:  # read with its bytes swapped, it has the lower 8
-        tiles: Any = [
-            (*place, tuple(map(swapped, mode)) if isinstance(mode, tuple) else swapped(mode))
-            for *place, mode in low.tile
-        ]
+        tiles: Any = [(*place, swapped(mode)) for *place, mode in low.tile]
         low.tile = tiles
         values = np.asarray(image).astype(np.uint16) << 8 | np.asarray(low)
     found = Image.fromarray(np.minimum(values >> (bits - 8), 255).astype(np.uint8))
@@ -142,7 +128,7 @@ def _pixels(image: Any, channels: int, path: Path | Sent, bits: int) -> np.ndarr
         return np.repeat(upper[..., None], channels, axis=2)
     pixels = np.asarray(image.convert("RGB"))
     if channels == 1 and (pixels != pixels[..., :1]).any():
-        raise Coloured(f"{path} is in colour, and the data are grey: save all alike")
+        raise ConfigError(f"{path} is in colour, and the data are grey: save all alike")
     return pixels[..., :channels]
 
 
@@ -151,35 +137,24 @@ def decoded(
 ) -> np.ndarray:
     """uint8 (N, C, H, W) of image files, turned as they are shown. They must all have the size ``shape``, or are
     ``scaled`` to cover it, and cut around the middle."""
-    from PIL import Image, ImageOps
-
     channels, height, width = shape
-    images = np.empty((len(paths), height, width, channels), dtype=np.uint8)
+    images = np.empty((len(paths), *shape), dtype=np.uint8)
 
-    def read(i: int) -> None:
-        try:
-            with Image.open(paths[i]) as image:
-                image = _narrowed(image, paths[i], bits) if bits < 16 and _wide(image) else image
-                other = shown_size(image) != (width, height)  # known from the header, before anything is decoded
-                if other and not scaled:
-                    size = "x".join(map(str, image.size))
-                    raise ConfigError(f"{paths[i]} is {size} pixels instead of {width}x{height}: replace it")
-                if other:
-                    image.draft(None, (2 * max(width, height),) * 2)  # photographs are decoded no larger than needed
-                turned = image if image.getexif().get(ORIENTATION, 1) == 1 else ImageOps.exif_transpose(image)
-                pixels = _pixels(turned, channels, paths[i], bits)
-                if other:
-                    whole = Image.fromarray(pixels.squeeze(2) if channels == 1 else pixels)
-                    pixels = np.asarray(ImageOps.fit(whole, (width, height), Image.Resampling.BICUBIC))
-                images[i] = pixels.reshape(height, width, channels)
-        except ConfigError:
-            raise
-        except Image.DecompressionBombError:
-            raise ConfigError(f"{paths[i]} is far larger than {width}x{height} pixels: replace it") from None
-        except (OSError, SyntaxError, ValueError) as error:
-            raise ConfigError(f"{paths[i]} is no readable image ({one_line(error)}): replace it") from error
+    def read(image: Any, i: int) -> None:
+        image = _narrowed(image, paths[i], bits) if bits < 16 and _wide(image) else image
+        other = size_of(image)[1:] != (height, width)  # known from the header, before anything is decoded
+        if other and not scaled:
+            raise ConfigError(
+                f"{paths[i]} is {image.width}x{image.height} pixels instead of {width}x{height}: replace it"
+            )
+        if other:
+            image.draft(None, (2 * max(width, height),) * 2)  # photographs are decoded no larger than needed
+        turned = image if image.getexif().get(ORIENTATION, 1) == 1 else ImageOps.exif_transpose(image)
+        pixels = _pixels(turned, channels, paths[i], bits)
+        if other:
+            whole = Image.fromarray(pixels.squeeze(2) if channels == 1 else pixels)
+            pixels = np.asarray(ImageOps.fit(whole, (width, height), Image.Resampling.BICUBIC))
+        images[i] = pixels.reshape(height, width, channels).transpose(2, 0, 1)
 
-    with warnings.catch_warnings(), ThreadPoolExecutor(os.cpu_count()) as threads:
-        warnings.simplefilter("ignore", Image.DecompressionBombWarning)  # refused by its size above
-        list(threads.map(read, range(len(paths))))
-    return np.ascontiguousarray(images.transpose(0, 3, 1, 2))
+    each(paths, read)
+    return images

@@ -1,8 +1,9 @@
-"""Tables as inputs and targets: what each column is taken for, and the same again for rows that come later."""
+"""Tables as inputs and targets, and the same again for rows that come later."""
 
 import re
 import warnings
-from collections.abc import Iterator, Mapping, MutableMapping
+from collections.abc import Iterator, Mapping, Sequence
+from contextlib import suppress
 from dataclasses import asdict, dataclass
 from pathlib import Path
 from typing import Any
@@ -11,132 +12,19 @@ import numpy as np
 import pandas as pd
 
 from aldsgd.data.arrays import held_out
-from aldsgd.files import cells as written
-from aldsgd.files.cells import Spelling, same, tidy
-from aldsgd.files.columns import (
-    FEW,
-    Measured,
-    are_places,
-    classes_of,
-    codes_of,
-    dated,
-    frame_of,
-    measured,
-    spelt_apart,
-    spread,
-    texts_of,
-    whole,
-)
-from aldsgd.files.missing_codes import codes_in, refuse_nines
-from aldsgd.files.table_formats import ID, Asked, read_cells
-from aldsgd.files.targets import targets_of, unit_in
+from aldsgd.files.cells import Asked, Spelling, number, tidy
+from aldsgd.files.columns import EMPTY, FEW, Column, column_of, spelt_apart, targets_of
+from aldsgd.files.table_formats import read_cells
 from aldsgd.support.errors import ConfigError, amount, brief
 
-#: Values of a column of text that have inputs of their own; the rarer ones share one.
-MOST_VALUES = 256
 #: Values of text that pandas reads as gaps.
 LOST = ("", "NA", "N/A", "n/a", "None")
 #: Columns with numbers that may stand for no value, of which each is named.
 SHOWN = 12
-#: What to do about a number that is none.
-EMPTY = "empty these cells if they stand for no value"
 #: Of rows that do not tell how they write numbers and dates.
 UNSAID = Spelling()
-
-
-@dataclass(frozen=True)
-class Column:
-    """What a column is taken for.
-
-    kind: "number", "date" (in days) or "text", of which each of ``values`` has an input of its own, and all others
-    share the last one if there is a ``rest``. spelt: how it writes numbers and dates. mean, std: of each input over the
-    training rows. about: what there is to say of it.
-    """
-
-    name: str
-    kind: str
-    about: str
-    values: tuple[str, ...] = ()
-    rest: bool = False
-    spelt: Spelling = Spelling()
-    mean: tuple[float, ...] = ()
-    std: tuple[float, ...] = ()
-
-    @property
-    def width(self) -> int:
-        """How many inputs it becomes."""
-        return len(self.values) + self.rest if self.kind == "text" else 1
-
-    @property
-    def ends(self) -> tuple[float, float, str]:
-        """Between which its numbers are, and their unit, as in "numbers from 1 to 9 kg"."""
-        found = re.match(r"numbers from (\S+) to (\S*\d)(?: ([^\s,]+))?", self.about)
-        low, high = (float(end.replace(",", "")) for end in found.groups()[:2]) if found else (0.0, 0.0)
-        return low, high, found and found[3] or ""
-
-    def inputs(self, cells: pd.Series, place: str, spelt: Spelling, usual: Spelling) -> np.ndarray:
-        """Standardised inputs float32 (N, width); a gap among numbers has their mean. spelt, usual: how these rows
-        write numbers and dates, and how the table did. Raises ConfigError."""
-        mean, std, where = np.array(self.mean), np.array(self.std), f"column {brief(self.name)} of {place}"
-        if self.kind == "text":
-            codes = self.codes(cells)
-            found = np.tile((-mean / std).astype(np.float32), (len(codes), 1))
-            rows = np.flatnonzero(codes >= 0)
-            found[rows, codes[rows]] = ((1 - mean) / std)[codes[rows]]
-            return found
-        if written.are_codes([f"1{self.ends[2]}"]):  # letters that were a unit when this model was saved
-            cells = cells.astype(str).str.removesuffix(self.ends[2])
-        read = measured(cells, spelt.beside(self.spelt, usual), self.name, place)
-        read = dated(read) if read and self.kind == "date" else read
-        if read is None or read.kind != self.kind and not np.isnan(read.values).all():
-            raise ConfigError(f"{where} must hold {self.kind}s, as in training")
-        if self.kind == "number":
-            self.check(read, where)
-            if max(map(abs, self.ends[:2])) < 1000 <= np.nanmax(np.abs(read.values), initial=0):
-                measured(cells, spelt, self.name, place)  # 1.125 may be the first of thousands: these rows have to tell
-        last, latest = re.search(r" to (\d+)-", self.about), 1970 + np.nanmax(read.values, initial=-np.inf) / 365.25
-        late = self.kind == "date" and last and latest > int(last[1]) + 50
-        if late and not re.search(r"\d{4}", str(cells.iloc[np.nanargmax(read.values)])):  # 45 was 1945
-            told = f"{where} has a day in {latest:.0f}, and none after {last[1]} in training"
-            raise ConfigError(f"{told}: write years of four digits")
-        return np.nan_to_num((read.values[:, None] - mean) / std, copy=False).astype(np.float32)
-
-    def check(self, read: Measured, where: str) -> None:
-        """Raise ConfigError for numbers that are not finite, or in another unit than in training, which a sign of money
-        alone does not tell."""
-        most, (low, high, unit) = np.nanmax(np.abs(read.values), initial=0.0), self.ends
-        if np.isinf(most):
-            raise ConfigError(f"{where} has numbers that are not finite: leave these cells empty")
-        if read.unit not in ("", unit) and (unit or not re.fullmatch(written.CURRENCY, read.unit)):
-            raise ConfigError(f"{where} is in {read.unit}, and had {unit or 'no unit'} in training: write it so")
-        if unit == "%" and not read.unit and 0 < most <= 1:
-            raise ConfigError(f"{where} has {most:g}, which is {most:g} % or {100 * most:g} %: write the sign")
-        refuse_nines(read.values, low, where)
-        if codes := codes_in(read.values, (low, high)):
-            warnings.warn(f"{where} has {codes}, apart from those of training: {EMPTY}", stacklevel=2)
-        slack = 0.1 * (high - low)
-        if high <= low or not ((read.values < low - slack) | (read.values > high + slack)).any():
-            return  # as of most columns, without the time that a median takes
-        usual = np.nanmedian(read.values)
-        if not low - slack <= usual <= high + slack:
-            told = f"{where} is about {usual:.6g}, and was from {low:.6g} to {high:.6g} in training"
-            warnings.warn(f"{told}: look whether both are in one unit", stacklevel=2)
-
-    def codes(self, cells: pd.Series) -> np.ndarray:
-        """Which of its inputs is 1 for each cell, int64 (N,); -1 for none."""
-        place = {key(value): i for key in (same, str) for i, value in enumerate(self.values)}
-        other = len(self.values) if self.rest else -1
-        codes, texts = texts_of(cells)
-        if other < 0 and (
-            new := [text for text in texts if text.lower() not in written.GAPS and same(text) not in place]
-        ):
-            told = f"column {brief(self.name)} has {brief(new[0])}, which training never saw: a gap"
-            warnings.warn(told, stacklevel=2)
-        gap = place.get("", other)  # a word for it, too, where training had no such value
-        places = [
-            place.get(text, place.get(same(text), gap if text.lower() in written.GAPS else other)) for text in texts
-        ]
-        return np.array(places, dtype=np.int64)[codes]
+#: What ``itertuples`` calls a column whose name is no identifier.
+RENAMED = re.compile(r"_\d+").fullmatch
 
 
 @dataclass(frozen=True)
@@ -151,7 +39,7 @@ class Table:
     unit: str = ""
 
     def __setstate__(self, state: dict[str, Any]) -> None:
-        vars(self).update({"unit": unit_in(state["notes"], state["target"])} | state)
+        vars(self).update(state, unit=unit_in(state))
 
     def inputs(self, frame: pd.DataFrame, place: str = "the rows", spelt: Spelling = UNSAID) -> np.ndarray:
         """Inputs float32 (N, F) of rows as they came, text after numbers. spelt: how they write numbers and dates; what
@@ -194,7 +82,7 @@ class Table:
         if column.kind == "number" and finest > 0.2:
             raise ConfigError(f"column {brief(name)} has numbers too long to tell apart: write names, such as A17")
         if column.kind == "text" and column.rest:
-            told = f"has more than {MOST_VALUES} values, of which the rarest are read as one"
+            told = f"has more than {column.width} values, of which the rarest are read as one"
             raise ConfigError(f"column {brief(name)} {told}: deal the rows in Python, by split=[...]")
         if column.kind == "text":
             shown, codes = [value or "(blank)" for value in column.values], own.argmax(axis=1)
@@ -270,65 +158,18 @@ class Table:
         for each in about["columns"]:
             lists = {name: tuple(each[name]) for name in ("values", "mean", "std")}
             columns.append(Column(**each | lists | {"spelt": Spelling(**each["spelt"])}))
-        scale, target, notes = about["scale"] and tuple(about["scale"]), about["target"], tuple(about["notes"])
-        return cls(tuple(columns), target, scale, notes, about.get("unit", unit_in(notes, target)))
+        scale = about["scale"] and tuple(about["scale"])
+        return cls(tuple(columns), about["target"], scale, tuple(about["notes"]), unit_in(about))
 
 
-def column_of(
-    cells: pd.Series, spelt: Spelling, place: str, train: np.ndarray, doubts: MutableMapping[str, str]
-) -> Column | str:
-    """What a column is taken for, with the statistics of the rows ``train`` (N,) bool; or why it is left out. doubts:
-    gets its numbers that perhaps stand for no value."""
-    name = str(cells.name)
-    read = measured(cells, spelt, name, place)
-    if read is None:
-        return column_of_text(cells, name, train)
-    read = dated(read)
-    values, gaps = read.values, np.isnan(read.values)
-    if gaps.all():
-        return "no values"
-    doubts[name] = codes_of(cells, read, f"column {brief(name)} of {place}")
-    if not np.nanmax(np.abs(values)) < 1e150:  # whose squares are none
-        raise ConfigError(f"column {brief(name)} of {place} has numbers that are not finite: leave these cells empty")
-    steps = np.diff(values) == 1 if read.kind == "number" and whole(values) and len(values) > 1 else np.zeros(1)
-    if name.startswith("Unnamed: ") and read.kind == "number" and (steps.mean() > 0.5 or are_places(values)):
-        return "the numbers of the rows"
-    own = values[train & ~gaps] if (train & ~gaps).any() else values[~gaps]
-    ends = np.nanmin(values), np.nanmax(values)
-    low, high = (written.shown_day(end) if read.kind == "date" else f"{end:,.6g}" for end in ends)
-    about = [f"{read.kind}s from {low} to {high} {read.unit}".strip()]
-    about += ["by its name an id"] * bool(ID.fullmatch(name))
-    about += ["counting the rows"] * bool(steps.all()) + [amount(gaps.sum(), "gap")] * bool(gaps.any())
-    return Column(name, read.kind, ", ".join(about), spelt=read.spelt, mean=(own.mean(),), std=(own.std() or 1.0,))
-
-
-def column_of_text(cells: pd.Series, name: str, train: np.ndarray) -> Column | str:
-    """``column_of`` for text."""
-    codes, names = classes_of(cells)
-    counts = np.bincount(codes, minlength=len(names))
-    blank = int(names[0] == "")
-    if len(names) > len(codes) / 2 or len(names) - blank > max(FEW, counts[blank:].sum() / 2):
-        return f"text of {len(names) - blank:,} different values"
-    kept = np.sort(np.argsort(-counts, kind="stable")[: len(names) if len(names) <= MOST_VALUES else MOST_VALUES - 1])
-    rest = len(kept) < len(names)
-    shares = np.bincount(codes[train], minlength=len(names)) / train.sum()
-    mean = [*shares[kept], *[1 - shares[kept].sum()] * rest]
-    std = [np.sqrt(share * (1 - share)) or 1.0 for share in np.clip(mean, 0, 1)]
-    shown = ", ".join(names[i] or "(blank)" for i in kept[:5]) + ", ..." * (len(names) > 5)
-    about = f"text of {len(names)} values ({shown})" + f", the {len(names) - len(kept)} rarest as one" * rest
-    about += f", {apart}" if (apart := spelt_apart(names)) else ""
-    if blank and len(names) > 2 and counts[1:].max() == 1:
-        about += ", each in one row: fill the blank cells, where they mean the one above"
-    return Column(name, "text", about, tuple(names[i] for i in kept), rest, mean=tuple(mean), std=tuple(std))
+def unit_in(kept: Mapping) -> str:
+    """The target's unit of a table that was kept; earlier versions have it in the notes alone."""
+    start = f"{kept['target']} in "
+    return kept.get("unit", next((note.removeprefix(start) for note in kept["notes"] if note.startswith(start)), ""))
 
 
 def read_table(
-    name: str,
-    target: str | None,
-    task: str | None,
-    asked: Asked,
-    table: Table | None = None,
-    few: bool = False,
+    name: str, target: str | None, task: str | None, asked: Asked, table: Table | None = None, few: bool = False
 ) -> tuple[list[np.ndarray], Table, tuple[str, ...] | None]:
     """Train inputs, train targets, test inputs and test targets of a file; what its columns are taken for; and the
     names of its classes, None where numbers are regressed on.
@@ -359,7 +200,7 @@ def read_table(
     if table and table.unit != unit:
         told = f"{target} of {name} is in {unit or 'no unit'}, and in {table.unit or 'no unit'} in the other table"
         raise ConfigError(f"{told}: write it so")
-    if classes and task is None and len(classes) > FEW and all(written.number(each, ".") for each in classes):
+    if classes and task is None and len(classes) > FEW and all(number(each, ".") for each in classes):
         notes.append(f"{target}: each number is a class (--task regression predicts numbers)")
     if classes and (apart := spelt_apart(classes)):
         notes.append(f"{target}: {apart}")
@@ -391,3 +232,54 @@ def read_table(
     del sheet, frame  # which take more memory than all else
     targets = targets if classes else targets.astype(np.float32)
     return [inputs[~test], targets[~test], inputs[test], targets[test]], table, classes
+
+
+def spread(frame: pd.DataFrame) -> pd.DataFrame:
+    """With a column for each entry of cells that hold several: "place.lat" of records, "embedding.0" where each cell
+    has as many numbers."""
+    parts = []
+    for name, cells in frame.items():
+        held, own = cells.dropna() if cells.dtype == object else cells[:0], None
+        if len(held) and all(isinstance(cell, Mapping) for cell in held):
+            own = spread(pd.DataFrame([*held], index=held.index))
+        elif len(held) and isinstance(held.iloc[0], list | np.ndarray):
+            with suppress(TypeError, ValueError):  # texts, or another number in each
+                own = pd.DataFrame(np.array([*held], dtype=float), index=held.index)
+        parts.append(cells if own is None else own.reindex(frame.index).rename(columns=f"{name}.{{}}".format))
+    return frame if all(part.ndim == 1 for part in parts) else pd.concat(parts, axis=1)
+
+
+def frame_of(rows: Any, names: Sequence[str]) -> tuple[pd.DataFrame, bool]:
+    """Rows as a frame, and whether they know the names of their columns: a frame of any library, columns by name, rows
+    that know their names, or just cells in the order of ``names``. Raises ConfigError for anything else."""
+    if isinstance(rows, np.ndarray | np.void) and rows.dtype.names:
+        return pd.DataFrame(np.atleast_1d(rows)), True
+    rows = by_name(rows.to_pandas() if hasattr(rows, "to_pandas") else rows, names)
+    rows = [by_name(row, names) for row in rows] if isinstance(rows, list | tuple) else rows
+    if isinstance(rows, Mapping):
+        rows = [rows] if all(np.ndim(value) == 0 for value in rows.values()) else dict(rows)
+    try:
+        if isinstance(rows, pd.DataFrame | dict) or len(rows) and isinstance(rows[0], Mapping):
+            return pd.DataFrame(rows), True
+        cells = np.asarray(rows)
+        if cells.dtype.kind in "US":
+            cells = np.asarray(rows, dtype=object)  # a number beside texts stays one, whose point is decimal
+        return pd.DataFrame(np.atleast_2d(cells) if len(cells) else None, columns=names), False
+    except (TypeError, ValueError):
+        shown = f"{len(names)} columns ({brief(', '.join(names), 200)})"
+        raise ConfigError(f"these are no rows of {shown}: give a DataFrame, a dict or a file") from None
+
+
+def by_name(row: Any, names: Sequence[str]) -> Any:
+    """The cells of a row by name where it knows names, as one of a frame, of ``itertuples`` or of a database does.
+    names: of the table's columns, one of which ``itertuples`` may not have told."""
+    if isinstance(row, pd.Series):
+        return row.to_dict()
+    if hasattr(row, "_asdict"):
+        told = {name: cell for name, cell in row._asdict().items() if name != "Index" or name in names}
+        # In another order, one of the table's columns gets no cell, which is refused later.
+        places = dict(enumerate(names))
+        return {places.get(i, name) if RENAMED(name) else name: cell for i, (name, cell) in enumerate(told.items())}
+    if hasattr(row, "keys") and not isinstance(row, Mapping | pd.DataFrame):
+        return {name: row[name] for name in row.keys()}
+    return row

@@ -2,15 +2,12 @@
 
 import re
 from collections.abc import Iterator
-from typing import TYPE_CHECKING
 
 import numpy as np
+import pandas as pd
 
 from aldsgd.files.cells import number, tidy
 from aldsgd.support.errors import amount
-
-if TYPE_CHECKING:
-    import pandas as pd
 
 #: Beginnings of a last or first row that is none of the table, in lower case.
 TOTALS = frozenset(
@@ -29,7 +26,7 @@ BELOW = frozenset("sd|s.d|std|sem|se|cv|cv%|rsd|min|max|n|count".split("|"))
 MOST, LEAST = 5000, 10
 
 
-def totals_in(frame: "pd.DataFrame", mark: str | None = None) -> Iterator[tuple["pd.Index", str]]:
+def totals_in(frame: pd.DataFrame, mark: str | None = None) -> Iterator[tuple[pd.Index, str]]:
     """The lines of rows that are about the others, and what they are. mark: the decimal sign, where that is known."""
     begin, count = frame.iloc[-1].first_valid_index() if len(frame) else None, 0
     for i, cell in enumerate(() if begin is None else frame[begin].iloc[::-1], start=1):
@@ -59,7 +56,7 @@ def totals_in(frame: "pd.DataFrame", mark: str | None = None) -> Iterator[tuple[
         yield frame.index[parts], f"{amount(parts.sum(), 'row')} of totals of groups"
 
 
-def is_sum(frame: "pd.DataFrame", place: int, mark: str | None = None) -> bool:
+def is_sum(frame: pd.DataFrame, place: int, mark: str | None = None) -> bool:
     """Whether the row at ``place`` has the sum of all others in two columns or more, and in a fifth of its numbers,
     whatever it is called."""
     if not LEAST < len(frame) <= MOST:
@@ -80,7 +77,7 @@ def is_sum(frame: "pd.DataFrame", place: int, mark: str | None = None) -> bool:
     return sums > max(1, numbers / 5)
 
 
-def numbers_of(cells: "pd.Series", mark: str | None) -> np.ndarray:
+def numbers_of(cells: pd.Series, mark: str | None) -> np.ndarray:
     """The numbers of cells, float64 (N,), NaN for others."""
     if cells.dtype.kind in "iuf":
         return cells.to_numpy(dtype=float)

@@ -7,23 +7,19 @@ import zipfile
 from collections.abc import Iterable
 from datetime import date, timedelta
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import Any
+
+import pandas as pd
 
 from aldsgd.files.cells import UNMARKED, YEAR_LAST, Asked, filled, of_dates, of_numbers
-from aldsgd.files.encodings import opened
 from aldsgd.files.headings import Columns, top
 from aldsgd.support.errors import ConfigError, package
 
-if TYPE_CHECKING:
-    import pandas as pd
 
-
-def workbook(path: Path, known: Columns, asked: Asked) -> tuple[str, tuple[str, ...]]:
+def workbook(content: io.BytesIO, path: Path, known: Columns, asked: Asked) -> tuple[str, tuple[str, ...]]:
     """The sheet that holds the table, as a text, and what to say of it: of those that one sees, with the columns that
     are known, or rows enough to learn from."""
     calamine = package("python_calamine", "a workbook")
-    with opened(path) as file:
-        content = io.BytesIO(file.read())
     book = calamine.CalamineWorkbook.from_filelike(content)
     seen = calamine.SheetVisibleEnum.Visible
     names = [sheet.name for sheet in book.sheets_metadata if sheet.visible == seen or sheet.name == asked.sheet]
@@ -64,9 +60,8 @@ def hidden_in(content: io.BytesIO, width: int, path: Path) -> tuple[str, ...]:
         raise ConfigError(f"{path} has formulas that were never calculated: save it again in a spreadsheet")
     hidden_rows = re.search(rb'<row [^>]*hidden="(?:1|true)"[^>]*><c ', written) is not None
     columns = re.findall(rb'<col (?=[^>]*hidden="(?:1|true)")[^>]*min="(\d+)"', written)
-    return ("rows that the sheet hides are read, too",) * hidden_rows + (
-        "columns that the sheet hides are read, too",
-    ) * any(int(first) <= width for first in columns)
+    hidden = ["rows"] * hidden_rows + ["columns"] * any(int(first) <= width for first in columns)
+    return tuple(f"{what} that the sheet hides are read, too" for what in hidden)
 
 
 def refuse_turned(cells: Iterable, path: Path) -> None:
@@ -95,7 +90,7 @@ def unmarked(cell: Any) -> Any:
     return f"{int(whole + part)}e{int(power or 0) - len(part)}"
 
 
-def with_points(frame: "pd.DataFrame", known: Columns) -> "pd.DataFrame":
+def with_points(frame: pd.DataFrame, known: Columns) -> pd.DataFrame:
     """A workbook's table with the points that ``unmarked`` took, in columns of texts, where they are names."""
     for name in frame:
         texts = filled({*map(str, frame[name].dropna())}) if frame[name].dtype.kind == "O" else []

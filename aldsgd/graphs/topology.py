@@ -92,11 +92,11 @@ class Topology:
             raise ConfigError("the networkx graph is directed or has parallel edges: use networkx.Graph(g)")
         worker_count(len(g))
         edge_count(g.number_of_edges())
-        from aldsgd.files.graph_reading import names_of, off_links, weights_of  # which needs this package
+        from aldsgd.files.graph_reading import has_weights, is_off, names_of  # which needs this package
 
-        if len(weights_of(g)) > 1:
+        if has_weights(g.edges(data=True)):
             warnings.warn("the graph's weights are left out: each method weighs links by its own rule", stacklevel=2)
-        if off := off_links(g):
+        if off := [(a, b) for a, b, data in g.edges(data=True) if is_off(data)]:
             warnings.warn(f"links that are off, down or the like are taken, too, as {brief(off[0])}", stacklevel=2)
         nodes, told = list(g.nodes), tuple(map(str, g.nodes))
         if set(nodes) == set(range(len(nodes))):
@@ -105,7 +105,8 @@ class Topology:
             order = ", ".join(map(str, nodes[:9])) + ", ..." * (len(nodes) > 9)
             warnings.warn(f"workers are numbered from 0 in the order of the graph's nodes, {order}", stacklevel=2)
         place = {node: i for i, node in enumerate(nodes)}
-        return cls.from_edges(len(nodes), [(place[a], place[b]) for a, b in g.edges], name, names_of(g, nodes) or told)
+        edges = [(place[a], place[b]) for a, b in g.edges]
+        return cls.from_edges(len(nodes), edges, name, names_of(g.nodes, nodes) or told)
 
     @classmethod
     def from_file(cls, path: str | Path, workers: int | None = None) -> "Topology":
@@ -113,15 +114,15 @@ class Topology:
         (``aldsgd.files.graph_file``). ``#`` starts a comment.
 
         A first line ``n 8`` sets the worker count; without it n is the largest number plus one, and numbers that begin
-        at 1 are counted from there. workers: what n must be, None for any; where there are so many different numbers,
-        they are taken in their order. Raises ConfigError also for a file that leaves most numbers up to its largest
-        without an edge.
+        at 1 are counted from there. workers: what n must be, None for any; where that is the largest number plus one,
+        numbers stay as they are, and where there are so many different ones, they are taken in their order. Raises
+        ConfigError also for a file that leaves most numbers up to its largest without an edge.
         """
         from aldsgd.files.graph_file import read_edges  # which needs this package
 
         n, edges, names = read_edges(path)
         ids = sorted(set(itertools.chain.from_iterable(edges.values())))
-        in_a_row = bool(ids) and ids[0] > 0 and ids == [*range(ids[0], ids[0] + len(ids))]
+        in_a_row = bool(ids) and ids[0] > 0 and ids == [*range(ids[0], ids[0] + len(ids))] and workers != ids[-1] + 1
         if n is None and (in_a_row or workers == len(ids) and ids[-1] >= len(ids)):
             if ids[0] != 1 or not in_a_row:
                 order = ", ".join(map(str, ids[:2])) + ", ..."

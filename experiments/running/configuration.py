@@ -9,8 +9,8 @@ from pathlib import Path
 from typing import Any
 
 from aldsgd.asynchronous.clocks import TIMES, Clock
+from aldsgd.files.cells import Asked
 from aldsgd.files.data_names import files_hash, own_data
-from aldsgd.files.table_formats import Asked
 from aldsgd.graphs import Topology, parse
 from aldsgd.graphs.links import LINKS, Link
 from aldsgd.graphs.schedules import KINDS

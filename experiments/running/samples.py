@@ -9,8 +9,8 @@ from functools import lru_cache
 from pathlib import Path
 
 from aldsgd.data.datasets import Data, content_hash, load
+from aldsgd.files.cells import Asked
 from aldsgd.files.data_names import own_data
-from aldsgd.files.table_formats import Asked
 from aldsgd.network.faults import taught
 from aldsgd.support.errors import ConfigError
 from aldsgd.support.streams import FIXED_SEED

@@ -279,8 +279,9 @@ def test_a_ring_written_in_another_way(content, tmp_path):
     for workers in (None, 8):
         graph = parse(f"file:{path}", workers)
         assert graph.n == 8 and {frozenset(edge) for edge in graph.edges} == set(map(frozenset, RING.edges))
-    with pytest.raises(ConfigError, match="has 8 workers, not the 9 asked for"):
-        parse(f"file:{path}", 9)
+    other = 10 if content in (WRITTEN["counted from 1"], WRITTEN["KONECT"]) else 9  # of 9, worker 0 would rest
+    with pytest.raises(ConfigError, match=f"has 8 workers, not the {other} asked for"):
+        parse(f"file:{path}", other)
 
 
 @pytest.mark.parametrize(
@@ -560,6 +561,14 @@ def test_numbers_with_gaps_are_taken_in_their_order_where_they_are_as_many_as_wo
         assert sorted(parse(f"file:{tmp_path / 'some.txt'}", 4).edges) == [(0, 1), (0, 2), (1, 2), (2, 3)]
     with pytest.raises(ConfigError, match="has 201 workers, not the 5"):
         parse(f"file:{tmp_path / 'some.txt'}", 5)
+
+
+def test_numbers_from_one_stay_where_worker_0_is_asked_for(tmp_path):
+    """As in one of several graphs in turn, in which it rests."""
+    (tmp_path / "g.txt").write_text("1 2\n3 4\n")
+    with pytest.warns(UserWarning, match=r"workers \[0\] have no link"):
+        assert Topology.from_file(tmp_path / "g.txt", workers=5).edges == ((1, 2), (3, 4))
+    assert Topology.from_file(tmp_path / "g.txt", workers=4).edges == ((0, 1), (2, 3))
 
 
 def test_file_that_is_not_text_is_refused(tmp_path):

@@ -219,6 +219,8 @@ def test_the_heading_that_is_asked_for_settles_it(head, text, links, tmp_path):
         ("a: a b\nb: a\n", 2, {(0, 1)}),
         ("3 2 11\n5 2 1 3 7\n5 1 1\n5 1 7\n", 3, {(0, 1), (0, 2)}),
         ("4 1\n\n4\n\n2\n", 4, {(1, 3)}),
+        ("*Vertices 5 2\n*Matrix\n1 1 0\n0 1 1\n", 5, {(0, 2), (0, 3), (1, 3), (1, 4)}),
+        ("graph [ node [ id 0 ]\nnode [ id 1 ]\nedge [ source 0 target 1\nlength -Inf\nage NaN\n] ]\n", 2, {(0, 1)}),
     ],
     ids=[
         "links from one side",
@@ -244,6 +246,8 @@ def test_the_heading_that_is_asked_for_settles_it(head, text, links, tmp_path):
         "a worker among its own neighbours",
         "METIS with weights",
         "METIS with workers without links",
+        "Pajek with two kinds of vertices",
+        "GML with numbers that are none",
     ],
 )
 @pytest.mark.filterwarnings("ignore")
@@ -311,6 +315,20 @@ def test_what_xml_says_twice_is_said(form, tmp_path):
     assert (
         "1 link named several times, which count once" in said and "1 worker linked to itself, which is no link" in said
     )
+
+
+@pytest.mark.parametrize(
+    "text",
+    [
+        json.dumps({"nodes": [0, 1, 2], "links": [[0, 1], [0, 1], [1, 2]]}),
+        "p edge 3 3\ne 1 2\ne 1 2\ne 2 3\n",
+        "*Vertices 3\n*Edges\n1 2\n1 2\n2 3\n",
+    ],
+    ids=["JSON", "DIMACS", "Pajek"],
+)
+def test_a_link_named_twice_is_said_in_other_formats(text, tmp_path):
+    links, told = read(tmp_path / "g.txt", text)
+    assert len(links) == 2 and told == {"the graph's file: 1 link named several times, which count once"}
 
 
 def test_a_first_link_is_one_where_the_number_of_workers_stands_above_it(tmp_path):

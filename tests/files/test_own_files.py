@@ -102,7 +102,7 @@ def test_sixteen_bits_of_grey_are_scaled_and_eight_in_any_mode_are_kept(others, 
         assert len(found) == 1, (image.mode, how)
     first = tmp_path / "0" / "a" / "0.png"
     Image.fromarray(DEEP).save(first)
-    assert size_of(first) == (1, 4, 4)
+    assert size_of(Image.open(first)) == (1, 4, 4)
 
 
 @pytest.mark.parametrize(

@@ -328,6 +328,17 @@ TABLES = {
     "days of a month without a year": (
         "day,kind\n" + rows(lambda i: f"{('May', 'June')[i % 2]} {i + 1:02}"), {}, "write all alike, dates as"
     ),
+    "from one day to another": (
+        "sign,kind\n" + rows(lambda i: ("Mar 21 - Apr 20", "Apr 21 - May 20")[i % 2]), {}, "sign: text of 2 values"
+    ),
+    "months first, in more years than there are months": (
+        "day,kind\n" + rows(lambda i: f"{1 + i % 6}/{1 + i % 28}/{i % 18:02}"), {}, "day: dates from 2000-01-01 to 2017"
+    ),
+    "numbers withheld": ("pay,kind\n" + rows(lambda i: i / 7 if i % 9 else "**"), {}, "pay: numbers .* 4 gaps"),
+    "stars as marks": ("mark,kind\n" + rows(lambda i: "*" * (1 + i % 4)), {}, "mark: text of 4 values"),
+    "quotes behind a comma within a cell": (
+        "rule,kind\n" + rows(lambda i: ('"long, ""short"""', "none")[i % 2]), {}, 'long, "short", none'
+    ),
     "minutes and hours": (
         "length,kind\n" + rows(lambda i: f"{i % 20 + 1}:{i + 10}" if i % 5 else f"1:02:{i + 10}"), {}, "write all alike"
     ),

@@ -13,8 +13,7 @@ import pytest
 
 from aldsgd import ConfigError, Settings, load
 from aldsgd.data.shards import shards_of
-from aldsgd.files.cells import Spelling, spelling
-from aldsgd.files.table_formats import Asked
+from aldsgd.files.cells import Asked, Spelling, spelling
 from aldsgd.files.tables import Column, Table
 
 #: Twelve flats: area, rooms, city, day and price.
@@ -308,7 +307,7 @@ def test_numbers_are_classes_or_regressed_on(tmp_path):
 def test_whole_numbers_beside_rows_without_any_are_classes(tmp_path):
     rows = "".join(f"{k},{x},{k % 3}\n" for k, x in enumerate(X))
     for above, below in (("", ""), (",-,-\n", ""), ("", ",,\n,,\n"), ("", "```\n"), ("", "Source: us,,\n")):
-        (tmp_path / "t.csv").write_text("id,x,y\n" + above + rows + below)
+        (tmp_path / "t.csv").write_text("k,x,y\n" + above + rows + below)
         data = load(f"table:{tmp_path / 't.csv'}")
         assert data.class_names == ("0", "1", "2") and data.shape == (2,), (above, below)
 
@@ -406,6 +405,19 @@ def test_ids_are_known_by_their_names(name, an_id, tmp_path):
     assert data.shape == (2,) and ("by its name an id" in told(data)) == an_id
 
 
+@pytest.mark.parametrize(("number", "kept"), [(lambda k: k + 1, False), (lambda k: 500 + k + k // 9, False),
+                                              (lambda k: k % 4, True)])  # fmt: skip
+def test_an_id_that_counts_the_rows_is_no_input(number, kept, tmp_path):
+    """Also where some were deleted; one of sites comes again."""
+    data = read(tmp_path, {"id": [str(number(k)) for k in range(60)], "x": X, "y": YES})
+    assert data.shape == (1 + kept,) and ("id left out (the numbers of the rows)" in told(data)) != kept
+
+
+def test_a_model_that_learned_an_id_still_gets_it():
+    counted = Column("id", "number", "numbers from 1 to 3, counting the rows", mean=(2.0,), std=(1.0,))
+    assert Table((counted,), "y").inputs(pd.DataFrame({"id": [1, 2, 3]})).tolist() == [[-1.0], [0.0], [1.0]]
+
+
 @pytest.mark.parametrize("share", [1, 0.5])
 def test_the_places_of_shuffled_rows_are_no_input(share, tmp_path):
     """They tell the classes where the table was sorted by these before."""
@@ -483,7 +495,7 @@ def test_files_that_are_no_table_are_refused(content, message, tmp_path):
 
 def test_what_was_read_is_said(tmp_path):
     kinds = [f"kind {k % 10}" for k in range(60)]
-    data = read(tmp_path, {"id": [str(k) for k in range(60)], "x": X, "kind": kinds, "y": YES})
+    data = read(tmp_path, {"id": [str(7 * k % 60) for k in range(60)], "x": X, "kind": kinds, "y": YES})
     for words in ("48 training and 12 test samples, 12 inputs", "id: numbers from 0 to 59, by its name an id",
                   "x: numbers from", "kind: text of 10 values (kind 0, kind 1,", "y: 2 classes: no (32), yes (16)",
                   "guessing 'no', the most frequent, each time: accuracy 0.6667"):  # fmt: skip
@@ -735,7 +747,7 @@ def test_rows_without_a_number_are_no_worker_of_their_own(tmp_path):
 
 
 def test_rare_values_share_no_worker(tmp_path, monkeypatch):
-    monkeypatch.setattr("aldsgd.files.tables.MOST_VALUES", 3)
+    monkeypatch.setattr("aldsgd.files.columns.MOST_VALUES", 3)
     data = read(tmp_path, {"site": ["a1", "b1", "c1", "d1"] * 10, "sold": ["yes", "no", "no", "yes", "no"] * 8})
     with pytest.raises(ConfigError, match="column 'site' has more than 3 values, of which the rarest are read as one"):
         shards_of(data, 3, Settings(split="column:site"))

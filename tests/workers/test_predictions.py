@@ -14,7 +14,7 @@ from PIL import Image
 from torch import nn
 
 from aldsgd import ConfigError, Data, load, load_model, train
-from aldsgd.files.columns import frame_of
+from aldsgd.files.tables import frame_of
 from aldsgd.workers import models
 from aldsgd.workers.saved_models import Saved, describe, save_models
 from baselines.single import Single
