@@ -10,8 +10,6 @@ from contextlib import contextmanager
 from itertools import combinations
 from pathlib import Path
 
-from charset_normalizer import from_bytes
-
 from aldsgd.support.errors import ConfigError, brief, one_line, plain
 
 PACKED: dict[bytes, Callable] = {b"\x1f\x8b": gzip.open, b"BZh": bz2.open, b"\xfd7zXZ": lzma.open}
@@ -97,6 +95,8 @@ def of_page(content: bytes, path: Path) -> tuple[str, tuple[str, ...]]:
     ways = [way for way in ways if way[:2] == min(each[:2] for each in ways)]
     # Words of other alphabets have no letter from a to z.
     if not ways or sum(len(word) > 1 and not re.search("[a-zA-Z]", word) for word in words) > len(words) / 2:
+        from charset_normalizer import from_bytes  # only here: training needs torch and NumPy alone
+
         found = from_bytes(content, cp_isolation=ASIAN)
         best = next((each for each in found if not re.search("[\uff61-\uff9f]", str(each))), None)  # half of a letter
         if best is None:
