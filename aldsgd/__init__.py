@@ -23,8 +23,7 @@ import sys
 from functools import cache
 from importlib import import_module
 
-from aldsgd.compat.names import install
-from aldsgd.support.installation import ended, folder, is_command, ready
+from aldsgd.support.installation import folder, let_ctrl_c_stop, ready
 
 __version__ = "0.5.0"
 
@@ -58,9 +57,8 @@ _HOME = {
 }
 __all__ = list(_HOME)
 
-if is_command():
-    sys.excepthook = ended
-install()
+let_ctrl_c_stop()
+import_module("aldsgd.compat.names").install()  # only now, since Ctrl-C may come while it is loaded
 
 
 @cache

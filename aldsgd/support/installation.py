@@ -34,6 +34,13 @@ def is_command() -> bool:
     return script.partition(".")[0] in COMMANDS
 
 
+def let_ctrl_c_stop() -> None:
+    """From now on Ctrl-C ends a command with one line; a program that imports the package is left as it is."""
+    if is_command():
+        sys.excepthook = ended
+        import numpy  # noqa: F401 - torch would load it in C, and swallow an interrupt there
+
+
 def ended(kind: type[BaseException], error: BaseException, trace: TracebackType | None) -> None:
     """The ``sys.excepthook`` of a command, which Ctrl-C may reach while its modules are still loaded."""
     if not issubclass(kind, KeyboardInterrupt):

@@ -155,13 +155,23 @@ def test_libraries_may_lie_in_any_folder(tmp_path):
     assert done.returncode == 0 and done.stdout.startswith(str(tmp_path / "lib")), done.stderr
 
 
-@pytest.mark.parametrize("words", [("-m", "experiments.run"), ("-m", "aldsgd", "run"), ("theory_report.py",)], ids=str)
-def test_ctrl_c_while_modules_load_is_one_line(words):
+@pytest.mark.parametrize(
+    "words, loaded",
+    [
+        (("-m", "experiments.run"), "numpy"),
+        (("-m", "experiments.run"), "aldsgd.compat.places"),
+        (("-m", "aldsgd", "run"), "numpy"),
+        (("theory_report.py",), "numpy"),
+        (("-m", "aldsgd.own_loop.launch"), "numpy.linalg"),  # whose first import is of torch
+    ],
+    ids=str,
+)
+def test_ctrl_c_while_modules_load_is_one_line(words, loaded):
     with subprocess.Popen(
         [sys.executable, "-X", "importtime", *words, "--help"], cwd=ROOT, text=True, stderr=subprocess.PIPE,
         stdout=subprocess.DEVNULL, preexec_fn=lambda: signal.signal(signal.SIGINT, signal.default_int_handler),
     ) as process:  # fmt: skip
-        next(line for line in process.stderr if "numpy" in line)
+        next(line for line in process.stderr if loaded in line)
         process.send_signal(signal.SIGINT)
         said = [line for line in process.stderr if not line.startswith("import time:")]
     assert (process.returncode, said) == (130, ["stopped\n"])
