@@ -91,7 +91,7 @@ def meet(
         name = answer.removesuffix(own)
         asked.set(f"met/{name}/{rank}", "1")
         return dist.PrefixStore(name, store)
-    missing, greeted = list(range(1, size)), {}
+    missing, greeted = list(range(1, size)), dict[int, str]()
     while missing:
         for other in missing:
             hello = read(f"hello/{other}")

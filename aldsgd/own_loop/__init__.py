@@ -114,7 +114,7 @@ class DecentralizedOptimizer(OptimizerProxy):
         self.meter, self.exchanged = Meter({}, self.algorithm.n, Link()), Trained({})
         self.alone = ALONE.get(self.model) or ALONE.setdefault(self.model, Alone(self.model))
         if OWN in state:
-            restore(self, vars(self).pop(OWN))
+            restore(self, self.__dict__.pop(OWN))
         else:
             self._choose()
 

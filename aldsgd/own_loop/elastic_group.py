@@ -37,12 +37,12 @@ class Group(World):
         except RuntimeError as error:
             raise PeerError(first_line(error)) from None
 
-    def level(self, *said: str, own: Any = None) -> list:  # type: ignore[override]
+    def level(self, *said: Any, **named: Any) -> list:
         try:
-            return super().level(*said, own=own)
+            return super().level(*said, **named)
         except (ConfigError, PeerError):  # others have gone on
             self.lost = True
-            return [own]
+            return [named.get("own")]
 
     def rest(self) -> None:
         self._left.set()

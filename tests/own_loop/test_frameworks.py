@@ -159,6 +159,9 @@ assert torch.equal(everyone(model), trained)
 trainer = GossipTrainer(model, arguments, train_dataset=windows, algorithm=method, callbacks=[look := Look()])
 trainer.create_optimizer()
 assert torch.equal(everyone(model), trained), "the next stage goes on with each worker's own"
+given = aldsgd.DecentralizedOptimizer(torch.optim.SGD(model.parameters()), model, method)
+trainer = GossipTrainer(model, arguments, train_dataset=windows, algorithm=method, optimizers=(given, None))
+assert trainer.create_optimizer() is given and trainer.accelerator.prepare(model) is model, "nobody averages gradients"
 """,
         "transformers.trainer",
         6,
