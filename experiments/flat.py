@@ -23,15 +23,15 @@ from aldsgd.support.statistics import Interval, mean_interval, paired_by_seed, v
 from aldsgd.theory import records
 from experiments.report.cells import Cell, Estimate, Table
 from experiments.report.runs import REFERENCE
-from experiments.running.command import command
 from experiments.running.configuration import RunConfig
 from experiments.running.options import Execution
 from experiments.shared.rates import LEADERS
 from experiments.shared.scales import LEADING, SMOKE, method
-from experiments.shared.theory_common import kept, parser, run
+from experiments.shared.theory_common import add_data, kept, script
 
 __getattr__ = lost(__name__)
 
+OPTIONS = add_data
 COMPARED = (
     "no exchange", "D-PSGD", "all-reduce", "AL-DSGD on D-PSGD", "AL-DSGD, receiver judges, fading", "LSGD", "EASGD",
     "DPPF",
@@ -141,11 +141,5 @@ def difference(interval: Interval | None) -> Estimate:
 TABLES = {"flat": flat}
 
 
-def main(_session) -> None:
-    p = parser(__doc__, seeds=(0, 1, 2, 3, 4))
-    p.add_argument("--data", default=None, metavar="DIR", help="folder of image data sets (default: $ALDSGD_DATA)")
-    run("flat", p, tables)
-
-
 if __name__ == "__main__":
-    command(main)
+    script(__name__)

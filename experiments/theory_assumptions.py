@@ -32,13 +32,13 @@ from aldsgd.support.statistics import mean_interval
 from aldsgd.theory import records
 from baselines.dpsgd import DPSGD
 from experiments.report.statements import Case, Frames, Statement, above, allowed_step, below, gaps, said
-from experiments.running.command import command
-from experiments.shared.theory_common import Frame, kept, parser, run
+from experiments.shared.theory_common import Frame, add_data, kept, script
 
 if TYPE_CHECKING:
     from aldsgd.data.datasets import Data
 
 
+OPTIONS = add_data
 SPLITS: dict[str, dict[str, Any]] = {
     "iid": {"split": "iid"},
     "dirichlet 0.1": {"split": "dirichlet", "dirichlet_alpha": 0.1, "min_shard": 16},
@@ -253,13 +253,5 @@ def distances(force: Frame) -> list[Case]:
     return [Case(kind(key), below(one), one) for key, one in gaps(far, KINDS, 3, 1).items()]
 
 
-def main(_session) -> None:
-    p = parser(__doc__, seeds=(0, 1, 2, 3, 4))
-    p.add_argument(
-        "--data", default=None, metavar="DIR", help="folder of image data sets (default: $ALDSGD_DATA, else data)"
-    )
-    run("theory_assumptions", p, tables)
-
-
 if __name__ == "__main__":
-    command(main)
+    script(__name__)

@@ -58,10 +58,10 @@ from experiments.report.statements import (
     said,
     slopes,
 )
-from experiments.running.command import command
-from experiments.shared.theory_common import Frame, Tables, parser, run
+from experiments.shared.theory_common import Frame, Tables, script
 from experiments.theory_selection import RARE
 
+SEEDS = range(10)
 LEVELS = {"smoke": (53.8,), "cpu": (100, 84.6, 69.2, 53.8, 38.5)}
 #: Scales of the coefficients; 0 is the core.
 SCALES = (0.0, 0.001, *np.linspace(0.05, 1, 20).round(2).tolist())
@@ -293,9 +293,5 @@ def bias(rest: Frame, targets: Frame) -> list[Statement]:
     ]  # fmt: skip
 
 
-def main(_session) -> None:
-    run("theory_fading", parser(__doc__, seeds=tuple(range(10))), tables)
-
-
 if __name__ == "__main__":
-    command(main)
+    script(__name__)

@@ -28,17 +28,17 @@ from experiments.report.claims import Claim, Measure
 from experiments.report.primary_comparisons import ONE
 from experiments.report.runs import Unmeasured
 from experiments.report.statements import PROBLEMS, Case, Frames, Statement, at, between, step_limits
-from experiments.running.command import Session, command
-from experiments.shared.theory_common import Frame, parser, run
+from experiments.shared.theory_common import Frame, script
 from experiments.theory_rate import methods, problems, start_of
 
+SEEDS = range(20)
 ETAS = {"smoke": (0.1, 0.05), "cpu": (0.1, 0.03, 0.01)}
 #: eta K of a run; its second half counts.
 LENGTH = 80
 THINNED = 4
 
 
-def settled(options: Namespace) -> list[dict]:
+def tables(options: Namespace) -> dict[str, list[dict]]:
     """One row a problem, method and step: the squared gradient over the second half of a run, interval over runs."""
     rows, graph = [], exponential(8)
     for name, problem in problems(graph.n).items():
@@ -52,7 +52,7 @@ def settled(options: Namespace) -> list[dict]:
                              "mean": found.mean, "low": found.low, "high": found.high,
                              "still": last.mean() / third.mean()})  # fmt: skip
         print(f"  {name}: done", flush=True)
-    return rows
+    return {"floor": rows}
 
 
 def statements(frames: Frames) -> list[Statement]:
@@ -114,9 +114,5 @@ PAPER_CLAIMS = (
 )  # fmt: skip
 
 
-def main(_session: Session) -> None:
-    run("theory_floor", parser(__doc__, seeds=tuple(range(20))), lambda options: {"floor": settled(options)})
-
-
 if __name__ == "__main__":
-    command(main)
+    script(__name__)

@@ -35,8 +35,7 @@ from baselines.gradient_tracking import GradientTracking
 from baselines.momentum_tracking import MomentumTracking
 from baselines.quasi_global import QuasiGlobal
 from experiments.report.statements import ANY, PLAIN, RANKS, UNTESTED, Case, Frames, Statement, below, each, said
-from experiments.running.command import command
-from experiments.shared.theory_common import Frame, parser, run
+from experiments.shared.theory_common import Frame, script
 
 WORKERS = {"smoke": (8,), "cpu": (8, 12, 16)}
 GRAPHS = {8: "paper:53.8", 12: "ring", 16: "torus:4x4"}
@@ -263,9 +262,5 @@ def statements(frames: Frames) -> list[Statement]:
     ]
 
 
-def main(_session) -> None:
-    run("theory_gossip", parser(__doc__, seeds=(0, 1, 2, 3, 4)), tables)
-
-
 if __name__ == "__main__":
-    command(main)
+    script(__name__)

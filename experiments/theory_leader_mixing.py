@@ -65,10 +65,10 @@ from experiments.report.statements import (
     label,
     said,
 )
-from experiments.running.command import command
-from experiments.shared.theory_common import Frame, parser, run
+from experiments.shared.theory_common import Frame, script
 from experiments.theory_spectrum import MOST_NEIGHBOURS, add_graph, rates, usable
 
+OPTIONS = add_graph
 LEVELS = {"smoke": ("53.8",), "cpu": ("100", "84.6", "69.2", "53.8", "38.5")}
 COEFFICIENTS = {
     "core alone": (0.0, 0.0, 0.0, 0.0),
@@ -293,9 +293,5 @@ def observed(runs: Frame) -> list[Statement]:
     ]  # fmt: skip
 
 
-def main(_session) -> None:
-    run("theory_leader_mixing", add_graph(parser(__doc__, seeds=(0, 1, 2, 3, 4))), tables)
-
-
 if __name__ == "__main__":
-    command(main)
+    script(__name__)

@@ -22,8 +22,7 @@ from aldsgd.theory.leaders import README, pulls
 from aldsgd.theory.lies import WAYS, factor, hops, mean_matrix, share, stubborn
 from baselines.dpsgd import DPSGD
 from experiments.report.statements import Case, Frames, Statement, each, said
-from experiments.running.command import command
-from experiments.shared.theory_common import Series, parser, run
+from experiments.shared.theory_common import Series, script
 
 LEVELS = {"smoke": ("53.8",), "cpu": ("100", "84.6", "69.2", "53.8")}
 #: Steps from which the share is measured, each with losses drawn anew, where the attacker tells the truth.
@@ -154,9 +153,5 @@ def statements(frames: Frames) -> list[Statement]:
     ]  # fmt: skip
 
 
-def main(_session) -> None:
-    run("theory_lies", parser(__doc__, seeds=(0, 1, 2, 3, 4)), tables)
-
-
 if __name__ == "__main__":
-    command(main)
+    script(__name__)

@@ -28,8 +28,7 @@ from baselines.easgd import EASGD
 from baselines.lsgd import LSGD
 from baselines.lsgd_plus import LSGDPlus
 from experiments.report.statements import Case, Frames, Statement, above, said
-from experiments.running.command import command
-from experiments.shared.theory_common import Frame, parser, run
+from experiments.shared.theory_common import Frame, script
 
 RUNS = {"smoke": 6, "cpu": 24}
 STRENGTHS = {"smoke": (0.3, 3.0), "cpu": (0.1, 0.3, 1.0, 3.0)}
@@ -252,9 +251,5 @@ def statements(frames: Frames) -> list[Statement]:
     ]
 
 
-def main(_session) -> None:
-    run("theory_lsgd", parser(__doc__, seeds=(0, 1, 2, 3, 4)), tables)
-
-
 if __name__ == "__main__":
-    command(main)
+    script(__name__)

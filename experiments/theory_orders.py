@@ -55,8 +55,7 @@ from experiments.report.statements import (
     label,
     slopes,
 )
-from experiments.running.command import command
-from experiments.shared.theory_common import Frame, parser, run
+from experiments.shared.theory_common import Frame, script
 from experiments.theory_leader_mixing import CORES, LEVELS
 from experiments.theory_rate import exact_against_simulated
 
@@ -263,9 +262,5 @@ def limits_of_orders(floor: Frame) -> list[Case]:
     return cases
 
 
-def main(_session) -> None:
-    run("theory_orders", parser(__doc__, seeds=(0, 1, 2, 3, 4)), tables)
-
-
 if __name__ == "__main__":
-    command(main)
+    script(__name__)

@@ -58,9 +58,9 @@ from experiments.report.statements import (
     said,
     step_limits,
 )
-from experiments.running.command import command
-from experiments.shared.theory_common import Frame, Series, parser, run
+from experiments.shared.theory_common import Frame, Series, script
 
+SEEDS = range(20)
 WORKERS = {"smoke": (1, 4), "cpu": (1, 2, 4, 8, 16, 32, 64)}
 STEPS = {"smoke": (256, 512), "cpu": (1024, 2048, 4096)}
 # The theorem's condition on the step needs more of them on a sparse graph.
@@ -329,9 +329,5 @@ def at_the_floor(limits: Frame) -> list[Statement]:
     ]  # fmt: skip
 
 
-def main(_session) -> None:
-    run("theory_rate", parser(__doc__, seeds=tuple(range(20))), tables)
-
-
 if __name__ == "__main__":
-    command(main)
+    script(__name__)

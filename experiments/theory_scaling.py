@@ -26,8 +26,7 @@ from aldsgd.support.statistics import Interval, paired_interval
 from aldsgd.theory.spectra import circulant_spectrum
 from baselines.dpsgd import DPSGD
 from experiments.report.statements import ADDITIVE, BELOW_ONE, LED, PLAIN, Case, Frames, Statement, below, each, said
-from experiments.running.command import command
-from experiments.shared.theory_common import Frame, parser, run
+from experiments.shared.theory_common import Frame, script
 
 __getattr__ = lost(__name__)
 
@@ -157,9 +156,5 @@ def sooner(each: Frame) -> list[Case]:
     return cases
 
 
-def main(_session) -> None:
-    run("theory_scaling", parser(__doc__, seeds=(0, 1, 2)), tables)
-
-
 if __name__ == "__main__":
-    command(main)
+    script(__name__)

@@ -29,9 +29,9 @@ from aldsgd.theory.quadratics import Mixer, leader_mixer, simulate
 from aldsgd.theory.selection import LeastSquares, RareClass, agreeing, selection_weights
 from experiments.report.cells import Cell, Estimate, Table, plus_minus
 from experiments.report.statements import Case, Frames, Statement, above, at, below, gaps, intervals, said, slopes
-from experiments.running.command import command
-from experiments.shared.theory_common import Frame, parser, run
+from experiments.shared.theory_common import Frame, script
 
+SEEDS = range(10)
 GRAPHS = {
     "complete": lambda: dpsgd_schedule([complete(8)]),
     "53.8": lambda: dpsgd_schedule([paper_graph(53.8)]),
@@ -268,9 +268,5 @@ def found_rare_class(root: Path) -> Table:
 TABLES = {"found_rare_class": found_rare_class}
 
 
-def main(_session) -> None:
-    run("theory_selection", parser(__doc__, seeds=tuple(range(10))), tables)
-
-
 if __name__ == "__main__":
-    command(main)
+    script(__name__)

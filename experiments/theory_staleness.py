@@ -28,8 +28,7 @@ from baselines.async_aldsgd import AsynchronousALDSGD
 from baselines.async_server import AsynchronousServer
 from baselines.dpsgd import DPSGD
 from experiments.report.statements import UNTESTED, Case, Frames, Statement, below, by_chance, said
-from experiments.running.command import command
-from experiments.shared.theory_common import Frame, Series, parser, run
+from experiments.shared.theory_common import Frame, Series, script
 
 __getattr__ = lost(__name__)
 
@@ -225,9 +224,5 @@ def statements(frames: Frames) -> list[Statement]:
     ]  # fmt: skip
 
 
-def main(_session) -> None:
-    run("theory_staleness", parser(__doc__, seeds=(0, 1, 2, 3, 4)), tables)
-
-
 if __name__ == "__main__":
-    command(main)
+    script(__name__)

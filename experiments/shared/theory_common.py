@@ -12,11 +12,13 @@ from collections.abc import Callable, Mapping, Sequence
 from functools import cache
 from itertools import chain, count
 from pathlib import Path
+from types import ModuleType
 from typing import TYPE_CHECKING, Any, TypeAlias
 
 from aldsgd.support.cache import cache_dir, replace_file
 from aldsgd.support.errors import ConfigError
 from aldsgd.theory import records
+from experiments.running.command import command
 from experiments.running.options import Parser
 
 if TYPE_CHECKING:
@@ -53,6 +55,24 @@ def unlike(results: str | Path, script: str, options: argparse.Namespace, p: Par
     before = {"preset": "cpu", **kept["configuration"]}
     chosen = {name: value for name, value in vars(options).items() if name not in PLACES or name == "preset"}
     return next((name for name, value in chosen.items() if before.get(name, p.get_default(name)) != value), "")
+
+
+def add_data(p: Parser) -> None:
+    """The option of scripts that train on images."""
+    p.add_argument("--data", metavar="DIR", help="folder of image data sets (default: $ALDSGD_DATA, else data)")
+
+
+def script(name: str) -> None:
+    """The command line of the module of this name: write what its ``tables`` make of the options."""
+    command(lambda _: main(sys.modules[name]))
+
+
+def main(study: ModuleType) -> None:
+    """``SEEDS`` of a script are its default ones, five unless it says; its ``OPTIONS`` adds options to the parser."""
+    p = parser(study.__doc__, vars(study).get("SEEDS", range(5)))
+    if "OPTIONS" in vars(study):
+        study.OPTIONS(p)
+    run(Path(study.__file__).stem, p, study.tables)
 
 
 def run(script: str, p: Parser, tables: Callable[[argparse.Namespace], Tables]) -> None:

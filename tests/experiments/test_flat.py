@@ -10,6 +10,7 @@ from aldsgd.support.errors import ConfigError
 from aldsgd.theory.trajectories import barrier, rise
 from experiments import flat
 from experiments.flat import flat as table
+from experiments.shared import theory_common
 
 
 def test_the_barrier_is_between_the_two_furthest_and_above_the_line_between_them():
@@ -27,7 +28,7 @@ def test_a_rise_is_that_of_a_sphere_of_a_twentieth_of_the_norm():
 
 def test_the_script_and_its_table(tmp_path, monkeypatch):
     monkeypatch.setattr(sys, "argv", ["flat", "--preset", "smoke", "--seeds", "0", "--results", str(tmp_path)])
-    flat.main(None)
+    theory_common.main(flat)
     found = table(tmp_path)
     assert found.rows["flat"].tolist() == ["D-PSGD"] and "no conclusion" in found.caption
     with pytest.raises(ConfigError, match=r"python -m experiments\.flat"):

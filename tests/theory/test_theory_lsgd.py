@@ -11,6 +11,7 @@ from aldsgd.theory.landscapes import descend, egg_box, factorisation, wells
 from baselines.easgd import EASGD
 from baselines.lgd import LGD
 from experiments import theory_lsgd
+from experiments.shared import theory_common
 from experiments.theory_lsgd import statements as lsgd_statements
 from tests.helpers.leading import Problem, walk
 
@@ -89,7 +90,7 @@ def test_mirrored_starts_stay_mirrored_to_the_last_bit(name):
 def test_the_script_writes_what_the_statements_read(monkeypatch, tmp_path):
     arguments = ["theory_lsgd", "--preset", "smoke", "--seeds", "0", "1", "--results", str(tmp_path)]
     monkeypatch.setattr(sys, "argv", arguments)
-    theory_lsgd.main(None)
+    theory_common.main(theory_lsgd)
     record, frames = records.read(tmp_path, "theory_lsgd")
     assert set(frames) == {"lsgd_rest", "lsgd_speed", "lsgd_symmetry", "lsgd_traffic"}
     statements = lsgd_statements(frames)

@@ -54,10 +54,14 @@ PAGES = (ROOT / "THEORY.md", *sorted((ROOT / "docs" / "theory").glob("*.md")))
 OWN = "torus:3x3"
 
 
-def call(monkeypatch, script, *arguments, preset="smoke"):
+def main_of(script):
     module = importlib.import_module(f"experiments.{script}")
+    return vars(module).get("main", lambda _: theory_common.main(module))
+
+
+def call(monkeypatch, script, *arguments, preset="smoke"):
     monkeypatch.setattr(sys, "argv", [script, "--preset", preset, *map(str, arguments)])
-    module.main(None)
+    main_of(script)(None)
 
 
 def no_work(monkeypatch, script):
@@ -257,10 +261,9 @@ def test_bad_input_is_one_line(monkeypatch, capsys, tmp_path, script, arguments,
     Path("taken/theory/rate.csv").mkdir(parents=True)
     Path("damaged/theory").mkdir(parents=True)
     Path("damaged/theory/theory_spectrum.json").write_text('{"preset": "cpu", "configuration": [], "csv_sha256": {}}')
-    module = importlib.import_module(f"experiments.{script}")
     monkeypatch.setattr(sys, "argv", [script, "--preset", "smoke", *arguments])
     with pytest.raises(SystemExit) as stop:
-        command(module.main)
+        command(main_of(script))
     assert stop.value.code == 2
     error = capsys.readouterr().err
     assert message in error and error.count("\n") == 1
@@ -324,7 +327,7 @@ def test_a_full_disk_is_one_line(monkeypatch, capsys, tmp_path, room):
     monkeypatch.setattr(Path, "write_bytes", full)
     monkeypatch.setattr(sys, "argv", ["theory_rate", "--results", str(tmp_path)])
     with pytest.raises(SystemExit) as stop:
-        command(importlib.import_module("experiments.theory_rate").main)
+        command(main_of("theory_rate"))
     error = capsys.readouterr().err
     assert stop.value.code == 2 and "No space left on device" in error and error.count("\n") == 1
     assert len(calls) == (room > 0)  # without room for the tables nothing is computed

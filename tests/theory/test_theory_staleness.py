@@ -11,6 +11,7 @@ from aldsgd.theory import records
 from aldsgd.theory import virtual_time as watched
 from aldsgd.theory.staleness import geometric, harmonic, led, most_drag, others_staleness, speed_up
 from experiments import theory_staleness
+from experiments.shared import theory_common
 from experiments.theory_staleness import statements as staleness_statements
 
 
@@ -98,7 +99,7 @@ def test_the_script_and_its_verdicts(tmp_path, monkeypatch):
     monkeypatch.setattr(
         sys, "argv", ["theory_staleness", "--preset", "smoke", "--seeds", "0", "1", "--results", str(tmp_path)]
     )
-    theory_staleness.main(None)
+    theory_common.main(theory_staleness)
     _, frames = records.read(tmp_path, "theory_staleness")
 
     def verdicts():
