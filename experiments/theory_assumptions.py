@@ -19,7 +19,6 @@ Expect:   once they have exchanged models, a loss of 16 samples ranks workers li
 
 from __future__ import annotations
 
-import hashlib
 from functools import partial
 from typing import TYPE_CHECKING, Any
 
@@ -56,21 +55,21 @@ IMAGES = ("resnet_small", 0.1, 2000, 1000, 6, (0, 2, 6), 12)
 CURVATURE_SAMPLES = 512
 
 
-def image_setting(options) -> tuple | None:
-    """Settings on the first image data set that can be read, or None."""
+def image_setting(options) -> list[tuple]:
+    """Settings on the first image data set that can be read, if there is one."""
     from aldsgd.data.datasets import load
 
     if options.preset == "smoke":
-        return None
+        return []
     for name in ("fashionmnist", "cifar10"):
         try:
             load(name, options.data)
         except ConfigError:
             continue
-        return (name, *IMAGES)
+        return [(name, *IMAGES)]
     if options.data is not None:
         raise ConfigError(f"no fashionmnist or cifar10 in --data {options.data}: leave it out to use the digits alone")
-    return None
+    return []
 
 
 def one_run(setting: tuple, split: str, seed: int, data: Data) -> list[list[dict]]:
@@ -147,21 +146,10 @@ def one_run(setting: tuple, split: str, seed: int, data: Data) -> list[list[dict
     return [rows, probes, pulls]
 
 
-def fingerprint(data: Data) -> str:
-    """SHA-256 of the training and test samples."""
-    found = hashlib.sha256()
-    for tensor in (data.train_inputs, data.train_targets, data.test_inputs, data.test_targets):
-        found.update(tensor.contiguous().numpy().tobytes())
-    return found.hexdigest()
-
-
 def tables(options) -> dict[str, list[dict]]:
-    from aldsgd.data.datasets import load
+    from aldsgd.data.datasets import content_hash, load
 
-    settings = [*SETTINGS[options.preset]]
-    images = image_setting(options)
-    if images is not None:
-        settings.append(images)
+    settings = [*SETTINGS[options.preset], *image_setting(options)]
     recorded = records.described(options.results, "theory_assumptions")
     if recorded and recorded["preset"] == "cpu":
         before = set(records.read(options.results, "theory_assumptions")[1]["assumptions"]["dataset"])
@@ -177,7 +165,7 @@ def tables(options) -> dict[str, list[dict]]:
         data = load(setting[0], options.data).subset(setting[3], setting[4])
         for split in SPLITS:
             for seed in options.seeds:
-                what = {"setting": setting, "split": split, "seed": seed, "data": fingerprint(data)}
+                what = {"setting": setting, "split": split, "seed": seed, "data": content_hash(data)}
                 found = kept(options, what, partial(one_run, setting, split, seed, data))
                 for name, more in zip(names, found, strict=True):
                     rows[name] += more

@@ -151,16 +151,11 @@ def rests(options, problems: dict, ways: dict[str, np.ndarray]) -> list[dict]:
                             "problem": name, "graph": graph, "method": rule_name, "s": s, "run": k, "share": share,
                             "gradient2": own["gradient"][k], "force": own["force"][k],
                             "consensus": own["consensus"][k], "largest": own["largest"],
-                            "recall": recall(problem, own["mean"][k]) if rare else np.nan,
+                            "recall": problem.recall(own["mean"][k]) if rare else np.nan,
                             "floor": np.nan if rare else selection_floor(weights, len(start), problem.sigma2),
                         })  # fmt: skip
             print(f"  {name}, {graph}: done", flush=True)
     return rows
-
-
-def recall(problem: RareClass, x: np.ndarray) -> float:
-    """The share of the rare class that a model (p,) finds."""
-    return float((problem.signed[problem.rare] @ x > 0).mean())
 
 
 def tables(options) -> Tables:
@@ -215,12 +210,9 @@ def contraction(rows: Frame) -> list[Statement]:
 
 def moved_means(rows: Frame, rest: Frame) -> list[Statement]:
     """How far leaders move the mean."""
-    import pandas as pd
-
     led = rows[rows["lead"] > 0]
     alone = led["drift"] / led["lead"]  # what leaders alone do; it hardly depends on s
-    first = alone[led["s"] == 1].set_axis(pd.MultiIndex.from_frame(led.loc[led["s"] == 1, PLACE]))
-    over = alone / first[pd.MultiIndex.from_frame(led[PLACE])].to_numpy()
+    over = alone / alone.where(led["s"] == 1).groupby([led[name] for name in PLACE]).transform("max")
     forces = by_rule(rest[rest["method"] != PLAIN], ["problem", "graph", "method"], "force")
     most = max(float((led["drift"] / led["drift_bound"]).max()), float(rest["largest"].max()))
     both = "Quadratics with additive noise; logistic regression with a rare class"

@@ -15,6 +15,7 @@ Expect:   exact averaging where the schedule's paper says so, from the start of 
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator
+from itertools import product
 
 import numpy as np
 
@@ -62,7 +63,7 @@ METHODS: dict[str, Callable] = {
 }
 
 
-def schedules(n: int) -> Iterator[tuple[str, Topology | Schedule]]:
+def schedules(n: int, seed: int = 0) -> Iterator[tuple[str, Topology | Schedule]]:
     """The paper's kind of graph, and every schedule that n workers can have."""
     yield GRAPHS[n], parse(GRAPHS[n], n)
     if n & (n - 1) == 0:
@@ -70,8 +71,8 @@ def schedules(n: int) -> Iterator[tuple[str, Topology | Schedule]]:
     yield "one_peer", one_peer(n)
     yield "base:2", base(n)
     yield "base:3", base(n, 2)
-    yield "equidyn", equidyn(n)
-    yield "matching", random_matching(n)
+    yield "equidyn", equidyn(n, seed)
+    yield "matching", random_matching(n, seed)
 
 
 def models_sent(core: DPSGD, steps: int) -> float:
@@ -84,6 +85,8 @@ def models_sent(core: DPSGD, steps: int) -> float:
 
 def agreement(preset: str) -> list[dict]:
     """How each schedule agrees: over a period, from its start and from any other step; of a random one in the mean."""
+    from aldsgd.theory.gossip import matrices
+
     rows = []
     for n in WORKERS[preset]:
         for name, graph in schedules(n):
@@ -103,27 +106,6 @@ def agreement(preset: str) -> list[dict]:
     return rows
 
 
-def matrices(core: DPSGD, steps: int) -> list[np.ndarray]:
-    """W_t of each step."""
-    from aldsgd.theory.gossip import products
-
-    made = []
-    for t in range(steps):
-        (one,) = products(_Only(core, t), 1)
-        made.append(one)
-    return made
-
-
-class _Only(DPSGD):
-    """A method that takes one step of another's again and again."""
-
-    def __init__(self, core: DPSGD, t: int):
-        self.n, self.alphas, self.only = core.n, [], core.step(t)
-
-    def step(self, t):
-        return self.only
-
-
 def led(preset: str, seeds) -> list[dict]:
     """What AL-DSGD leaves of disagreement, and how far it moves the mean, after a period and after four, leaders by
     random losses; a random schedule or a graph over as many steps as a hypercube has."""
@@ -135,7 +117,7 @@ def led(preset: str, seeds) -> list[dict]:
             steps = (isinstance(graph, Schedule) and graph.period) or (n - 1).bit_length()
             for method in ("D-PSGD", "AL-DSGD"):
                 for seed in seeds if method == "AL-DSGD" or name in ("equidyn", "matching") else seeds[:1]:
-                    found = products(METHODS[method](DPSGD(reseeded(name, n, seed) or graph)), 4 * steps, seed)
+                    found = products(METHODS[method](DPSGD(dict(schedules(n, seed))[name])), 4 * steps, seed)
                     rows.append(
                         {"schedule": name, "workers": n, "method": method, "seed": seed, "steps": steps,
                          "left": left(found[steps - 1]), "left_4": left(found[-1]), "moved": moved(found[steps - 1])}
@@ -143,29 +125,19 @@ def led(preset: str, seeds) -> list[dict]:
     return rows
 
 
-def reseeded(name: str, n: int, seed: int) -> Schedule | None:
-    """A random schedule with another seed."""
-    return {"equidyn": equidyn, "matching": random_matching}[name](n, seed) if name in ("equidyn", "matching") else None
-
-
 def correctors(preset: str, seeds) -> list[dict]:
     """Where every method rests."""
     from aldsgd.theory.gossip import Unlike, rest
 
-    rows = []
-    for graph, topology in (("paper:53.8", paper_graph(53.8)), ("ring", ring(8))):
-        for weights in WEIGHTS:
-            for eta in ETAS[preset]:
-                for seed in seeds:
-                    problem = Unlike.random(8, DIMENSIONS, SMOOTHNESS, MU, seed)
-                    for method, wrapped in METHODS.items():
-                        place = {"graph": graph, "weights": weights, "eta": eta, "seed": seed, "method": method}
-                        try:
-                            found = rest(wrapped(DPSGD(topology, weights=weights)), problem, eta, MOST[preset])
-                        except ConfigError:  # D2 refuses a W with eigenvalues down to -1/3
-                            rows.append(place | {"refused": True})
-                            continue
-                        rows.append(place | {"refused": False, **found._asdict()})
+    rows, graphs = [], {"paper:53.8": paper_graph(53.8), "ring": ring(8)}
+    for graph, weights, eta, seed, method in product(graphs, WEIGHTS, ETAS[preset], seeds, METHODS):
+        place = {"graph": graph, "weights": weights, "eta": eta, "seed": seed, "method": method}
+        problem = Unlike.random(8, DIMENSIONS, SMOOTHNESS, MU, seed)
+        try:
+            found = rest(METHODS[method](DPSGD(graphs[graph], weights=weights)), problem, eta, MOST[preset])
+            rows.append(place | {"refused": False, **found._asdict()})
+        except ConfigError:  # D2 refuses a W with eigenvalues down to -1/3
+            rows.append(place | {"refused": True})
     return rows
 
 

@@ -15,9 +15,12 @@ Expect:   columns up to several times one, one-step norms above one on sparse gr
 
 from __future__ import annotations
 
+from collections.abc import Iterator, Sequence
+from itertools import product
+
 import numpy as np
 
-from aldsgd.graphs import parse_set
+from aldsgd.graphs import Topology, parse_set
 from aldsgd.graphs.weights import metropolis_matrix
 from aldsgd.support.statistics import mean_interval
 from aldsgd.theory.adversary import (
@@ -32,23 +35,19 @@ from aldsgd.theory.adversary import (
 from aldsgd.theory.leaders import (
     README,
     GossipStep,
-    column_moments,
     combine,
     compress,
     degree_leaders,
     dpsgd_schedule,
-    influence,
     matcha_schedule,
-    mean_matrix,
     mean_square_radius,
-    one_step_norm,
     operator,
     period_norm,
     pulls,
     released_schedule,
     step_terms,
 )
-from aldsgd.theory.orders import Leading
+from aldsgd.theory.orders import Leading, described, period_moments
 from experiments.report.statements import (
     ANY,
     BELOW_ONE,
@@ -100,43 +99,42 @@ def degree_leads(schedule: list[GossipStep]) -> float:
     return float(sum(shares) / len(schedule))
 
 
-def random_ranks(level: str, count: int, core: str, schedule: list[GossipStep], terms) -> list[dict]:
+def head(core: str, level: str, graphs: Sequence[Topology], coefficients: str, leaders: str, how: str) -> dict:
+    """What a line is about."""
+    a, b, c = pulls(*COEFFICIENTS[coefficients])
+    place = {"core": core, "level": level, "graphs": len(graphs), "workers": graphs[0].n, "coefficients": coefficients}
+    return place | {"gossip": a, "best": b, "degree": c, "leaders": leaders, "how": how}
+
+
+def random_ranks(core: str, level: str, graphs: Sequence[Topology]) -> list[dict]:
     """One line for each set of coefficients, exact."""
-    rows = []
+    rows, schedule = [], CORES[core](graphs)
     for name, coefficients in COEFFICIENTS.items():
-        weights = pulls(*coefficients)
-        full = [combine(own, step.alpha, weights) for own, step in zip(terms, schedule, strict=True)]
-        small = [compress(moment) for moment in full]
-        operators = [operator(moment) for moment in small]
-        columns = [column_moments(z, mean_matrix(step, weights)) for z, step in zip(full, schedule, strict=True)]
-        rate = mean_square_radius(operators)
+        moments = period_moments(schedule, Leading.released(*coefficients))
+        found, operators = described(moments), [operator(compress(own.state)) for own in moments]
         rows.append(
             {
-                "core": core, "level": level, "graphs": count, "workers": schedule[0].n, "coefficients": name,
-                "gossip": weights[0], "best": weights[1], "degree": weights[2], "leaders": "random ranks",
-                "how": "closed form", "period": len(schedule), "column_rms": max(c["column_rms"] for c in columns),
-                "drift": max(c["drift"] for c in columns), "one_step": max(map(one_step_norm, small)),
-                "period_norm": period_norm(operators),
-                "norm_12": period_norm(operators * (12 // len(operators))), "degree_leads": degree_leads(schedule),
-                "low": rate, "high": rate, "averaged": 1 / influence([operator(moment) for moment in full]),
+                **head(core, level, graphs, name, "random ranks", "closed form"), "period": found["period"],
+                "column_rms": found["entry_rms"], "drift": found["drift"], "one_step": found["one_step"],
+                "period_norm": found["period_norm"], "norm_12": period_norm(operators * (12 // len(operators))),
+                "degree_leads": degree_leads(schedule), "low": found["rate"], "high": found["rate"],
+                "averaged": found["averaged"],
             }
         )  # fmt: skip
     return rows
 
 
-def adversarial(level: str, schedule: list[GossipStep], graphs: int, sample: int, most_pairs: int) -> dict:
+def adversarial(level: str, graphs: Sequence[Topology], sample: int, most_pairs: int) -> dict:
     """Bounds on the rate of the worst leaders on the D-PSGD core."""
-    weights = pulls(*COEFFICIENTS["README"])
-    n = schedule[0].n
+    n = graphs[0].n
     orders, exhaustive = loss_orders(n, sample)
-    steps = [reachable_matrices(step, weights, orders) for step in schedule]
+    steps = [reachable_matrices(step, pulls(*README), orders) for step in dpsgd_schedule(graphs)]
     low = greedy_rate(steps)
     how = f"{len(steps[0])} matrices from all {len(orders)} orders" if exhaustive else f"{len(orders)} sampled orders"
     if len(steps) == 1:
         low = max(low, fixed_order_rate(steps[0][:, None]))
     crude, high = max(map(worst_one_step, steps)), np.nan
-    connected = low < 1 - 1e-9
-    if connected and exhaustive:
+    if low < BELOW_ONE and exhaustive:
         high = ellipsoid_rate(steps)
         if high >= 1 and len(steps) == 1 and len(steps[0]) ** 2 <= most_pairs:
             pairs = (steps[0][:, None] @ steps[0][None]).reshape(-1, n, n)
@@ -144,43 +142,26 @@ def adversarial(level: str, schedule: list[GossipStep], graphs: int, sample: int
             how += ", in pairs"
     sums = np.concatenate([matrices.sum(axis=1) for matrices in steps])
     shift = np.linalg.norm(sums - 1, axis=1).max() / np.sqrt(n)
-    return {
-        "core": "dpsgd", "level": level, "graphs": graphs, "workers": n, "coefficients": "README", "gossip": weights[0],
-        "best": weights[1], "degree": weights[2], "leaders": "adversarial", "how": how, "period": len(steps),
-        "column_rms": shift, "drift": shift, "one_step": crude, "low": low, "high": high,
-    }  # fmt: skip
+    found = {"period": len(steps), "column_rms": shift, "drift": shift, "one_step": crude, "low": low, "high": high}
+    return head("dpsgd", level, graphs, "README", "adversarial", how) | found
 
 
-def any_leaders(level: str, graphs) -> dict:
+def any_leaders(level: str, graphs: Sequence[Topology]) -> dict:
     """The bound that needs no assumption on losses, for a core with nonnegative (Metropolis) weights."""
-    weights = pulls(*COEFFICIENTS["README"])
-    high = guaranteed_rate([metropolis_matrix(graph) for graph in graphs], weights[0])
-    return {
-        "core": "dpsgd, Metropolis weights", "level": level, "graphs": len(graphs), "workers": graphs[0].n,
-        "coefficients": "README", "gossip": weights[0], "best": weights[1], "degree": weights[2], "leaders": "any",
-        "how": "bound by nonnegativity", "period": len(graphs), "high": high,
-    }  # fmt: skip
+    high = guaranteed_rate([metropolis_matrix(graph) for graph in graphs], pulls(*README)[0])
+    place = head("dpsgd, Metropolis weights", level, graphs, "README", "any", "bound by nonnegativity")
+    return place | {"period": len(graphs), "high": high}
 
 
-def map_rows(level: str, count: int, core: str, schedule, terms, alphas, cells: int) -> list[dict]:
+def map_rows(core: str, level: str, graphs: Sequence[Topology], alphas, cells: int) -> Iterator[dict]:
     """The rate under random ranks over the triangle best + degree <= 1."""
-    small = [compress(own) for own in terms]
-    rows = []
-    for factor in alphas:
-        for i in range(cells + 1):
-            for j in range(cells + 1 - i):
-                weights = (1 - (i + j) / cells, i / cells, j / cells)
-                operators = [
-                    operator(combine(own, factor * step.alpha, weights))
-                    for own, step in zip(small, schedule, strict=True)
-                ]
-                rows.append(
-                    {
-                        "core": core, "level": level, "graphs": count, "alpha_factor": factor,
-                        "best": weights[1], "degree": weights[2], "rate": round(mean_square_radius(operators), 6),
-                    }
-                )  # fmt: skip
-    return rows
+    steps = [(compress(step_terms(step)), step.alpha) for step in CORES[core](graphs)]
+    for factor, i, j in product(alphas, range(cells + 1), range(cells + 1)):
+        if i + j <= cells:
+            weights = (1 - (i + j) / cells, i / cells, j / cells)
+            rate = mean_square_radius([operator(combine(terms, factor * alpha, weights)) for terms, alpha in steps])
+            place = {"core": core, "level": level, "graphs": len(graphs), "alpha_factor": factor}
+            yield place | {"best": weights[1], "degree": weights[2], "rate": round(rate, 6)}
 
 
 def tables(options) -> dict[str, list[dict]]:
@@ -196,27 +177,24 @@ def tables(options) -> dict[str, list[dict]]:
     for level in LEVELS[preset]:
         for count in (1,) if smoke else (1, 3):
             graphs = parse_set(f"paper:{level}", count, 8)
-            for core, schedule_of in CORES.items():
-                schedule = schedule_of(graphs)
-                terms = [step_terms(step) for step in schedule]
-                rows += random_ranks(level, count, core, schedule, terms)
+            for core in CORES:
+                rows += random_ranks(core, level, graphs)
                 if core != "dpsgd_released":
-                    cells += map_rows(level, count, core, schedule, terms, ALPHAS[preset], GRID[preset])
-            rows.append(adversarial(level, dpsgd_schedule(graphs), count, sample, pairs))
+                    cells += map_rows(core, level, graphs, ALPHAS[preset], GRID[preset])
+            rows.append(adversarial(level, graphs, sample, pairs))
             rows.append(any_leaders(level, graphs))
             print(f"  level {level}, {count} graphs: done", flush=True)
     others = {} if smoke else {"ring": 8, "matcha:1": 16}
     for spec, workers in (others | dict.fromkeys(options.graph, options.workers)).items():
         graphs = parse_set(spec, 1, workers)
-        schedule = dpsgd_schedule(graphs)
-        rows += random_ranks(spec, 1, "dpsgd", schedule, [step_terms(step) for step in schedule])
-        rows.append(adversarial(spec, schedule, 1, sample, pairs))
+        rows += random_ranks("dpsgd", spec, graphs)
+        rows.append(adversarial(spec, graphs, sample, pairs))
         rows.append(any_leaders(spec, graphs))
     observed = []
     for level, count, core in RUNS[preset]:
         schedule = CORES[core](parse_set(f"paper:{level}", count, 8))
         for seed in options.seeds:
-            found, _ = observe(level, count, core, COEFFICIENTS["README"], seed, epochs=2 if smoke else 20)
+            found, _ = observe(level, count, core, README, seed, epochs=2 if smoke else 20)
             found["random_rate"] = random_rate(schedule, Leading.released(*README), found["steps"])
             observed.append({"core": core, "level": level, "graphs": count, "seed": seed, **found})
     return {

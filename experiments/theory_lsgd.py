@@ -36,7 +36,7 @@ MOST = {"smoke": 400, "cpu": 4000}
 WORKERS, ETA = 4, 0.05
 #: Of EASGD. Its authors begin at the first worker, which is no saddle.
 CENTRED = ", centre at their mean"
-NEAR, STILL = 1e-3, 1e-5  # of f or of a distance; of a gradient
+NEAR, STILL = 1e-3, 1e-5  # of f or of a distance; of a gradient or a speed at rest
 TRAPPED = 0.5  # of the saddle's excess over the minimum
 SIZES = {"smoke": (4, 8), "cpu": (2, 4, 8, 16, 64)}
 PARAMETERS = 1_000_000
@@ -161,8 +161,6 @@ def tables(options) -> dict[str, list[dict]]:
     }
 
 
-#: Gradient norm below which a point counts as stationary, and speed below which a start counts as kept.
-AT_REST = 1e-5
 FLOW = "Gradient flow with forces on two wells, an egg box and matrix factorisation"
 
 
@@ -180,16 +178,16 @@ def stationary(rest: Frame) -> list[Statement]:
                   [Case(name, said(own[column].max() < limit), own[column].max())
                    for name, own in cases(rest[rest["method"] == method].dropna(subset=[column]))], FLOW)
         for method, who, column, measured, limit in (
-            ("LGD", "the leader", "best_gradient", norm, AT_REST),
-            ("LGD", "the mean, which its code tests,", "mean_gradient", norm, AT_REST),
+            ("LGD", "the leader", "best_gradient", norm, STILL),
+            ("LGD", "the mean, which its code tests,", "mean_gradient", norm, STILL),
             ("LGD", "every worker", "off", share, 1e-12),
-            ("EASGD", "the best worker", "best_gradient", norm, AT_REST),
-            ("EASGD", "the centre, which is tested,", "centre_gradient", norm, AT_REST),
+            ("EASGD", "the best worker", "best_gradient", norm, STILL),
+            ("EASGD", "the centre, which is tested,", "centre_gradient", norm, STILL),
             ("EASGD", "every worker", "off", share, 1e-12),
         )
     ] + [
         Statement("L1, both: workers that all start at a stationary point of f stay there", "speed there",
-                  [Case(name, said(own["kept"].max() < AT_REST), own["kept"].max())
+                  [Case(name, said(own["kept"].max() < STILL), own["kept"].max())
                    for name, own in cases(rest.dropna(subset=["kept"]))], FLOW)
     ]  # fmt: skip
 

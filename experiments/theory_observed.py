@@ -2,20 +2,19 @@
 
 import math
 from collections.abc import Sequence
-from functools import partial
+from functools import partial, reduce
 
 import numpy as np
-import torch
-from torch import Tensor
 
-from aldsgd.al_dsgd import ALDSGD, best_worker, maximum_degree_worker
+from aldsgd.al_dsgd import ALDSGD
 from aldsgd.data.datasets import load
 from aldsgd.graphs import parse_set
 from aldsgd.network.one_process import LocalNetwork
 from aldsgd.theory.leaders import GossipStep, mean_square_radius, operator
 from aldsgd.theory.orders import Leading
 from aldsgd.theory.quadratics import leader_mixer
-from aldsgd.theory.spectra import disagreement_basis
+from aldsgd.theory.spectra import disagreement_basis, disagreement_part
+from aldsgd.theory.trajectories import leaders_at
 from aldsgd.training.settings import Settings
 from aldsgd.training.trainer import Trainer
 from aldsgd.workers import models
@@ -65,26 +64,17 @@ def observe(
     build = partial(models.build, "mlp", data.outputs, data.shape)
     watched = Watched(8)
     trainer = Trainer(algorithm, build, data, Settings(epochs=epochs, lr=0.1, seed=seed), network=watched)
-    others, leaders, distances = [], [], []
-    compute = trainer.workers.compute_gradients
+    seen, compute = [], trainer.workers.compute_gradients
 
     def measured(inputs, targets, step, which=None):
-        losses, x = compute(inputs, targets, step, which), trainer.workers.parameters
-        hood = watched.neighbourhood(algorithm.step(step).links)
-        chosen = [hood.col[rule(hood, losses[hood.col])] for rule in (best_worker, maximum_degree_worker)]
-        distances.append(max((x - x[leader]).norm(dim=1).max().item() for leader in chosen))
+        losses = compute(inputs, targets, step, which)
+        seen.append(leaders_at(trainer, step, losses))
         return losses
 
     trainer.workers.compute_gradients = measured
-
-    def seen(step: int, losses: Tensor):
-        hood = watched.neighbourhood(algorithm.step(step).links)
-        heard = losses[hood.col]
-        others.append(float((hood.col[maximum_degree_worker(hood, heard)] != torch.arange(8)).float().mean()))
-        leaders.append(hood.col[best_worker(hood, heard)].numpy())
-
     for epoch in range(epochs):
-        trainer.train_epoch(epoch, seen)
+        trainer.train_epoch(epoch)
+    best, largest, distances = map(np.stack, zip(*seen, strict=True))
     matrices, last, drifts = by_step(algorithm, watched)
     sums = matrices.sum(axis=1)
     bounds = np.linalg.norm(last.sum(axis=1) - 1, axis=1) / math.sqrt(8)
@@ -99,10 +89,10 @@ def observe(
         "rate": product_rate(matrices),
         "independent_rate": independent_rate(matrices, period),
         "averaged": observed_averaging(matrices, last),
-        "degree_leads": float(np.mean(others)),
-        "repeats": float(np.mean(np.stack(leaders[count:]) == np.stack(leaders[:-count]))),
+        "degree_leads": float(np.mean(largest != np.arange(8))),
+        "repeats": float(np.mean(best[count:] == best[:-count])),
     }
-    return found, np.array(distances)
+    return found, distances
 
 
 def by_step(algorithm: ALDSGD, watched: Watched) -> tuple[np.ndarray, np.ndarray, np.ndarray]:
@@ -111,11 +101,8 @@ def by_step(algorithm: ALDSGD, watched: Watched) -> tuple[np.ndarray, np.ndarray
     matrices, last, drifts, place = [], [], [], 0
     while place < len(watched.matrices):
         count = len(algorithm.step(len(matrices)).exchanges)
-        product = np.eye(watched.n)
-        for matrix in watched.matrices[place : place + count]:
-            product = matrix @ product
+        matrices.append(reduce(lambda product, matrix: matrix @ product, watched.matrices[place : place + count]))
         place += count
-        matrices.append(product)
         last.append(watched.matrices[place - 1])
         drifts.append(watched.drifts[place - 1])
     return np.stack(matrices), np.stack(last), np.array(drifts)
@@ -123,10 +110,9 @@ def by_step(algorithm: ALDSGD, watched: Watched) -> tuple[np.ndarray, np.ndarray
 
 def product_rate(matrices: np.ndarray) -> float:
     """||(I - J) C_t ... C_1||_F^2 per step, (T, n, n) in the order of time, rescaled on the way."""
-    basis = disagreement_basis(matrices.shape[-1])
-    product, log = np.eye(basis.shape[1]), 0.0
-    for matrix in matrices:
-        product = basis.T @ matrix @ basis @ product
+    product, log = np.eye(matrices.shape[-1] - 1), 0.0
+    for part in disagreement_part(matrices):
+        product = part @ product
         size = np.linalg.norm(product)
         product, log = product / size, log + math.log(size)
     return math.exp(2 * log / len(matrices))
@@ -150,14 +136,9 @@ def random_rate(schedule: Sequence[GossipStep], leading: Leading, steps: int, ru
 
 def independent_rate(matrices: np.ndarray, period: int) -> float:
     """Mean-square rate if the C_t of each phase of the period were drawn independently from those that occurred."""
-    n = matrices.shape[-1]
-    basis = disagreement_basis(n)
-    parts = basis.T @ matrices @ basis
-    operators = []
-    for phase in range(period):
-        own = parts[phase::period]
-        operators.append(operator(np.einsum("tik,tjl->ikjl", own, own, optimize=True) / len(own)))
-    return mean_square_radius(operators)
+    phases = (disagreement_part(matrices[phase::period]) for phase in range(period))
+    moments = (np.einsum("tik,tjl->ikjl", own, own, optimize=True) / len(own) for own in phases)
+    return mean_square_radius([operator(moment) for moment in moments])
 
 
 def observed_averaging(matrices: np.ndarray, last: np.ndarray) -> float:

@@ -17,8 +17,9 @@ Expect:   slopes near -1/2 in K and in n for D-PSGD, the bound never exceeded by
 from __future__ import annotations
 
 import math
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from functools import partial
+from itertools import product
 from typing import Any
 
 import numpy as np
@@ -31,6 +32,7 @@ from aldsgd.theory.leaders import README, GossipStep, dpsgd_schedule, matcha_sch
 from aldsgd.theory.orders import CORE, Leading, period_moments
 from aldsgd.theory.quadratics import (
     Logistic,
+    Mixer,
     Quadratics,
     exact_trajectory,
     gossip_mixer,
@@ -56,6 +58,7 @@ from experiments.report.statements import (
     between,
     by_chance,
     said,
+    slopes,
     step_limits,
 )
 from experiments.shared.theory_common import Frame, Series, script
@@ -88,21 +91,25 @@ def start_of(name: str) -> np.ndarray:
 
 
 def methods(graph: Topology, spec: str) -> dict:
-    """(mixer, rho or NaN where no bound is claimed, what leaders are judged by) by name."""
+    """(mixer, rho of its core, what leaders are judged by) by name."""
     (step,) = schedule = dpsgd_schedule([graph])
     rho = fastest_rho(spectrum(graph))
     found = {"D-PSGD": (gossip_mixer([step.gossip(graph.matchings)]), rho, "own")}
     if spec.startswith("paper"):
-        found["MATCHA"] = (
-            leader_mixer(matcha_schedule([graph], 0.5), CORE),
-            matcha_weights(graph, 0.5).rho,
-            "own",
-        )
-        found["AL-DSGD on MATCHA"] = (leader_mixer(matcha_schedule([graph], 0.5), LEADING), math.nan, "own")
+        for name, leading in (("MATCHA", CORE), ("AL-DSGD on MATCHA", LEADING)):
+            found[name] = (leader_mixer(matcha_schedule([graph], 0.5), leading), matcha_weights(graph, 0.5).rho, "own")
     if graph.n > 1:
-        found["AL-DSGD on D-PSGD"] = (leader_mixer(schedule, LEADING), math.nan, "own")
-        found["AL-DSGD, losses of a second draw"] = (leader_mixer(schedule, LEADING), math.nan, "second")
+        found["AL-DSGD on D-PSGD"] = (leader_mixer(schedule, LEADING), rho, "own")
+        found["AL-DSGD, losses of a second draw"] = (leader_mixer(schedule, LEADING), rho, "second")
     return found
+
+
+def bound(problem, start: np.ndarray, eta: float, steps: int, rho: float) -> float:
+    """``rate_bound`` of a run; NaN where its step is so large that the theorem is silent."""
+    if eta > largest_step(problem.smoothness, rho):
+        return math.nan
+    constants = problem.smoothness, problem.sigma2, problem.zeta2, problem.n, rho
+    return rate_bound(float(problem.gap(start)), eta, steps, *constants)
 
 
 def rates(options) -> tuple[Frame, Frame]:
@@ -115,32 +122,24 @@ def rates(options) -> tuple[Frame, Frame]:
         graphs.append(("paper:53.8", paper_graph(53.8)))
     for spec, graph in graphs:
         for problem_name, problem in problems(graph.n).items():
-            smoothness = problem.smoothness
             # One scale for every n, so that n alone changes from line to line.
             scale = FACTOR / problems(max(WORKERS[options.preset]))[problem_name].smoothness
             start = start_of(problem_name)
             for method, (mixer, rho, judge) in methods(graph, spec).items():
                 for steps in PAPER_STEPS if spec.startswith("paper") else STEPS[options.preset]:
                     eta = scale * math.sqrt(graph.n / steps)
-                    own_rho = rho if math.isfinite(rho) else fastest_rho(spectrum(graph))
-                    if method == "AL-DSGD on MATCHA":
-                        own_rho = matcha_weights(graph, 0.5).rho
-                    # Beyond it the theorem is silent; a run there would test nothing.
-                    proved = eta <= largest_step(smoothness, own_rho)
+                    claimed = not method.startswith("AL-DSGD")
                     result = simulate(problem, mixer, eta, steps, len(options.seeds), start, options.seeds, judge)
                     values = result["gradient"].mean(axis=1)
                     interval = mean_interval(values)
-                    bound = math.nan
-                    if proved:
-                        gap = float(problem.gap(start))
-                        bound = rate_bound(gap, eta, steps, smoothness, problem.sigma2, problem.zeta2, graph.n, own_rho)
                     label = {"problem": problem_name, "graph": spec, "method": method, "n": graph.n, "K": steps}
                     rows.append(
                         {
-                            **label, "eta": eta, "L": smoothness, "sigma2": problem.sigma2, "zeta2": problem.zeta2,
-                            "rho": own_rho, "claimed": math.isfinite(rho), "mean": interval.mean, "low": interval.low,
-                            "high": interval.high, "bound": bound, "consensus": result["consensus"].mean(),
-                            "exact": mean_exact(problem, eta, steps, start) if math.isfinite(rho) else math.nan,
+                            **label, "eta": eta, "L": problem.smoothness, "sigma2": problem.sigma2,
+                            "zeta2": problem.zeta2, "rho": rho, "claimed": claimed, "mean": interval.mean,
+                            "low": interval.low, "high": interval.high, "bound": bound(problem, start, eta, steps, rho),
+                            "consensus": result["consensus"].mean(),
+                            "exact": mean_exact(problem, eta, steps, start) if claimed else math.nan,
                         }
                     )  # fmt: skip
                     single += [{**label, "seed": s, "value": v} for s, v in zip(options.seeds, values, strict=True)]
@@ -163,29 +162,17 @@ def mean_exact(problem, eta: float, steps: int, start: np.ndarray) -> float:
     return total / steps
 
 
-def slopes(rows: Frame, single: Frame) -> Frame:
+def all_slopes(rows: Frame, single: Frame) -> Iterator[dict]:
     """Log-log slopes per run with their interval, in K for each n and in n for each K, beside the exact ones."""
-    import pandas as pd
-
-    found = []
-    for fixed, along in (("n", "K"), ("K", "n")):
-        chosen = single[single["graph"] == "exponential"]
-        for (problem, method, value), group in chosen.groupby(["problem", "method", fixed], sort=False):
-            table = group.pivot(index=along, columns="seed", values="value")
-            # One worker alone has no graph, and the smallest n of leaders is 2: the same n for all methods.
-            table = table[table.index > 1] if along == "n" else table
-            if len(table) < 2:
-                continue
-            x = np.log(table.index.to_numpy(dtype=float))
-            interval = mean_interval(np.polyfit(x, np.log(table.to_numpy()), 1)[0])
-            line = rows[(rows["graph"] == "exponential") & (rows["problem"] == problem)
-                        & (rows["method"] == method) & (rows[fixed] == value)].set_index(along)  # fmt: skip
-            exact = line["exact"].loc[table.index]
-            predicted = np.polyfit(x, np.log(exact), 1)[0] if exact.notna().all() else math.nan
-            found.append({"problem": problem, "method": method, "along": along, "fixed": fixed, "at": value,
-                          "slope": interval.mean, "low": interval.low, "high": interval.high,
-                          "exact": predicted})  # fmt: skip
-    return pd.DataFrame(found)
+    runs = single[single["graph"] == "exponential"].merge(rows[["problem", "graph", "method", "n", "K", "exact"]])
+    # One worker alone has no graph, and the smallest n of leaders is 2: the same n for all methods.
+    for fixed, along, chosen in (("n", "K", runs), ("K", "n", runs[runs["n"] > 1])):
+        for (problem, method, value), own in chosen.groupby(["problem", "method", fixed], sort=False):
+            if own[along].nunique() > 1:
+                found = slopes(own, along, "seed", "value")
+                exact = slopes(own, along, "seed", "exact").mean if own["exact"].notna().all() else math.nan
+                place = {"problem": problem, "method": method, "along": along, "fixed": fixed, "at": value}
+                yield place | {"slope": found.mean, "low": found.low, "high": found.high, "exact": exact}
 
 
 def exact_against_simulated(
@@ -219,21 +206,23 @@ def exact_moments(options) -> list[dict]:
     return exact_against_simulated("method", cases, problem, steps, 200 if smoke else 2000, options.seeds)
 
 
+def at_rest(n: int, mixer: Mixer, floor: float, eta: float, seeds: list[int], judge: str = "own") -> np.ndarray:
+    """The squared gradient of each run once it has settled, from the predicted floor: equal objectives, H = I."""
+    problem = Quadratics(np.ones(DIMENSIONS), np.zeros((n, DIMENSIONS)), CONSTANTS["sigma2"])
+    start, settled = np.full(DIMENSIONS, math.sqrt(floor / DIMENSIONS)), round(10 / eta)
+    seen = simulate(problem, mixer, eta, 4 * settled, len(seeds), start, seeds, judge)
+    return seen["gradient"][:, settled:].mean(axis=1)
+
+
 def floors(options) -> list[dict]:
-    """Where AL-DSGD settles on complete graphs with equal objectives, H = I, for smaller and smaller steps."""
-    rows, (workers, etas) = [], FLOORS[options.preset]
-    for n in workers:
-        problem = Quadratics(np.ones(DIMENSIONS), np.zeros((n, DIMENSIONS)), CONSTANTS["sigma2"])
+    """Where AL-DSGD settles on complete graphs, for smaller and smaller steps."""
+    rows = []
+    for n, eta, judge in product(*FLOORS[options.preset], ("own", "second")):
         mixer = leader_mixer(dpsgd_schedule([complete(n)]), LEADING)
         floor = selection_floor({n: LEADING.weights[1]}, DIMENSIONS, CONSTANTS["sigma2"])
-        for eta in etas:
-            settled = round(10 / eta)
-            for judge in ("own", "second"):
-                start = np.full(DIMENSIONS, math.sqrt(floor / DIMENSIONS))
-                result = simulate(problem, mixer, eta, 4 * settled, len(options.seeds), start, options.seeds, judge)
-                seen = mean_interval(result["gradient"][:, settled:].mean(axis=1))
-                rows.append({"n": n, "eta": eta, "second_draw": judge == "second", "mean": seen.mean, "low": seen.low,
-                             "high": seen.high, "floor": floor})  # fmt: skip
+        seen = mean_interval(at_rest(n, mixer, floor, eta, options.seeds, judge))
+        rows.append({"n": n, "eta": eta, "second_draw": judge == "second", "mean": seen.mean, "low": seen.low,
+                     "high": seen.high, "floor": floor})  # fmt: skip
     return rows
 
 
@@ -241,7 +230,7 @@ def tables(options) -> dict[str, list[dict]]:
     rows, single = rates(options)
     return {
         "rate": rows,
-        "rate_slopes": slopes(rows, single),
+        "rate_slopes": list(all_slopes(rows, single)),
         "rate_floor": floors(options),
         "rate_exact": exact_moments(options),
     }

@@ -61,6 +61,7 @@ SQUARES = (0.1, 0.03, 0.01)
 
 
 def leading_of(order: str, period: int, eta: float) -> Leading:
+    """order: "none", "released", "printed", or "printed, eta", whose force is times eta."""
     if order == "none":
         return CORE
     if order == "released":
@@ -70,12 +71,8 @@ def leading_of(order: str, period: int, eta: float) -> Leading:
 
 def described(problem: RareClass, x: np.ndarray) -> dict:
     """A model (3,): its parameters, the rare class's recall and mean loss, and ||grad F||^2."""
-    rare = problem.rare
-    names = ("along", "across", "intercept")
-    return {
-        **dict(zip(names, x, strict=True)), "recall": float((problem.signed[rare] @ x > 0).mean()),
-        "rare_loss": float(problem.losses(x)[rare].mean()), "gradient2": float(problem.gradient_norm2(x)),
-    }  # fmt: skip
+    found = dict(zip(("along", "across", "intercept"), x, strict=True), recall=problem.recall(x))
+    return found | {"rare_loss": problem.losses(x)[problem.rare].mean(), "gradient2": float(problem.gradient_norm2(x))}
 
 
 def rest(problem: RareClass, mixer: Mixer, eta: float, steps: int, seeds: list[int], judge: str) -> np.ndarray:

@@ -87,11 +87,7 @@ def rates(spec: str, *graphs: Topology) -> str:
 
 def gossip_square(step: GossipStep) -> np.ndarray:
     """E[W (x) W] (n^2, n^2)."""
-    total = np.zeros((step.n**2, step.n**2))
-    for chance, active in step.events:
-        w = step.gossip(active)
-        total = total + chance * np.kron(w, w)
-    return total
+    return sum(chance * np.kron(step.gossip(active), step.gossip(active)) for chance, active in step.events)
 
 
 def period_row(method: str, spec: str, graphs, schedule: list[GossipStep], order: str = "uniform") -> dict:

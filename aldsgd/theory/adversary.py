@@ -10,12 +10,13 @@ import itertools
 import math
 import warnings
 from collections.abc import Sequence
+from functools import reduce
 
 import numpy as np
 
 from aldsgd.support.errors import ConfigError
 from aldsgd.theory.leaders import GossipStep, best_leaders, closed_neighbourhoods
-from aldsgd.theory.spectra import check_sequence, disagreement_basis
+from aldsgd.theory.spectra import check_sequence, disagreement_part
 
 MOST_ENUMERATED = 8
 
@@ -48,10 +49,8 @@ def fixed_order_rate(period: np.ndarray) -> float:
 
     A lower bound on what an adversary can do: each choice is a periodic product of matrices he may use.
     """
-    parts = _parts(period)
-    products = parts[:, 0]
-    for k in range(1, parts.shape[1]):
-        products = parts[:, k] @ products
+    parts = disagreement_part(period)
+    products = reduce(lambda product, part: part @ product, parts.swapaxes(0, 1))
     return float(np.abs(np.linalg.eigvals(products)).max() ** (2 / parts.shape[1]))
 
 
@@ -61,7 +60,7 @@ def greedy_rate(steps: Sequence[np.ndarray], rounds: int = 24, starts: int = 8, 
     steps: for each step of the period the matrices (D_t, n, n). The best spectral radius, per step and squared, of all
     runs of whole periods within each trajectory; every one is a product that an adversary can repeat for ever.
     """
-    parts = [_parts(matrices) for matrices in steps]
+    parts = [disagreement_part(matrices) for matrices in steps]
     rng = np.random.default_rng(seed)
     best = 0.0
     for _ in range(starts):
@@ -82,7 +81,7 @@ def greedy_rate(steps: Sequence[np.ndarray], rounds: int = 24, starts: int = 8, 
 
 def worst_one_step(matrices: np.ndarray) -> float:
     """max over the matrices (D, n, n) of ||(I - J) C||_2^2: below one, every sequence contracts; the crude test."""
-    return float(np.linalg.norm(_parts(matrices), 2, axis=(-2, -1)).max() ** 2)
+    return float(np.linalg.norm(disagreement_part(matrices), 2, axis=(-2, -1)).max() ** 2)
 
 
 def ellipsoid_rate(steps: Sequence[np.ndarray], tolerance: float = 0.005) -> float:
@@ -95,7 +94,7 @@ def ellipsoid_rate(steps: Sequence[np.ndarray], tolerance: float = 0.005) -> flo
 
     steps: for each step of the period the matrices (D_t, n, n). Needs cvxpy.
     """
-    parts = [_parts(matrices) for matrices in steps]
+    parts = [disagreement_part(matrices) for matrices in steps]
     shapes = [np.eye(parts[0].shape[-1])] * len(parts)
     sizes = _ellipsoid_sizes(parts, shapes)
     best, low = _geometric_mean(sizes), greedy_rate(steps)
@@ -179,9 +178,3 @@ def guaranteed_rate(gossip: Sequence[np.ndarray], keep: float, periods: int = 16
             shared = np.minimum(product[:, None], product[None]).sum(axis=2).min()
             best = min(best, (1 - shared) ** (2 / k))
     return float(best)
-
-
-def _parts(matrices: np.ndarray) -> np.ndarray:
-    """The disagreement parts of stacked matrices (..., n, n)."""
-    basis = disagreement_basis(np.shape(matrices)[-1])
-    return basis.T @ np.asarray(matrices) @ basis

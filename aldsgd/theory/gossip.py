@@ -5,6 +5,7 @@ Nothing is modelled: every step is the library's own (``iteration.advance``) in 
 
 from collections.abc import Iterator
 from dataclasses import dataclass
+from itertools import count, islice
 from typing import NamedTuple
 
 import numpy as np
@@ -27,12 +28,10 @@ def states(algorithm: Algorithm, start: np.ndarray, eta: float, pull) -> Iterato
     x = torch.tensor(np.concatenate([start, np.repeat(start.mean(axis=0)[None], algorithm.centres, axis=0)]))
     state = started(checked(algorithm), x, (x.shape[1],))
     local = LocalRule(x[: algorithm.n], network.workers, Settings(lr=eta, weight_decay=0.0), steps=1)
-    t = 0
-    while True:
+    for t in count():
         losses, gradients = pull(state.x[: algorithm.n].numpy())
         advance(algorithm, algorithm.step(t), network, state, torch.tensor(gradients), local, torch.tensor(losses))
         local.next()
-        t += 1
         yield state.x[: algorithm.n].numpy().copy()
 
 
@@ -46,8 +45,17 @@ def products(algorithm: Algorithm, steps: int, seed: int = 0) -> list[np.ndarray
     def pull(x):
         return rng.random(len(x)), np.zeros_like(x)
 
-    made = states(algorithm, np.eye(algorithm.n), 1.0, pull)
-    return [next(made) for _ in range(steps)]
+    return list(islice(states(algorithm, np.eye(algorithm.n), 1.0, pull), steps))
+
+
+def matrices(algorithm: Algorithm, steps: int) -> list[np.ndarray]:
+    """W_t (n, n) for t = 0, ..., steps - 1, of a method without leaders: what each step makes of the identity."""
+
+    def anew(x):
+        x[:] = np.eye(len(x))
+        return np.zeros(len(x)), np.zeros_like(x)
+
+    return list(islice(states(algorithm, np.eye(algorithm.n), 1.0, anew), steps))
 
 
 def left(product: np.ndarray) -> float:

@@ -295,17 +295,18 @@ def settled(product: np.ndarray) -> np.ndarray:
     return last / last.sum()
 
 
-def influence(operators: Sequence[np.ndarray]) -> float:
+def influence(operators: Sequence[np.ndarray], entering: Sequence[np.ndarray] | None = None) -> float:
     """E||pi||^2, the weight of independent noise in the value the workers finally agree on; 1/n at best.
 
     Products of C_t tend to 1 pi^T; E[pi pi^T] is the fixed point of M -> K_1(... K_T(M)) on the full space (operators
     (n^2, n^2), uncompressed), averaged over the phase of the period at which noise enters.
     1/E||pi||^2 is how many workers the consensus averages. NaN where the workers do not agree.
+    entering: operators of what the noise of each step meets, where that is not the whole step.
     """
     n, fixed, values = math.isqrt(len(operators[0])), settled(reduce(np.matmul, operators)), []
-    for matrix in reversed(operators):
+    for matrix, met in zip(operators[::-1], (entering or operators)[::-1], strict=True):
+        values.append(np.trace((met @ fixed).reshape(n, n)))
         fixed = matrix @ fixed
-        values.append(np.trace(fixed.reshape(n, n)))
     return float(np.mean(values))
 
 

@@ -28,12 +28,16 @@ from aldsgd.theory.leaders import (
     GossipStep,
     check_weights,
     closed_neighbourhoods,
+    column_moments,
     combine,
     compress,
     degree_leaders,
+    influence,
     mean_matrix,
     mean_square_radius,
+    one_step_norm,
     operator,
+    period_norm,
     pulls,
     selection,
     settled,
@@ -176,15 +180,20 @@ def final_weights(means: Sequence[np.ndarray]) -> list[np.ndarray]:
 
 
 def noise_influence(moments: Sequence[Moments]) -> float:
-    """E||pi||^2 of noise that enters with the gradients, so through C: ``leaders.influence`` for either order.
+    """``leaders.influence`` for either order: noise enters with the gradients, so it meets E[C_t^T pi pi^T C_t]."""
+    return influence([operator(own.state) for own in moments], [operator(own.noise) for own in moments])
 
-    The fixed point of M -> E[M_t^T . M_t] over a period is E[pi pi^T], whose entries sum to one; noise of step t meets
-    E[C_t^T pi pi^T C_t]. NaN where the workers do not agree.
-    """
-    operators = [operator(moment.state) for moment in moments]
-    fixed = settled(reduce(np.matmul, operators))
-    n, sizes = len(moments[0].mean), []
-    for moment, matrix in zip(reversed(moments), reversed(operators), strict=True):
-        sizes.append(np.trace((operator(moment.noise) @ fixed).reshape(n, n)))
-        fixed = matrix @ fixed
-    return float(np.mean(sizes))
+
+def described(moments: Sequence[Moments]) -> dict[str, float]:
+    """What a period does to disagreement and to the mean, under the names of results/theory/README.md."""
+    small = [compress(own.state) for own in moments]
+    operators = [operator(moment) for moment in small]
+    return {
+        "period": len(moments),
+        "rate": mean_square_radius(operators),
+        "one_step": max(map(one_step_norm, small)),
+        "period_norm": period_norm(operators),
+        "drift": max(column_moments(own.state, own.mean)["drift"] for own in moments),
+        "entry_rms": max(column_moments(own.noise, own.entry)["column_rms"] for own in moments),
+        "averaged": 1 / noise_influence(moments),
+    }

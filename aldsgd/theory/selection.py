@@ -130,6 +130,10 @@ class RareClass:
         """Loss of every sample (N,) at x (p,), without the ridge."""
         return np.logaddexp(0, -(self.signed @ x))
 
+    def recall(self, x: np.ndarray) -> float:
+        """The share of the rare class that a model (p,) finds."""
+        return float((self.signed[self.rare] @ x > 0).mean())
+
     def objective(self, x: np.ndarray) -> tuple[float, np.ndarray]:
         """F and its gradient (p,) at x (p,)."""
         slope = -expit(-(self.signed @ x)) @ self.signed / len(self.signed)

@@ -6,6 +6,7 @@ The iteration is ``X <- C_t (X - eta G)`` with rows of C_t that sum to one (adap
 
 import math
 from collections.abc import Sequence
+from functools import reduce
 from typing import Any
 
 import numpy as np
@@ -65,11 +66,11 @@ def disagreement_basis(n: int) -> np.ndarray:
 
 
 def disagreement_part(matrix: np.ndarray) -> np.ndarray:
-    """U^T C U (n-1, n-1): how a matrix whose rows sum to one maps disagreement to disagreement.
+    """U^T C U (..., n-1, n-1): how a matrix (..., n, n) whose rows sum to one maps disagreement to disagreement.
 
     (I - J) C = (I - J) C (I - J) because C 1 = 1, so products of these parts are the parts of products.
     """
-    basis = disagreement_basis(len(matrix))
+    basis = disagreement_basis(np.shape(matrix)[-1])
     return basis.T @ matrix @ basis
 
 
@@ -104,11 +105,7 @@ def fastest_rho(eigenvalues: np.ndarray) -> float:
 
 def period_product(matrices: np.ndarray | Sequence[np.ndarray]) -> np.ndarray:
     """C_T ... C_2 C_1 (n, n) for the matrices in the order of time."""
-    matrices = check_sequence(matrices)
-    product = np.eye(len(matrices[0]))
-    for matrix in matrices:
-        product = matrix @ product
-    return product
+    return reduce(lambda product, matrix: matrix @ product, check_sequence(matrices))
 
 
 def period_contraction(matrices: np.ndarray | Sequence[np.ndarray]) -> dict:

@@ -99,6 +99,13 @@ def rank_correlation(a: np.ndarray, b: np.ndarray) -> float:
     return float(spearmanr(a, b).statistic)
 
 
+def leaders_at(trainer: Trainer, step: int, losses: Tensor) -> tuple[Tensor, Tensor, float]:
+    """Each worker's best and its maximum-degree leader (n,) by these losses, and the largest ||x_i - x_leader||."""
+    hood, x = trainer.network.neighbourhood(trainer.algorithm.step(step).links), trainer.workers.parameters
+    best, largest = (hood.col[rule(hood, losses[hood.col])] for rule in (best_worker, maximum_degree_worker))
+    return best, largest, max((x - x[leader]).norm(dim=1).max().item() for leader in (best, largest))
+
+
 class LeaderProbe:
     """At every ``every``-th step: do the mini-batch losses, and the leaders chosen by them, tell who is truly better?
 
@@ -128,11 +135,7 @@ class LeaderProbe:
     def pull(self, step: int, losses: Tensor) -> dict:
         """What the corrective force is made of: the largest ||x_i - x_leader|| over workers and both leaders, and the
         largest norm of a worker's gradient."""
-        network, x = self.trainer.network, self.trainer.workers.parameters
-        hood = network.neighbourhood(self.trainer.algorithm.step(step).links)
-        heard = network.exchange_losses(losses, hood)
-        leaders = [hood.col[rule(hood, heard)] for rule in (best_worker, maximum_degree_worker)]
-        distance = max((x - x[leader]).norm(dim=1).max().item() for leader in leaders)
+        *_, distance = leaders_at(self.trainer, step, losses)
         return {"distance": distance, "gradient": self.trainer.workers.gradients.norm(dim=1).max().item()}
 
     @torch.no_grad()
@@ -149,12 +152,9 @@ class LeaderProbe:
         return np.array(losses), np.array(accuracies)
 
     def judge(self, step: int, losses: Tensor, truth: np.ndarray, accuracy: np.ndarray) -> dict:
-        network = self.trainer.network
-        hood = network.neighbourhood(self.trainer.algorithm.step(step).links)
-        heard = network.exchange_losses(losses, hood)
-        chosen, largest = hood.col[best_worker(hood, heard)], hood.col[maximum_degree_worker(hood, heard)]
-        best = hood.col[best_worker(hood, network.exchange_losses(torch.from_numpy(truth), hood))]
-        sizes = torch.diff(hood.pointer)
+        chosen, largest, _ = leaders_at(self.trainer, step, losses)
+        best, *_ = leaders_at(self.trainer, step, torch.from_numpy(truth))
+        sizes = torch.diff(self.trainer.network.neighbourhood(self.trainer.algorithm.step(step).links).pointer)
         choice = sizes > 1  # a worker without active neighbours has nothing to choose
         count = max(int(choice.sum()), 1)
         return {
