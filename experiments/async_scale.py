@@ -43,11 +43,9 @@ def configurations(preset: str, seed: int) -> list[Entry]:
 def growth(runs: Experiment, variant: str) -> str:
     """How the gain of a method over its synchronous form grows with the number of workers, by the criterion of the
     script: where the interval of the difference lies above zero."""
-    by_size = {}
-    for n in sorted(runs.field("workers")):
-        own, other = (runs.select(variant=each, workers=n).values("mean") for each in (variant, FORMS[variant]))
-        by_size[n] = {seed: own[seed] - other[seed] for seed in set(own) & set(other)}
-    grown = paired_by_seed(by_size[max(by_size)], by_size[min(by_size)]) if len(by_size) > 1 else None
+    sizes = [runs.select(workers=n) for n in sorted(runs.field("workers"))]
+    gains = [own.select(variant=variant).minus(own.select(variant=FORMS[variant]), "mean") for own in sizes]
+    grown = paired_by_seed(gains[-1], gains[0]) if len(gains) > 1 else None
     if grown is None:
         return f"{variant} not measured"
     return f"{variant} {plus_minus(scaled(grown, 100), '+')} ({verdict(grown) or 'no difference found'})"

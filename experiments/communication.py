@@ -45,11 +45,8 @@ def configurations(preset: str, seed: int) -> list[Entry]:
     own rate, and MATCHA, which sends half, at twice the epochs too."""
     if preset == "mid":
         gossip = [label for label in MAIN if label != "no exchange"]
-        (entry,) = at_own_rates("resnet_small", MID.but(seed=seed), ["MATCHA"])
-        return [
-            *at_own_rates("resnet_small", MID.but(seed=seed), gossip),
-            (f"MATCHA, {TWICE}", twice(entry[1]), TWICE),
-        ]
+        entries = at_own_rates("resnet_small", MID.but(seed=seed), gossip)
+        return [*entries, (f"MATCHA, {TWICE}", twice(entries[gossip.index("MATCHA")][1]), TWICE)]
     base = CIFAR10[preset].but(seed=seed)
     printed = method(base, "AL-DSGD on D-PSGD").but(**PARTS["printed order, force x 1"])
     return [
@@ -148,13 +145,8 @@ def bytes_to_target(runs: Mapping[str, Experiment]) -> list[Measure]:
         return f"target not reached by {missed} of {len(spent[label])} seeds" if missed else ""
 
     return [
-        Measure(ours, saving(ours, theirs), saving(ours, RELEASED), False, "% of the bytes", shown=unreached(ours))
-        for ours, theirs in (
-            (THREE, "D-PSGD"),
-            (ONE, "D-PSGD"),
-            (ON_MATCHA, "D-PSGD"),
-            ("AL-DSGD, printed order", "D-PSGD"),
-        )
+        Measure(ours, saving(ours, REFERENCE), saving(ours, RELEASED), False, "% of the bytes", shown=unreached(ours))
+        for ours in (THREE, ONE, ON_MATCHA, "AL-DSGD, printed order")
         if ours in spent
     ] + equal_bytes(source)
 

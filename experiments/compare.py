@@ -9,7 +9,6 @@ Names:    a run's file, or the key at its end (its other seeds come along), fiel
           Runs are looked for in results, then in my_results.
 """
 
-import argparse
 import contextlib
 import sys
 import warnings
@@ -25,7 +24,7 @@ from figures.options import PAGE_WIDTH, WIDTHS, WIDTHS_HELP
 
 
 def main(session: Session) -> None:
-    p = Parser(description=__doc__.strip(), formatter_class=argparse.RawDescriptionHelpFormatter)
+    p = Parser(description=__doc__)
     p.add_argument("runs", nargs="*", metavar="RUNS", help="two selections of runs or more, named as above")
     p.add_argument(
         "--at", choices=AXES, default="epochs", help="what is made equal, and the axis of the figure (default: epochs)"

@@ -26,7 +26,7 @@ import numpy as np
 
 from aldsgd.graphs import parse
 from aldsgd.records.runs import Run
-from aldsgd.support.statistics import Interval, mean_interval, paired_by_seed, position
+from aldsgd.support.statistics import Interval, mean_interval, over_seeds, paired_by_seed, position
 from baselines.discovery import variant_of
 from experiments.report.captions import caption, words
 from experiments.report.cells import PERCENT, Cell, Table
@@ -156,9 +156,9 @@ def losses(known: Cells, method: str, fault: str, place: str, defence: str) -> d
     return {seed: before[seed] - after[seed] for seed in set(before) & set(after)}
 
 
-def extra(known: Cells, fault: str, place: str = "one high", defence: str = "none") -> Interval | None:
+def extra(known: Cells, fault: str) -> Interval | None:
     """E: what AL-DSGD on D-PSGD loses to a fault, less what D-PSGD loses to it, paired by seed."""
-    led, plain = (losses(known, method, fault, place, defence) for method in (LED, REFERENCE))
+    led, plain = (losses(known, method, fault, "one high", "none") for method in (LED, REFERENCE))
     return paired_by_seed(led, plain)
 
 
@@ -189,7 +189,7 @@ def table(root: Path, name: str) -> Table:
                 "seeds": Cell(len(own)),
                 "worst honest": PERCENT.show(mean_interval(list(ends(own, faulty, "worst").values()))),
                 "mean honest": PERCENT.show(mean_interval(list(ends(own, faulty).values()))),
-                "mean lost": PERCENT.show(interval_of(lost)),
+                "mean lost": PERCENT.show(over_seeds(lost)),
                 f"lost more than by {REFERENCE}": PERCENT.show(paired_by_seed(lost, plain)),
                 "liar leads (%)": Cell(None if None in led else 100 * sum(led) / len(led), "{:.0f}".format),
             }
@@ -205,10 +205,6 @@ def table(root: Path, name: str) -> Table:
         f"in points: {shown or 'not measured'}."
     )
     return Table.of(caption(runs, note, words(PERCENT)), rows, {"lost": "mean lost", "led": "liar leads (%)"})
-
-
-def interval_of(values: Mapping[int, float]) -> Interval | None:
-    return mean_interval(list(values.values())) if values else None
 
 
 if __name__ == "__main__":

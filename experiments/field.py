@@ -29,9 +29,10 @@ import numpy as np
 
 from aldsgd.graphs.links import COUNTED, Link
 from aldsgd.records.runs import Run
-from aldsgd.support.statistics import Interval, mean_interval, paired_by_seed, position
+from aldsgd.support.statistics import Interval, mean_interval, over_seeds, paired_by_seed, position
 from experiments.report.captions import brief, caption
-from experiments.report.cells import Cell, Table, Unit, largest, mean_only
+from experiments.report.cells import Cell, Table, Unit, largest
+from experiments.report.columns import AVERAGED, MEGABYTES, RATE, Column, filled
 from experiments.report.links import mean_at, seconds_on
 from experiments.report.runs import REFERENCE, Experiment, Runs
 from experiments.running.configuration import RunConfig
@@ -131,31 +132,22 @@ def at_budget(runs: Experiment, label: str, along: str) -> dict[int, float]:
 def table(root: Path, name: str) -> Table:
     """One row a method."""
     runs = Experiment(root, name)
-    unit, rows = Unit.of(runs), []
-    for label in runs.labels:
-        own = runs.of(label)
-        rows.append({
-            name: label,
-            "seeds": Cell(len(own)),
-            "equal epochs": unit.show(own.interval("mean")),
-            "averaged model": unit.show(own.interval("averaged")),
-            f"less {REFERENCE}'s": unit.gain(own.less(reference(runs), "mean")),
-            **{
-                f"equal {'bytes' if along == 'bytes' else f'time, {along}'}": unit.show(
-                    mean_interval(list(at_budget(runs, label, along).values()))
-                )
-                for along in ("bytes", *LINKS)
-            },
-            "learning rate": Cell(own[0].run.config["lr"], "{:g}".format),
-            "logical MB": mean_only(own.interval("megabytes")),
-        })  # fmt: skip
+
+    def spent(title: str, along: str) -> Column:
+        return Column(title, lambda row: row.unit.show(over_seeds(at_budget(runs, row.own[0].label, along))))
+
+    columns = [
+        Column.end("equal epochs", "mean"), AVERAGED,
+        Column.less(f"less {REFERENCE}'s", lambda _: reference(runs), "mean"),
+        spent("equal bytes", "bytes"), *(spent(f"equal time, {link}", link) for link in LINKS), RATE, MEGABYTES,
+    ]  # fmt: skip
     note = (
-        f"Mean worker's test {unit.metric}, in percent, at the end of every run; at half of the bytes that {REFERENCE} "
+        f"Mean worker's test {runs.metric}, in percent, at the end of every run; at half of the bytes that {REFERENCE} "
         "sends in all; and in half of the time that it takes on a link, 50 us a message and 10 ms of computation a "
         "step. Between two tests on the line that joins them; who has ended before stands there with its end; nan: not "
         "tested by then. Mean ± half-width of the 95 % Student-t interval over seeds; differences are paired by seed."
     )
-    return Table.of(caption(runs, note), rows)
+    return filled(caption(runs, note), runs, name, columns)
 
 
 def choice(runs: Experiment, along: str) -> tuple[str, Interval, list[str]]:

@@ -13,8 +13,6 @@ Hardware: one CPU core; 40 runs of about 4 s.
 Expect:   open. Without meeting, the barrier stays; with any method it vanishes, leader or not.
 """
 
-from __future__ import annotations
-
 from functools import partial
 from pathlib import Path
 
@@ -142,4 +140,4 @@ TABLES = {"flat": flat}
 
 
 if __name__ == "__main__":
-    script(__name__)
+    script(globals())

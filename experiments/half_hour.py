@@ -9,7 +9,6 @@ Command:  python -m experiments.half_hour --prepare --data DIR    where the data
 Hardware: one GPU. It has only been tried on a pretended one.
 """
 
-import argparse
 import os
 import subprocess
 import sys
@@ -70,7 +69,7 @@ def pack(folder: Path, out: Path) -> None:
 
 
 def main(session: Session) -> None:
-    p = Parser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    p = Parser(description=__doc__)
     p.add_argument("--minutes", type=float, default=9.0, help="that this call may take (default: 9)")
     p.add_argument("--results", default="my_results/half_hour", metavar="DIR",
                    help="where everything is kept (default: my_results/half_hour)")  # fmt: skip

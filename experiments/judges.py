@@ -15,12 +15,11 @@ Expect:   written before the runs. Identical workers: if leaders lose by the win
 
 from collections.abc import Callable
 
-from experiments.heterogeneous import conditions
+from experiments.heterogeneous import at_rate, conditions
 from experiments.report.columns import Column, Row, beside_dpsgd
 from experiments.report.runs import Runs
 from experiments.running.script import script
-from experiments.shared.rates import own_rate
-from experiments.shared.scales import MID_FASHION, SMOKE, Entry, method
+from experiments.shared.scales import SMOKE, Entry, method
 
 SEEDS = {"smoke": (0, 1), "mid": tuple(range(10))}
 COMPARED = (
@@ -31,11 +30,7 @@ CONDITIONS = ("identical", "noise at 2", "noise at 4", "noise at 6")
 
 def configurations(preset: str, seed: int) -> list[Entry]:
     """Every judge under every condition, labelled "AL-DSGD, second draw, noise at 4"."""
-    bases = {name: SMOKE.but(seed=seed) for name in CONDITIONS}
-    if preset == "mid":
-        bases = {
-            name: MID_FASHION.but(lr=own_rate(f"fashionmnist, {name}", "D-PSGD"), seed=seed) for name in CONDITIONS
-        }
+    bases = {name: at_rate("D-PSGD", name, seed) if preset == "mid" else SMOKE.but(seed=seed) for name in CONDITIONS}
     return [
         (f"{label}, {name}", method(conditions(base)[name], label), name)
         for name, base in bases.items()

@@ -15,7 +15,6 @@ Expect:   written before the runs. If Fashion-MNIST told something about leaders
           the README says of leaders is too narrow.
 """
 
-from experiments.running.configuration import RunConfig
 from experiments.running.script import script
 from experiments.shared.rates import LEADERS
 from experiments.shared.scales import CPU_CIFAR10, PROPOSED, SMOKE, Entry
@@ -23,21 +22,15 @@ from experiments.who_leads import compared, conditions, table
 
 SEEDS = {"smoke": (0, 1), "cpu": (0, 1, 2, 3, 4)}
 BASES = {"smoke": SMOKE, "cpu": CPU_CIFAR10.but(eval_every=CPU_CIFAR10.epochs)}
-CONDITIONS = ("identical", "noise at 4", "skew 0.1")
 COMPARED = ("D-PSGD", "DSGD-AC, Metropolis", "all-reduce", "AL-DSGD on D-PSGD", PROPOSED, "LSGD", "EASGD")
 #: Condition of ``experiments.leader_rates`` whose rates serve all.
 CHOSEN = "cifar10"
 
 
-def chosen(base: RunConfig) -> dict[str, RunConfig]:
-    """Those of ``CONDITIONS``, by name."""
-    return {name: conditions(base)[name] for name in CONDITIONS}
-
-
 def configurations(preset: str, seed: int) -> list[Entry]:
     """Every method under every condition, labelled "LSGD, identical"."""
-    rates = dict.fromkeys(CONDITIONS, LEADERS.get(CHOSEN, {}))
-    return compared(preset, seed, COMPARED, chosen, BASES, rates)
+    rates = dict.fromkeys(conditions(SMOKE), LEADERS.get(CHOSEN, {}))
+    return compared(preset, seed, COMPARED, conditions, BASES, rates)
 
 
 if __name__ == "__main__":

@@ -23,7 +23,7 @@ import signal
 import sys
 import time
 from collections.abc import Callable, Iterator
-from contextlib import ExitStack, nullcontext
+from contextlib import nullcontext
 from functools import partial
 from pathlib import Path
 from tempfile import mkdtemp
@@ -225,8 +225,7 @@ def measured(runs: int, links: bool) -> Iterator[dict[str, Any]]:
         yield row(RANDOM, number, partial(run, at_random(number)))
     if links:
         for name, case in CASES.items():
-            with ExitStack() as stack:
-                made = stack.enter_context(hosts(case[0] + 1))
+            with hosts(case[0] + 1) as made:
                 for i in range(case[0] + 1):
                     made.limit(i, 100)
                 yield row(name, 0, partial(run, case, made=made))
@@ -266,7 +265,7 @@ TABLES = {"lost_workers": table}
 
 
 def main(session: Session) -> None:
-    p = Parser(description=(__doc__ or "").strip(), formatter_class=argparse.RawDescriptionHelpFormatter)
+    p = Parser(description=__doc__)
     p.add_argument("--results", type=Path, help="measure anew, and keep it in this folder")
     p.add_argument("--runs", type=positive, default=20, help="how many at random (default: 20)")
     p.add_argument("--random-only", action="store_true", help="leave out the runs on hosts, which need root")

@@ -11,7 +11,6 @@ Command:  python -m experiments.pack --results my_results
 Time:     seconds.
 """
 
-import argparse
 from collections.abc import Mapping
 from pathlib import Path
 
@@ -27,7 +26,7 @@ from experiments.running.outdated import check_current
 
 
 def main(session: Session) -> None:
-    p = Parser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    p = Parser(description=__doc__)
     p.add_argument("--results", type=Path, help="folder of the runs (default: results; with --add it must be given)")
     p.add_argument(
         "--add", type=Path, metavar="FOLDER", help="take in the runs of this folder, too, which stays as it is"

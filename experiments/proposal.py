@@ -55,18 +55,22 @@ def less_best(runs: Experiment | Unmeasured, condition: str) -> tuple[str, Inter
 def promises(root: Path) -> Table:
     """One row a promise; without runs each is called not measured."""
     runs = experiment(root, "proposal")
-    rows = []
-    for name, text, against in (
-        ("F1", "In the mean over the conditions its worst worker is better than D-PSGD's.", REFERENCE),
-        ("F2", "In the mean over the conditions its worst worker is better than under the paper's rule.", LED),
-    ):
-        rows.append(row(f"{name}: {text}", against, mean_gain(runs, PROPOSED, against) if runs else None, runs))
-    for name, (where, condition) in PLACES.items():
-        best, gap = less_best(runs, condition)
-        text = (
-            f"{where} its worst worker is better than the best of D-PSGD, DSGD-AC (on either weights) and all-reduce."
-        )
-        rows.append(row(f"{name}: {text}", best, gap, runs))
+    promised, mean = {}, "In the mean over the conditions its worst worker is better than"
+    for name, whose, against in (("F1", "D-PSGD's", REFERENCE), ("F2", "under the paper's rule", LED)):
+        promised[f"{name}: {mean} {whose}."] = against, mean_gain(runs, PROPOSED, against)
+    best = "its worst worker is better than the best of D-PSGD, DSGD-AC (on either weights) and all-reduce"
+    promised |= {f"{name}: {where} {best}.": less_best(runs, under) for name, (where, under) in PLACES.items()}
+    rows = [
+        {
+            "promise": promise,
+            "against": against,
+            "difference (points)": points(gap),
+            "seeds": str(gap.n if gap else 0),
+            "verdict": judge(Measure("", gap, None), gap, runs.preset),
+            "command": f"`{call('proposal')} --data DIR`",
+        }
+        for promise, (against, gap) in promised.items()
+    ]
     seeds = ", ".join(map(str, sorted({entry.seed for entry in runs})))
     caption = (
         f"What {PROPOSED} promises, on seeds that its choice never saw ({seeds or 'none yet'}); percentage points of "
@@ -75,18 +79,6 @@ def promises(root: Path) -> Table:
         "(`experiments.equal_time`). The best of several is chosen on the same runs, against the proposal."
     )
     return Table.of(caption, rows)
-
-
-def row(promise: str, against: str, gap: Interval | None, runs) -> dict:
-    """A line of the table."""
-    return {
-        "promise": promise,
-        "against": against,
-        "difference (points)": points(gap),
-        "seeds": str(gap.n if gap else 0),
-        "verdict": judge(Measure("", gap, None), gap, runs.preset),
-        "command": f"`{call('proposal')} --data DIR`",
-    }
 
 
 #: Further tables by name.

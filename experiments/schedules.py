@@ -33,8 +33,9 @@ from aldsgd.graphs.links import Link
 from aldsgd.graphs.schedules import parse as schedule_of
 from aldsgd.support.statistics import LEVEL, Interval, corrected, position
 from experiments.report.captions import brief, words
-from experiments.report.cells import PERCENT, Cell, Estimate, Table, largest, number, plus_minus, scaled
-from experiments.report.primary_comparisons import NO_DIFFERENCE
+from experiments.report.cells import PERCENT, Cell, Table, largest, number
+from experiments.report.columns import AVERAGED, MEAN, WORST
+from experiments.report.primary_comparisons import NO_DIFFERENCE, points
 from experiments.report.runs import Experiment, Runs, Unmeasured, experiment
 from experiments.running.configuration import RunConfig
 from experiments.running.script import script
@@ -127,8 +128,7 @@ def comparisons(root: Path) -> Iterator[Comparison]:
         ours = here.select(method="aldsgd")
         rivals = [other for other in correctors(here) if ours and same_bytes(ours, other)]
         if rivals:
-            by_label = {other[0].label: other for other in rivals}
-            rival = by_label[largest({label: other.interval("mean").mean for label, other in by_label.items()})]
+            rival = rivals[largest({k: other.interval("mean").mean for k, other in enumerate(rivals)})]
             yield Comparison(f"(d) against the best drift corrector, {rival[0].variant}", place, ours, rival)
 
 
@@ -158,14 +158,7 @@ def leaders_today(root: Path) -> Table:
     rows = [
         {
             "does AL-DSGD add anything": f"{c.question}: {c.where}",
-            **{
-                f"{column}, difference": Estimate(scaled(c.ours.less(c.theirs, which), 100), signed)
-                for which, column in (
-                    ("mean", "mean worker"),
-                    ("averaged", "averaged model"),
-                    ("worst", "worst worker"),
-                )
-            },
+            **{f"{end.title}, difference": points(c.ours.less(c.theirs, end.name)) for end in (MEAN, AVERAGED, WORST)},
             "rates": " and ".join(f"{runs[0].run.config['lr']:g}" for runs in (c.ours, c.theirs)),
             "p of the mean, Holm": Cell(p.get(str(i)), number),
             "answer": answer(c.ours.less(c.theirs, "mean")),
@@ -200,10 +193,6 @@ def today_in_short(root: Path) -> Table:
     runs = [experiment(root, name) for name in ("schedules", "skew")]
     groups = [each.of(label) for each in runs for label in each.labels]
     return Table.of(f"{told}leaders, or than a drift corrector. {brief(groups)}.", found)
-
-
-def signed(difference: Interval) -> str:
-    return plus_minus(difference, "+")
 
 
 def answer(difference: Interval) -> str:

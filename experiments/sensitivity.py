@@ -47,18 +47,12 @@ def configurations(preset: str, seed: int) -> list[Entry]:
     ]
 
 
-def coefficient_maps(runs: Runs) -> dict[str, Runs]:
-    """The runs of ``sensitivity`` by what was swept: weights "c" or force "p" alone, or the learning rate "lr"."""
-    leaders = runs.select(method="aldsgd")
-    weights = leaders.select(order="released", p1=0.0, p2=0.0)
-    force = leaders.select(order="printed", c1=0.0, c2=0.0)
-    swept = {id(entry.run) for entry in (*weights, *force)}
-    return {"c": weights, "p": force, "lr": Runs(entry for entry in runs if id(entry.run) not in swept)}
-
-
 def lr_grid(runs: Runs) -> dict[str, dict[float, dict[int, float]]]:
     """method -> learning rate -> seed -> the mean worker, of the runs of ``sensitivity`` over rates."""
-    rates = coefficient_maps(runs)["lr"]
+    leaders = runs.select(method="aldsgd")
+    maps = leaders.select(order="released", p1=0.0, p2=0.0), leaders.select(order="printed", c1=0.0, c2=0.0)
+    swept = {entry.run.key for own in maps for entry in own}
+    rates = Runs(entry for entry in runs if entry.run.key not in swept)
     grid = {}
     for variant in rates.variants:
         own = rates.select(variant=variant)

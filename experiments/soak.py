@@ -12,7 +12,6 @@ Hardware: two CPU cores. Each run is on 64 digits and takes a second or less.
 Expect:   0 lost, 0 doubled, 0 hangs, 0 wrong.
 """
 
-import argparse
 import csv
 import json
 import os
@@ -21,9 +20,9 @@ import socket
 import sys
 import tempfile
 import time
-import traceback
 from collections import Counter
 from importlib import import_module
+from multiprocessing import get_context
 from pathlib import Path
 
 import numpy as np
@@ -103,49 +102,34 @@ class Start:
         with socket.socket() as free:
             free.bind(("127.0.0.1", 0))
             port = free.getsockname()[1]
-        argv = ["experiments.run", *words(config, results)]
-        self.left = [self._fork(argv, rank, processes, port) for rank in range(processes)]
-        self.codes: list[int] = []
+        given = ["experiments.run", *words(config, results)], processes, port
+        self.ranks = [get_context("fork").Process(target=self._work, args=(rank, *given)) for rank in range(processes)]
+        for process in self.ranks:
+            process.start()
 
-    def _fork(self, argv: list[str], rank: int, processes: int, port: int) -> int:
-        sys.stdout.flush()
-        if pid := os.fork():
-            return pid
-        try:  # nothing of this process's own may run on in the child
-            os.dup2(self.said.fileno(), 1)
-            os.dup2(self.said.fileno(), 2)
-            if processes > 1:
-                os.environ |= {"RANK": str(rank), "LOCAL_RANK": str(rank), "WORLD_SIZE": str(processes),
-                               "MASTER_ADDR": "127.0.0.1", "MASTER_PORT": str(port)}  # fmt: skip
-            for sign in (signal.SIGINT, signal.SIGTERM):
-                signal.signal(sign, signal.default_int_handler if sign == signal.SIGINT else signal.SIG_DFL)
-            sys.argv = argv
-            command(single.main)
-            code = 0
-        except SystemExit as stop:
-            code = stop.code or 0
-        except BaseException:
-            traceback.print_exc()
-            code = 1
-        sys.stdout.flush()
-        os._exit(code)
+    def _work(self, rank: int, argv: list[str], processes: int, port: int) -> None:
+        os.dup2(self.said.fileno(), 1)
+        os.dup2(self.said.fileno(), 2)
+        if processes > 1:
+            os.environ |= {"RANK": str(rank), "LOCAL_RANK": str(rank), "WORLD_SIZE": str(processes),
+                           "MASTER_ADDR": "127.0.0.1", "MASTER_PORT": str(port)}  # fmt: skip
+        for sign in (signal.SIGINT, signal.SIGTERM):
+            signal.signal(sign, signal.default_int_handler if sign == signal.SIGINT else signal.SIG_DFL)
+        sys.argv = argv
+        command(single.main)
 
     def wait(self, seconds: float) -> bool:
         """Whether all its processes have ended within so many seconds."""
         until = time.monotonic() + seconds
-        while self.left and time.monotonic() < until:
-            for pid in list(self.left):
-                ended, status = os.waitpid(pid, os.WNOHANG)
-                if ended:
-                    self.left.remove(pid)
-                    self.codes.append(os.waitstatus_to_exitcode(status))
-            time.sleep(0.01)
-        return not self.left
+        for process in self.ranks:
+            process.join(max(0.0, until - time.monotonic()))
+        return not any(process.is_alive() for process in self.ranks)
 
     def kill(self, sign: int) -> None:
         """Send a signal to all its processes that are left."""
-        for pid in self.left:
-            os.kill(pid, sign)
+        for process in self.ranks:
+            if process.is_alive():
+                os.kill(process.pid, sign)
 
     def text(self) -> str:
         """What it has said."""
@@ -167,9 +151,9 @@ def trained(config: RunConfig, processes: int, results: Path, kills: list[tuple[
                 counts["hangs"] += 1
                 start.kill(signal.SIGKILL)
                 start.wait(HANG)
-        elif any(start.codes):
+        elif any(codes := [process.exitcode for process in start.ranks]):
             counts["failed"] += 1
-            print(f"run {config.seed}: exit codes {start.codes}: {start.text()[-300:]}", flush=True)
+            print(f"run {config.seed}: exit codes {codes}: {start.text()[-300:]}", flush=True)
         start.said.close()
         if ended and RunStore(results).load(config.record()) is not None:
             return
@@ -238,7 +222,7 @@ TABLES = {"soak": soak}
 
 
 def main(_session: Session) -> None:
-    p = Parser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    p = Parser(description=__doc__)
     p.add_argument("--runs", type=positive, default=500, help="how many (default: 500)")
     p.add_argument("--seed", type=int, default=0, help="of all that is drawn (default: 0)")
     p.add_argument("--results", required=True, metavar="DIR", help="an empty folder for the runs and soak.json")
@@ -251,7 +235,7 @@ def main(_session: Session) -> None:
     for name in ("experiments.running.runner", "sklearn.datasets", "torch._dynamo"):
         import_module(name)
     made_with = environment()
-    counts, bad, began = Counter(), Counter(), time.perf_counter()
+    counts, bad, began = Counter(dict.fromkeys(COUNTED, 0)), Counter(), time.perf_counter()
     for number in range(options.runs):
         (config, processes), draws = drawn(options.seed, number), rng("soak", options.seed, number, 1)
         kills = [
@@ -268,13 +252,7 @@ def main(_session: Session) -> None:
             bad[fault] += 1
             print(f"run {number}: {fault}: {' '.join(words(config, root))}", flush=True)
         if (number + 1) % 25 == 0 or number + 1 == options.runs:
-            found = {
-                "runs": number + 1,
-                "seed": options.seed,
-                **dict.fromkeys(COUNTED, 0),
-                **counts,
-                "wrong": dict(bad),
-            }
+            found = {"runs": number + 1, "seed": options.seed, **counts, "wrong": dict(bad)}
             found |= {"minutes": round((time.perf_counter() - began) / 60, 1), "environment": made_with}
             text = json.dumps(found, indent=1) + "\n"
             replace_file(root / "soak.json", lambda path, text=text: path.write_text(text, encoding="utf-8"))

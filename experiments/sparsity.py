@@ -27,7 +27,7 @@ from experiments.report.captions import caption, words
 from experiments.report.cells import UNKNOWN, Cell, Table, Unit, mean_only
 from experiments.report.claims import Claim, Measure
 from experiments.report.primary_comparisons import ONE, gain_of_leaders
-from experiments.report.runs import LED, REFERENCE, Experiment, Runs
+from experiments.report.runs import LED, REFERENCE, Experiment, Runs, mean_by_seed
 from experiments.running.configuration import RunConfig
 from experiments.running.script import script
 from experiments.shared.rates import own_rate
@@ -112,8 +112,7 @@ def sparse_gain(runs: Mapping[str, Experiment]) -> list[Measure]:
     found = {level: gain_of_leaders(sparsity, level) for level in PAPER}
     trained = [level for level in PAPER if found[level]]
     dense, *sparser = trained if len(trained) > 1 else PAPER
-    common = set.intersection(*(set(found[level]) for level in sparser))
-    sparse = {seed: float(np.mean([found[level][seed] for level in sparser])) for seed in common}
+    sparse = mean_by_seed([found[level] for level in sparser])
     many = f"mean gain at {sparser[0]} to {sparser[-1]} %" if len(sparser) > 1 else f"gain at {sparser[0]} %"
     larger = paired_by_seed(sparse, found[dense])
     return [

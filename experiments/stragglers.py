@@ -23,7 +23,7 @@ from collections.abc import Mapping
 
 import numpy as np
 
-from aldsgd.support.statistics import Interval, mean_interval, position
+from aldsgd.support.statistics import mean_interval, position
 from experiments.report.cells import Cell
 from experiments.report.columns import MEAN, WORST, Column, Row, by_label
 from experiments.report.runs import Experiment, Runs
@@ -90,13 +90,13 @@ def factor_of(config: Mapping) -> float | None:
     return {0: 1.0, 1: config.get("slowdown", DEFAULTS["slowdown"])}.get(config.get("stragglers", 0))
 
 
-def gains(runs: Experiment, variant: str, other: str, column: str = "mean") -> dict[float, dict[int, float]]:
+def gains(runs: Experiment, variant: str, other: str) -> dict[float, dict[int, float]]:
     """factor -> seed -> what a method has more than another with one worker so many times slower, ascending."""
     found = {}
     for number, config in runs.conditions.items():
-        own, theirs = (runs.select(variant=each, condition=number).values(column) for each in (variant, other))
-        if (factor := factor_of(config)) is not None and set(own) & set(theirs):
-            found[factor] = {seed: own[seed] - theirs[seed] for seed in own if seed in theirs}
+        own, theirs = (runs.select(variant=each, condition=number) for each in (variant, other))
+        if (factor := factor_of(config)) is not None and (gain := own.minus(theirs, "mean")):
+            found[factor] = gain
     return dict(sorted(found.items()))
 
 
@@ -131,13 +131,8 @@ def sentence(runs: Experiment, variant: str) -> str:
     if never or not found:
         return f"{variant} {start} ({never} of {len(found)} seeds end behind)"
     log = mean_interval(list(np.log(found)))
-    return f"{variant} {start}, passing at {shown_factor(log)}"
-
-
-def shown_factor(log: Interval) -> str:
-    """An interval of the logarithm of a factor."""
     spread = "" if log.n == 1 else f" ({math.exp(log.low):.2f} to {math.exp(log.high):.2f})"
-    return f"{math.exp(log.mean):.2f}{spread}"
+    return f"{variant} {start}, passing at {math.exp(log.mean):.2f}{spread}"
 
 
 def waiting(row: Row) -> Runs:

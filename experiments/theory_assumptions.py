@@ -242,4 +242,4 @@ def distances(force: Frame) -> list[Case]:
 
 
 if __name__ == "__main__":
-    script(__name__)
+    script(globals())

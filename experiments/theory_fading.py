@@ -15,8 +15,6 @@ Expect:   written before the run. The rate goes to the core's, but not always fr
           keep more, or AL-DSGD's goes away by itself, fading is not what brings them there.
 """
 
-from __future__ import annotations
-
 import numpy as np
 
 from aldsgd.graphs import Topology, complete, paper_graph, paper_set
@@ -286,4 +284,4 @@ def bias(rest: Frame, targets: Frame) -> list[Statement]:
 
 
 if __name__ == "__main__":
-    script(__name__)
+    script(globals())

@@ -115,4 +115,4 @@ PAPER_CLAIMS = (
 
 
 if __name__ == "__main__":
-    script(__name__)
+    script(globals())

@@ -12,8 +12,6 @@ Expect:   exact averaging where the schedule's paper says so, from the start of 
           it. Gradient tracking, exact diffusion, D2 and momentum tracking rest at the minimiser; no other does.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from itertools import product
 
@@ -235,4 +233,4 @@ def statements(frames: Frames) -> list[Statement]:
 
 
 if __name__ == "__main__":
-    script(__name__)
+    script(globals())

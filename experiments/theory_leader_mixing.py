@@ -13,8 +13,6 @@ Expect:   columns up to several times one, one-step norms above one on sparse gr
           edges of a period connect all workers, even against an adversary; consensus averages fewer workers than n.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from itertools import product
 
@@ -272,4 +270,4 @@ def observed(runs: Frame) -> list[Statement]:
 
 
 if __name__ == "__main__":
-    script(__name__)
+    script(globals())

@@ -11,8 +11,6 @@ Hardware: one CPU core. Time: under a minute.
 Expect:   the lie is worth more than the truth everywhere, and more than D-PSGD where B + C s > (1 - A) alpha.
 """
 
-from __future__ import annotations
-
 import numpy as np
 
 from aldsgd.al_dsgd import ALDSGD
@@ -154,4 +152,4 @@ def statements(frames: Frames) -> list[Statement]:
 
 
 if __name__ == "__main__":
-    script(__name__)
+    script(globals())

@@ -13,8 +13,6 @@ Expect:   the leader rests at stationary points and the others, where the pull i
           them. Mirrored workers hold EASGD's centre at the saddle; whether LGD's mean leaves it depends on the pull.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 import numpy as np
@@ -250,4 +248,4 @@ def statements(frames: Frames) -> list[Statement]:
 
 
 if __name__ == "__main__":
-    script(__name__)
+    script(globals())

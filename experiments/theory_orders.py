@@ -13,8 +13,6 @@ Expect:   all agree where their core does; with the force times eta or a long pe
           follows the weight of the best worker in C: c1 in the printed order, over the period of the leaders.
 """
 
-from __future__ import annotations
-
 import math
 from itertools import product
 
@@ -22,10 +20,7 @@ import numpy as np
 
 from aldsgd.graphs import complete, exponential, paper_graph, parse_set
 from aldsgd.support.statistics import mean_interval
-from aldsgd.theory.leaders import (
-    README,
-    dpsgd_schedule,
-)
+from aldsgd.theory.leaders import README, dpsgd_schedule
 from aldsgd.theory.orders import described, period_moments
 from aldsgd.theory.quadratics import leader_mixer, simulate
 from aldsgd.theory.selection import selection_floor, selection_weights
@@ -219,4 +214,4 @@ def limits_of_orders(floor: Frame) -> list[Case]:
 
 
 if __name__ == "__main__":
-    script(__name__)
+    script(globals())

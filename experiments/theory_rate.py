@@ -14,8 +14,6 @@ Expect:   slopes near -1/2 in K and in n for D-PSGD, the bound never exceeded by
           second draw and equal objectives the slope returns. Exact and simulated moments agree.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterator, Sequence
 from functools import partial
@@ -30,15 +28,7 @@ from aldsgd.support.statistics import mean_interval
 from aldsgd.theory.bounds import consensus_bound, largest_step, rate_bound
 from aldsgd.theory.leaders import README, GossipStep, dpsgd_schedule, matcha_schedule
 from aldsgd.theory.orders import CORE, Leading, period_moments
-from aldsgd.theory.quadratics import (
-    Logistic,
-    Mixer,
-    Quadratics,
-    exact_trajectory,
-    gossip_mixer,
-    leader_mixer,
-    simulate,
-)
+from aldsgd.theory.quadratics import Logistic, Mixer, Quadratics, exact_trajectory, gossip_mixer, leader_mixer, simulate
 from aldsgd.theory.selection import selection_floor
 from aldsgd.theory.spectra import fastest_rho, spectrum
 from experiments.report.statements import (
@@ -165,9 +155,10 @@ def mean_exact(problem, eta: float, steps: int, start: np.ndarray) -> float:
 def all_slopes(rows: Frame, single: Frame) -> Iterator[dict]:
     """Log-log slopes per run with their interval, in K for each n and in n for each K, beside the exact ones."""
     runs = single[single["graph"] == "exponential"].merge(rows[["problem", "graph", "method", "n", "K", "exact"]])
-    # One worker alone has no graph, and the smallest n of leaders is 2: the same n for all methods.
-    for fixed, along, chosen in (("n", "K", runs), ("K", "n", runs[runs["n"] > 1])):
-        for (problem, method, value), own in chosen.groupby(["problem", "method", fixed], sort=False):
+    for fixed, along in (("n", "K"), ("K", "n")):
+        for (problem, method, value), own in runs.groupby(["problem", "method", fixed], sort=False):
+            # One worker alone has no graph, and the smallest n of leaders is 2: the same n for all methods.
+            own = own[own[along] > 1]
             if own[along].nunique() > 1:
                 found = slopes(own, along, "seed", "value")
                 exact = slopes(own, along, "seed", "exact").mean if own["exact"].notna().all() else math.nan
@@ -319,4 +310,4 @@ def at_the_floor(limits: Frame) -> list[Statement]:
 
 
 if __name__ == "__main__":
-    script(__name__)
+    script(globals())

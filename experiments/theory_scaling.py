@@ -12,8 +12,6 @@ Expect:   seconds per exchange in proportion to edges; iterations to agree hardl
           grow beyond K_max on rings; AL-DSGD needs more iterations where noise must be averaged.
 """
 
-from __future__ import annotations
-
 import math
 
 import numpy as np
@@ -157,4 +155,4 @@ def sooner(each: Frame) -> list[Case]:
 
 
 if __name__ == "__main__":
-    script(__name__)
+    script(globals())

@@ -14,8 +14,6 @@ Expect:   AL-DSGD settles at the mixture's minimiser, where the rare class is fo
           random leaders at that of F; with a running average between the two. Least squares go to their minimum.
 """
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import numpy as np
@@ -266,4 +264,4 @@ TABLES = {"found_rare_class": found_rare_class}
 
 
 if __name__ == "__main__":
-    script(__name__)
+    script(globals())

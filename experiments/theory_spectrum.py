@@ -11,8 +11,6 @@ Hardware: one CPU core. Time: ten seconds, most of it solving for MATCHA's proba
 Expect:   the released schedule never agrees on one of the paper's graphs; those of 38.5 % only agree in rotation.
 """
 
-from __future__ import annotations
-
 import numpy as np
 
 from aldsgd.graphs import Rotation, Topology, parse, parse_set

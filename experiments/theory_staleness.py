@@ -11,8 +11,6 @@ Expect:   the forms hold exactly where nothing is drawn, the bound in every even
           with the slowness of a worker.
 """
 
-from __future__ import annotations
-
 from itertools import product
 
 import numpy as np
@@ -225,4 +223,4 @@ def statements(frames: Frames) -> list[Statement]:
 
 
 if __name__ == "__main__":
-    script(__name__)
+    script(globals())

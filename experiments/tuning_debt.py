@@ -12,7 +12,6 @@ Time:     seconds.
 Expect:   the fewer configurations the baseline tried, the more claims look like gains.
 """
 
-import argparse
 import math
 from collections.abc import Iterable
 from pathlib import Path
@@ -27,8 +26,8 @@ from experiments.running.command import Session, command
 from experiments.running.options import Parser, add_wide
 from experiments.shared.claimed import CLAIMS, CONDITIONS, MARGIN, Claim, claims_of, looks, search_of
 
-#: How many configurations a baseline may have tried, in the table.
-TRIED = (1, 2, 3, 6, 12)
+#: Title of a column -> how many configurations a baseline has tried.
+TRIED = {f"{count} tried": count for count in (1, 2, 3, 6, 12)} | {"all tried": 10**6}
 #: Its learning rates lie within so many times its best one: who tunes at all starts near.
 WITHIN = 4
 
@@ -103,16 +102,11 @@ def debt(runs: Runs, claims: Iterable[Claim]) -> Table:
             [],
         )
     for claim, own in sorted(found.items(), key=lambda item: item[1][-1], reverse=True):
-        cells = {f"{tried} tried": own[min(tried, len(own)) - 1] for tried in TRIED} | {"all tried": own[-1]}
-        rows.append(
-            {"claim": claim.name} | {title: Cell(100 * gain, "{:+.1f}".format) for title, gain in cells.items()}
-        )
-    counts = {f"{tried} tried": reaching(found, tried) for tried in TRIED} | {"all tried": reaching(found, 10**6)}
+        cells = {title: Cell(100 * own[:tried][-1], "{:+.1f}".format) for title, tried in TRIED.items()}
+        rows.append({"claim": claim.name} | cells)
     counted = f"gains of {100 * MARGIN:g} points or more"
-    rows.append({"claim": counted} | {title: Cell(n) for title, n in counts.items()})
-    same = itself(runs, claims)
-    counts = {f"{tried} tried": reaching(same, tried) for tried in TRIED} | {"all tried": reaching(same, 10**6)}
-    rows.append({"claim": f"{counted}, baseline against itself"} | {title: Cell(n) for title, n in counts.items()})
+    for name, each in ((counted, found), (f"{counted}, baseline against itself", itself(runs, claims))):
+        rows.append({"claim": name} | {title: Cell(reaching(each, tried)) for title, tried in TRIED.items()})
     return Table.of(
         "Percentage points of test accuracy that a method gains where its baseline has tried so many configurations, "
         f"within {WITHIN} times its best learning rate, and the method all 18. Chosen with two seeds and judged on the "
@@ -159,7 +153,7 @@ TABLES = {"tuning_debt": table, "found_debt": counts}
 
 
 def main(session: Session) -> None:
-    p = Parser(description=(__doc__ or "").strip(), formatter_class=argparse.RawDescriptionHelpFormatter)
+    p = Parser(description=__doc__)
     p.add_argument("--results", type=Path, default=Path("results"), help="folder of the runs (default: results)")
     add_wide(p)
     options = p.parse_args()

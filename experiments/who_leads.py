@@ -29,13 +29,11 @@ Expect:   criterion, written before the runs: of the rules that know something (
 
 from collections.abc import Callable, Mapping
 
-import numpy as np
-
 from aldsgd.support.statistics import Interval, over_seeds
 from experiments.heterogeneous import NOISE
 from experiments.report.cells import Cell
 from experiments.report.columns import MEGABYTES, RATE, SECONDS, Column, Row, beside_dpsgd
-from experiments.report.runs import REFERENCE, Runs
+from experiments.report.runs import REFERENCE, Runs, mean_by_seed
 from experiments.running.configuration import RunConfig
 from experiments.running.script import script
 from experiments.shared.rates import LEADERS
@@ -102,13 +100,9 @@ def mean_gain(runs: Runs, ours: str, theirs: str) -> Interval | None:
 
     None where a condition or all seeds in common are missing.
     """
-    gains = []
-    for number in runs.conditions:
-        a, b = (runs.select(variant=name, condition=number).values("worst") for name in (ours, theirs))
-        gains.append({seed: a[seed] - b[seed] for seed in set(a) & set(b)})
-    seeds = set.intersection(*map(set, gains)) if gains and ours != theirs else set()
-    means = {seed: float(np.mean([gain[seed] for gain in gains])) for seed in sorted(seeds)}
-    return over_seeds(means)
+    places = [runs.select(condition=number) for number in runs.conditions]
+    gains = [here.select(variant=ours).minus(here.select(variant=theirs), "worst") for here in places]
+    return over_seeds(mean_by_seed(gains)) if ours != theirs else None
 
 
 def over_conditions(row: Row) -> Cell:

@@ -192,11 +192,6 @@ def dots(axes: Axes, names: Sequence[str], intervals: Sequence[Interval | None])
     axes.set_ylim(len(names) - 0.5, -0.5)
 
 
-def led(name: str) -> bool:
-    """Whether a method is AL-DSGD in some form."""
-    return "AL-DSGD" in name or "leaders" in name
-
-
 def row_names(labels: Iterable[str]) -> list[str]:
     """What stands beside rows, in lines that leave room for the panels."""
     room = 2.6 if style.narrow() else 3.9
@@ -208,13 +203,11 @@ def height(labels: Sequence[str]) -> float:
     return 0.18 * len(labels) * max(name.count("\n") + 1 for name in row_names(labels))
 
 
-def strips(
-    axes: Axes, rows: Mapping[str, Sequence[float]], lowest: float = -np.inf, marked: Callable[[str], bool] = led
-) -> None:
-    """One row per name from the top: a small mark for each seed, the mean and its interval; those ``marked`` in the
+def strips(axes: Axes, rows: Mapping[str, Sequence[float]], lowest: float = -np.inf) -> None:
+    """One row per name from the top: a small mark for each seed, the mean and its interval; those with leaders in the
     colour of AL-DSGD. A mean below ``lowest`` is a number at the edge."""
     for place, (name, values) in enumerate(rows.items()):
-        color = LED if marked(name) else style.INK
+        color = LED if "AL-DSGD" in name or "leaders" in name else style.INK
         (mean,), (half,) = ends([mean_interval(values)] if len(values) else [None], scale=1)
         if len(values) and not lowest <= mean < np.inf:
             beyond(axes, place, f"{mean:.0f}", color)
@@ -231,12 +224,6 @@ def beyond(axes: Axes, place: float, text: str, color: str) -> None:
     """A number at the left edge of a panel, of what lies further to the left."""
     axes.annotate(f"\N{BLACK LEFT-POINTING SMALL TRIANGLE} {text}", (0, place), (3, 0), va="center", color=color,
                   xycoords=("axes fraction", "data"), textcoords="offset points", fontsize=style.SMALLEST)  # fmt: skip
-
-
-def points(own: Runs, other: Runs, column: str) -> dict[int, float]:
-    """seed -> how many points a method has more than another."""
-    ours, theirs = own.values(column) if own else {}, other.values(column) if other else {}
-    return {seed: 100 * (ours[seed] - theirs[seed]) for seed in sorted(set(ours) & set(theirs))}
 
 
 def within_percent(axes: Axes, which: str = "y") -> None:

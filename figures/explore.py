@@ -18,7 +18,6 @@ from aldsgd.records.runs import Run
 from aldsgd.records.store import RunStore
 from aldsgd.support.commands import call
 from aldsgd.support.errors import ConfigError
-from baselines.discovery import variant_of
 from experiments.degree_effect import by_degree
 from experiments.report import comparison
 from experiments.report.captions import brief
@@ -67,7 +66,7 @@ def unlisted(runs: Iterable[Run]) -> Runs:
     for selection in comparison.gathered(runs):
         alike.setdefault(condition_of({**selection.first.config, "lr": None}, known), []).append(selection)
     return Runs(
-        Entry(own.name, seed, run, variant_of(run.config), variant_of(run.config | {"graphs": 1}), condition)
+        Entry.of(own.name, seed, run, condition)
         for condition, found in alike.items()
         for own in sorted(comparison.told_apart(found), key=comparison.otherness)
         for seed, run in own.runs.items()

@@ -1,6 +1,7 @@
 """What one faulty worker costs the honest ones, by method and by defence. python -m figures.faults"""
 
-from experiments.faults import cells, interval_of, losses
+from aldsgd.support.statistics import over_seeds
+from experiments.faults import cells, losses
 from experiments.report.runs import LED, REFERENCE, Experiment
 from figures import style
 from figures.common import Figure, categories, figure, finish, script
@@ -29,11 +30,11 @@ def draw(runs: Experiment) -> Figure:
     defended = list(dict.fromkeys(fault for _, fault, place, defence in found if place and defence != "none"))
     value, note = "points lost", "what the mean honest worker loses to one faulty worker of the highest degree"
     fig, (panels,) = style.grid(1, 2, 3.6, 2.4)
-    shown = {m: [interval_of(losses(found, m, fault, PLACE, "none")) for fault in faults] for m in methods}
+    shown = {m: [over_seeds(losses(found, m, fault, PLACE, "none")) for fault in faults] for m in methods}
     categories(panels[0], [SENDS.get(fault, fault) for fault in faults], shown, value, flat=True)
     panels[0].set_title("the faulty worker sends")
     for fault in defended[:1]:
-        pair = {m: [interval_of(losses(found, m, fault, PLACE, d)) for d in defences] for m in (REFERENCE, LED)}
+        pair = {m: [over_seeds(losses(found, m, fault, PLACE, d)) for d in defences] for m in (REFERENCE, LED)}
         categories(panels[1], [DEFENCES.get(defence, defence) for defence in defences], pair, value, flat=True)
         panels[1].set_title("by defence")
         note += f"; by defence: to {SENDS.get(fault, fault)}"

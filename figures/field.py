@@ -16,20 +16,15 @@ def draw(runs: Experiment) -> Figure:
     first, *_ = LINKS
     columns = {"equal bytes": "bytes", f"equal time, {first}": first, "equal epochs": None}
     plain = reference(runs)
-    ends = {
-        title: {
-            label: at_budget(runs, label, along) if along else runs.of(label).values("mean") for label in runs.labels
+    gains = {}
+    for title, along in columns.items():
+        ends = {name: at_budget(runs, name, along) if along else runs.of(name).values("mean") for name in runs.labels}
+        theirs = ends.pop(plain[0].label) if plain else {}
+        gains[title] = {
+            label: [100 * (own[seed] - theirs[seed]) for seed in own if seed in theirs]
+            for label, own in ends.items()
+            if plain
         }
-        for title, along in columns.items()
-    }
-    gains = {
-        title: {
-            label: [100 * (own[seed] - known[plain[0].label][seed]) for seed in own if seed in known[plain[0].label]]
-            for label, own in known.items()
-            if plain and label != plain[0].label
-        }
-        for title, known in ends.items()
-    }
     order = sorted(
         gains["equal bytes"], key=lambda label: -np.nan_to_num(np.mean(gains["equal bytes"][label]), nan=-100)
     )

@@ -1,5 +1,6 @@
 """What the figures of the theory share: reading their tables, and legends of plain lines."""
 
+from collections.abc import Iterable
 from pathlib import Path
 
 from matplotlib.axes import Axes
@@ -21,6 +22,13 @@ def frames(results: Path, script: str) -> Frames:
 def plain(number: int) -> dict:
     """Colour and marker of the line with this number."""
     return {"color": COLORS[number % len(COLORS)], "marker": MARKERS[number % len(MARKERS)], "markersize": 4}
+
+
+def ticks_at(axes: Axes, values: Iterable[float]) -> None:
+    """Plain numbers on a logarithmic horizontal axis, at the values that were measured alone."""
+    axes.set_xticks(sorted(set(values)))
+    axes.xaxis.set_major_formatter("{x:g}")
+    axes.xaxis.minorticks_off()
 
 
 def panel_letter(axes: Axes, letter: str, title: str) -> None:

@@ -8,7 +8,7 @@ Eight workers on the exponential graph, runs that go on until the squared gradie
 
 from figures import style
 from figures.common import Figure, figure, script
-from figures.theory_common import Frames, frames, panel_letter
+from figures.theory_common import Frames, frames, panel_letter, ticks_at
 
 PROBLEMS = {"quadratics": "quadratics with additive noise", "logistic": "non-convex logistic regression"}
 METHODS = ("AL-DSGD on D-PSGD", "D-PSGD")
@@ -25,9 +25,7 @@ def draw(tables: Frames) -> Figure:
             own = rows[(rows["problem"] == problem) & (rows["method"] == method)].sort_values("eta")
             bars = [own["mean"] - own["low"], own["high"] - own["mean"]]
             axes.errorbar(own["eta"], own["mean"], bars, **style.look(method)._asdict(), elinewidth=0.7)
-        axes.set_xticks(sorted(rows["eta"].unique()))
-        axes.xaxis.set_major_formatter("{x:g}")
-        axes.xaxis.minorticks_off()
+        ticks_at(axes, rows["eta"])
     style.legend(fig, METHODS)
     return fig
 

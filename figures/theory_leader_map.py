@@ -27,7 +27,7 @@ def nearest(own):
 
 
 def maps(area: SubFigure, rows) -> None:
-    levels = list(dict.fromkeys(rows["level"].astype(str)))
+    levels = list(dict.fromkeys(rows["level"]))
     lines = [(core, count) for core in dict.fromkeys(rows["core"]) for count in sorted(rows["graphs"].unique())]
     grid = area.subplots(len(lines), len(levels), sharex=True, sharey=True, squeeze=False)
     size = round(1 / np.diff(np.unique(rows["best"])).min())
@@ -36,7 +36,7 @@ def maps(area: SubFigure, rows) -> None:
     for line, (core, count) in zip(grid, lines, strict=True):
         for axes, level in zip(line, levels, strict=True):
             own = rows[(rows["core"] == core) & (rows["graphs"] == count) & (rows["alpha_factor"] == 1)
-                       & (rows["level"].astype(str) == level)]  # fmt: skip
+                       & (rows["level"] == level)]  # fmt: skip
             cells = np.full((size + 1, size + 1), np.nan)
             cells[(own["degree"] * size).round().astype(int), (own["best"] * size).round().astype(int)] = own["rate"]
             # As vectors: an embedded image would not give the same PDF twice.
@@ -66,8 +66,8 @@ def alphas(area: SubFigure, rows) -> None:
     for axes, (core, count) in zip(panels.flat, pairs, strict=False):
         axes.set_title(f"{CORES[core]}{f' ×{count}' if count > 1 else ''}")
         chosen = rows[(rows["core"] == core) & (rows["graphs"] == count)]
-        for k, level in enumerate(dict.fromkeys(chosen["level"].astype(str))):
-            own = chosen[chosen["level"].astype(str) == level].groupby("alpha_factor")
+        for k, level in enumerate(dict.fromkeys(chosen["level"])):
+            own = chosen[chosen["level"] == level].groupby("alpha_factor")
             x = list(own.groups)
             axes.plot(x, [nearest(group)["rate"] for _, group in own], **plain(k), label=f"{level} %")
             axes.plot(x, own["rate"].min(), color=plain(k)["color"], linestyle=":", linewidth=1)

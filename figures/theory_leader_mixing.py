@@ -37,7 +37,7 @@ def rows_of(axes: Axes, shown) -> None:
 
 
 def values(rows, shown, column: str) -> np.ndarray:
-    table = rows.assign(level=rows["level"].astype(str)).set_index(["level", "graphs"])[column]
+    table = rows.set_index(["level", "graphs"])[column]
     return np.array([table.get(case, np.nan) for case in shown], dtype=float)
 
 
@@ -76,7 +76,7 @@ def observed(axes: Axes, rows, runs) -> None:
     panel_letter(axes, "c", "real runs against the model")
     readme = rows[(rows["leaders"] == "random ranks") & (rows["coefficients"] == "README")]
     for core, method in LEADERS.items():
-        own = runs[runs["core"] == core].assign(level=lambda frame: frame["level"].astype(str))
+        own = runs[runs["core"] == core]
         look = style.look(method)
         for (level, count), group in own.groupby(["level", "graphs"], sort=False):
             if "random_rate" in group:

@@ -14,7 +14,7 @@ from matplotlib.lines import Line2D
 
 from figures import style
 from figures.common import Figure, figure, script
-from figures.theory_common import Frames, frames, panel_letter, plain
+from figures.theory_common import Frames, frames, panel_letter, plain, ticks_at
 
 COMPARED = {
     "D-PSGD": "--",
@@ -46,9 +46,7 @@ def against_steps(axes: Axes, rows, workers: list[int]) -> None:
                           elinewidth=0.6, **numbered(n))  # fmt: skip
     own = rows[(rows["n"] == 8) & (rows["method"] == "D-PSGD")]
     axes.plot(own["K"], own["bound"], color="0.6", linewidth=1)
-    axes.set_xticks(sorted(rows["K"].unique()))
-    axes.xaxis.set_major_formatter("{x:.0f}")
-    axes.xaxis.minorticks_off()
+    ticks_at(axes, rows["K"])
 
 
 def against_workers(axes: Axes, rows) -> None:
@@ -64,9 +62,7 @@ def against_workers(axes: Axes, rows) -> None:
     style.plain_log(axes, "y")
     axes.annotate(r"$n^{-1/2}$", (n[len(n) // 3], n[len(n) // 3] ** -0.5), (-22, -14), textcoords="offset points",
                   color="0.4", fontsize=7)  # fmt: skip
-    axes.set_xticks(n)
-    axes.xaxis.set_major_formatter("{x:.0f}")
-    axes.xaxis.minorticks_off()
+    ticks_at(axes, n)
 
 
 def floor(axes: Axes, rows) -> None:
@@ -76,9 +72,7 @@ def floor(axes: Axes, rows) -> None:
         for second, part in own.groupby("second_draw"):
             axes.plot(part["eta"], part["mean"] / part["floor"], linestyle=":" if second else "-", **numbered(n))
     axes.axhline(1, color="0.4", linewidth=0.8)
-    axes.set_xticks(sorted(rows["eta"].unique()))
-    axes.xaxis.set_major_formatter("{x:g}")
-    axes.xaxis.minorticks_off()
+    ticks_at(axes, rows["eta"])
 
 
 def moments(axes: Axes, rows) -> None:

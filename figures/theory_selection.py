@@ -16,7 +16,7 @@ from matplotlib.lines import Line2D
 from aldsgd.support.statistics import mean_interval
 from figures import style
 from figures.common import Figure, figure, script
-from figures.theory_common import COLORS, Frames, frames, panel_letter
+from figures.theory_common import COLORS, Frames, frames, panel_letter, ticks_at
 
 #: What the tables call a method -> what comparisons call it.
 SHOWN = {
@@ -71,9 +71,7 @@ def share(axes: Axes, points: pd.DataFrame) -> None:
             x = [eta * 1.1 ** (place - 1.5 + 0.3 * k / 5) for eta, _ in found]
             mean, half = zip(*[(f.mean, np.nan_to_num(f.half_width)) for _, f in found], strict=True)
             axes.errorbar(x, mean, half, linewidth=0.6, elinewidth=0.7, **small(method))
-    axes.set_xticks(sorted(points["eta"].unique()))
-    axes.xaxis.set_major_formatter("{x:g}")
-    axes.minorticks_off()
+    ticks_at(axes, points["eta"])
 
 
 def trajectory(axes: Axes, paths: pd.DataFrame) -> None:

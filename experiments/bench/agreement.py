@@ -11,7 +11,6 @@ Hardware: one CPU core, 5 GB. Time: 10 minutes, most of it WRN-28-10. Writes res
 Expect:   below 1e-9 in float64 and 1e-4 in float32 where a network does not amplify rounding.
 """
 
-import argparse
 from collections.abc import Iterator
 
 import torch
@@ -114,7 +113,7 @@ def measure(name: str) -> list[dict]:
 
 
 def main(_session) -> None:
-    p = Parser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    p = Parser(description=__doc__)
     p.add_argument("--models", nargs="+", choices=SIZES, default=list(SIZES), help="which (default: all)")
     p.add_argument("--results", metavar="DIR", help="where the CSV goes (default: results; of a part: my_results)")
     options = p.parse_args()

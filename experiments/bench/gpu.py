@@ -184,6 +184,12 @@ def attempt(measurement: Callable[..., dict], *arguments) -> dict:
         return {"note": f"{type(error).__name__}: {one_line(error)}"}
 
 
+def speed(seconds: float, images: int, least: float) -> dict:
+    """The columns of so many images in so many seconds, whose floor is ``least``."""
+    rates = {"images_per_s": images / seconds, "fraction_of_floor": least / seconds}
+    return {"ms": 1e3 * seconds, "floor_ms": 1e3 * least} | rates
+
+
 def measure(case: tuple, data: Data, device: str, least: float, repeats: int) -> dict:
     """Milliseconds of a step and peak bytes of one case."""
     name, n, b, precision, path = case
@@ -193,14 +199,8 @@ def measure(case: tuple, data: Data, device: str, least: float, repeats: int) ->
         run = their_steps(name, n, b, precision, device, steps)
     else:
         run, _ = our_steps(path, name, n, b, precision, device, steps, data)
-    seconds = seconds_of(run, device, repeats) / steps
-    return {
-        "ms": 1e3 * seconds,
-        "images_per_s": n * b / seconds,
-        "floor_ms": 1e3 * least,
-        "fraction_of_floor": least / seconds,
-        "peak_MB": torch.cuda.max_memory_allocated() / 1e6 if device == "cuda" else None,
-    }
+    found = speed(seconds_of(run, device, repeats) / steps, n * b, least)
+    return found | {"peak_MB": torch.cuda.max_memory_allocated() / 1e6 if device == "cuda" else None}
 
 
 def measure_test(case: tuple, data: Data, device: str, least: float, repeats: int) -> dict:
@@ -209,11 +209,7 @@ def measure_test(case: tuple, data: Data, device: str, least: float, repeats: in
     _, workers = our_steps(path, name, n, 1, precision, device, 1, data)
     statistic, evaluator = mean_statistics(workers.modules), Evaluator(data, task_of(data), "own")
     seconds = seconds_of(lambda: evaluator.workers(workers, statistic), device, repeats)
-    images = n * len(data.test_targets)
-    return {
-        "ms": 1e3 * seconds, "images_per_s": images / seconds, "floor_ms": 1e3 * least,
-        "fraction_of_floor": least / seconds,
-    }  # fmt: skip
+    return speed(seconds, n * len(data.test_targets), least)
 
 
 COLUMNS = (
@@ -335,7 +331,7 @@ def run(options: argparse.Namespace) -> None:
 
 
 def main(_session) -> None:
-    p = Parser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    p = Parser(description=__doc__)
     p.add_argument("--quick", action="store_true", help="a few small cases, also on a CPU")
     p.add_argument("--repeats", type=positive, default=5, help="repeats; the median is reported (default: 5)")
     p.add_argument("--results", metavar="DIR", help="where the CSV goes (default: results; of a part: my_results)")

@@ -8,7 +8,6 @@ Hardware: two CPU cores, otherwise idle. Time: about 4 minutes. Writes results/b
 Expect:   at most 1.15 of D-PSGD's step; top-k of 1 % at most 6 copies, signs at most 4; bytes equal.
 """
 
-import argparse
 import math
 from collections.abc import Iterator
 from functools import partial
@@ -117,7 +116,7 @@ def lines(repeats: int) -> Iterator[dict]:
 
 
 def main(_session) -> None:
-    p = Parser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    p = Parser(description=__doc__)
     p.add_argument("--repeats", type=positive, default=REPEATS,
                    help=f"rounds; the median is reported (default: {REPEATS})")  # fmt: skip
     p.add_argument(

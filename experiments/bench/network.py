@@ -18,7 +18,7 @@ import subprocess
 import sys
 import tempfile
 import warnings
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from pathlib import Path
 
 import torch
@@ -40,7 +40,7 @@ from aldsgd.workers import models
 from aldsgd.workers.virtual_workers import initial_model
 from baselines.allreduce import AllReduce
 from baselines.dpsgd import DPSGD
-from experiments.bench.common import BATCH, Steps, medians, place, row, save, show
+from experiments.bench.common import BATCH, Steps, measure, medians, place, row
 
 LR, DECAY = 0.01, 5e-4
 PROCESSES = 4
@@ -169,11 +169,10 @@ def transfer(world: World, repeats: int) -> list[dict]:
         seconds = medians({"ours": sent, "mixed": mixed, "bare": bare, "pickled": pickled}, repeats, dist.barrier)
         name = f"{size / 1e6:.2f} M float32"
         found += [
-            {"what": f"edge both ways, {name} / bare isend, irecv", "value": seconds["ours"],
-             "reference": seconds["bare"], "bar": bar},
-            {"what": f"edge and mixing, {name} / bare", "value": seconds["mixed"], "reference": seconds["bare"]},
-            {"what": f"send_object_list, {name} / bare", "value": seconds["pickled"], "reference": seconds["bare"]},
-        ]  # fmt: skip
+            row(f"edge both ways, {name} / bare isend, irecv", seconds["ours"], seconds["bare"], bar),
+            row(f"edge and mixing, {name} / bare", seconds["mixed"], seconds["bare"]),
+            row(f"send_object_list, {name} / bare", seconds["pickled"], seconds["bare"]),
+        ]
     return found
 
 
@@ -211,10 +210,8 @@ def steps(world: World, repeats: int, quick: bool, ours: Callable = ours) -> lis
             final = torch.tensor([several(which) for which in runners])
             dist.all_reduce(final)
             bar = 1.0 if ours is own_loop and name.endswith("DDP") else 1.05
-            measured = {"what": f"step, {name}, {model_name}", "value": seconds["ours"] / count, "bar": bar,
-                   "reference": seconds["theirs"] / count, "losses": (losses / n).tolist(),
-                   "final": (final / n).tolist()}  # fmt: skip
-            found.append(measured)
+            timed = row(f"step, {name}, {model_name}", seconds["ours"] / count, seconds["theirs"] / count, bar)
+            found.append({"row": timed, "losses": (losses / n).tolist(), "final": (final / n).tolist()})
     return found
 
 
@@ -256,40 +253,27 @@ def processes(part: str, size: int, threads: int, options: argparse.Namespace) -
         return json.loads(out.read_text())
 
 
+def lines(options: argparse.Namespace) -> Iterator[dict]:
+    """All parts, or the steps of a plain loop alone."""
+    if not options.own_loop:
+        yield from processes("transfer", 2, 1, options)
+    for f in processes("own_loop", 2, 1, options) if options.own_loop else processes("steps", PROCESSES, 1, options):
+        yield f["row"]
+        (ours, theirs), what = f["losses"], f["row"]["what"]
+        print(f"loss after {COMPARED} steps, {what.removeprefix('step, ')}: {ours:.6f} / {theirs:.6f}", flush=True)
+        print("final loss: {:.4f} / {:.4f}".format(*f["final"]), flush=True)
+        if abs(ours - theirs) > 1e-3 * abs(theirs):
+            raise ConfigError(f"{what}: the two do not compute the same, so their times do not compare")
+    if not options.own_loop:
+        for one, many in zip(processes("hosting", 1, 2, options), processes("hosting", 8, 1, options), strict=True):
+            yield row(f"8 workers, one process / 8 processes, {one['what']}", one["value"], many["value"])
+
+
 def run(options: argparse.Namespace) -> None:
     """Print the table and write ``bench/network.csv``. ``options``: repeats, results, quick, and own_loop: nothing but
     steps of a plain loop, into ``bench/own_loop.csv``."""
     path = place(options.results, "own_loop.csv" if options.own_loop else "network.csv", options.quick)
-    rows: list[dict] = []
-
-    def report(found: list[dict]) -> None:
-        new = [row(f["what"], f["value"], f["reference"], f.get("bar")) for f in found]
-        show(new)
-        rows.extend(new)
-
-    if not options.own_loop:
-        report(processes("transfer", 2, 1, options))
-    found = processes("own_loop", 2, 1, options) if options.own_loop else processes("steps", PROCESSES, 1, options)
-    report(found)
-    for f in found:
-        ours, theirs = f["losses"]
-        print(f"loss after {COMPARED} steps, {f['what'].removeprefix('step, ')}: {ours:.6f} / {theirs:.6f}", flush=True)
-        print("final loss: {:.4f} / {:.4f}".format(*f["final"]), flush=True)
-        if abs(ours - theirs) > 1e-3 * abs(theirs):
-            raise ConfigError(f"{f['what']}: the two do not compute the same, so their times do not compare")
-    if not options.own_loop:
-        together, apart = processes("hosting", 1, 2, options), processes("hosting", 8, 1, options)
-        report(
-            [
-                {
-                    "what": f"8 workers, one process / 8 processes, {one['what']}",
-                    "value": one["value"],
-                    "reference": many["value"],
-                }
-                for one, many in zip(together, apart, strict=True)
-            ]
-        )
-    save(rows, path)
+    measure(lines(options), path)
 
 
 def main() -> None:

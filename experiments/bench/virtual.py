@@ -11,7 +11,6 @@ Hardware: one CPU core. Time: 2 minutes. CPU time, so that other programs count 
 Expect:   (1) a ratio of at most 1.25 for cnn; (2) at least 5,000; (3) at most 4 rows a worker.
 """
 
-import argparse
 import heapq
 import statistics
 import time
@@ -121,7 +120,7 @@ def lines(rounds: int) -> Iterator[dict]:
 
 
 def main(session: Session) -> None:
-    p = Parser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    p = Parser(description=__doc__)
     p.add_argument("--results", help="folder of the table (default: results; of other rounds: my_results)")
     p.add_argument("--rounds", type=positive, default=ROUNDS, help=f"rounds of each comparison (default: {ROUNDS})")
     options = p.parse_args()

@@ -37,8 +37,15 @@ class Table(NamedTuple):
         return self.rows[self.titles.get(name, name)]
 
     def cell(self, row: str, column: str) -> "Cell | str | None":
-        """As ``cell`` finds it, the column by its name or title."""
-        return cell(self.rows, row, self.titles.get(column, column))
+        """None where there is no such row. Rows are called by their first cell, and by the second as well where that
+        does not tell them apart. Raises ConfigError where there is no column of this name or title."""
+        if (title := self.titles.get(column, column)) not in self.rows:
+            raise ConfigError(f"there is no column {title!r}; there are: {', '.join(self.rows)}")
+        names = self.rows.iloc[:, 0].astype(str)
+        if not names.is_unique:
+            names += ", " + self.rows.iloc[:, 1].astype(str)
+        own = self.rows[names == row]
+        return own.iloc[0][title] if len(own) == 1 else None
 
     @property
     def text(self) -> list[list[str]]:
@@ -60,18 +67,6 @@ class Cell:
 
 class Estimate(Cell):
     """A cell of an interval, or of none: mean, low, high and n where numbers are wanted."""
-
-
-def cell(rows: "pd.DataFrame", row: str, title: str) -> Cell | str | None:
-    """A cell of a table's rows, None where it has no such row. Rows are called by their first cell, and by the second
-    as well where that does not tell them apart. Raises ConfigError where there is no such column."""
-    if title not in rows:
-        raise ConfigError(f"there is no column {title!r}; there are: {', '.join(rows)}")
-    names = rows.iloc[:, 0].astype(str)
-    if not names.is_unique:
-        names += ", " + rows.iloc[:, 1].astype(str)
-    own = rows[names == row]
-    return own.iloc[0][title] if len(own) == 1 else None
 
 
 def escaped(line: Iterable[str]) -> list[str]:

@@ -32,36 +32,28 @@ class Measure:
     experiment: str = ""
 
 
-def word_of(measure: Measure, interval: Interval | None, preset: str | None) -> str:
-    """One comparison in a word, whatever the preset."""
-    if preset is None or (interval is None and measure.counted is None and not measure.shown):
-        return UNKNOWN
-    if preset not in ("theory", "cpu", "mid", "paper"):
-        return "no conclusion"
-    if measure.counted is not None:
-        return "confirmed" if measure.counted else "refuted"
-    if interval is None:
-        return "not testable at this scale"
-    if interval.n < MIN_PAIRS:
-        return "open"
-    word = verdict(interval, measure.higher_is_better) or NO_DIFFERENCE
-    none = measure.gain is not None and verdict(measure.gain, measure.higher_is_better) != "better"
-    return NO_GAIN if none and word == "better" else word
-
-
 def judge(measure: Measure, interval: Interval | None, preset: str | None) -> str:
     """What one comparison says about its claim. A difference confirms or refutes it in preset paper alone; what is
     counted does so anywhere, and a problem of theory for itself alone."""
-    word = word_of(measure, interval, preset)
-    if word == "no conclusion":
-        return f"{preset}: {word}"
-    if word == "open":
+    if preset is None or (interval is None and measure.counted is None and not measure.shown):
+        return UNKNOWN
+    if preset not in ("theory", "cpu", "mid", "paper"):
+        return f"{preset}: no conclusion"
+    if measure.counted is not None:
+        word = "confirmed" if measure.counted else "refuted"
+    elif interval is None:
+        word = "not testable at this scale"
+    elif interval.n < MIN_PAIRS:
         return f"open: {interval.n} of {MIN_PAIRS} seeds"
-    if preset == "theory" and word != UNKNOWN:
+    else:
+        word = verdict(interval, measure.higher_is_better) or NO_DIFFERENCE
+        if word == "better" and measure.gain and verdict(measure.gain, measure.higher_is_better) != "better":
+            word = NO_GAIN
+        if preset in ("cpu", "mid"):
+            return f"at {preset} scale: {word}"
+    if preset == "theory":
         return f"{word} on this problem"
-    if preset == "paper":
-        return {"better": "confirmed", "worse": "refuted"}.get(word, word)
-    return f"at {preset} scale: {word}" if word in ("better", "worse", NO_DIFFERENCE, NO_GAIN) else word
+    return {"better": "confirmed", "worse": "refuted"}.get(word, word)
 
 
 @dataclass(frozen=True)

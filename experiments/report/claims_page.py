@@ -159,7 +159,6 @@ def render(root: Path | str = "results") -> str:
     )
 
 
-ROOT = Path(__file__).resolve().parents[2]
 #: What the first table of the README compares -> the two methods.
 COMPARED = {
     "AL-DSGD on three graphs, plain gossip on one": (THREE, REFERENCE),

@@ -217,12 +217,9 @@ def parsed(fields: str) -> dict:
         if not equals or not name:
             raise ConfigError(f"{part!r} is no field=value; give such as method=dpsgd,graphs=3")
         try:
-            found[name] = {"none": None, "true": True, "false": False}[value]
-        except KeyError:
-            try:
-                found[name] = json.loads(value)
-            except ValueError:
-                found[name] = value
+            found[name] = None if value == "none" else json.loads(value)
+        except ValueError:
+            found[name] = value
     return found
 
 

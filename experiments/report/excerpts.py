@@ -7,7 +7,7 @@ from pathlib import Path
 from typing import NamedTuple
 
 from experiments.report.captions import brief
-from experiments.report.cells import Cell, Table, cell  # noqa: F401
+from experiments.report.cells import Cell, Table
 from experiments.report.runs import Experiment
 
 

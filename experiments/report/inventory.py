@@ -12,7 +12,7 @@ import numpy as np
 
 import aldsgd
 from aldsgd.method.catalogue import GIVEN
-from aldsgd.records.listings import MissingRuns, lists, names, read_experiment
+from aldsgd.records.listings import lists, names, read_experiment
 from aldsgd.records.runs import Run
 from aldsgd.records.store import RunStore
 from aldsgd.support.commands import call, topics
@@ -21,10 +21,8 @@ from aldsgd.theory import records
 from aldsgd.training.watching import duration
 from baselines.discovery import METHODS, module_of
 from experiments.report.cells import Cell, Table
-from experiments.report.runs import Experiment
+from experiments.report.runs import experiment
 from experiments.running.configuration import RunConfig
-
-ROOT = Path(__file__).resolve().parents[2]
 
 
 def unlike_defaults(own: type, begun: Any) -> list[str]:
@@ -112,7 +110,7 @@ def taken(root: Path, name: str) -> str:
         if preset in lists(root, name):
             keys = {entry["key"] for entry in read_experiment(root, f"{name}.{preset}")["runs"]}
             runs = RunStore(root).found(keys).values()
-            found.append(shown + duration(sum(run.meta["extra"]["seconds_total"] for run in runs)))
+            found.append(shown + duration(sum(map(seconds_of, runs))))
     return "; ".join(found)
 
 
@@ -125,9 +123,7 @@ def cost(root: Path) -> Table:
     """One row an experiment, in the order of their names; runs that several share count in the first."""
     rows, counted = [], set()
     for name in names(root):
-        try:
-            runs = Experiment(root, name)
-        except MissingRuns:
+        if not (runs := experiment(root, name)):
             continue
         own = {entry.run.key: seconds_of(entry.run) for entry in runs}
         new = [taken for key, taken in own.items() if key not in counted]

@@ -1,7 +1,5 @@
 """The modelled time of a recorded run on another link; nothing is trained again for it."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 
 import numpy as np

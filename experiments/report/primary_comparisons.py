@@ -90,8 +90,7 @@ def sparse_less_dense(source: Source) -> Pair:
 def gain_of_leaders(sparsity: Runs, level: str) -> dict[int, float]:
     """seed -> the worst worker of AL-DSGD on three graphs of a level, less that of D-PSGD on the same."""
     cell = sparsity.select(graph=f"paper:{level}", graphs=3)
-    ours, theirs = (cell.select(family=family).values("worst") for family in (ONE, "D-PSGD"))
-    return {seed: ours[seed] - theirs[seed] for seed in set(ours) & set(theirs)}
+    return cell.select(family=ONE).minus(cell.select(family="D-PSGD"), "worst")
 
 
 def leaders_and_cheap_gossip(source: Source) -> Pair:

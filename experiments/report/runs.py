@@ -1,9 +1,10 @@
 """An experiment's complete runs, found by the fields of their configurations; labels are only shown."""
 
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
-from functools import cached_property
+from functools import cached_property, wraps
+from operator import attrgetter
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, NamedTuple
+from typing import TYPE_CHECKING, Any, NamedTuple, TypeVar
 
 import numpy as np
 
@@ -17,6 +18,7 @@ from experiments.running.configuration import NAMES
 if TYPE_CHECKING:
     import pandas as pd
 
+T = TypeVar("T")
 #: What each run had reached at its last epoch, of the first metric of its task: fractions, ||X - JX||^2/n, logical
 #: bytes / 10^6, modelled computation plus communication; area is the mean over the tested epochs of the mean worker,
 #: curve_end what its curve ends at, both on the samples of the curve;
@@ -53,13 +55,31 @@ class Entry(NamedTuple):
     condition: int
     named: str | None = None
 
+    @classmethod
+    def of(cls, label: str, seed: int, run: Run, condition: int, named: str | None = None) -> "Entry":
+        """With the variant and the family that its configuration says."""
+        return cls(label, seed, run, variant_of(run.config), variant_of(run.config | {"graphs": 1}), condition, named)
+
+
+def remembered(method: Callable[..., T]) -> Callable[..., T]:
+    """A method of ``Runs`` that works out each answer once: a table asks for the same of a reference in every row."""
+
+    @wraps(method)
+    def once(runs: "Runs", *given: Any, **named: Any) -> T:
+        key = method.__name__, repr(given), repr(named)  # of lists, too
+        if key not in runs.answers:
+            runs.answers[key] = method(runs, *given, **named)
+        return runs.answers[key]
+
+    return once
+
 
 class Runs(Sequence):
     """Some complete runs of an experiment, in its order."""
 
     def __init__(self, entries: Iterable[Entry]):
         self.entries = tuple(entries)
-        self._made: dict[tuple, Any] = {}
+        self.answers: dict[tuple, Any] = {}
 
     def __len__(self) -> int:
         return len(self.entries)
@@ -117,66 +137,47 @@ class Runs(Sequence):
         """Whether more of ``metric`` is better."""
         return all(entry.run.higher_is_better(self.metric) for entry in self)
 
+    @remembered
     def field(self, name: str) -> list:
         """The values of one field of the configurations, each once, in the order of the runs."""
+        values = []
+        for config in self.configs:
+            if config.get(name) not in values:
+                values.append(config.get(name))
+        return values
 
-        def found() -> list:
-            values = []
-            for config in self.configs:
-                if config.get(name) not in values:
-                    values.append(config.get(name))
-            return values
-
-        return [*self._once(("field", name), found)]
-
-    def _once(self, what: tuple, make: Callable) -> Any:
-        """What ``make`` gives, made once: a table asks for the same of each reference in every row."""
-        if what not in self._made:
-            self._made[what] = make()
-        return self._made[what]
-
+    @remembered
     def select(self, **fields: Any) -> "Runs":
         """Those runs in which every field has this value: ``label``, ``family``, ``condition``, or a recorded one."""
-        try:
-            return self._once(("select", *fields.items()), lambda: self._selected(fields))
-        except TypeError:  # a list, which nothing can be remembered by
-            return self._selected(fields)
-
-    def _selected(self, fields: Mapping[str, Any]) -> "Runs":
         found: Sequence[Entry] = self.entries
         for name, wanted in fields.items():
-            if name in Entry._fields:
-                place = Entry._fields.index(name)
-                found = [entry for entry in found if entry[place] == wanted]
-            else:
-                found = [entry for entry in found if entry.run.config.get(name) == wanted]
+            of = attrgetter(name) if name in Entry._fields else lambda entry, name=name: entry.run.config.get(name)
+            found = [entry for entry in found if of(entry) == wanted]
         return Runs(found)
 
     def under(self, condition: str) -> "Runs":
         """Those made under a condition of this name."""
-        return Runs(entry for entry in self if entry.named == condition)
+        return self.select(named=condition)
 
     @property
     def by_seed(self) -> dict[int, Run]:
         """seed -> run. Raises ConfigError where a seed has several."""
         return by_seed((entry.seed, entry.run) for entry in self)
 
+    @remembered
     def values(self, column: str) -> dict[int, float]:
         """seed -> one of ``VALUES``, of the first label among these runs."""
+        return by_seed((entry.seed, VALUES[column](entry.run)) for entry in self if entry.label == self[0].label)
 
-        def found() -> dict[int, float]:
-            value = VALUES[column]
-            return by_seed((entry.seed, value(entry.run)) for entry in self if entry.label == self[0].label)
-
-        return {**self._once(("values", column), found)}
-
+    @remembered
     def interval(self, column: str) -> Interval | None:
         """Interval of the mean over seeds; None where there is no run."""
-        return (
-            self._once(("interval", column), lambda: mean_interval(list(self.values(column).values())))
-            if self
-            else None
-        )
+        return mean_interval(list(self.values(column).values())) if self else None
+
+    def minus(self, other: "Runs", column: str) -> dict[int, float]:
+        """seed -> one of ``VALUES`` less that of other runs, for the seeds that both have."""
+        ours, theirs = self.values(column), other.values(column)
+        return {seed: ours[seed] - theirs[seed] for seed in sorted(ours.keys() & theirs.keys())}
 
     def less(self, other: "Runs", column: str) -> Interval | None:
         """Interval of the difference, paired by seed; None where no seed is shared or both are the same runs. Raises
@@ -214,18 +215,7 @@ class Experiment(Runs):
                 numbers[label] = (
                     len(names) + condition_of(run.config, representatives) if named is None else names.index(named)
                 )
-        super().__init__(
-            Entry(
-                label,
-                seed,
-                run,
-                variant_of(run.config),
-                variant_of(run.config | {"graphs": 1}),
-                numbers[label],
-                given.get(label),
-            )
-            for label, seed, run in found
-        )
+        super().__init__(Entry.of(label, seed, run, numbers[label], given.get(label)) for label, seed, run in found)
 
     def named(self, condition: int) -> str | None:
         """The name of a condition in the listing, None where it has none."""
@@ -267,6 +257,12 @@ def experiment(root: Path, name: str) -> Experiment | Unmeasured:
         return Unmeasured(name)
 
 
+def mean_by_seed(parts: Sequence[Mapping[int, float]]) -> dict[int, float]:
+    """seed -> the mean over several parts, such as conditions, for the seeds that all have."""
+    seeds = set.intersection(*map(set, parts)) if parts else set()
+    return {seed: float(np.mean([part[seed] for part in parts])) for seed in sorted(seeds)}
+
+
 def _ordered(labels: Iterable[str]) -> list[str]:
     """Each label once: those that the registry knows in its order, then others as they come."""
     found = dict.fromkeys(labels)
@@ -302,8 +298,6 @@ def condition_of(config: dict, representatives: list[dict]) -> int:
 
 
 REFERENCE, LED = "D-PSGD", "AL-DSGD on D-PSGD"
-
-
 RELEASED = "D-PSGD (released schedule)"
 
 

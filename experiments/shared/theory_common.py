@@ -12,7 +12,6 @@ from collections.abc import Callable, Mapping, Sequence
 from functools import cache
 from itertools import chain, count
 from pathlib import Path
-from types import ModuleType
 from typing import TYPE_CHECKING, Any, TypeAlias
 
 from aldsgd.support.cache import cache_dir, replace_file
@@ -36,7 +35,7 @@ PLACES = ("preset", "results", "data")
 
 def parser(description: str, seeds: Sequence[int] = ()) -> Parser:
     """The options of every theory script; --seeds only where ``seeds`` are given."""
-    p = Parser(description=description.strip(), formatter_class=argparse.RawDescriptionHelpFormatter)
+    p = Parser(description=description)
     p.add_argument("--preset", choices=PRESETS, default="cpu",
                    help="smoke: seconds, to see that it runs; cpu: what THEORY.md shows (default: cpu)")  # fmt: skip
     if seeds:
@@ -62,17 +61,17 @@ def add_data(p: Parser) -> None:
     p.add_argument("--data", metavar="DIR", help="folder of image data sets (default: $ALDSGD_DATA, else data)")
 
 
-def script(name: str) -> None:
-    """The command line of the module of this name: write what its ``tables`` make of the options."""
-    command(lambda _: main(sys.modules[name]))
+def script(study: Mapping[str, Any]) -> None:
+    """The command line of the script with these ``globals()``: write what its ``tables`` make of the options."""
+    command(lambda _: main(study))
 
 
-def main(study: ModuleType) -> None:
+def main(study: Mapping[str, Any]) -> None:
     """``SEEDS`` of a script are its default ones, five unless it says; its ``OPTIONS`` adds options to the parser."""
-    p = parser(study.__doc__, vars(study).get("SEEDS", range(5)))
-    if "OPTIONS" in vars(study):
-        study.OPTIONS(p)
-    run(Path(study.__file__).stem, p, study.tables)
+    p = parser(study["__doc__"], study.get("SEEDS", range(5)))
+    if "OPTIONS" in study:
+        study["OPTIONS"](p)
+    run(Path(study["__file__"]).stem, p, study["tables"])
 
 
 def run(script: str, p: Parser, tables: Callable[[argparse.Namespace], Tables]) -> None:

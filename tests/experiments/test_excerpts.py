@@ -7,7 +7,7 @@ import pytest
 
 import paper_tables
 from aldsgd.support.errors import ConfigError
-from experiments.report.excerpts import EXCERPTS, cell
+from experiments.report.excerpts import EXCERPTS
 
 RESULTS = Path(__file__).resolve().parents[2] / "results"
 table = cache(paper_tables.table)
@@ -35,9 +35,9 @@ def test_cells_are_those_of_the_table_they_are_cut_out_of():
     first = momentum.set_index("momentum").loc["AL-DSGD, three graphs, first grid"]
     shown = cells("found_rates")["momentum, D-PSGD's grid too short"]
     assert [shown["difference"], shown["AL-DSGD's rate"]] == [str(first["worst, less D-PSGD's"]), "0.32"]
-    assert cell(sparsity, "nobody", "graphs") is None
+    assert table("sparsity", RESULTS).cell("nobody", "graphs") is None
     with pytest.raises(ConfigError, match="there is no column 'typo'; there are: level, graphs, "):
-        cell(sparsity, "38.5 %, 3", "typo")
+        table("sparsity", RESULTS).cell("38.5 %, 3", "typo")
 
 
 def test_a_column_is_found_by_its_name_whatever_its_title_says():

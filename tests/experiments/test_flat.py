@@ -28,7 +28,7 @@ def test_a_rise_is_that_of_a_sphere_of_a_twentieth_of_the_norm():
 
 def test_the_script_and_its_table(tmp_path, monkeypatch):
     monkeypatch.setattr(sys, "argv", ["flat", "--preset", "smoke", "--seeds", "0", "--results", str(tmp_path)])
-    theory_common.main(flat)
+    theory_common.main(vars(flat))
     found = table(tmp_path)
     assert found.rows["flat"].tolist() == ["D-PSGD"] and "no conclusion" in found.caption
     with pytest.raises(ConfigError, match=r"python -m experiments\.flat"):

@@ -60,7 +60,7 @@ def test_where_dpsgd_rests_is_a_linear_system():
 def test_the_script_and_its_verdicts(tmp_path, monkeypatch):
     monkeypatch.setattr(theory_gossip, "METHODS", {m: theory_gossip.METHODS[m] for m in ("D-PSGD", "AL-DSGD", "D2")})
     monkeypatch.setattr(sys, "argv", ["theory_gossip", "--preset", "smoke", "--seeds", "0", "--results", str(tmp_path)])
-    theory_common.main(theory_gossip)
+    theory_common.main(vars(theory_gossip))
     _, frames = records.read(tmp_path, "theory_gossip")
     found = {s.text: s.verdict for s in gossip_statements(frames)}
     exact = "A period from its start averages exactly: hypercube, one peer, Base-2, Base-3"

@@ -90,7 +90,7 @@ def test_mirrored_starts_stay_mirrored_to_the_last_bit(name):
 def test_the_script_writes_what_the_statements_read(monkeypatch, tmp_path):
     arguments = ["theory_lsgd", "--preset", "smoke", "--seeds", "0", "1", "--results", str(tmp_path)]
     monkeypatch.setattr(sys, "argv", arguments)
-    theory_common.main(theory_lsgd)
+    theory_common.main(vars(theory_lsgd))
     record, frames = records.read(tmp_path, "theory_lsgd")
     assert set(frames) == {"lsgd_rest", "lsgd_speed", "lsgd_symmetry", "lsgd_traffic"}
     statements = lsgd_statements(frames)

@@ -56,7 +56,7 @@ OWN = "torus:3x3"
 
 def main_of(script):
     module = importlib.import_module(f"experiments.{script}")
-    return vars(module).get("main", lambda _: theory_common.main(module))
+    return vars(module).get("main", lambda _: theory_common.main(vars(module)))
 
 
 def call(monkeypatch, script, *arguments, preset="smoke"):

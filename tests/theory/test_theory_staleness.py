@@ -99,7 +99,7 @@ def test_the_script_and_its_verdicts(tmp_path, monkeypatch):
     monkeypatch.setattr(
         sys, "argv", ["theory_staleness", "--preset", "smoke", "--seeds", "0", "1", "--results", str(tmp_path)]
     )
-    theory_common.main(theory_staleness)
+    theory_common.main(vars(theory_staleness))
     _, frames = records.read(tmp_path, "theory_staleness")
 
     def verdicts():
