@@ -4,6 +4,7 @@ measure."""
 import io
 import json
 from contextlib import redirect_stdout
+from importlib.util import find_spec
 from pathlib import Path
 from types import SimpleNamespace
 
@@ -142,7 +143,8 @@ def test_every_part_between_processes_measures(monkeypatch, tmp_path):
     monkeypatch.chdir(tmp_path)
     assert len(pd.read_csv("mine/bench/peers.csv")) == 2
     monkeypatch.setattr(network, "processes", lambda part, *_: json.loads(Path(f"{part}.json").read_text()))
-    for option, name, rows in (("--network", "network", 5), ("--own-loop", "own_loop", 1)):
+    more = find_spec("decent_dp") is not None  # a row where it is installed
+    for option, name, rows in (("--network", "network", 5 + more), ("--own-loop", "own_loop", 1 + more)):
         ended = call(bench, option, "--results", "mine")
         assert ended.code == 0 and len(pd.read_csv(f"mine/bench/{name}.csv")) == rows, ended.err
 
