@@ -167,7 +167,8 @@ def tables(options) -> dict[str, list[dict]]:
 
     preset = options.preset
     smoke = preset == "smoke"
-    rows, cells = [], []
+    rows: list[dict] = []
+    cells: list[dict] = []
     # First, so that a graph that cannot be used is noticed before any work.
     for spec in options.graph:
         print(rates(spec, usable(spec, options.workers, MOST_NEIGHBOURS)), flush=True)

@@ -85,7 +85,8 @@ def rates(spec: str, *graphs: Topology) -> str:
 
 def gossip_square(step: GossipStep) -> np.ndarray:
     """E[W (x) W] (n^2, n^2)."""
-    return sum(chance * np.kron(step.gossip(active), step.gossip(active)) for chance, active in step.events)
+    squares = (chance * np.kron(step.gossip(active), step.gossip(active)) for chance, active in step.events)
+    return sum(squares, np.zeros((step.n**2, step.n**2)))
 
 
 def period_row(method: str, spec: str, graphs, schedule: list[GossipStep], order: str = "uniform") -> dict:

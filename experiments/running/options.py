@@ -114,7 +114,7 @@ class Parser(argparse.ArgumentParser):
     given: Sequence[str] = ()
 
     def __init__(self, **settings: Any):
-        settings = {"prog": called(), "formatter_class": argparse.RawDescriptionHelpFormatter} | settings
+        settings = {"prog": called(), "formatter_class": argparse.RawDescriptionHelpFormatter, **settings}
         super().__init__(**settings, allow_abbrev=False)
         if self.description and module():
             self.description = self.description.replace(f"python -m {module()}", self.prog)
