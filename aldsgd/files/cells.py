@@ -73,6 +73,8 @@ SEASON = re.compile(r"(\d{4})[-/](\d\d)").fullmatch
 POINTED = re.compile(r"(?:0[1-9]|[12]\d|3[01])\.(?:0[1-9]|1[0-2])|(?:0[1-9]|1[0-2])\.(?:19|20)\d\d").fullmatch
 #: A number with decimals as ``unmarked`` writes it.
 UNMARKED = re.compile(r"-?\d+e-\d+")
+#: Latin letters as wide as those of East Asia -> the usual ones.
+NARROW = {0xFEE0 + letter: letter for letter in range(ord("!"), ord("~") + 1)}
 #: What the user says for each answer to what a table leaves open.
 OPTIONS = {".": "--decimal .", ",": "--decimal ,", True: "--day-first", False: "--no-day-first"}
 
@@ -117,7 +119,7 @@ def tidy(text: str, form: Literal["NFC", "NFKC"] = "NFKC") -> str:
     if text.isascii() and text.isprintable() and " " not in text:
         return text  # most cells, many times faster
     text = " ".join(text.split()).strip("\u200b\ufeff")
-    return text if text.isascii() else unicodedata.normalize(form, text)
+    return text if text.isascii() else unicodedata.normalize(form, text.translate(NARROW))
 
 
 def same(text: str) -> str:
@@ -208,7 +210,8 @@ def readings(texts: Sequence[str], read: Callable, answers: tuple, unclear: Call
     tried, found = answers if any(map(unclear, texts)) else answers[:1], {}
     for answer in tried:
         values = [*takewhile(lambda value: value is not None, map(read, texts, repeat(answer)))]
-        found |= {answer: values} if len(values) == len(texts) else {}
+        if len(values) == len(texts):
+            found[answer] = values
     same = len(found) == len(tried) and found[tried[0]] == found[tried[-1]]
     return {None: found[tried[0]]} if same else found
 
@@ -288,7 +291,8 @@ def filled(cells: Iterable[str]) -> list[str]:
 def spelling(columns: Iterable[Sequence[str]]) -> Spelling:
     """How a table writes numbers and dates, by the columns of tidy cells that can be read in one way only."""
     texts = [filled({*column}) for column in columns]
-    told = ({[*found][0] for found in map(read, texts) if len(found) == 1} - {None} for read in (of_numbers, of_dates))
+    both: tuple[Iterable[dict], ...] = map(of_numbers, texts), map(of_dates, texts)
+    told = ({[*found][0] for found in each if len(found) == 1} - {None} for each in both)
     return Spelling(*(answers.pop() if len(answers) == 1 else None for answers in told))
 
 

@@ -251,8 +251,8 @@ def measured(cells: pd.Series, spelt: Spelling, name: str, place: str) -> Measur
     if answers := truths(seen):
         return Measured(np.array(answers)[codes], whole=True)
     texts, where = [*map(tidy, seen)], f"column {brief(name)} of {place}"
-    # Among many numbers stars stand for those that are withheld; elsewhere they may be marks.
-    known = [text for text in written.filled(texts) if text.strip("*") or len(texts) <= FEW]
+    # Among many numbers stars and the like stand for those that are withheld; elsewhere they may be marks.
+    known = [text for text in written.filled(texts) if text.strip("*~†'-") or len(texts) <= FEW]
 
     def of_cells(values: Iterable[float]) -> np.ndarray:
         return np.array([*map(dict(zip(known, values, strict=True)).get, texts)], dtype=float)[codes]

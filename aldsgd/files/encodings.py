@@ -19,7 +19,7 @@ MARKS = {"\ufeff".encode(f"utf-{bits}-{order}"): f"utf-{bits}" for bits in (32, 
 ASIAN = ["cp932", "gb18030", "big5", "cp949", "euc_jp"]
 #: Windows' code pages: the letters beside a to z of some languages of each, and where some of them never stand.
 PAGES = {
-    "cp1252": ("àâæçéèêëîïôœùûü áéíñóúü àáâãçéêíóôõú àèéìòù äöüß åäöéü æøåé áæéíðóöúýþ", "ñ(?![aeiouáéíóú])"),
+    "cp1252": ("àâæçéèêëîïôœùûü áéíñóúü àáâãçéêíóôõú àèéìòù äöüß åäöéü æøåé äöšž áæéíðóöúýþ", "ñ(?![aeiouáéíóú])"),
     "cp1250": ("ąćęłńóśźż áčďéěíňóřšťúůýž áäčďéíľňóôšťúýž ŕĺ áéíóöőúüű ăâîşţ čćđšž",
                "[ńśź][aeiouy]|ăo|[^aeiouy ][čćř](?![aeiouyáéíóú])"),
     "cp1254": ("âçğı\u0307îöşüû", "[ğı][ğı]"),

@@ -132,7 +132,8 @@ def has_weights(links: Iterable[Link]) -> bool:
 def once(pairs: Mapping[int, Edge], directed: bool = False) -> tuple[dict[int, Edge], tuple[str, ...]]:
     """Each link by its first line, without those of a worker to itself, and what is said of that: nothing of links that
     are there once in each direction, if all are, or have one."""
-    seen, first = Counter(pairs.values()), {}
+    seen = Counter(pairs.values())
+    first: dict[Edge, int] = {}
     for line, (i, j) in pairs.items():
         if i != j:
             first.setdefault((min(i, j), max(i, j)), line)

@@ -53,8 +53,8 @@ def each(paths: Sequence[Path | Sent], look: Callable[[Any, int], Any]) -> list:
 def size_of(image: Any) -> tuple[int, int, int]:
     """(channels, height, width) of an opened image as it is shown, one channel where it is grey: a camera held upright
     may only note how to turn it."""
-    turned = image.getexif().get(ORIENTATION) in (5, 6, 7, 8)
-    return 1 if image.mode in ("1", "L") or _deep(image) else 3, *image.size[:: 1 if turned else -1]
+    width, height = image.size[::-1] if image.getexif().get(ORIENTATION) in (5, 6, 7, 8) else image.size
+    return 1 if image.mode in ("1", "L") or _deep(image) else 3, height, width
 
 
 def bits_of(paths: list[Path]) -> int:

@@ -335,6 +335,8 @@ TABLES = {
         "day,kind\n" + rows(lambda i: f"{1 + i % 6}/{1 + i % 28}/{i % 18:02}"), {}, "day: dates from 2000-01-01 to 2017"
     ),
     "numbers withheld": ("pay,kind\n" + rows(lambda i: i / 7 if i % 9 else "**"), {}, "pay: numbers .* 4 gaps"),
+    "numbers that nobody has": ("pay,kind\n" + rows(lambda i: i / 7 if i % 9 else "~"), {}, "pay: numbers .* 4 gaps"),
+    "wide letters": ("land,kind\n" + rows(lambda i: ("USA", "ＵＳＡ", "CAN")[i % 3]), {}, r"2 values \(CAN, USA\)"),
     "stars as marks": ("mark,kind\n" + rows(lambda i: "*" * (1 + i % 4)), {}, "mark: text of 4 values"),
     "quotes behind a comma within a cell": (
         "rule,kind\n" + rows(lambda i: ('"long, ""short"""', "none")[i % 2]), {}, 'long, "short", none'
@@ -684,7 +686,7 @@ def test_a_text_of_16_bits_without_a_mark(tmp_path):
         ("Genève, Orléans", "cp1252", True), ("España", "cp1252", True), ("Tromsø", "cp1252", True),
         ("řeka, tělo", "cp1250", True), ("Toruń", "cp1250", True), ("Győr, Szűcs", "cp1250", True),
         ("Eskişehir, Çanakkale", "cp1254", True), ("forêt", "cp1252", False), ("Győr", "cp1250", False),
-        ("Москва", "cp1251", False),
+        ("Москва", "cp1251", False), ("Siniša, Muñoz, Conceição, Arsène", "cp1252", True),
     ],
 )  # fmt: skip
 def test_letters_by_the_languages_that_have_them(text, encoding, read, tmp_path):
