@@ -225,7 +225,8 @@ def are_codes(texts: Sequence[str]) -> bool:
 def of_numbers(texts: Sequence[str]) -> dict[str | None, list[tuple[float, str]]]:
     """Decimal sign -> numbers and units, by each sign that makes numbers of one unit of all the tidy ``texts``.
 
-    Beside 999 the sign in 1,234 is between thousands, beside 1234 it is not; beside 2 it may be either.
+    Beside 999 the sign in 1,234 is between thousands, beside 1234 it is not; beside 2 it may be either, and so it may
+    where it would be the least of all numbers one way, and among the others in the other.
     """
     if max(map(len, texts), default=0) == 2 and any(re.fullmatch(r"\d-", text) for text in texts):
         return {}  # 2- is a grade where no number is longer
@@ -236,13 +237,13 @@ def of_numbers(texts: Sequence[str]) -> dict[str | None, list[tuple[float, str]]
         units = {unit for _, unit in values}
         if len(units) > 1 and not (len(units - {""}) == 1 and re.fullmatch(CURRENCY, max(units))):
             del found[mark]
-    plain = max((int(text) for text in texts if text.isdecimal()), default=0) if len(found) > 1 else 0
-    if plain:
+    if plain := len(found) > 1 and {int(text) for text in texts if text.isdecimal()} - {0}:
         pairs = [pair for pair in zip(*found.values(), strict=True) if pair[0] != pair[1]]
         largest = {mark: max(abs(pair[i][0]) for pair in pairs) for i, mark in enumerate(found)}
         decimal, thousands = sorted(found, key=largest.get)
-        if plain > min(999, 10 * largest[decimal]):
-            del found[thousands if plain > 999 else decimal]
+        among = largest[decimal] < min(plain) <= largest[thousands] <= max(plain)
+        if not among and max(plain) > min(999, 10 * largest[decimal]):
+            del found[thousands if max(plain) > 999 else decimal]
     return found
 
 

@@ -337,6 +337,9 @@ TABLES = {
     "numbers withheld": ("pay,kind\n" + rows(lambda i: i / 7 if i % 9 else "**"), {}, "pay: numbers .* 4 gaps"),
     "numbers that nobody has": ("pay,kind\n" + rows(lambda i: i / 7 if i % 9 else "~"), {}, "pay: numbers .* 4 gaps"),
     "wide letters": ("land,kind\n" + rows(lambda i: ("USA", "ＵＳＡ", "CAN")[i % 3]), {}, r"2 values \(CAN, USA\)"),
+    "thousands in one cell alone": (
+        "vote,kind\n" + rows(lambda i: 900 + 999 * i if i != 5 else '"11,432"'), {}, "vote: numbers from 900 to 29,871"
+    ),
     "stars as marks": ("mark,kind\n" + rows(lambda i: "*" * (1 + i % 4)), {}, "mark: text of 4 values"),
     "quotes behind a comma within a cell": (
         "rule,kind\n" + rows(lambda i: ('"long, ""short"""', "none")[i % 2]), {}, 'long, "short", none'
