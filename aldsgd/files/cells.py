@@ -9,7 +9,7 @@ from collections.abc import Callable, Iterable, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
 from datetime import datetime, timedelta
-from functools import cache
+from functools import cache, lru_cache
 from itertools import pairwise, repeat, takewhile
 from typing import Literal
 
@@ -199,6 +199,7 @@ def is_date(cell: str) -> bool:
     return number(cell, ".") is None and when(cell)
 
 
+@lru_cache(maxsize=2**12)  # texts come again, and are the slowest to tell
 def is_value(cell: str) -> bool:
     """Whether a tidy cell is a number or a date."""
     return number(cell, ".") is not None or number(cell, ",") is not None or when(cell)

@@ -98,7 +98,9 @@ class Column:
         if late and not re.search(r"\d{4}", str(cells.iloc[np.nanargmax(read.values)])):  # 45 was 1945
             told = f"{where} has a day in {latest:.0f}, and none after {last[1]} in training"
             raise ConfigError(f"{told}: write years of four digits")
-        return np.nan_to_num((read.values[:, None] - mean) / std, copy=False).astype(np.float32)
+        found = ((read.values[:, None] - mean) / std).astype(np.float32)
+        found[np.isnan(found)] = 0
+        return found
 
     def check(self, read: Measured, where: str) -> None:
         """Raise ConfigError for numbers that are not finite, or in another unit than in training, which a sign of money

@@ -22,6 +22,8 @@ from aldsgd.support.errors import ConfigError, amount, brief
 
 #: Lines that are looked at for the heading, and for how cells are spelt; so many may be one cell.
 HEAD = 1000
+#: Bytes that are parsed at once, which hold the longest line; more take longer.
+BLOCK = 2**22
 #: Of those that cut a text equally well the first is taken; blanks only where no other does.
 SEPARATORS = ("\t", ";", ",", "|")
 #: What people draw lines with, and leave in empty rows.
@@ -96,7 +98,7 @@ def cut(text: str, words: bool = False) -> tuple[str, str, bool, Sequence[str]]:
         above = comments.end()
     lines = [line.lstrip("# ") for line in text[:above].split("\n")]
     text = "\n" * text.count("\n", 0, above) + text[above:]
-    head = text.split("\n", HEAD)[:HEAD]
+    head = [line[0] for line in islice(re.finditer("^.*", text, re.M), HEAD)]
     separator = stated[1] if stated else separator_of(head)
     points = separator in ("", ",")
     if not separator and (words or any(is_value(word) for line in head[:100] for word in line.split())):
@@ -209,12 +211,11 @@ def rows_of(text: str, start: int, separator: str, width: int) -> tuple[pd.DataF
         return "skip"
 
     text = text.split("\n", start - 1)[-1].rstrip("\n")
-    if f'{separator} "' in text:  # blanks before the quotes of a cell, not those within
+    if '"' in text and f'{separator} "' in text:  # blanks before the quotes of a cell, not those within
         text = re.sub(rf'(?<![^{re.escape(separator)}\n]) *("(?:[^"\n]|"")*+")', r"\1", text)
-    body = text.encode()
     frame = pyarrow.csv.read_csv(
-        io.BytesIO(body),
-        pyarrow.csv.ReadOptions(use_threads=False, column_names=names, block_size=len(body) + 1),
+        pyarrow.BufferReader(text.encode()),
+        pyarrow.csv.ReadOptions(use_threads=False, column_names=names, block_size=BLOCK + 100 * width),
         pyarrow.csv.ParseOptions(delimiter=separator, ignore_empty_lines=False, invalid_row_handler=skip),
         pyarrow.csv.ConvertOptions(
             column_types=dict.fromkeys(names, "string"), null_values=[""], strings_can_be_null=True
