@@ -171,7 +171,8 @@ class ALDSGD(al_dsgd.ALDSGD):
             total.mul_(MEMORY).add_(losses, alpha=1 - MEMORY)
             weight.mul_(MEMORY).add_(1 - MEMORY)
             average.copy_(total / weight)
-        exchanges = self.core.update(step, state, gradients, local)
+        own = type(self).update  # of a derived class, or that which leaves the step to the core
+        exchanges = (own if callable(own) else al_dsgd.ALDSGD.update)(self, step, state, gradients, local)
         yield from islice(exchanges, len(step.before))  # judged by the gradient of the step before
         if self.judge == "gradient":
             state.gradient[: len(gradients)] = gradients.norm(dim=1, keepdim=True)

@@ -9,7 +9,7 @@ from aldsgd import train
 from aldsgd.al_dsgd_variants import ALDSGD, JUDGES, MEMORY
 from aldsgd.data.datasets import load
 from aldsgd.data.shards import normalise
-from aldsgd.graphs import paper_graph
+from aldsgd.graphs import paper_graph, ring
 from aldsgd.graphs.links import Link
 from aldsgd.method.step import Meter, Step
 from aldsgd.network.one_process import LocalNetwork
@@ -168,3 +168,17 @@ def test_a_wrapper_judges_as_what_it_wraps():
     assert around.draw == "second" and around.coefficients == inner.coefficients == {"c1 + c2": 1.3, "p1 + p2": 0.4}
     assert around.step(3).judge == "second" and len(around.step(3).after) == 2
     assert train(LocalSteps(ALDSGD(DPSGD(GRAPH), judge="second"), tau=2), net, DATA, epochs=1, lr=0.05).final
+
+
+@pytest.mark.parametrize("judge", ["batch", "average", "gradient"])
+def test_the_update_of_a_derived_class_is_called_whoever_judges(judge):
+    calls = []
+
+    class Counted(ALDSGD):
+        def update(self, step, state, gradients, local):
+            calls.append(step)
+            yield from super().update(step, state, gradients, local)
+
+    data = load("digits").subset(128, 32)
+    ours, plain = (train(kind(DPSGD(ring(4)), judge=judge), "logistic", data, epochs=2) for kind in (Counted, ALDSGD))
+    assert len(calls) >= 4 and ours.workers.parameters.equal(plain.workers.parameters)
