@@ -138,7 +138,8 @@ def once(pairs: Mapping[int, Edge], directed: bool = False) -> tuple[dict[int, E
         if i != j:
             first.setdefault((min(i, j), max(i, j)), line)
     counts, own = [(seen[pair], seen[pair[::-1]]) for pair in first], sum(i == j for i, j in seen)
-    twice = sum((max if directed or {*counts} == {(1, 1)} else sum)(both) > 1 for both in counts)
+    apart = directed or {*counts} == {(1, 1)}  # each direction has its own line
+    twice = sum((max(both) if apart else sum(both)) > 1 for both in counts)
     return {line: pairs[line] for line in first.values()}, (
         ONE_WAY * (directed and any(pair[::-1] not in seen for pair in seen)),
         f"{amount(twice, 'link')} named several times, which count once" * (twice > 0),

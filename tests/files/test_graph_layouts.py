@@ -11,6 +11,7 @@ import networkx as nx
 import pandas as pd
 import pytest
 
+from aldsgd.files.graph_reading import once
 from aldsgd.graphs import Topology
 from aldsgd.support.errors import ConfigError
 
@@ -329,6 +330,12 @@ def test_what_xml_says_twice_is_said(form, tmp_path):
 def test_a_link_named_twice_is_said_in_other_formats(text, tmp_path):
     links, told = read(tmp_path / "g.txt", text)
     assert len(links) == 2 and told == {"the graph's file: 1 link named several times, which count once"}
+
+
+def test_many_links_take_time_by_their_number():
+    """A look at all of them for each would take minutes."""
+    pairs = dict(enumerate((i, j) for i in range(400) for j in range(i)))
+    assert once(pairs)[0] == pairs
 
 
 def test_a_first_link_is_one_where_the_number_of_workers_stands_above_it(tmp_path):
