@@ -31,7 +31,7 @@ ALIKE = {
     "staleness": partial(losses.draw, value=delay, label="delay of a message (gradients)"),
 }
 #: Searches, whose tables say what they chose: they are drawn where somebody asks for one.
-SEARCHES = ("field_rates", "language_rates", "leader_rates", "own_rates", "tuning")
+SEARCHES = ("field_rates", "gossip_diloco_rates", "language_rates", "leader_rates", "own_rates", "tuning")
 
 
 def usual(results: Path) -> list[str]:

@@ -104,7 +104,7 @@ def test_who_reaches_most_on_each_link_is_what_the_runs_say():
     """Every number anew, from the CSVs and scipy; the page says who it is."""
     runs = Experiment(RESULTS, "field")
     rows = paper_tables.table("found_links", RESULTS).rows.set_index("link")
-    assert rows["reaches most"].tolist() == ["DeMuon", "all-reduce, momentum", "all-reduce, momentum"]
+    assert rows["reaches most"].tolist() == ["DeMo"] * 3
     for shown, link in LINKS.items():
         plain = next(row.label for row in field.rows(CPU_TODAY) if row.label == "D-PSGD")
         budget = 0.5 * np.mean([seconds_on(entry.run, link)[-1] for entry in runs.of(plain)])

@@ -1,0 +1,42 @@
+"""Loss against bytes, and against time on equal links and with a slow one. python -m figures.gossip_diloco"""
+
+from functools import partial
+
+import numpy as np
+import pandas as pd
+
+from experiments.gossip_diloco import LINKS, by_model, losses
+from experiments.report.links import seconds_on
+from experiments.report.runs import Experiment
+from figures import style
+from figures.common import Figure, band, figure, script
+
+#: What an axis is called -> what a run has spent by each tested epoch.
+SPENT = {
+    "sent by all (MB)": lambda run: run.network["logical_bytes"] / 1e6,
+    **{f"time, {name} (s)": partial(seconds_on, link=link) for name, link in LINKS.items()},
+}
+
+
+@figure("gossip_diloco")
+def draw(runs: Experiment) -> Figure:
+    models, looks = by_model(runs), style.looks(runs.variants)
+    fig, panels = style.grid(len(models), len(SPENT), 0.8 + 2.2 * len(models), 2.0, sharex="col", sharey="row")
+    for row, (model, own) in zip(panels, models.items(), strict=True):
+        for axes, (shown, spent) in zip(row, SPENT.items(), strict=True):
+            for name in own.variants:
+                each, look = [entry.run for entry in own.select(variant=name)], looks[name]
+                mean, low, high = band(pd.DataFrame([losses(run) for run in each]).T)
+                x = np.mean([spent(run) for run in each], axis=0)
+                axes.plot(x, mean, color=look.color, marker=look.marker, linestyle=look.linestyle, markersize=3)
+                axes.fill_between(x, low, high, color=look.color, alpha=0.15, linewidth=0)
+            axes.set(xlabel=shown, ylabel=f"{model}: loss (nats)", xscale="log")
+    style.heading(
+        fig, f"Four workers with a text each: test loss of the averaged model, {len(runs.field('seed'))} seeds"
+    )
+    style.legend(fig, runs.variants, 4, "mean and 95\xa0% interval; times are modelled", looks.__getitem__)
+    return fig
+
+
+if __name__ == "__main__":
+    raise SystemExit(script("gossip_diloco", draw))
