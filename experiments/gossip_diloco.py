@@ -150,8 +150,8 @@ def table(root: Path, name: str) -> Table:
     ]
     note = (
         f"Test loss of the first method less that of the second in nats, 95 % intervals over {len(runs.field('seed'))} "
-        f"seeds, paired. The averaged model decides; as good: the whole interval lies below +{MARGIN}; ahead, or below: "
-        "below zero. The slow link has 0.01 Gb/s, the others 0.1; there losses are compared when the first run ends."
+        f"seeds, paired. The averaged model decides; as good: the whole interval lies below +{MARGIN}; ahead, or "
+        "below: below zero. With a slow link, 0.01 Gb/s beside 0.1, losses are compared when the first run ends."
     )
     return Table.of(note, rows)
 
