@@ -7,7 +7,7 @@ What:     each search that a row of ``schedules``, ``skew``, ``compression``, ``
           images held out of the training images; the test set is never looked at. A grid whose best lies at an edge is
           extended (``MORE``).
 Command:  python -m experiments.field_rates --data DIR
-Hardware: one CPU core; 653 runs of about 2 s.
+Hardware: one CPU core; 648 runs of about 2 s.
 Expect:   each best rate lies inside its grid; a test compares it with the one that is used.
 """
 

@@ -33,6 +33,7 @@ from aldsgd.graphs.links import COUNTED, Link
 from aldsgd.records.runs import Run
 from aldsgd.support.commands import call
 from aldsgd.support.statistics import Interval, mean_interval, paired_by_seed, position
+from experiments.report.captions import caption
 from experiments.report.cells import Cell, Estimate, Table, mean_only
 from experiments.report.links import seconds_on
 from experiments.report.runs import Experiment, Runs
@@ -153,7 +154,7 @@ def table(root: Path, name: str) -> Table:
         f"seeds, paired. The averaged model decides; as good: the whole interval lies below +{MARGIN}; ahead, or "
         "below: below zero. With a slow link, 0.01 Gb/s beside 0.1, losses are compared when the first run ends."
     )
-    return Table.of(note, rows)
+    return Table.of(note if runs.preset == "cpu" and len(runs) == runs.listed else caption(runs, note), rows)
 
 
 def ends(root: Path) -> Table:

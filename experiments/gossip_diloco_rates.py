@@ -17,6 +17,7 @@ from pathlib import Path
 from typing import cast
 
 from experiments.gossip_diloco import MODELS, by_model, compared, losses
+from experiments.report.captions import caption
 from experiments.report.cells import Cell, Table
 from experiments.report.runs import Entry as Recorded
 from experiments.report.runs import Experiment, Runs
@@ -61,7 +62,7 @@ def table(root: Path, name: str) -> Table:
         }
         for entry in runs
     ]
-    return Table.of("Loss of the averaged model on validation windows in nats, one seed.", rows)
+    return Table.of(caption(runs, "Loss of the averaged model on validation windows, in nats."), rows)
 
 
 if __name__ == "__main__":
