@@ -18,7 +18,7 @@ from typing import Annotated, Any
 from aldsgd.graphs import complete
 from aldsgd.graphs.links import AllReduce, Pairs
 from aldsgd.method.algorithm import Algorithm
-from aldsgd.method.catalogue import Method, Option
+from aldsgd.method.catalogue import Look, Method, Option
 from aldsgd.method.step import Exchange, Step, Uniform
 from aldsgd.support.errors import checked_counts
 from baselines.arguments import MethodMomentum
@@ -56,4 +56,4 @@ class DeMo(Algorithm):
         state.x.sub_(eta * self.codec.idct(q / sent.clamp(min=1 / self.n)).sign_())
 
 
-METHOD = Method.of("demo", "DeMo", DeMo, place=169)
+METHOD = Method.of("demo", "DeMo", DeMo, look=Look("#C51B8A", (7, 1, 0), "-.", 6), standard=False, place=169)

@@ -20,12 +20,12 @@ SPENT = {
 
 @figure("gossip_diloco")
 def draw(runs: Experiment) -> Figure:
-    models, looks = by_model(runs), style.looks(runs.variants)
+    models = by_model(runs)
     fig, panels = style.grid(len(models), len(SPENT), 0.8 + 2.2 * len(models), 2.0, sharex="col", sharey="row")
     for row, (model, own) in zip(panels, models.items(), strict=True):
         for axes, (shown, spent) in zip(row, SPENT.items(), strict=True):
             for name in own.variants:
-                each, look = [entry.run for entry in own.select(variant=name)], looks[name]
+                each, look = [entry.run for entry in own.select(variant=name)], style.look(name)
                 mean, low, high = band(pd.DataFrame([losses(run) for run in each]).T)
                 x = np.mean([spent(run) for run in each], axis=0)
                 axes.plot(x, mean, color=look.color, marker=look.marker, linestyle=look.linestyle, markersize=3)
@@ -34,7 +34,7 @@ def draw(runs: Experiment) -> Figure:
     style.heading(
         fig, f"Four workers with a text each: test loss of the averaged model, {len(runs.field('seed'))} seeds"
     )
-    style.legend(fig, runs.variants, 4, "mean and 95\xa0% interval; times are modelled", looks.__getitem__)
+    style.legend(fig, runs.variants, 4, "mean and 95\xa0% interval; times are modelled")
     return fig
 
 
