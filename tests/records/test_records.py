@@ -20,6 +20,7 @@ from aldsgd.records.listings import write_experiment
 from aldsgd.records.store import RunStore, key
 from aldsgd.records.writer import COLUMNS, _cell, columns
 from aldsgd.support.errors import ConfigError
+from aldsgd.training.identity import first_steps
 from baselines import dpsgd
 from experiments.running.configuration import from_record
 
@@ -345,14 +346,19 @@ def test_the_exchanges_of_recorded_runs_have_the_hash_that_was_recorded(monkeypa
             patch.setattr(dpsgd, "equal_weight_alpha", lambda *_: next(recorded))
             yield exchanges_hash(from_record(run.config).algorithm(steps), steps)
 
-    seen = set()
+    seen, computed = set(), set()
     for run in RunStore(ROOT / "results").runs():
         known = run.meta["extra"].get("content", {}).get("exchanges")
         kind = tuple(run.config.get(name) for name in ("method", "core", "graphs", "judge"))
         odd = run.meta["environment"]["commit"][:7] in JUDGED or "matcha" in kind  # whose weights a solver finds
         # Those whose leaders fade were recorded before what makes them differ late was part of the hash.
         odd = odd or "timing" in run.config
-        if known and kind not in seen and not odd:
+        if isinstance(known, list):  # newer records hold what the first steps compute
+            config, steps = from_record(run.config), run.meta["extra"]["steps_per_epoch"]
+            if kind not in computed:
+                computed.add(kind)
+                assert first_steps(config.algorithm(steps), config.settings(), steps) == pytest.approx(known), run.csv
+        elif known and kind not in seen and not odd:
             seen.add(kind)
             assert known in hashes(run), run.csv
-    assert len(seen) >= 4
+    assert len(seen) >= 4 and len(computed) >= 7

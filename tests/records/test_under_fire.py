@@ -30,6 +30,7 @@ from experiments import run, theory_lsgd
 from experiments.running import one_run
 from experiments.running.configuration import RunConfig
 from experiments.running.options import Execution
+from experiments.shared import theory_common
 from figures import style
 from tests.helpers.calling import SHORT, call, files
 from tests.helpers.faulty_disk import failing
@@ -104,6 +105,7 @@ def test_tables_reports_and_figures_are_whole_or_as_they_were(tmp_path, monkeypa
     (out / "README.md").write_text("<!-- table: methods -->\nold\n<!-- end -->\n")
 
     def theory():
+        monkeypatch.setattr(theory_lsgd, "main", lambda _: theory_common.main(vars(theory_lsgd)), raising=False)
         return call(theory_lsgd, "--preset", "smoke", "--results", results).code
 
     def tables():
