@@ -11,7 +11,6 @@ from pathlib import Path
 from typing import Any
 
 import numpy as np
-from PIL import Image, ImageOps
 
 from aldsgd.support.errors import ConfigError, amount, one_line
 
@@ -33,6 +32,7 @@ class Sent(io.BytesIO):
 
 def each(paths: Sequence[Path | Sent], look: Callable[[Any, int], Any]) -> list:
     """What ``look(image, place)`` makes of each file, on all cores. Raises ConfigError for one that is no image."""
+    from PIL import Image
 
     def one(i: int) -> Any:
         try:
@@ -98,6 +98,8 @@ def _wide(image: Any) -> bool:
 
 def _narrowed(image: Any, path: Path | Sent, bits: int) -> Any:
     """Such an image by the upper 8 of the ``bits`` that it uses."""
+    from PIL import Image
+
     order = {"L": "B", "B": "L", "N": "B" if sys.byteorder == "little" else "L"}
 
     def swapped(mode: Any) -> Any:
@@ -137,6 +139,8 @@ def decoded(
 ) -> np.ndarray:
     """uint8 (N, C, H, W) of image files, turned as they are shown. They must all have the size ``shape``, or are
     ``scaled`` to cover it, and cut around the middle."""
+    from PIL import Image, ImageOps
+
     channels, height, width = shape
     images = np.empty((len(paths), *shape), dtype=np.uint8)
 
