@@ -43,6 +43,8 @@ from experiments.shared.rates import NoRate, found_by
 from experiments.shared.scales import Entry, method
 
 SEEDS = {"smoke": (0, 1), "cpu": (0, 1, 2)}
+#: Not among the runs of ``experiments.all``: it needs transformers and the model hub.
+APART = True
 TEXTS = "experiments.shared.four_texts"
 SCRATCH = RunConfig(
     dataset=f"{TEXTS}:characters", model="gpt", workers=4, graph="matching", split="contiguous", start="same", epochs=4,

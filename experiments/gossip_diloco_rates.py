@@ -25,6 +25,8 @@ from experiments.running.script import script
 from experiments.shared.scales import TUNING_SEED, Entry
 
 SEEDS = dict.fromkeys(("smoke", "cpu"), (TUNING_SEED,))
+#: Not among the runs of ``experiments.all``: it needs transformers and the model hub.
+APART = True
 #: Inner rates as multiples of the model's: of methods with an outer step, and of the others.
 INNER, RATES = (0.1, 0.3, 1, 3), (0.075, 0.15, 0.3, 0.6, 1, 1.4, 2, 4)
 #: Outer rate and momentum beside a method's defaults, by what a label says of them.

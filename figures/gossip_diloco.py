@@ -1,5 +1,6 @@
 """Loss against bytes, and against time on equal links and with a slow one. python -m figures.gossip_diloco"""
 
+from collections.abc import Callable
 from functools import partial
 
 import numpy as np
@@ -12,7 +13,7 @@ from figures import style
 from figures.common import Figure, band, figure, script
 
 #: What an axis is called -> what a run has spent by each tested epoch.
-SPENT = {
+SPENT: dict[str, Callable] = {
     "sent by all (MB)": lambda run: run.network["logical_bytes"] / 1e6,
     **{f"time, {name} (s)": partial(seconds_on, link=link) for name, link in LINKS.items()},
 }

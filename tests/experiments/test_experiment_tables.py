@@ -85,8 +85,6 @@ def test_every_experiment_has_a_table_and_a_figure(smoke, tmp_path, monkeypatch)
         assert "preset smoke" in table.caption and "no conclusion" in table.caption
         if name == "published":  # what rotation and leaders add stands below the labels
             assert set(table.rows.iloc[:-5, 0]) == labels and len(table.rows) == len(labels) + 5
-        elif name == "gossip_diloco":  # a row a claim, which one seed does not decide
-            assert table.rows["verdict"].tolist() == ["too few seeds"] * 6
         elif name not in ("sparsity", "sensitivity"):
             assert table.rows.iloc[:, 0].tolist() == list(
                 dict.fromkeys(t for t in table.rows.iloc[:, 0] if t in labels)

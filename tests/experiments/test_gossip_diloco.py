@@ -10,13 +10,18 @@ from scipy.stats import t
 
 import paper_tables
 from aldsgd.data.shards import split
+from aldsgd.records.listings import write_experiment
+from aldsgd.records.store import RunStore
 from experiments import gossip_diloco as study
 from experiments import gossip_diloco_rates as search
 from experiments.plan import waiting_clock
 from experiments.report.links import seconds_on
 from experiments.report.runs import Experiment
 from experiments.running.configuration import from_record
+from experiments.running.one_run import train_run
+from experiments.running.options import Execution
 from experiments.shared import four_texts
+from figures.gossip_diloco import draw
 
 RESULTS = Path(__file__).parents[2] / "results"
 MODELS = ("from scratch", "fine-tuned")
@@ -85,3 +90,14 @@ def test_each_verdict_follows_from_the_log():
             (mean, half), abs=1e-6
         )
         assert row["verdict"] == ("holds" if mean + half < limit else "refuted" if mean - half > limit else "open")
+
+
+def test_preset_smoke_trains_is_drawn_and_decides_nothing(tmp_path):
+    entries = study.configurations("smoke", 0)
+    for _, config, _ in entries:
+        train_run(RunStore(tmp_path), config, Execution(quiet=True, checkpoint_every=0))
+    listed = [(label, 0, config.record()) for label, config, _ in entries]
+    write_experiment(tmp_path, "gossip_diloco", "smoke", listed, {label: model for label, _, model in entries})
+    table = paper_tables.table("gossip_diloco", tmp_path)
+    assert "no conclusion" in table.caption and table.rows["verdict"].tolist() == ["too few seeds"] * 6
+    assert {path.suffix for path in draw(tmp_path, tmp_path)} == {".pdf", ".png"}
