@@ -31,6 +31,16 @@ class State(SimpleNamespace):
             super().__setattr__(name, value)
 
 
+def widths(algorithm: Algorithm, parameters: int, tensors: int = 1) -> dict[str, int]:
+    """Numbers in a row of ``x`` and of each tensor that the method declares, for a model of so many parameters in so
+    many tensors."""
+    named: dict[Any, int] = {"row": parameters, "number": 1, "tensors": tensors}
+    return {"x": parameters} | {
+        name: math.ceil(shape * parameters) if isinstance(shape, Fraction) else named.get(shape, shape)
+        for name, shape in algorithm.state.items()
+    }
+
+
 def started(
     algorithm: Algorithm,
     rows: "Tensor",
@@ -41,13 +51,12 @@ def started(
 
     sizes: of the tensors of the model, P in all, or better their shapes. state: one that has its ``x`` already.
     """
-    widths: dict[Any, int] = {"row": rows.shape[1], "number": 1, "tensors": len(sizes)}
+    width = widths(algorithm, rows.shape[1], len(sizes))
     numbers = tuple(size if isinstance(size, int) else math.prod(size) for size in sizes)
     state = state or State(x=rows)
     state.sizes, state.shapes = numbers, tuple(sizes)
-    for name, shape in algorithm.state.items():
-        width = math.ceil(shape * rows.shape[1]) if isinstance(shape, Fraction) else widths.get(shape, shape)
-        setattr(state, name, rows.new_zeros(len(rows), width))
+    for name in algorithm.state:
+        setattr(state, name, rows.new_zeros(len(rows), width[name]))
     state.placed = ("x", *algorithm.state)
     algorithm.begin(state)
     return state
