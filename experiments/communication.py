@@ -22,17 +22,16 @@ from pathlib import Path
 import numpy as np
 
 from aldsgd.graphs.links import Link
-from aldsgd.records.runs import Run
 from aldsgd.support.statistics import Interval, paired_by_seed
 from experiments.ablation import PARTS
 from experiments.report.captions import caption
 from experiments.report.cells import Cell, Table, number
 from experiments.report.claims import Claim, Measure
-from experiments.report.links import BANDWIDTHS, LATENCIES, at_equal_bytes, first_reached, model_bytes, seconds_on
-from experiments.report.primary_comparisons import ON_MATCHA, ONE, THREE
-from experiments.report.runs import REFERENCE, RELEASED, Experiment, Unmeasured
+from experiments.report.links import BANDWIDTHS, LATENCIES, first_reached, model_bytes, seconds_on
+from experiments.report.primary_comparisons import ON_MATCHA, ONE, THREE, beside_cheap_gossip
+from experiments.report.runs import REFERENCE, RELEASED, Experiment
 from experiments.running.script import script
-from experiments.shared.rates import OWN_RATES, at_own_rates
+from experiments.shared.rates import at_own_rates
 from experiments.shared.scales import CIFAR10, EVERY, MAIN, MID, MID_SEEDS, TWICE, Entry, method, twice
 
 SEEDS = MID_SEEDS
@@ -88,12 +87,14 @@ def table(root: Path, name: str) -> Table:
             value = float(np.mean([function(run, at) for run, at in done])) if whole else None
             return Cell(value, number, missing="-")
 
+        models = np.mean([run.final["logical_bytes"] / run.final["step"] / model_bytes(run) for run in runs])
+        rounds = np.mean([run.final["rounds"] / run.final["step"] for run in runs])
         rows.append(
             {
                 name: label,
                 "seeds": Cell(len(runs)),
-                "models per step": Cell(float(np.mean([models_per_step(run) for run in runs])), "{:.2f}".format),
-                "exchanges per step": Cell(float(np.mean([rounds_per_step(run) for run in runs])), "{:.2f}".format),
+                "models per step": Cell(float(models), "{:.2f}".format),
+                "exchanges per step": Cell(float(rounds), "{:.2f}".format),
                 "target (%)": Cell(100 * target, "{:.1f}".format),
                 "reach it": f"{len(done)} of {len(runs)}",
                 "epochs": mean(lambda run, at: run.network["epoch"].iloc[at]),
@@ -112,18 +113,8 @@ def table(root: Path, name: str) -> Table:
     return Table.of(caption(experiment, note), rows, titles)
 
 
-def models_per_step(run: Run) -> float:
-    """Models sent by all workers in a step, from the logical bytes."""
-    return run.final["logical_bytes"] / run.final["step"] / model_bytes(run)
-
-
-def rounds_per_step(run: Run) -> float:
-    """Exchanges that wait for one another in a step, mean over the run."""
-    return run.final["rounds"] / run.final["step"]
-
-
 def bytes_to_target(runs: Mapping[str, Experiment]) -> list[Measure]:
-    """Bytes to the target of ``communication``, relative to D-PSGD's; less is better."""
+    """Bytes to the target of ``communication``, relative to D-PSGD's, where less is better; accuracy at equal bytes."""
     source = runs["communication"]
     spent: dict[str, dict[int, float]] = {}
     for label, seed, run, variant, _, condition, _ in source:
@@ -148,20 +139,13 @@ def bytes_to_target(runs: Mapping[str, Experiment]) -> list[Measure]:
         Measure(ours, saving(ours, REFERENCE), saving(ours, RELEASED), False, "% of the bytes", shown=unreached(ours))
         for ours in (THREE, ONE, ON_MATCHA, "AL-DSGD, printed order")
         if ours in spent
-    ] + equal_bytes(source)
-
-
-def equal_bytes(source: Experiment | Unmeasured) -> list[Measure]:
-    """Accuracy when as much has been sent: each method less MATCHA, which had twice the epochs for it.
-
-    Methods on MATCHA send half as well, and would meet it at half its epochs, before its rate drops.
-    """
-    cheap, found = source.under(TWICE).select(variant="MATCHA"), []
-    for ours in (THREE, ONE, "D-PSGD", "all-reduce") if cheap else ():
-        own = source.under(OWN_RATES).select(variant=ours)
-        gap = paired_by_seed(*at_equal_bytes(own.by_seed, cheap.by_seed))
-        found.append(Measure(f"{ours}, minus MATCHA at twice the epochs: mean worker at equal bytes", gap, None))
-    return found
+    ] + [
+        # Methods on MATCHA send half as well, and would meet it at half its epochs, before its rate drops.
+        Measure(f"{ours}, minus MATCHA at twice the epochs: mean worker at equal bytes", paired_by_seed(*pair), None)
+        for ours in (THREE, ONE, "D-PSGD", "all-reduce")
+        if source.under(TWICE)
+        for pair in [beside_cheap_gossip(source, ours)]
+    ]
 
 
 PAPER_CLAIMS = (

@@ -35,7 +35,6 @@ from experiments.running.configuration import RunConfig
 from experiments.running.script import script
 from experiments.shared.scales import CPU_FASHION, LIES, PAPER_CIFAR10, SMOKE, Entry, method
 
-SEEDS = {"smoke": (0, 1), "cpu": (0, 1, 2, 3, 4), "paper": (0, 1, 2, 3, 4)}
 #: Label -> what a run has besides the method of that name.
 METHODS: dict[str, dict[str, Any]] = {
     "D-PSGD": {}, "MATCHA": {}, "all-reduce": {}, "LSGD": {"method": "lsgd"},
@@ -127,8 +126,7 @@ Cells = Mapping[tuple[str, str, str, str], Runs]
 def cells(runs: Experiment) -> Cells:
     """(method, fault, place, defence) -> runs; place "" where nobody is faulty."""
     found: dict = {}
-    for label in runs.labels:
-        own = runs.of(label)
+    for own in runs.by_label.values():
         config = {name: value for name, value in own[0].run.config.items() if name != "judge"}  # that is a defence
         fault, *place, defence = (own[0].named or f"{config.get('fault') or 'no fault'}, none").split(", ")
         found[variant_of(config), fault, *(place or [""]), defence] = own
@@ -208,4 +206,4 @@ def table(root: Path, name: str) -> Table:
 
 
 if __name__ == "__main__":
-    script(__file__, __doc__, configurations, SEEDS, table=table)
+    script(__file__, __doc__, configurations, table=table)

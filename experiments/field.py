@@ -108,15 +108,12 @@ def spent_by(along: str) -> Callable[[Run], np.ndarray]:
     return lambda run: seconds_on(run, LINKS[along])
 
 
-@lru_cache(maxsize=8)  # every row of a table asks
 def reference(runs: Experiment) -> Runs:
     """The runs of D-PSGD as it is: on one graph, without momentum."""
-    found = runs.select(method="dpsgd", graphs=1)
-    plain = [label for label in found.labels if not found.select(label=label)[0].run.config.get("momentum")]
-    return found.select(label=plain[0]) if plain else Runs(())
+    return runs.select(method="dpsgd", graphs=1, momentum=None).first
 
 
-@lru_cache(maxsize=64)
+@lru_cache(maxsize=64)  # every row of a table asks
 def budget_of(runs: Experiment, along: str) -> float:
     """Half of what D-PSGD spends, mean over its seeds; NaN where it has not been run."""
     own = [spent_by(along)(entry.run)[-1] for entry in reference(runs)]
@@ -173,7 +170,7 @@ def links(root: Path) -> Table:
             "of these with leaders": Cell(sum("AL-DSGD" in runs.of(label)[0].variant for label in alike)),
         })  # fmt: skip
     told = f"In half of the modelled time that {REFERENCE} takes, 50 us a message and 10 ms of computation a step"
-    return Table.of(f"{told}. {brief(runs.of(label) for label in runs.labels)}.", rows)
+    return Table.of(f"{told}. {brief(runs.by_label.values())}.", rows)
 
 
 #: Further tables by name.

@@ -34,7 +34,7 @@ from experiments.report.claims import Claim, Measure
 from experiments.report.columns import AT_RATES, LESS_RELEASED, Column, beside_dpsgd
 from experiments.report.pages import ANSWERS
 from experiments.report.primary_comparisons import ON_MATCHA, ONE, THREE, points
-from experiments.report.runs import RELEASED, Experiment, Runs, Unmeasured, experiment
+from experiments.report.runs import RELEASED, Experiment, Runs, experiment
 from experiments.running.script import script
 from experiments.shared.rates import OWN_RATES, SHARED, at_own_rates, at_shared_rate
 from experiments.shared.scales import CIFAR10, CIFAR100, MAIN, MID, MID_SEEDS, Entry, every_method, method
@@ -144,22 +144,17 @@ def final(claimed: tuple[float, float], *columns: str) -> Callable[[Mapping[str,
     first are other readings of the claim, and named."""
 
     def measure(runs: Mapping[str, Experiment]) -> list[Measure]:
-        measures = []
-        for shown, source, published in parts(runs["final_accuracy"], claimed):
-            plain, released = source.select(variant="D-PSGD"), source.select(variant=RELEASED)
-            for column in columns:
-                reading = "" if column == columns[0] else f", {column} worker"
-                mixed = source.select(variant="all-reduce").less(plain, column)
-                for ours in (THREE, ONE):
-                    own = source.select(variant=ours)
-                    gaps = own.less(plain, column), own.less(released, column)
-                    measures.append(Measure(f"{ours}, {shown}{reading}", *gaps, claimed=published, all_reduce=mixed))
-        return measures
+        return [
+            Measure(f"{ours}, {shown}{reading}", *against(source, ours, "D-PSGD", column), claimed=published)
+            for shown, source, published in parts(runs["final_accuracy"], claimed)
+            for column, reading in {columns[0]: "", **{other: f", {other} worker" for other in columns[1:]}}.items()
+            for ours in (THREE, ONE)
+        ]
 
     return measure
 
 
-def parts(source: Experiment | Unmeasured, claimed: tuple[float, float]) -> list[tuple[str, Runs, tuple | None]]:
+def parts(source: Experiment, claimed: tuple[float, float]) -> list[tuple[str, Runs, tuple | None]]:
     """What is compared apart in ``final_accuracy``: in words, its runs, and the points claimed of it; choices of rates
     on one data set, or data sets."""
     rates = {"CIFAR-10, each at its own best learning rate": OWN_RATES, "CIFAR-10, all at D-PSGD's rate": SHARED}

@@ -35,7 +35,7 @@ from aldsgd.support.commands import call
 from aldsgd.support.statistics import Interval, mean_interval, paired_by_seed, position
 from experiments.report.captions import caption
 from experiments.report.cells import Cell, Estimate, Table, mean_only
-from experiments.report.links import seconds_on
+from experiments.report.links import seconds_on, where_first_ends
 from experiments.report.runs import Experiment, Runs
 from experiments.running.configuration import RunConfig
 from experiments.running.script import script
@@ -101,14 +101,12 @@ class Claim(NamedTuple):
 
     def difference(self, runs: Runs, averaged: bool = True) -> Interval | None:
         """Of the runs of one model, paired by seed."""
-        ours, theirs = (runs.select(variant=name).by_seed for name in (self.method, self.other))
-        found: tuple[dict[int, float], dict[int, float]] = {}, {}
-        for seed in ours.keys() & theirs.keys():
-            pair = ours[seed], theirs[seed]
-            spent = [seconds_on(run, self.link) if self.link else run.network["step"].to_numpy() for run in pair]
-            for values, run, own in zip(found, pair, spent, strict=True):
-                values[seed] = float(np.interp(min(each[-1] for each in spent), own, losses(run, averaged)))
-        return paired_by_seed(*found)
+
+        def curve(run: Run) -> tuple[np.ndarray, np.ndarray]:
+            return seconds_on(run, self.link) if self.link else run.network["step"], losses(run, averaged)
+
+        ours, theirs = (runs.select(variant=name) for name in (self.method, self.other))
+        return paired_by_seed(*where_first_ends(ours, theirs, curve))
 
     def verdict(self, runs: Runs) -> str:
         """By the rule in the head of this file."""
@@ -132,11 +130,6 @@ def nats(found: Interval | None, sign: str = "") -> Cell:
     return Estimate(found, lambda i: f"{i.mean:{sign}z.3f}" + f" ± {i.half_width:.3f}" * math.isfinite(i.half_width))
 
 
-def by_model(runs: Runs) -> dict[str, Runs]:
-    """What is trained -> its runs."""
-    return {entry.named: runs.under(entry.named) for entry in runs if entry.named}
-
-
 def table(root: Path, name: str) -> Table:
     """One row for each claim and model."""
     runs = Experiment(root, name)
@@ -149,7 +142,7 @@ def table(root: Path, name: str) -> Table:
             "mean worker": nats(claim.difference(own, averaged=False), "+"),
         }
         for claim in CLAIMS
-        for model, own in by_model(runs).items()
+        for model, own in runs.by_name.items()
     ]
     note = (
         f"Test loss of the first method less that of the second in nats, 95 % intervals over {len(runs.field('seed'))} "
@@ -162,8 +155,7 @@ def table(root: Path, name: str) -> Table:
 def ends(root: Path) -> Table:
     """One row for each method and model: where it ends, and what it has spent."""
     runs, rows = Experiment(root, "gossip_diloco"), []
-    for label in runs.labels:
-        own = runs.of(label)
+    for label, own in runs.by_label.items():
         each = [entry.run for entry in own]
         rows.append({
             "method": label,

@@ -16,7 +16,7 @@ import math
 from pathlib import Path
 from typing import cast
 
-from experiments.gossip_diloco import MODELS, by_model, compared, losses
+from experiments.gossip_diloco import MODELS, compared, losses
 from experiments.report.captions import caption
 from experiments.report.cells import Cell, Table
 from experiments.report.runs import Entry as Recorded
@@ -55,7 +55,7 @@ def best(tries: Runs) -> Recorded:
 def table(root: Path, name: str) -> Table:
     """Every try; the best of each method is marked."""
     runs = Experiment(root, name)
-    chosen = {best(own.select(variant=variant)).label for own in by_model(runs).values() for variant in own.variants}
+    chosen = {best(own.select(variant=variant)).label for own in runs.by_name.values() for variant in own.variants}
     rows = [
         {
             name: entry.label,

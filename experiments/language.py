@@ -178,8 +178,7 @@ def table(root: Path, name: str) -> Table:
     runs = Experiment(root, name)
     target, rows = target_of(runs), []
     plain, diloco = runs.select(variant=REFERENCE), runs.select(method="diloco")
-    for label in runs.labels:
-        own = runs.of(label)
+    for label, own in runs.by_label.items():
         costs = {what: paid(own, target, what) for what in SPENT}
         whole = len(costs["steps"]) == len(own)
         averaged = ends(own, lambda run: run.final["averaged_loss"])

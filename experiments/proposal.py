@@ -15,10 +15,10 @@ from pathlib import Path
 
 from aldsgd.support.commands import call
 from aldsgd.support.statistics import Interval
-from experiments.report.cells import Table, largest
+from experiments.report.cells import Table
 from experiments.report.claims import Measure, judge
 from experiments.report.primary_comparisons import points
-from experiments.report.runs import LED, REFERENCE, Experiment, Unmeasured, experiment
+from experiments.report.runs import LED, REFERENCE, Experiment, Runs, experiment
 from experiments.running.script import script
 from experiments.shared.scales import PROPOSED, Entry
 from experiments.who_leads import compared, mean_gain, table
@@ -41,15 +41,13 @@ PLACES = {
 }
 
 
-def less_best(runs: Experiment | Unmeasured, condition: str) -> tuple[str, Interval | None]:
+def less_best(runs: Experiment, condition: str) -> tuple[str, Interval | None]:
     """(the best of the bar under a condition, by its mean over seeds; the proposal's worst worker less that one's)."""
-    own = runs.under(condition)
-    found = {name: own.select(variant=name).interval("worst") for name in BAR}
-    known = {name: interval.mean for name, interval in found.items() if interval is not None}
-    if not known:
+    bar = Runs(entry for entry in runs.under(condition) if entry.variant in BAR)
+    if not bar:
         return "none", None
-    rival = largest(known)
-    return rival, own.select(variant=PROPOSED).less(own.select(variant=rival), "worst")
+    rival = bar.best("worst")
+    return rival[0].variant, runs.under(condition).select(variant=PROPOSED).less(rival, "worst")
 
 
 def promises(root: Path) -> Table:

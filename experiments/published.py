@@ -41,7 +41,7 @@ from experiments.report.captions import caption, words
 from experiments.report.cells import Cell, Table, Unit, mean_only
 from experiments.report.pages import ANSWERS
 from experiments.report.primary_comparisons import points
-from experiments.report.runs import Experiment, Runs, Unmeasured, experiment
+from experiments.report.runs import Experiment, Runs, experiment
 from experiments.running.script import script
 from experiments.shared.scales import CIFAR10, IN_TURN, MID_SEEDS, SCHEDULED, Entry, method
 
@@ -152,7 +152,7 @@ def at_length(runs: Runs) -> str:
     return f"Leaders over 200 epochs on graph A alone, worst worker: {told} {second_graph(runs)}".strip()
 
 
-def verdict(runs: Experiment | Unmeasured) -> tuple[str, dict[str, str]]:
+def verdict(runs: Experiment) -> tuple[str, dict[str, str]]:
     """("confirmed", "refuted" or "undecided"; the two intervals that decide, in points).
 
     "" until all runs of a preset that decides are complete, and with fewer seeds than a verdict needs.
@@ -189,11 +189,10 @@ def sentence(runs: Experiment) -> str:
 def table(root: Path, name: str) -> Table:
     """One row a label, then what rotation and leaders add; before there are runs, the command that makes them."""
     runs = experiment(root, name)
-    if isinstance(runs, Unmeasured):
+    if not runs:
         return Table.of(f"{name}: not measured; `{call(name)} --preset mid --data DIR` does it.", [])
     unit, apart, rows = Unit.of(runs), cut_off(runs), []
-    for label in runs.labels:
-        own = runs.of(label)
+    for label, own in runs.by_label.items():
         accuracies = {column: unit.show(mean_interval([*found.values()])) for column, found in ends(own, apart).items()}
         rows.append(
             {name: label, "seeds": Cell(len(own)), **accuracies, "logical MB": mean_only(own.interval("megabytes"))}

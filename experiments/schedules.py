@@ -33,10 +33,10 @@ from aldsgd.graphs.links import Link
 from aldsgd.graphs.schedules import parse as schedule_of
 from aldsgd.support.statistics import LEVEL, Interval, corrected, position
 from experiments.report.captions import brief, words
-from experiments.report.cells import PERCENT, Cell, Table, largest, number
+from experiments.report.cells import PERCENT, Cell, Table, number
 from experiments.report.columns import AVERAGED, MEAN, WORST
 from experiments.report.primary_comparisons import NO_DIFFERENCE, points
-from experiments.report.runs import Experiment, Runs, Unmeasured, experiment
+from experiments.report.runs import Runs, experiment
 from experiments.running.configuration import RunConfig
 from experiments.running.script import script
 from experiments.shared.modern_gossip import NESTEROV, Row, at_rates, longer, table
@@ -113,8 +113,8 @@ def comparisons(root: Path) -> Iterator[Comparison]:
     """What was written down before the runs: does AL-DSGD add anything (a) on a hypercube, (b) under momentum, (c) to
     DSGD-AC, (d) against the best drift corrector under skew?"""
     schedules, skew = experiment(root, "schedules"), experiment(root, "skew")
-    for place in names(schedules):
-        here, moving = schedules.under(place), place.endswith("momentum")
+    for place, here in schedules.by_name.items():
+        moving = place.endswith("momentum")
         pair = here.select(method="aldsgd", core="dpsgd"), here.select(method="dpsgd")
         if place.startswith("hypercube") and not moving:
             yield Comparison("(a) on a hypercube", place, *pair)
@@ -123,24 +123,12 @@ def comparisons(root: Path) -> Iterator[Comparison]:
         adaptive = here.select(method="aldsgd", core="dsgd_ac"), here.select(method="dsgd_ac")
         if all(adaptive):
             yield Comparison("(c) to DSGD-AC", place, *adaptive)
-    for place in names(skew):
-        here = skew.under(place)
+    for place, here in skew.by_name.items():
         ours = here.select(method="aldsgd")
-        rivals = [other for other in correctors(here) if ours and same_bytes(ours, other)]
-        if rivals:
-            rival = rivals[largest({k: other.interval("mean").mean for k, other in enumerate(rivals)})]
+        correctors = (own for own in here.by_label.values() if own[0].run.config["method"] not in PLAIN)
+        if rivals := Runs(entry for other in correctors if ours and same_bytes(ours, other) for entry in other):
+            rival = rivals.best("mean")
             yield Comparison(f"(d) against the best drift corrector, {rival[0].variant}", place, ours, rival)
-
-
-def names(runs: Experiment | Unmeasured) -> list[str]:
-    """Names of the conditions, in order."""
-    return list(dict.fromkeys(entry.named for entry in runs if entry.named))
-
-
-def correctors(here: Runs) -> list[Runs]:
-    """The runs of each label of a method that corrects drift."""
-    found = [here.select(label=label) for label in here.labels]
-    return [runs for runs in found if runs[0].run.config["method"] not in PLAIN]
 
 
 def same_bytes(ours: Runs, theirs: Runs) -> bool:
@@ -190,8 +178,7 @@ def today_in_short(root: Path) -> Table:
         }
         found.append({"AL-DSGD": question, "comparisons": Cell(int(asked.sum()))} | counts)
     told = "Comparisons of the mean worker at equal bytes in which AL-DSGD is better, or worse, than the same without "
-    runs = [experiment(root, name) for name in ("schedules", "skew")]
-    groups = [each.of(label) for each in runs for label in each.labels]
+    groups = [own for name in ("schedules", "skew") for own in experiment(root, name).by_label.values()]
     return Table.of(f"{told}leaders, or than a drift corrector. {brief(groups)}.", found)
 
 

@@ -14,11 +14,8 @@ Expect:   an edge of stability at sums between 1 and 2; one ranking or several o
 
 from pathlib import Path
 
-import numpy as np
-
-from aldsgd.support.statistics import mean_interval, paired_by_seed
 from experiments.report.captions import caption, words
-from experiments.report.cells import Cell, Table, Unit, largest
+from experiments.report.cells import Cell, Table, Unit
 from experiments.report.runs import REFERENCE, Experiment, Runs
 from experiments.running.script import script
 from experiments.shared.scales import SMALL, Entry, method
@@ -47,48 +44,24 @@ def configurations(preset: str, seed: int) -> list[Entry]:
     ]
 
 
-def lr_grid(runs: Runs) -> dict[str, dict[float, dict[int, float]]]:
-    """method -> learning rate -> seed -> the mean worker, of the runs of ``sensitivity`` over rates."""
-    leaders = runs.select(method="aldsgd")
-    maps = leaders.select(order="released", p1=0.0, p2=0.0), leaders.select(order="printed", c1=0.0, c2=0.0)
-    swept = {entry.run.key for own in maps for entry in own}
-    rates = Runs(entry for entry in runs if entry.run.key not in swept)
-    grid = {}
-    for variant in rates.variants:
-        own = rates.select(variant=variant)
-        grid[variant] = {rate: own.select(lr=rate).values("mean") for rate in own.field("lr")}
-    return grid
-
-
-def best_rate(rates: dict[float, dict[int, float]]) -> float:
-    """The rate with the largest mean over seeds; runs that diverged to nan count as zero."""
-    return largest({rate: np.mean(np.nan_to_num(list(values.values()))) for rate, values in rates.items()})
-
-
 def table(root: Path, name: str) -> Table:
     """Mean worker accuracy over learning rates; each method against D-PSGD, both at their own best rate."""
     runs = Experiment(root, name)
-    grid, unit = lr_grid(runs), Unit.of(runs)
-    best = {method: best_rate(rates) for method, rates in grid.items()}
-    every = sorted({rate for rates in grid.values() for rate in rates})
-
-    def gain(method: str) -> Cell:
-        if method == REFERENCE or REFERENCE not in grid:
-            return unit.gain(None)
-        return unit.gain(paired_by_seed(*(grid[label][best[label]] for label in (method, REFERENCE))))
-
+    leaders, unit = runs.select(method="aldsgd"), Unit.of(runs)
+    maps = leaders.select(order="released", p1=0.0, p2=0.0), leaders.select(order="printed", c1=0.0, c2=0.0)
+    swept = {label for own in maps for label in own.labels}
+    rates = Runs(entry for entry in runs if entry.label not in swept)
+    tried = {variant: rates.select(variant=variant) for variant in rates.variants}
+    best = {variant: own.best("mean") for variant, own in tried.items()}
     rows = [
         {
-            name: method,
-            "seeds": Cell(max(map(len, rates.values()))),
-            **{
-                f"lr {rate:g}": unit.show(mean_interval(list(rates[rate].values())) if rate in rates else None)
-                for rate in every
-            },
-            "own best lr": Cell(best[method], "{:g}".format),
-            "less D-PSGD's, each at its best": gain(method),
+            name: variant,
+            "seeds": Cell(max(map(len, own.by_label.values()))),
+            **{f"lr {rate:g}": unit.show(own.select(lr=rate).interval("mean")) for rate in sorted(rates.field("lr"))},
+            "own best lr": Cell(best[variant][0].run.config["lr"], "{:g}".format),
+            "less D-PSGD's, each at its best": unit.gain(best[variant].less(best.get(REFERENCE, Runs(())), "mean")),
         }
-        for method, rates in grid.items()
+        for variant, own in tried.items()
     ]
     note = (
         "Mean worker over the learning rate. The best rate is chosen on the same runs, which favours a method with a "

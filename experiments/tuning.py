@@ -11,8 +11,6 @@ them.
 
 from pathlib import Path
 
-import numpy as np
-
 from experiments.report.captions import caption, samples
 from experiments.report.cells import Cell, Table
 from experiments.report.runs import Experiment
@@ -33,15 +31,13 @@ def configurations(preset: str, seed: int) -> list[Entry]:
 def chosen(runs: Experiment) -> dict[tuple[str, str], str]:
     """(condition or data set, method) -> label of the run with the best mean worker; of a condition that was tried
     again at all epochs, of these runs alone."""
-    best: dict[tuple[str, str], tuple[float, str]] = {}
-    for label in runs.labels:
-        own = runs.of(label)
-        place = own[0].named or own[0].run.config["dataset"], own[0].variant
-        value = float(np.nan_to_num(own.interval("mean").mean))
-        if place not in best or value > best[place][0]:
-            best[place] = value, label
-    return {(place, variant): label for (place, variant), (_, label) in best.items()
-            if (place + LONGER, variant) not in best}  # fmt: skip
+    places = runs.by_name or {name: runs.select(dataset=name) for name in runs.field("dataset")}
+    return {
+        (place, variant): tried.select(variant=variant).best("mean")[0].label
+        for place, tried in places.items()
+        for variant in dict.fromkeys(entry.variant for entry in tried)
+        if not runs.under(place + LONGER).select(variant=variant)
+    }
 
 
 def table(root: Path, name: str) -> Table:
@@ -49,12 +45,9 @@ def table(root: Path, name: str) -> Table:
     runs = Experiment(root, name)
     best = set(chosen(runs).values())
     rows = [
-        {
-            name: label,
-            "mean worker": Cell(100 * runs.of(label).interval("mean").mean, "{:.2f}".format),
-            "chosen": "chosen" * (label in best),
-        }
-        for label in runs.labels
+        {name: label, "mean worker": Cell(100 * own.interval("mean").mean, "{:.2f}".format)}
+        | {"chosen": "chosen" * (label in best)}
+        for label, own in runs.by_label.items()
     ]
     held = "held-out" if runs.field("validation") != [None] else "test"
     return Table.of(caption(runs, f"Accuracy in percent on {held} {samples(runs)}."), rows)

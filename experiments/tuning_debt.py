@@ -35,7 +35,7 @@ WITHIN = 4
 def searched(runs: Runs, label: str, condition: str, within: float = math.inf) -> np.ndarray:
     """Accuracies (configurations, seeds) of a search, of the learning rates ``within`` so many times the best."""
     tried, column = runs.under(search_of(label, condition)), CONDITIONS[condition].tested
-    own = [tried.select(label=one) for one in tried.labels]
+    own = tried.by_label.values()
     found = np.nan_to_num([[value for _, value in sorted(each.values(column).items())] for each in own])
     rates = np.array([each[0].run.config["lr"] for each in own])
     apart = np.abs(np.log(rates / rates[found.mean(axis=1).argmax()]))
@@ -131,8 +131,7 @@ def counts(root: Path) -> Table:
 
 def in_short(root: Path) -> str:
     """How many published claims look like gains, by how much the baseline was tuned, as the README says it."""
-    runs, _ = looks(root, "referee")
-    found = every(runs, CLAIMS) if runs else {}
+    found = every(looks(root, "referee")[0], CLAIMS)
     if not found:
         return "not measured"
     return (
@@ -143,8 +142,7 @@ def in_short(root: Path) -> str:
 
 def on_themselves(root: Path) -> str:
     """How many baselines look like gains on themselves where they tried one configuration: "23 of 23"."""
-    runs, _ = looks(root, "referee")
-    found = itself(runs, CLAIMS) if runs else {}
+    found = itself(looks(root, "referee")[0], CLAIMS)
     return f"{reaching(found, 1)} of {len(found)}" if found else "not measured"
 
 

@@ -6,7 +6,7 @@ from functools import partial
 import numpy as np
 import pandas as pd
 
-from experiments.gossip_diloco import LINKS, by_model, losses
+from experiments.gossip_diloco import LINKS, losses
 from experiments.report.links import seconds_on
 from experiments.report.runs import Experiment
 from figures import style
@@ -21,7 +21,7 @@ SPENT: dict[str, Callable] = {
 
 @figure("gossip_diloco")
 def draw(runs: Experiment) -> Figure:
-    models = by_model(runs)
+    models = runs.by_name
     fig, panels = style.grid(len(models), len(SPENT), 0.8 + 2.2 * len(models), 2.0, sharex="col", sharey="row")
     for row, (model, own) in zip(panels, models.items(), strict=True):
         for axes, (shown, spent) in zip(row, SPENT.items(), strict=True):

@@ -14,7 +14,6 @@ class Measure:
     """One measured quantity: its difference to D-PSGD (or the core named) and to the released schedule.
 
     ``unit`` follows the numbers; ``shown`` replaces intervals where counting, not sampling, gives the answer.
-    ``all_reduce``: what all-reduce gains over the same reference; no bound, since leaders do more than average.
     ``gain``: where the difference is of gains, the one that must be a gain, since a smaller loss is none.
     ``experiment``: that of its runs, where it is not the claim's.
     """
@@ -27,7 +26,6 @@ class Measure:
     claimed: tuple[float, float] | None = None
     shown: str = ""
     counted: bool | None = None
-    all_reduce: Interval | None = None
     gain: Interval | None = None
     experiment: str = ""
 

@@ -34,7 +34,7 @@ def on(runs: Any) -> str:
     if not runs:
         return "nothing yet"
     share = "" if len(runs) == runs.listed else f" {len(runs)} of {runs.listed} runs are complete."
-    return f"preset {runs.preset}: {brief(runs.of(label) for label in runs.labels)}.{share}"
+    return f"preset {runs.preset}: {brief(runs.by_label.values())}.{share}"
 
 
 @cache

@@ -130,7 +130,7 @@ AT_RATES = tuple(map(in_mid, (
 
 def filled(caption: str, runs: Experiment, head: str, columns: Sequence[Column]) -> Table:
     """The table with a row for every label, which stands under ``head``."""
-    rows = [Row(runs, runs.of(label), Unit.of(runs)) for label in runs.labels]
+    rows = [Row(runs, own, Unit.of(runs)) for own in runs.by_label.values()]
     found: dict[str, Sequence[Cell | str]] = {head: runs.labels, "seeds": [Cell(len(row.own)) for row in rows]}
     for column in columns:
         cells = [column.cell(row) for row in rows]

@@ -46,5 +46,4 @@ def excerpt(entry: Excerpt, root: Path, source: Callable[[str], Table]) -> Table
             cells[column] = "-" if shown is None or str(shown) == "" else shown
             groups += [runs(name).of(label)] if label in runs(name).labels else []
         rows.append(cells)
-    groups = groups or [runs(name).of(label) for label in runs(name).labels]
-    return Table.of(f"{entry.told}. {brief(groups)}.", rows)
+    return Table.of(f"{entry.told}. {brief(groups or runs(name).by_label.values())}.", rows)

@@ -9,7 +9,7 @@ from aldsgd.support.statistics import LEVEL, Interval, mean_interval
 from experiments.report.captions import PRESETS, brief, span
 from experiments.report.cells import PERCENT, UNKNOWN, Cell, Table
 from experiments.report.primary_comparisons import points
-from experiments.report.runs import Experiment, Runs, Unmeasured
+from experiments.report.runs import Experiment, Runs
 from experiments.shared.claimed import (
     AGAIN,
     BESIDE,
@@ -93,11 +93,11 @@ OVER = (
 )
 
 
-def caption(runs: Experiment | Unmeasured, published: bool) -> str:
+def caption(runs: Experiment, published: bool) -> str:
     """How the claims were judged, and on what."""
-    groups = [runs.under(name).select(label=label) for name in CONDITIONS for label in runs.under(name).labels]
+    groups = [own for name in CONDITIONS for own in runs.under(name).by_label.values()]
     on = f"{brief(groups)}. {PRESETS.get(runs.preset, '')}" if groups else "Nothing has been measured yet."
-    tried = [len(runs.under(name).labels) for name in {entry.named for entry in runs} if ", search of " in (name or "")]
+    tried = [len(own.labels) for name, own in runs.by_name.items() if ", search of " in name]
     return (
         f"{'Published gains' if published else 'Gains of your method'}, each method and baseline at the best of as "
         f"many configurations ({span(tried or [BUDGET])}, on held-out images). {on} "
@@ -188,7 +188,7 @@ def beside(root: Path) -> Table:
 
     def reached(label: str, condition: str) -> Cell:
         rare = f"{label} every 16 steps"
-        own = runs.under(condition).select(label=f"{rare if rare in BESIDE[condition] else label}, {condition}")
+        own = runs.under(condition).of(f"{rare if rare in BESIDE[condition] else label}, {condition}")
         return PERCENT.show(own.interval(CONDITIONS[condition].tested), "-")
 
     claims = [one.claim for one, _ in settled(root) if one.word == CONFIRMED]

@@ -1,12 +1,14 @@
 """The modelled time of a recorded run on another link; nothing is trained again for it."""
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable
 
 import numpy as np
+from numpy.typing import ArrayLike
 
 from aldsgd.graphs.links import COUNTED, Link
 from aldsgd.records.runs import Run
 from aldsgd.support.errors import ConfigError
+from experiments.report.runs import Runs
 
 #: Gigabits per second, and seconds per message.
 BANDWIDTHS = (1, 10, 100)
@@ -58,24 +60,29 @@ def first_reached(run: Run, target: float) -> int | None:
     return int(reached.idxmax()) if reached.any() else None
 
 
-def at_equal_bytes(ours: Mapping[int, Run], theirs: Mapping[int, Run]) -> tuple[dict[int, float], dict[int, float]]:
-    """seed -> the mean worker's metric of either run of that seed, when both have sent what the one that sends less had
-    sent by the last test of its curve."""
+def where_first_ends(
+    ours: Runs, theirs: Runs, curve: Callable[[Run], tuple[ArrayLike, ArrayLike]]
+) -> tuple[dict[int, float], dict[int, float]]:
+    """seed -> what either run of that seed has reached when the one that spends less ends, on the line between two
+    tests; NaN before the first. curve: what a run has spent by each test, and what it has reached there."""
     found: tuple[dict[int, float], dict[int, float]] = {}, {}
-    for seed in set(ours) & set(theirs):
-        pair = ours[seed], theirs[seed]
-        spent = min(run.curve["logical_bytes"].iloc[-1] for run in pair)
-        for values, run in zip(found, pair, strict=True):
-            values[seed] = mean_at(run, run.network["logical_bytes"].to_numpy(), spent, np.nan)
+    for seed in ours.by_seed.keys() & theirs.by_seed.keys():
+        pair = [np.asarray(curve(runs.by_seed[seed]), dtype=float) for runs in (ours, theirs)]
+        end = min(spent[-1] for spent, _ in pair)
+        for values, (spent, reached) in zip(found, pair, strict=True):
+            values[seed] = float(np.interp(end, spent, reached, left=np.nan))
     return found
 
 
-def mean_at(run: Run, spent: Sequence[float] | np.ndarray, at: float, beyond: float | None = None) -> float:
+def over_bytes(run: Run) -> tuple[ArrayLike, ArrayLike]:
+    """The curve of the mean worker's metric over the bytes that were sent."""
+    return run.curve["logical_bytes"], run.curve[f"mean_{run.metrics[0]}"]
+
+
+def mean_at(run: Run, spent: np.ndarray, at: float) -> float:
     """The mean worker's metric when so much is spent, on the line between two tests of its curve.
 
-    spent: by each tested epoch, ascending. NaN before the first; ``beyond`` the last, None for the curve's end.
+    spent: by each tested epoch, ascending. NaN before the first; beyond the last, the curve's end.
     """
     values = run.curve[f"mean_{run.metrics[0]}"].to_numpy(dtype=float)
-    spent = spent[: len(values)]
-    end = values[-1] if beyond is None else beyond
-    return float(end if at > spent[-1] else np.interp(at, spent, values, left=np.nan))
+    return float(np.interp(at, spent[: len(values)], values, left=np.nan))

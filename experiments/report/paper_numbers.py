@@ -55,15 +55,8 @@ def is_number(text: str) -> bool:
 
 def ours(root: Path, method: str, graph: str, network: str) -> Runs:
     """Our runs of a method on a graph, with the network if there are any, else with another."""
-    found = Runs(())
-    for name in OURS:
-        alike: Runs = experiment(root, name)
-        alike = alike.select(variant=method, graph=graph) if alike else found
-        same = alike.select(model=network)
-        if same:
-            return same.select(label=same[0].label)
-        found = found or alike
-    return found.select(label=found[0].label) if found else found
+    found = [experiment(root, name).select(variant=method, graph=graph) for name in OURS]
+    return next(filter(None, [*(runs.select(model=network) for runs in found), *found]), Runs(())).first
 
 
 #: Further tables by name.

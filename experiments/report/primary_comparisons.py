@@ -22,8 +22,8 @@ from aldsgd.support.statistics import (
     verdict,
 )
 from experiments.report.cells import Cell, Estimate, Table, plus_minus, scaled
-from experiments.report.links import at_equal_bytes
-from experiments.report.runs import Experiment, Runs, Unmeasured, experiment
+from experiments.report.links import over_bytes, where_first_ends
+from experiments.report.runs import Experiment, Runs, experiment
 from experiments.shared.rates import OWN_RATES, SHARED
 from experiments.shared.scales import TWICE
 
@@ -36,11 +36,26 @@ Pair = tuple[Mapping[int, float], Mapping[int, float]]
 Source = Mapping[str, Runs]
 
 
+class Ends(NamedTuple):
+    """A column at the end of the runs of two methods of an experiment, at own rates or another choice of them."""
+
+    experiment: str
+    ours: str
+    theirs: str
+    column: str
+    rates: str = OWN_RATES
+
+    def __call__(self, source: Source) -> Pair:
+        runs = source[self.experiment].under(self.rates)
+        ours, theirs = (runs.select(variant=variant).values(self.column) for variant in (self.ours, self.theirs))
+        return ours, theirs
+
+
 @dataclass(frozen=True)
 class Primary:
-    """One comparison: which claim it tests, its words, the experiments it needs, what is compared, and all-reduce.
+    """One comparison: which claim it tests, its words, and what is compared.
 
-    claimed: the smallest gain claimed, a fraction. all_reduce: as ``pair``, None where it was not run beside it.
+    claimed: the smallest gain claimed, a fraction.
     one_rate: the same pair with all at D-PSGD's rate, where a verdict hangs on rates that one seed chose.
     of_gains: ours and theirs are gains themselves, so that ours must be one for the word better.
     """
@@ -48,20 +63,18 @@ class Primary:
     name: str
     claim: str
     text: str
-    experiments: tuple[str, ...]
     pair: Callable[[Source], Pair]
-    all_reduce: Callable[[Source], Pair] | None = None
     claimed: float | None = None
     of_gains: bool = False
-    one_rate: Callable[[Source], Pair] | None = None
+    one_rate: Ends | None = None
 
     def difference(self, source: Source) -> Interval | None:
         """Ours less theirs; None where no seed is shared."""
         return paired_by_seed(*self.pair(source))
 
     def beside(self, source: Source) -> Interval | None:
-        """What all-reduce gains over the same reference."""
-        return paired_by_seed(*self.all_reduce(source)) if self.all_reduce else None
+        """What all-reduce gains over the same reference, where ends are compared."""
+        return paired_by_seed(*self.pair._replace(ours="all-reduce")(source)) if isinstance(self.pair, Ends) else None
 
     def at_one_rate(self, source: Source) -> Interval | None:
         """The difference with all at D-PSGD's rate."""
@@ -70,16 +83,6 @@ class Primary:
     def gain(self, source: Source) -> Interval | None:
         """Ours, where it is a gain itself."""
         return over_seeds(self.pair(source)[0]) if self.of_gains else None
-
-
-def last(name: str, ours: str, theirs: str, column: str, rates: str = OWN_RATES) -> Callable[[Source], Pair]:
-    """A column at the end of the runs at own rates, or another choice of them, of two methods."""
-
-    def pair(source: Source) -> Pair:
-        runs = source[name].under(rates)
-        return runs.select(variant=ours).values(column), runs.select(variant=theirs).values(column)
-
-    return pair
 
 
 def sparse_less_dense(source: Source) -> Pair:
@@ -93,11 +96,11 @@ def gain_of_leaders(sparsity: Runs, level: str) -> dict[int, float]:
     return cell.select(family=ONE).minus(cell.select(family="D-PSGD"), "worst")
 
 
-def leaders_and_cheap_gossip(source: Source) -> Pair:
-    """The mean worker at equal bytes: AL-DSGD with three graphs, and MATCHA, which sends half, at twice the epochs."""
-    runs = source["communication"]
-    ours, theirs = runs.under(OWN_RATES).select(variant=THREE), runs.under(TWICE).select(variant="MATCHA")
-    return at_equal_bytes(ours.by_seed, theirs.by_seed)
+def beside_cheap_gossip(runs: Runs, ours: str) -> Pair:
+    """The mean worker at equal bytes, in ``communication``: a method, and MATCHA, which sends half, at twice the
+    epochs."""
+    cheap = runs.under(TWICE).select(variant="MATCHA")
+    return where_first_ends(runs.under(OWN_RATES).select(variant=ours), cheap, over_bytes)
 
 
 def with_last_tests(source: Source) -> Source:
@@ -110,36 +113,31 @@ def with_last_tests(source: Source) -> Source:
 
 
 PRIMARY = (
-    Primary("P1", "C1", "averaged model, AL-DSGD with three graphs minus D-PSGD", ("final_accuracy",),
-            last("final_accuracy", THREE, "D-PSGD", "averaged"),
-            last("final_accuracy", "all-reduce", "D-PSGD", "averaged"), 0.021),
-    Primary("P2", "C2", "worst worker, AL-DSGD with three graphs minus D-PSGD", ("final_accuracy",),
-            last("final_accuracy", THREE, "D-PSGD", "worst"),
-            last("final_accuracy", "all-reduce", "D-PSGD", "worst"), 0.055),
-    Primary("P3", "C8", "worst worker, AL-DSGD on D-PSGD minus D-PSGD", ("final_accuracy",),
-            last("final_accuracy", "AL-DSGD on D-PSGD", "D-PSGD", "worst"),
-            last("final_accuracy", "all-reduce", "D-PSGD", "worst")),
-    Primary("P4", "C8", "worst worker, AL-DSGD on MATCHA minus MATCHA", ("final_accuracy",),
-            last("final_accuracy", "AL-DSGD on MATCHA", "MATCHA", "worst"),
-            last("final_accuracy", "all-reduce", "MATCHA", "worst")),
+    Primary("P1", "C1", "averaged model, AL-DSGD with three graphs minus D-PSGD",
+            Ends("final_accuracy", THREE, "D-PSGD", "averaged"), 0.021),
+    Primary("P2", "C2", "worst worker, AL-DSGD with three graphs minus D-PSGD",
+            Ends("final_accuracy", THREE, "D-PSGD", "worst"), 0.055),
+    Primary("P3", "C8", "worst worker, AL-DSGD on D-PSGD minus D-PSGD", Ends("final_accuracy", ONE, "D-PSGD", "worst")),
+    Primary("P4", "C8", "worst worker, AL-DSGD on MATCHA minus MATCHA",
+            Ends("final_accuracy", ON_MATCHA, "MATCHA", "worst")),
     Primary("P5", "C3", "worst worker, what leaders add to the same three graphs: at 38.5 % minus at 100 % (cnn)",
-            ("sparsity",), sparse_less_dense, of_gains=True),
+            sparse_less_dense, of_gains=True),
     Primary("P6", "C6", "mean worker at equal bytes, before the last test: AL-DSGD with three graphs minus MATCHA at "
-            "twice the epochs", ("communication",), leaders_and_cheap_gossip),
+            "twice the epochs", lambda source: beside_cheap_gossip(source["communication"], THREE)),
     Primary("P7", "C7", "mean worker over the tested epochs, AL-DSGD with three graphs minus D-PSGD",
-            ("convergence", "final_accuracy"), last("convergence", THREE, "D-PSGD", "area"),
-            last("convergence", "all-reduce", "D-PSGD", "area"),
-            one_rate=last("final_accuracy", THREE, "D-PSGD", "area", SHARED)),
+            Ends("convergence", THREE, "D-PSGD", "area"),
+            one_rate=Ends("final_accuracy", THREE, "D-PSGD", "area", SHARED)),
     Primary("P8", "C2", "worst worker with Nesterov momentum and a cosine, AL-DSGD with three graphs minus D-PSGD",
-            ("momentum",), last("momentum", THREE, "D-PSGD", "worst"),
-            last("momentum", "all-reduce", "D-PSGD", "worst")),
+            Ends("momentum", THREE, "D-PSGD", "worst")),
 )  # fmt: skip
+#: Experiments that these need: those that were first made at the rates of half the epochs, and the others.
+FIRST_AT_HALF, ONCE = ("final_accuracy", "convergence", "sparsity"), ("communication", "momentum")
 
 
 def needed(root: Path) -> Source:
     """The experiments that the comparisons need; those of another preset than mid count as not run."""
-    found = {name: experiment(root, name) for name in sorted({n for one in PRIMARY for n in one.experiments})}
-    return {name: runs if runs.preset == "mid" else Unmeasured(name) for name, runs in found.items()}
+    found = {name: experiment(root, name) for name in (*FIRST_AT_HALF, *ONCE)}
+    return {name: runs if runs.preset == "mid" else Runs(()) for name, runs in found.items()}
 
 
 def word(
@@ -217,8 +215,7 @@ def primary(root: Path) -> Table:
 def then_and_now(root: Path) -> Table:
     """The comparisons that were first made at the rates of half the epochs, so and as they stand now."""
     first, now = Experiment(root, "half_rates"), needed(root)
-    replaced = dict.fromkeys(("final_accuracy", "convergence", "sparsity"), first)
-    then, told = decisions({**now, **replaced}), decisions(now)
+    then, told = decisions({**now, **dict.fromkeys(FIRST_AT_HALF, first)}), decisions(now)
     rows = [
         {
             "comparison": f"{one.name}: {one.text}",
@@ -228,7 +225,7 @@ def then_and_now(root: Path) -> Table:
             "verdict": told[one].word,
         }
         for one in PRIMARY
-        if replaced.keys() & set(one.experiments)
+        if one.name not in ("P6", "P8")  # of the experiments that were made once
     ]
     caption = (
         "The primary comparisons as they were first made, each method at its best rate of half the epochs, and as they "

@@ -94,9 +94,30 @@ class Runs(Sequence):
     def configs(self) -> Iterator[dict]:
         return (entry.run.config for entry in self)
 
+    @cached_property
+    def by_label(self) -> dict[str, "Runs"]:
+        """Label -> its runs, one for each seed."""
+        grouped: dict[str, list[Entry]] = {}
+        for entry in self:
+            grouped.setdefault(entry.label, []).append(entry)
+        return {label: Runs(entries) for label, entries in grouped.items()}
+
     @property
     def labels(self) -> list[str]:
-        return list(dict.fromkeys(entry.label for entry in self))
+        return list(self.by_label)
+
+    def of(self, label: str) -> "Runs":
+        return self.by_label.get(label, Runs(()))
+
+    @property
+    def first(self) -> "Runs":
+        """Those of the first label."""
+        return self.of(self[0].label) if self else self
+
+    @property
+    def by_name(self) -> dict[str, "Runs"]:
+        """Name of a condition -> the runs made under it."""
+        return {name: self.under(name) for name in dict.fromkeys(entry.named for entry in self) if name}
 
     @property
     def variants(self) -> list[str]:
@@ -167,12 +188,16 @@ class Runs(Sequence):
     @remembered
     def values(self, column: str) -> dict[int, float]:
         """seed -> one of ``VALUES``, of the first label among these runs."""
-        return by_seed((entry.seed, VALUES[column](entry.run)) for entry in self if entry.label == self[0].label)
+        return by_seed((entry.seed, VALUES[column](entry.run)) for entry in self.first)
 
     @remembered
     def interval(self, column: str) -> Interval | None:
         """Interval of the mean over seeds; None where there is no run."""
         return mean_interval(list(self.values(column).values())) if self else None
+
+    def best(self, column: str) -> "Runs":
+        """Those of the label with the largest mean, the first of equal ones; a run that diverged to nan counts as 0."""
+        return max(self.by_label.values(), key=lambda own: np.nan_to_num([*own.values(column).values()]).mean())
 
     def minus(self, other: "Runs", column: str) -> dict[int, float]:
         """seed -> one of ``VALUES`` less that of other runs, for the seeds that both have."""
@@ -221,35 +246,24 @@ class Experiment(Runs):
         """The name of a condition in the listing, None where it has none."""
         return next((e.named for e in self if e.condition == condition), None)
 
-    def of(self, label: str) -> Runs:
-        return self._by_label.get(label, Runs(()))
-
-    @cached_property
-    def _by_label(self) -> dict[str, Runs]:
-        grouped: dict[str, list[Entry]] = {}
-        for entry in self:
-            grouped.setdefault(entry.label, []).append(entry)
-        return {label: Runs(entries) for label, entries in grouped.items()}
-
     def counterpart(self, label: str, variant: str, **fields: Any) -> Runs:
         """The runs of another method under the condition of ``label``, on as many graphs where there are such runs."""
         own = self.of(label)[0]
         found = self.select(family=variant, condition=own.condition, **fields)
-        found = found.select(graphs=own.run.config.get("graphs")) or found
-        return self.of(found[0].label) if found else Runs(())
+        return (found.select(graphs=own.run.config.get("graphs")) or found).first
 
 
-class Unmeasured(Runs):
+class Unmeasured(Experiment):
     """What stands for an experiment of which no run is complete."""
 
     preset, listed = None, 0
 
     def __init__(self, name: str):
-        super().__init__(())
+        Runs.__init__(self, ())
         self.name = name
 
 
-def experiment(root: Path, name: str) -> Experiment | Unmeasured:
+def experiment(root: Path, name: str) -> Experiment:
     """The experiment, or what stands for one that was not run. Raises ConfigError where its list is damaged."""
     try:
         return Experiment(root, name)

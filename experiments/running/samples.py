@@ -25,42 +25,23 @@ SEEDS = re.compile(rb"seed\w*\(")
 
 def samples_of(config: RunConfig, execution: Execution) -> Data:
     """The data of a run, without the wrong labels of noisy workers."""
-    return chosen(execution.data, execution.download, *samples_key(config))
+    return chosen(*samples_key(config, execution))
 
 
-def samples_key(config: RunConfig) -> tuple:
-    """What, of a run, fixes its samples."""
+def samples_key(config: RunConfig, execution: Execution) -> tuple:
+    """What, of a run, fixes its samples: the arguments of ``chosen``."""
     limits = config.train_images, config.test_images
+    read = config.task, config.image_size, config.asked, config.data_content
     drawn = config.seed if config.resample and any(limits) else None
-    return (
-        config.dataset,
-        config.data_content,
-        config.task,
-        config.image_size,
-        config.asked,
-        config.validation,
-        *limits,
-        drawn,
-    )
+    return (config.dataset, execution.data, execution.download, *read), config.validation, (*limits, drawn)
 
 
 @lru_cache(maxsize=2)
-def chosen(
-    root: str | None,
-    download: bool,
-    name: str,
-    files: str | None,
-    task: str | None,
-    side: int | None,
-    asked: Asked,
-    validation: int | None,
-    train: int | None,
-    test: int | None,
-    seed: int | None,
-) -> Data:
-    """The samples of a run, chosen once for all runs that have the same."""
-    data = dataset(name, root, download, task, side, asked, files)
-    return (data if validation is None else data.held_out(validation)).subset(train, test, seed)
+def chosen(whole: tuple, validation: int | None, subset: tuple) -> Data:
+    """The samples of a run, chosen once for all runs that have the same; whole, subset: the arguments of ``dataset``
+    and of ``Data.subset``."""
+    data = dataset(*whole)
+    return (data if validation is None else data.held_out(validation)).subset(*subset)
 
 
 @lru_cache(maxsize=2)
@@ -93,7 +74,7 @@ def content(config: RunConfig, execution: Execution) -> str | None:
     shards = config.workers, config.split, config.dirichlet_alpha, config.min_shard, config.seed, config.shards_seed
     noise = *shards, config.noisy_workers, config.label_noise
     flipped = *shards, config.names, config.fault == "flipped" and config.faulty
-    place = (execution.data, *samples_key(config), all(noise[-2:]) and noise, flipped[-1] and flipped)
+    place = (samples_key(config, execution), all(noise[-2:]) and noise, flipped[-1] and flipped)
     if place not in _CONTENTS:
         try:
             data = config.taught(samples_of(config, replace(execution, download=False)))

@@ -87,7 +87,7 @@ BESIDE: dict[str, list[str]] = _found["beside"]
 UNREAD: dict[str, str] = _found["unread"]
 
 
-def looks(root: Path, name: str) -> tuple[Experiment | Unmeasured, Experiment | Unmeasured]:
+def looks(root: Path, name: str) -> tuple[Experiment, Experiment]:
     """The runs that judge claims, and those that try again on CIFAR-10 what they confirmed."""
     script, _, preset = name.partition(".")
     larger = experiment(root, f"{script}.mid") if preset in ("", "cpu", "mid") else Unmeasured(name)

@@ -73,19 +73,14 @@ def longer(config: RunConfig, epochs: int) -> RunConfig:
     return config.but(epochs=epochs, eval_every=epochs)
 
 
-def first(runs: Runs) -> Runs:
-    """Those of the first label."""
-    return runs.select(label=runs[0].label) if runs else runs
-
-
 def plain(row: columns.Row) -> Runs:
     """D-PSGD under the same condition."""
-    return first(row.here.select(method="dpsgd"))
+    return row.here.select(method="dpsgd").first
 
 
 def core(row: columns.Row) -> Runs:
     """What AL-DSGD wraps, under the same condition."""
-    return first(row.here.select(method=row.config["core"])) if row.config["method"] == "aldsgd" else Runs(())
+    return row.here.select(method=row.config["core"]).first if row.config["method"] == "aldsgd" else Runs(())
 
 
 #: Of every comparison.

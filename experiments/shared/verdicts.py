@@ -7,21 +7,11 @@ from typing import Any, NamedTuple
 import numpy as np
 
 from aldsgd.support.statistics import Interval, corrected, mean_interval, paired_by_seed, position
-from experiments.report.cells import UNKNOWN, largest
+from experiments.report.cells import UNKNOWN
 from experiments.report.comparison import Selection, common_end, values_at
 from experiments.report.primary_comparisons import NO_DIFFERENCE
 from experiments.report.runs import Runs
-from experiments.shared.claimed import (
-    AGAIN,
-    CONDITIONS,
-    MARGIN,
-    SEARCH,
-    SEARCHES,
-    SEEDS,
-    UNREAD,
-    Claim,
-    search_of,
-)
+from experiments.shared.claimed import AGAIN, CONDITIONS, MARGIN, SEARCH, SEARCHES, SEEDS, UNREAD, Claim, search_of
 
 CONFIRMED, REFUTED = "confirmed", "worse here"
 TOO_SMALL, ANOTHER = "not testable at this scale", "made for another condition"
@@ -40,17 +30,14 @@ class Decision(NamedTuple):
 
 
 def best(runs: Runs, label: str, condition: str) -> str:
-    """The run label of the configuration that a search chose: the largest mean over its seeds; nan counts as 0."""
-    tried, column = runs.under(search_of(label, condition)), CONDITIONS[condition].tested
-    means = {one: np.nan_to_num(list(tried.select(label=one).values(column).values())).mean() for one in tried.labels}
-    return largest(means)
+    """The run label of the configuration that a search chose."""
+    return runs.under(search_of(label, condition)).best(CONDITIONS[condition].tested)[0].label
 
 
 def pair(runs: Runs, claim: Claim) -> tuple[Runs, Runs]:
     """The judged runs of a claim's method and baseline."""
-    ours, theirs = (runs.under(claim.condition).select(label=f"{label}, {claim.condition}")
-                    for label in (claim.method, claim.baseline))  # fmt: skip
-    return ours, theirs
+    here = runs.under(claim.condition)
+    return here.of(f"{claim.method}, {claim.condition}"), here.of(f"{claim.baseline}, {claim.condition}")
 
 
 def difference(runs: Runs, claim: Claim, axis: str = "epochs", share: float = 1.0) -> Interval | None:
@@ -129,7 +116,7 @@ def configuration(runs: Runs, label: str, condition: str) -> str:
     if not tried:
         return ""
     chosen = best(runs, label, condition)
-    config = tried.select(label=chosen)[0].run.config
+    config = tried.of(chosen)[0].run.config
     words = chosen.removeprefix(f"{search}, ")  # "lr 0.1, k 4", also of a method whose search this process did not make
     names = [part.partition(" ")[0] for part in words.split(", ")]
     edges = [name for name in names if name in config and at_edge(config[name], tried.field(name))]
@@ -150,5 +137,5 @@ def notes(claim: Claim) -> list[str]:
 
 def main_parameter(runs: Runs, label: str, condition: str) -> dict[str, Any]:
     """Name and value, as a search chose it; {} for a method that has none."""
-    config = runs.select(label=best(runs, label, condition))[0].run.config
+    config = runs.of(best(runs, label, condition))[0].run.config
     return {name: config[name] for name in SEARCH.get(label, ())}

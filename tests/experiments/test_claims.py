@@ -69,12 +69,9 @@ def test_what_a_verdict_needs(interval, preset, word):
     assert judge(Measure("", interval, None), interval, preset) == word
 
 
-def test_what_all_reduce_gains_bounds_no_claim():
-    """It is shown beside a claim, and changes no word."""
-    for most in (Interval(0.034, 0.005, 5), Interval(0.05, 0.01, 5), Interval(0.034, 0.005, 4), None):
-        for real, word in ((OPEN, "no difference found"), (UP, "better"), (DOWN, "worse")):
-            measure = Measure("", real, None, claimed=(5.5, 5.8), all_reduce=most)
-            assert judge(measure, real, "mid") == f"at mid scale: {word}"
+def test_the_points_that_are_claimed_change_no_word():
+    for real, word in ((OPEN, "no difference found"), (UP, "better"), (DOWN, "worse")):
+        assert judge(Measure("", real, None, claimed=(5.5, 5.8)), real, "mid") == f"at mid scale: {word}"
 
 
 def test_what_is_counted_confirms_or_refutes_at_any_scale():
