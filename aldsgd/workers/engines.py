@@ -21,9 +21,8 @@ from torch.func import functional_call, grad_and_value, vmap
 
 from aldsgd.data.tasks import Loss
 from aldsgd.support.errors import ConfigError, checked_choice
-from aldsgd.workers.channels_last import ChannelsLast
 from aldsgd.workers.flat_models import tested, trainable
-from aldsgd.workers.stacked import Stack, hooked, obstacle
+from aldsgd.workers.stacked import ChannelsLast, Stack, hooked, obstacle
 
 # Layers whose stacked form under vmap measures faster than a loop over workers on CPUs, and which draw nothing at
 # random and keep no statistics. Convolutions are slower there.

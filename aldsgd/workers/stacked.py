@@ -1,9 +1,9 @@
 """Worker-stacked layers: the n models of a process as one network, so that a layer of all workers is one kernel.
 
-Activations are (n, channels, samples, height, width), worker first and samples inside channels. Then a 1x1 convolution
-and a linear layer are one batched matrix product, BatchNorm is one over n x channels contiguous rows, and any other
-convolution is one with n groups. Weights are views of the flat (n, P) parameters; BatchNorm's statistics lie stacked,
-and the buffers of each worker's own module become views of them, so that the modules stay what they are.
+With the workers' channels side by side, a layer of all workers is the plain one on n times the channels, and with n
+times the groups (``Layer.wide``). A layout of the activations says where it has something faster. Weights are views of
+the flat (n, P) parameters; BatchNorm's statistics lie stacked, and the buffers of each worker's own module become views
+of them, so that the modules stay what they are.
 """
 
 import copy
@@ -21,6 +21,7 @@ from aldsgd.workers.models import BasicBlock, Bottleneck, WideBlock
 ELEMENTWISE = (nn.ReLU, nn.Tanh, nn.Sigmoid, nn.GELU, nn.SiLU, nn.ELU, nn.LeakyReLU, nn.Softplus, nn.Identity)
 POOLS = (nn.MaxPool2d, nn.AvgPool2d, nn.AdaptiveAvgPool2d)
 NORMS = (nn.BatchNorm1d, nn.BatchNorm2d)
+LAYERS = (nn.Linear, nn.Conv2d, nn.GroupNorm, nn.Flatten, *NORMS, *POOLS)
 #: Containers whose ``forward`` only chains their children and combines the outputs element by element. A class of
 #: one's own joins them with a class attribute ``elementwise = True``.
 CONTAINERS = (nn.Sequential, Bottleneck, WideBlock, BasicBlock)
@@ -42,7 +43,7 @@ def obstacle(model: nn.Module) -> str | None:
         elif kind is nn.Flatten:
             if (module.start_dim, module.end_dim) != (1, -1):
                 return f"a {name} of some dimensions only"
-        elif kind not in (nn.Linear, nn.GroupNorm, *ELEMENTWISE, *POOLS):
+        elif kind not in (*LAYERS, *ELEMENTWISE):
             return f"a {name}"
         if hooked(module):
             return f"a {name} with hooks"
@@ -54,18 +55,20 @@ def obstacle(model: nn.Module) -> str | None:
 def hooked(module: nn.Module) -> bool:
     """Whether more than its class's ``forward`` runs when the module is called, or differentiated."""
     hooks = (module._forward_hooks, module._forward_pre_hooks, module._backward_hooks, module._backward_pre_hooks)
-    return any(hooks) or "forward" in vars(module) or any(map(_changed, module._parameters.values()))
-
-
-def _changed(parameter: nn.Parameter | None) -> bool:
-    """Whether a hook sees the parameter's gradient, and may change it."""
-    return parameter is not None and bool(parameter._backward_hooks or parameter._post_accumulate_grad_hooks)
+    on_gradients = (p._backward_hooks or p._post_accumulate_grad_hooks for p in module.parameters(recurse=False))
+    return any(hooks) or any(on_gradients) or "forward" in vars(module)
 
 
 class Stack:
     """The models of ``modules`` (no ``obstacle``) as one network, called with the parameters (n, P) of all.
 
-    The modules' BatchNorm buffers become views of stacked ones, with the values they had.
+    Activations are (n, channels, samples, height, width), worker first and samples inside channels. Then a 1x1
+    convolution and a linear layer are one batched matrix product, and BatchNorm is one over n x channels contiguous
+    rows. The modules' BatchNorm buffers become views of stacked ones, with the values they had.
+
+    Attributes:
+        weights: (n, ...) of each parameter, during a call. places: ``id`` of a parameter of the first module -> where
+        it stands there. normalised: ``num_batches_tracked`` (n,) of each BatchNorm that has seen this training batch.
     """
 
     def __init__(self, modules: Sequence[nn.Module]):
@@ -73,10 +76,20 @@ class Stack:
         self.n = len(modules)
         self.shapes, self.sizes = [p.shape for p in own], [p.numel() for p in own]
         self.weights: list[Tensor] = []
-        self._normalised: list[Tensor] = []
-        self._places = {id(p): place for place, p in enumerate(own)}
-        self._known: dict[int, nn.Module] = {}
-        self.network = self._build(modules)
+        self.normalised: list[Tensor] = []
+        self.places = {id(p): place for place, p in enumerate(own)}
+        self.network = self._build(modules, {})
+
+    def _build(self, modules: Sequence[nn.Module], known: dict[int, nn.Module]) -> nn.Module:
+        """The stacked form of modules that stand at one place of each model, and may be ``known`` from another."""
+        first = modules[0]
+        if id(first) in known:
+            return known[id(first)]
+        if isinstance(first, LAYERS):
+            return known.setdefault(id(first), Layer(self, modules))
+        whole = copy.copy(first)
+        whole._modules = {name: self._build([m._modules[name] for m in modules], known) for name in first._modules}
+        return whole
 
     def __call__(self, parameters: Tensor, inputs: Tensor) -> Tensor:
         """Outputs (n, b, ...) on ``inputs`` (n, b, ...), in the mode (training or not) of the first module."""
@@ -85,158 +98,97 @@ class Stack:
         try:
             return self.run(inputs)
         finally:
+            # One kernel for all layers; a layer that stands at two places counts twice.
+            if uses := Counter(self.normalised):
+                torch._foreach_add_([*uses], [*uses.values()])
+            self.normalised.clear()
             self.weights.clear()
-            self._count()
 
     def run(self, inputs: Tensor) -> Tensor:
         """The same with the weights in place."""
         return self.network(inputs.transpose(1, 2)).transpose(1, 2)
 
-    def layers(self) -> Sequence[tuple]:
-        """(classes of modules, what makes their stacked form of this and the modules)."""
-        return (
-            (nn.Linear, Linear), (nn.Conv2d, Conv2d), (NORMS, BatchNorm), (nn.GroupNorm, GroupNorm), (POOLS, Pool),
-            (nn.Flatten, lambda *_: Flatten()),
-        )  # fmt: skip
+    def through(self, layer: "Layer", x: Tensor) -> Tensor:
+        """The activations after a layer."""
+        first, (weight, bias) = layer.first, layer.own()
+        if isinstance(first, nn.Linear):  # on the last dimension of a worker's own layout
+            x = x.transpose(1, 2)
+            rows, weight = x.reshape(self.n, -1, x.shape[-1]), weight.transpose(1, 2)
+            rows = torch.bmm(rows, weight) if bias is None else torch.baddbmm(bias[:, None], rows, weight)
+            return rows.view(*x.shape[:-1], -1).transpose(1, 2)
+        if isinstance(first, nn.Flatten):  # features in the order of a worker's own layout
+            return x.transpose(1, 2).flatten(2).transpose(1, 2)
+        if isinstance(first, POOLS):
+            return first(x.flatten(0, 1)).unflatten(0, x.shape[:2])
+        if isinstance(first, NORMS):
+            return layer.wide(x.reshape(1, x.shape[0] * x.shape[1], -1)).view(x.shape)
+        pointwise = isinstance(first, nn.Conv2d) and first.kernel_size == (1, 1) and first.groups == 1
+        if pointwise and first.padding in ((0, 0), "valid", "same"):  # a product over the channels at every pixel
+            x = x[..., :: first.stride[0], :: first.stride[1]]
+            columns, weight = x.reshape(*x.shape[:2], -1), weight.flatten(2)
+            out = torch.bmm(weight, columns) if bias is None else torch.baddbmm(bias[:, :, None], weight, columns)
+            return out.view(self.n, -1, *x.shape[2:])
+        side_by_side = x.movedim(2, 0).flatten(1, 2)
+        return layer.wide(side_by_side).unflatten(1, (self.n, -1)).movedim(0, 2).contiguous()
 
-    def passed(self, counter: Tensor) -> None:
-        """Note that a BatchNorm with this ``num_batches_tracked`` (n,) has seen a training batch."""
-        self._normalised.append(counter)
 
-    def _count(self) -> None:
-        # One kernel for all layers; a layer that stands at two places counts twice.
-        uses = Counter(map(id, self._normalised))
-        counters = list({id(counter): counter for counter in self._normalised}.values())
-        if counters:
-            torch._foreach_add_(counters, [uses[id(counter)] for counter in counters])
-        self._normalised.clear()
+class ChannelsLast(Stack):
+    """The layout that is fastest for convolutions on a CPU: activations are (samples, n x channels, height, width),
+    with the channels last in memory."""
 
-    def weight(self, parameter: nn.Parameter | None) -> int | None:
-        """Where the stacked form of the first module's ``parameter`` stands in ``weights``."""
-        return None if parameter is None else self._places[id(parameter)]
+    def run(self, inputs: Tensor) -> Tensor:
+        side_by_side = inputs.transpose(0, 1).flatten(1, 2).contiguous(memory_format=torch.channels_last)
+        return self.network(side_by_side).unflatten(1, (self.n, -1)).transpose(0, 1)
 
-    def _build(self, modules: Sequence[nn.Module]) -> nn.Module:
-        """The stacked form of modules that stand at one place of each model."""
-        first = modules[0]
-        if id(first) not in self._known:
-            self._known[id(first)] = self._stacked(modules)
-        return self._known[id(first)]
-
-    def _stacked(self, modules: Sequence[nn.Module]) -> nn.Module:
-        first = modules[0]
-        if isinstance(first, ELEMENTWISE):
-            return first
-        for kinds, layer in self.layers():
-            if isinstance(first, kinds):
-                return layer(self, modules)
-        whole = copy.copy(first)
-        whole._modules = {name: self._build([m._modules[name] for m in modules]) for name in first._modules}
-        return whole
+    def through(self, layer: "Layer", x: Tensor) -> Tensor:
+        if not isinstance(layer.first, nn.Linear):
+            return layer.wide(x)
+        weight, bias = layer.own()
+        x = x.unflatten(1, (self.n, -1)).transpose(0, 1)
+        rows = torch.bmm(x.reshape(self.n, -1, x.shape[-1]), weight.transpose(1, 2))
+        rows = rows if bias is None else rows + bias[:, None]
+        return rows.view(*x.shape[:-1], -1).transpose(0, 1).flatten(1, 2)
 
 
 class Layer(nn.Module):
-    """A layer of all workers. ``first``: the first worker's own, which knows the options and the mode."""
+    """One of ``LAYERS``, of all workers. ``first``: the first worker's own, which knows the options and the mode."""
 
     def __init__(self, stack: Stack, modules: Sequence[nn.Module]):
         super().__init__()
         # Not registered as a child: this layer owns nothing of it.
-        self.__dict__["first"], self.n, self.stack = modules[0], len(modules), stack
-        self.places = stack.weight(modules[0].weight), stack.weight(modules[0].bias)
-
-    def own(self) -> tuple[Tensor | None, Tensor | None]:
-        """Stacked weight (n, ...) and bias (n, ...), None where the layer has none."""
-        return tuple(None if place is None else self.stack.weights[place] for place in self.places)
-
-    def joined(self) -> tuple[Tensor | None, Tensor | None]:
-        """The same with the workers' channels one after another: (n x ..., ...)."""
-        return tuple(None if w is None else w.flatten(0, 1) for w in self.own())
-
-
-class Linear(Layer):
-    """On the last dimension of the workers' own layout, as ``nn.Linear``: one batched product."""
-
-    def forward(self, x: Tensor) -> Tensor:
-        weight, bias = self.own()
-        x = x.transpose(1, 2)
-        rows, weight = x.reshape(self.n, -1, x.shape[-1]), weight.transpose(1, 2)
-        rows = torch.bmm(rows, weight) if bias is None else torch.baddbmm(bias[:, None], rows, weight)
-        return rows.view(*x.shape[:-1], -1).transpose(1, 2)
-
-
-class Conv2d(Layer):
-    """(n, C, b, H, W) -> (n, O, b, H', W')."""
-
-    def forward(self, x: Tensor) -> Tensor:
-        weight, bias = self.own()
-        layer = self.first
-        if layer.kernel_size == (1, 1) and layer.padding in ((0, 0), "valid", "same") and layer.groups == 1:
-            return self.pointwise(x, weight, bias)
-        n, channels, samples = x.shape[:3]
-        x = x.permute(2, 0, 1, 3, 4).reshape(samples, n * channels, *x.shape[3:])
-        x = F.conv2d(x, *self.joined(), layer.stride, layer.padding, layer.dilation, n * layer.groups)
-        return x.view(samples, n, layer.out_channels, *x.shape[2:]).permute(1, 2, 0, 3, 4).contiguous()
-
-    def pointwise(self, x: Tensor, weight: Tensor, bias: Tensor | None) -> Tensor:
-        """A 1x1 convolution: a product over the channels at every pixel of every sample."""
-        down, across = self.first.stride
-        x = x[..., ::down, ::across]
-        columns, weight = x.reshape(*x.shape[:2], -1), weight.flatten(2)
-        out = torch.bmm(weight, columns) if bias is None else torch.baddbmm(bias[:, :, None], weight, columns)
-        return out.view(self.n, -1, *x.shape[2:])
-
-
-class BatchNorm(Layer):
-    """Each worker's channels over its own samples; running statistics per worker."""
-
-    def __init__(self, stack: Stack, modules: Sequence[nn.Module]):
-        super().__init__(stack, modules)
-        self.statistics = None, None
-        if self.first.track_running_stats:
+        self.__dict__["first"], self.stack = modules[0], stack
+        self.places = [stack.places.get(id(getattr(self.first, name, None))) for name in ("weight", "bias")]
+        self.statistics: tuple[Tensor | None, ...] = None, None
+        if getattr(self.first, "track_running_stats", False):
             self.statistics = tuple(share(modules, name).view(-1) for name in ("running_mean", "running_var"))
             self.counter = share(modules, "num_batches_tracked")
 
     def forward(self, x: Tensor) -> Tensor:
-        return self.normed(x.reshape(1, x.shape[0] * x.shape[1], -1)).view(x.shape)
+        return self.stack.through(self, x)
 
-    def normed(self, x: Tensor) -> Tensor:
-        """The same with every worker's channels in the second dimension."""
-        weight, bias = self.joined()
-        layer, (mean, var) = self.first, self.statistics
-        batch = layer.training or mean is None
-        if layer.training and mean is not None:
-            self.stack.passed(self.counter)
-        momentum = 0.0 if layer.momentum is None else layer.momentum
-        return F.batch_norm(x, mean, var, weight, bias, batch, momentum, layer.eps)
+    def own(self) -> list[Tensor | None]:
+        """Stacked weight (n, ...) and bias (n, ...), None where the layer has none."""
+        return [None if place is None else self.stack.weights[place] for place in self.places]
 
-
-class GroupNorm(Layer):
-    """Each worker's groups of channels, sample by sample: n times as many groups."""
-
-    def forward(self, x: Tensor) -> Tensor:
-        weight, bias = self.joined()
-        samples = x.movedim(2, 0)
-        flat = samples.reshape(len(samples), x.shape[0] * x.shape[1], *x.shape[3:])
-        normed = F.group_norm(flat, self.n * self.first.num_groups, weight, bias, self.first.eps)
-        return normed.view(samples.shape).movedim(0, 2).contiguous()
-
-
-class Pool(nn.Module):
-    """A pooling on each worker's, channel's and sample's image."""
-
-    def __init__(self, stack: Stack, modules: Sequence[nn.Module]):
-        super().__init__()
-        self.pool = modules[0]
-
-    def forward(self, x: Tensor) -> Tensor:
-        pooled = self.pool(x.flatten(0, 1))
-        return pooled.view(*x.shape[:3], *pooled.shape[2:])
-
-
-class Flatten(nn.Module):
-    """(n, C, b, ...) -> (n, C x ..., b), features in the order of ``nn.Flatten``."""
-
-    def forward(self, x: Tensor) -> Tensor:
-        return x.transpose(1, 2).flatten(2).transpose(1, 2)
+    def wide(self, x: Tensor) -> Tensor:
+        """Any layer but a linear one on (samples, n x channels, ...), the workers' channels side by side."""
+        first, n = self.first, self.stack.n
+        weight, bias = [None if part is None else part.flatten(0, 1) for part in self.own()]
+        if isinstance(first, nn.Conv2d):
+            stride = first.stride
+            if x.device.type == "cpu" and first.kernel_size == (1, 1) and not any(first.padding):
+                # Its backward pass takes several times as long over pixels that it skips.
+                x, stride = x[:, :, :: stride[0], :: stride[1]], 1
+            return F.conv2d(x, weight, bias, stride, first.padding, first.dilation, n * first.groups)
+        if isinstance(first, nn.GroupNorm):
+            return F.group_norm(x, n * first.num_groups, weight, bias, first.eps)
+        if isinstance(first, NORMS):
+            mean, var = self.statistics
+            if first.training and mean is not None:
+                self.stack.normalised.append(self.counter)
+            by_batch, momentum = first.training or mean is None, first.momentum or 0.0
+            return F.batch_norm(x, mean, var, weight, bias, by_batch, momentum, first.eps)
+        return first(x)
 
 
 def share(modules: Sequence[nn.Module], name: str) -> Tensor:
