@@ -79,13 +79,13 @@ def test_who_judges_on_what_by_hand(judge):
     x = trainer.workers.parameters.double().numpy().copy()
     first, second = (
         np.concatenate([walk.epoch(e, range(8)).index for e in range(3)], axis=1)
-        for walk in (trainer.batches, trainer.samples.judging.second)
+        for walk in (trainer.batches, trainer.samples.second)
     )
     for worker in range(8):
         shard = set(trainer.batches.shards[worker].tolist())
         assert set(second[worker].flatten().tolist()) == set(first[worker].flatten().tolist()) == shard
-        assert not (first[worker] == second[worker]).all() and not shard & set(trainer.samples.judging.shared.tolist())
-    assert len(set(trainer.samples.judging.shared.tolist())) == (20 if judge == "shared" else 0)
+        assert not (first[worker] == second[worker]).all() and not shard & set(trainer.samples.shared.tolist())
+    assert len(set(trainer.samples.shared.tolist())) == (20 if judge == "shared" else 0)
 
     def loss_of(row, samples):
         inputs = normalise(DATA.train_inputs[samples], DATA.mean, DATA.std, torch.float64).flatten(1)
@@ -100,7 +100,7 @@ def test_who_judges_on_what_by_hand(judge):
             row = torch.tensor(x[i], requires_grad=True)
             loss = loss_of(row, first[i, k])
             own[i] = loss.item()
-            told[i] = loss_of(row, trainer.samples.judging.shared if judge == "shared" else second[i, k]).item()
+            told[i] = loss_of(row, trainer.samples.shared if judge == "shared" else second[i, k]).item()
             y[i] = x[i] - 0.1 * (torch.autograd.grad(loss, row)[0].numpy() + 5e-4 * x[i])
         for i in range(8):
             scores = told

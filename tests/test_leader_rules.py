@@ -7,7 +7,7 @@ import torch
 
 from aldsgd.al_dsgd_variants import ALDSGD
 from aldsgd.compat.identity import exchanges_hash
-from aldsgd.data.leader_samples import set_apart
+from aldsgd.data.shards import set_apart
 from aldsgd.graphs import complete, paper_graph
 from aldsgd.graphs.links import Link
 from aldsgd.method.step import Meter, Step

@@ -85,7 +85,7 @@ class TimedStepper(Stepper):
             if self.taken > first and self.taken % self.steps == 0:
                 self.passes.load(self.taken // self.steps)
             self.local.reach(self.rate_steps())
-            self.take(step, self.taken, on_step)
+            self.run(step, self.taken, on_step)
             self.clock.now = moment
             self.taken += 1
 

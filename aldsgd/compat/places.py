@@ -5,8 +5,8 @@ ROOMS = {
     "aldsgd": "selections:al_dsgd",
     "aldsgd.asynchronous": "clocks events mailbox peers training.events:events training.mailbox:mailbox "
     "training.peers:peers training.virtual_time:virtual_time virtual:virtual_time",
-    "aldsgd.data": "datasets differences:heterogeneity judging:leader_samples tasks "
-    "data.published:torchvision_sets data.judging:leader_samples",
+    "aldsgd.data": "datasets differences:heterogeneity judging:shards tasks "
+    "data.published:torchvision_sets data.judging:shards",
     "aldsgd.files": "data.arff:table_formats data.cells:cells data.columns:columns data.files:loading "
     "data.gaps:missing_codes data.headings:headings data.images:images data.letters:encodings "
     "data.own_names:data_names data.pixels:pixels data.rows:text_rows data.sheets:table_formats data.tables:tables "

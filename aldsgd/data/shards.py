@@ -184,6 +184,22 @@ def checked_shards(shards, samples: int, n: int) -> list[np.ndarray]:
     return found
 
 
+def set_apart(shards: Sequence[np.ndarray], count: int) -> tuple[list[np.ndarray], np.ndarray]:
+    """(shards without them, ``count`` samples (M,) of all shards in equal parts, evenly spread over each).
+
+    Raises ConfigError where a shard would have nothing left.
+    """
+    left, taken = [], []
+    for i, shard in enumerate(shards):
+        share = count // len(shards) + (i < count % len(shards))
+        if share >= len(shard):
+            raise ConfigError(f"worker {i} has {len(shard)} samples, of which {share} would be shared; share fewer")
+        places = np.arange(share) * len(shard) // max(share, 1)
+        taken.append(np.asarray(shard)[places])
+        left.append(np.delete(shard, places))
+    return left, np.concatenate(taken).astype(np.int64)
+
+
 def steps_per_epoch(samples: int, workers: int, batch: int) -> int:
     """K = ceil(N / (n b)): in K steps all workers together see as many samples as there are.
 

@@ -28,7 +28,7 @@ import torch
 from torch import Tensor
 
 from aldsgd.support.as_python import digest
-from aldsgd.support.errors import ConfigError, brief, checked_format, difference
+from aldsgd.support.errors import ConfigError, checked_format, difference
 
 FORMAT = 4
 KEPT = 2
@@ -260,22 +260,6 @@ def _state_of_first_format(state: dict) -> dict:
 def layout(tensors: Mapping[str, Tensor]) -> dict[str, list]:
     """{name: [shape, dtype]} of named tensors."""
     return {name: [list(tensor.shape), str(tensor.dtype)] for name, tensor in tensors.items()}
-
-
-def check_progress(state: dict, epochs: int, expected: Callable[[int], list[tuple]]) -> None:
-    """Raise ValueError (or KeyError, TypeError) unless ``state`` can be that of a run between two epochs.
-
-    state: with "epoch", from 1 to epochs - 1, and "rows", one dictionary of numbers and None for each
-    ("epoch", "worker") of ``expected(epoch)``, in that order.
-    """
-    epoch = state["epoch"]
-    if type(epoch) is not int or not 0 < epoch < epochs:
-        raise ValueError(f"epoch {brief(epoch)} is not between two of {epochs} epochs")
-    rows = state["rows"]
-    if [(row["epoch"], row["worker"]) for row in rows] != expected(epoch):
-        raise ValueError(f"its rows are not those of {epoch} epochs")
-    if not all(value is None or type(value) in (int, float) for row in rows for value in row.values()):
-        raise ValueError("its rows hold something else than numbers")
 
 
 def _name(worker: int) -> str:

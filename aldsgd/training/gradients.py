@@ -11,8 +11,7 @@ from torch import Tensor
 from aldsgd.data.datasets import Data
 from aldsgd.data.shards import EpochPlan, augment, normalise, real
 from aldsgd.training.samples import Samples
-from aldsgd.workers.evaluation import outputs
-from aldsgd.workers.flat_models import lent, untouched
+from aldsgd.workers.flat_models import lent
 from aldsgd.workers.virtual_workers import Workers
 
 #: Bytes that all training images may take as floats; of more, each mini-batch is converted by itself.
@@ -56,7 +55,7 @@ class Passes:
         """Take the mini-batches of an epoch in place of those before."""
         hosted, device = self.workers.hosted, self.workers.device
         plan = self.samples.batches.epoch(epoch, hosted)
-        judged = self.samples.judging.epoch(epoch, hosted, plan)
+        judged = self.samples.judging(epoch, hosted, plan)
         self.judged = judged and judged.each(lambda part: part.to(device))
         if self.plan is None:
             self.plan = plan.each(lambda part: part.to(device))
@@ -100,26 +99,15 @@ class Passes:
         return self.workers.gradients
 
     @torch.no_grad()
-    def judge(self) -> None:
-        """Losses of the models as they are on what judges the step just begun; only numbers remain."""
+    def judge(self, judges: Sequence[int], models: Sequence[Tensor]) -> Tensor:
+        """Losses (E,) of models (P,), each on the samples by which a hosted worker judges in the step just begun; only
+        numbers remain."""
+        workers = self.workers
         inputs, targets = self.fetch(self.judged, self.position - 1)
-        for i, module in enumerate(self.workers.modules):
-            with untouched(module), self.workers.losses.tested(), self.workers.arithmetic.flags():
-                self.second[i] = self.workers.losses(i, outputs(module, inputs[i], self.workers), targets[i])
-
-    @torch.no_grad()
-    def by_receivers(self, receivers: Sequence[int], models: Sequence[Tensor]) -> Tensor:
-        """Losses (E,) of models (P,), each on the next mini-batch of the hosted worker that receives it; only numbers
-        remain."""
-        inputs, targets = self.fetch(self.judged, self.position - 1)
-        losses = torch.empty(len(receivers), dtype=self.workers.dtype, device=self.workers.device)
-        for e, (i, model) in enumerate(zip(receivers, models, strict=True)):
-            with (
-                lent(self.workers.modules[i], model) as module,
-                self.workers.losses.tested(),
-                self.workers.arithmetic.flags(),
-            ):
-                losses[e] = self.workers.losses(i, outputs(module, inputs[i], self.workers), targets[i])
+        losses = torch.empty(len(judges), dtype=workers.dtype, device=workers.device)
+        for e, (i, model) in enumerate(zip(judges, models, strict=True)):
+            with lent(workers.modules[i], model) as module, workers.losses.tested(), workers.arithmetic.flags():
+                losses[e] = workers.losses(i, workers.output(module, inputs[i]), targets[i])
         return losses
 
 

@@ -1,10 +1,12 @@
 """What the workers of a run see: who trains on which samples, in which order, and on what models are tested."""
 
+from collections.abc import Sequence
 from dataclasses import replace
 
+import torch
+
 from aldsgd.data.datasets import Data
-from aldsgd.data.leader_samples import Judging, set_apart
-from aldsgd.data.shards import Batches, shards_of, steps_per_epoch
+from aldsgd.data.shards import Batches, EpochPlan, set_apart, shards_of, steps_per_epoch
 from aldsgd.data.tasks import Loss, personalised, task_of
 from aldsgd.method.algorithm import Algorithm, names_of
 from aldsgd.network.faults import taught
@@ -22,8 +24,9 @@ class Samples:
 
     Attributes:
         data: on the device of the run. interim: what is tested before the last epoch. task: losses and metrics. steps:
-        in an epoch. batches: of each worker. judging: on what leaders are judged besides. bound: a mini-batch loss from
-        which on a run has diverged.
+        in an epoch. batches: of each worker. second: another walk over the same shards, independent of that. shared:
+        the samples (M,) that all workers have and none trains on. bound: a mini-batch loss from which on a run has
+        diverged.
 
     Raises ConfigError where the settings do not fit the data or the number of workers.
     """
@@ -47,5 +50,17 @@ class Samples:
         self.steps = steps_per_epoch(sum(map(len, shards)), n, settings.batch)
         shards, shared = set_apart(shards, algorithm.shared)
         walk = shards, settings.batch, self.steps, settings.seed, settings.augment
-        self.batches = Batches(*walk)
-        self.judging = Judging(algorithm.draw, self.batches, Batches(*walk, second=True), shared)
+        self.batches, self.second = Batches(*walk), Batches(*walk, second=True)
+        self.draw, self.shared = algorithm.draw, torch.from_numpy(shared)
+
+    def judging(self, epoch: int, workers: Sequence[int], plan: EpochPlan) -> EpochPlan | None:
+        """On what leaders are judged in each step of ``workers``, whose own mini-batches are ``plan``; None where these
+        judge, or nothing of this. ``draw`` is a name of ``aldsgd.method.step.DRAWS``."""
+        if self.draw == "second":
+            return self.second.epoch(epoch, workers)
+        if self.draw == "shared":  # the same at every step
+            return EpochPlan(self.shared.expand(len(workers), self.steps, -1))
+        if self.draw == "receiver":  # the mini-batch of the next step, the last of which is in the epoch after
+            pairs = zip(plan, self.batches.epoch(epoch + 1, workers), strict=True)
+            return EpochPlan(*(None if a is None else torch.cat([a[:, 1:], b[:, :1]], dim=1) for a, b in pairs))
+        return None

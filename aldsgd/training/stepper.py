@@ -29,6 +29,7 @@ from aldsgd.training.gradients import Passes
 from aldsgd.training.repeatable import warn_of_draws
 from aldsgd.training.settings import Settings
 from aldsgd.training.watching import divergence
+from aldsgd.workers.engines import beside
 from aldsgd.workers.flat_models import remembered, trainable
 from aldsgd.workers.optimizer import LocalRule
 
@@ -65,7 +66,7 @@ class Steps:
         self.workers, self.steps = passes.workers, passes.steps
         shapes = [p.shape for p in trainable(self.workers.modules[0])]
         x = self.workers.rows.clone() if self.apart else self.workers.rows
-        given = State(x=x, second=passes.second, receiver=passes.by_receivers)
+        given = State(x=x, second=passes.second, receiver=passes.judge)
         self.state = started(algorithm, x, shapes, given)
         lengths = {name: (getattr(self.state, name).shape[1], x.element_size()) for name in ("x", *algorithm.state)}
         judging = algorithm.shared / settings.batch
@@ -178,10 +179,10 @@ class Stepper(Steps):
         self.captured = device.type == "cuda" and workers.path.replayable and capture is not False
         # What passes between processes must not be recorded.
         self.capture_update = self.captured and network.size == 1 and self.distrust is None
-        # One stream and one pool for all recordings, so that each may use the memory of the one before.
-        self.stream = torch.cuda.Stream(device) if self.captured else None
-        self.pool = torch.cuda.graph_pool_handle() if self.captured else None
-        self.replayed_pass = Replay(lambda t: me.gradients(t), self.stream, self.pool) if self.captured else None
+        self.stream = self.pool = self.replayed_pass = None
+        if self.captured:  # one stream and one pool for all recordings, so that each may use the memory of the last
+            self.stream, self.pool = torch.cuda.Stream(device), torch.cuda.graph_pool_handle()
+            self.replayed_pass = Replay(lambda t: passes.gradients(t, me.local.decay), self.stream, self.pool)
         self.updates: dict = {}
         self.timer = EventClock() if device.type == "cuda" else None
         #: Gradients of a step as its time counts them, 0 once it was said that they are too few.
@@ -190,7 +191,7 @@ class Stepper(Steps):
     def train(self, epoch: int, on_step: OnStep) -> Tensor:
         self.begin(epoch)
         for t in range(epoch * self.steps, (epoch + 1) * self.steps):
-            self.take(step := self.algorithm.step(t), t, on_step)
+            self.run(step := self.algorithm.step(t), t, on_step)
             self.local.next()
         if epoch + 1 == self.settings.epochs and self.network.rank == 0:
             warn_of_draws(self.algorithm, step, t)
@@ -202,41 +203,32 @@ class Stepper(Steps):
         if self.timer is not None:
             self.timer.start(self.network.seconds)
 
-    def take(self, step: Step, t: int, on_step: OnStep) -> None:
-        """Take one step, count what it sends, and tell of it."""
+    def run(self, step: Step, t: int, on_step: OnStep | None = None) -> None:
+        """Take the next step of the epoch, which is step ``t`` of the run, count what it sends, and tell of it."""
         self.network.step = t
         self.meter.count(step)
-        self.run(step, t)
-        on_step(t, self.passes.losses.clone())
-
-    def run(self, step: Step, t: int) -> None:
-        """Take the next step of the epoch, which is step ``t`` of the run."""
         if step.ahead is not None:
             send_ahead(step, self.seen, self.state)
-        hosted = self.workers.hosted
+        passes, hosted = self.passes, self.workers.hosted
         acting = None if step.acting is None else [i for i, worker in enumerate(hosted) if worker in step.acting]
         if self.replayed_pass is None or acting is not None:
-            self.gradients(t, acting)
+            passes.gradients(t, self.local.decay, acting)
         else:
             self.replayed_pass(t)
         if self.timer is not None:
             self.timer.mark()
         if step.judge in ("second", "shared"):
-            self.passes.judge()
-        replay = None
+            passes.second.copy_(passes.judge(range(len(hosted)), self.workers.parameters))
         alone = step.fixed and step.judge != "receiver"  # else the host takes part
-        if self.capture_update and alone and acting is None and self.local.options is not None:
-            replay = self.replayed_update(step)
-        if replay is None:
-            self.update(step, acting)
-        else:
+        recorded = self.capture_update and alone and acting is None and self.local.options is not None
+        if recorded and (replay := self.replayed_update(step)):
             replay(t)
+        else:
+            self.update(step, acting)
         if self.timer is not None:
             self.timer.mark()
-
-    def gradients(self, t: int, acting: list[int] | None = None) -> None:
-        """Losses and gradients, with weight decay, of the next mini-batches."""
-        self.passes.gradients(t, self.local.decay, acting)
+        if on_step is not None:
+            on_step(t, passes.losses.clone())
 
     def again(self) -> Tensor:
         """Gradients of the mini-batches of this step at the models as they are now (``Passes.again``)."""
@@ -297,11 +289,9 @@ class Replay:
     def __call__(self, t: int) -> None:
         if self.left:
             self.left -= 1
-            current = torch.cuda.current_stream(self.stream.device)
-            self.stream.wait_stream(current)
-            with torch.cuda.stream(self.stream):
+            with beside(self.stream):
                 self.function(t)
-            current.wait_stream(self.stream)
+            torch.cuda.current_stream(self.stream.device).wait_stream(self.stream)
             return
         if self.graph is None:
             self.graph = torch.cuda.CUDAGraph()

@@ -6,11 +6,11 @@ from collections import deque
 from collections.abc import Callable
 from dataclasses import replace
 from functools import partial
+from itertools import product
 from pathlib import Path
 
 import torch
 from torch import Tensor, nn
-from torch.utils.hooks import RemovableHandle
 
 from aldsgd.compat.identity import came_later, compared_then, completed, recount
 from aldsgd.compat.training import Earlier, kept_by_place, set_rate
@@ -20,8 +20,8 @@ from aldsgd.data.tasks import Loss
 from aldsgd.method.algorithm import Algorithm, checked, warn_of_two_momenta
 from aldsgd.network.nonfinite import name_unsound
 from aldsgd.network.one_process import LocalNetwork
-from aldsgd.support.errors import ConfigError, whole
-from aldsgd.training.checkpoint import Checkpoints, Snapshot, check_progress, layout
+from aldsgd.support.errors import ConfigError, brief, whole
+from aldsgd.training.checkpoint import Checkpoints, Snapshot, layout
 from aldsgd.training.gradients import Passes, batch_of
 from aldsgd.training.identity import beginning, common_of, identity_of
 from aldsgd.training.repeatable import attributes, warn_of_changed
@@ -31,8 +31,8 @@ from aldsgd.training.settings import Settings
 from aldsgd.training.stepper import OnStep, Stepper, Steps
 from aldsgd.training.watching import bar, metric_of, summary
 from aldsgd.workers.evaluation import Evaluator, mean_statistics
-from aldsgd.workers.saved_models import describe, in_units
-from aldsgd.workers.virtual_workers import Workers, gpu, other_streams
+from aldsgd.workers.saved_models import describe, in_units, out_of_units
+from aldsgd.workers.virtual_workers import Workers, forked
 
 
 class TimeUp(Exception):
@@ -106,7 +106,6 @@ class Trainer(Earlier):
         self.seconds_compute = self.seconds_evaluation = 0.0
         self.unsound: dict[int, int] = {}
         self.begun, self.spent = 0, 0.0
-        self.units: list[RemovableHandle] = []
 
     def _probe(self) -> dict:
         """Try model and loss on the first batch of the first hosted worker, so that what cannot train is said first.
@@ -223,8 +222,6 @@ class Trainer(Earlier):
         place, checkpoints, checkpoint_every, deadline = kept_by_place(place, checkpoints, checkpoint_every, deadline)
         settings, first = self.settings, 0
         rows: list[dict] = []
-        while self.units:  # of a run before this one
-            self.units.pop().remove()
         if (checkpoint_every := whole(checkpoint_every, "checkpoint_every")) < 0:
             raise ConfigError(f"checkpoint_every = {checkpoint_every} must be a number of epochs, or 0 for never")
         never = checkpoints is None or checkpoint_every == 0
@@ -242,6 +239,8 @@ class Trainer(Earlier):
         # Once ``Checkpoints`` were given themselves, which know their folder.
         kept = None if never else Checkpoints(getattr(checkpoints, "folder", checkpoints), self.identity())
         self.workers.join()  # whom a run before this one has parted
+        for module in self.workers.modules:
+            out_of_units(module)
         if kept is not None:
             if self.workers.forgotten:
                 warnings.warn(
@@ -253,12 +252,7 @@ class Trainer(Earlier):
         self.begun = first
         if rows:
             on_record(rows)
-        total = settings.epochs * self.steps
-        with (
-            torch.random.fork_rng(devices=gpu()),
-            other_streams(),
-            bar(total, "step", progress, place, first * self.steps) as steps,
-        ):
+        with forked(), bar(settings.epochs * self.steps, "step", progress, place, first * self.steps) as steps:
             if deadline is not None and self.network.agree(int(time.perf_counter() > deadline)):
                 raise TimeUp(f"the time limit came after epoch {first} of {settings.epochs}")
             held, told = attributes(self.algorithm), False
@@ -285,9 +279,10 @@ class Trainer(Earlier):
                     self.save(kept, epoch + 1, rows)
                 if stop:
                     raise TimeUp(f"the time limit came after epoch {epoch + 1} of {settings.epochs}")
-        average, about = self.averaged_state(), describe(self.data, None)
+            average, about = self.averaged_state(), describe(self.data, None)
         self.workers.part()
-        self.units = [hook for module in self.workers.modules if (hook := in_units(module, about))]
+        for module in self.workers.modules:
+            in_units(module, about)
         return Result(rows, self.workers, self.build, average, about)
 
     def save(self, checkpoints: Checkpoints, epoch: int, rows: list[dict]) -> None:
@@ -329,7 +324,12 @@ class Trainer(Earlier):
             return 0, []
         if snapshot:
             recount(progress, self.stepper)
-            self._restore(progress)
+            self.stepper.meter.restore(progress["meters"])
+            self.seconds_compute, self.network.seconds, self.seconds_evaluation = progress["seconds"]
+            self.spent = sum(progress["seconds"])
+            self.network.wire_bytes, self.stepper.diverged = progress["wire_bytes"], progress["diverged"]
+            self.unsound = {int(worker): first for worker, first in progress.get("unsound", {}).items()}
+            self.stepper.restore(progress)
         optimizers = []
         for i in range(self.stepper.files):
             tensors = self.stepper.tensors(i)
@@ -344,26 +344,20 @@ class Trainer(Earlier):
         self.stepper.restore_rules(progress | {"step": epoch * self.steps}, optimizers)
         return epoch, progress.get("rows", [])
 
-    def _restore(self, progress: dict) -> None:
-        self.stepper.meter.restore(progress["meters"])
-        self.seconds_compute, self.network.seconds, self.seconds_evaluation = progress["seconds"]
-        self.spent = sum(progress["seconds"])
-        self.network.wire_bytes, self.stepper.diverged = progress["wire_bytes"], progress["diverged"]
-        self.unsound = {int(worker): first for worker, first in progress.get("unsound", {}).items()}
-        self.stepper.restore(progress)
-
     def newest(self, checkpoints: Checkpoints) -> Snapshot | None:
         """The newest whole checkpoint of this run, of whatever format."""
         return checkpoints.of(self.identity).newest(self._check, partial(compared_then, trainer=self))
 
     def _check(self, snapshot: Snapshot) -> None:
         """Raise ValueError, KeyError or TypeError unless it can be a state of this run."""
-        state, every, rows = snapshot.state, self.settings.eval_every, self.algorithm.n + self.algorithm.centres
-        check_progress(
-            state,
-            self.settings.epochs,
-            lambda epoch: [(e, w) for e in range(every, epoch + 1, every) for w in (*range(rows), None)],
-        )
+        state, every, epochs = snapshot.state, self.settings.eval_every, self.settings.epochs
+        if type(epoch := state["epoch"]) is not int or not 0 < epoch < epochs:
+            raise ValueError(f"epoch {brief(epoch)} is not between two of {epochs} epochs")
+        tested = product(range(every, epoch + 1, every), [*range(self.algorithm.n + self.algorithm.centres), None])
+        if [(row["epoch"], row["worker"]) for row in state["rows"]] != [*tested]:
+            raise ValueError(f"its rows are not those of {epoch} epochs")
+        if not all(value is None or type(value) in (int, float) for row in state["rows"] for value in row.values()):
+            raise ValueError("its rows hold something else than numbers")
         numbers = [*(state["meters"][name] for name in self.stepper.meter.state()), *state["seconds"]]
         if not all(type(x) in (int, float) and 0 <= x < float("inf") for x in (*numbers, state["wire_bytes"])):
             raise ValueError("its meters are no numbers of what was spent")

@@ -8,8 +8,8 @@
   by side once the step is captured.
 """
 
-import contextlib
 from collections.abc import Sequence
+from contextlib import AbstractContextManager, nullcontext
 from functools import partial
 from typing import ClassVar
 from weakref import proxy
@@ -21,7 +21,7 @@ from torch.func import functional_call, grad_and_value, vmap
 
 from aldsgd.data.tasks import Loss
 from aldsgd.support.errors import ConfigError, checked_choice
-from aldsgd.workers.flat_models import tested, trainable
+from aldsgd.workers.flat_models import trainable
 from aldsgd.workers.stacked import ChannelsLast, Stack, hooked, obstacle
 
 # Layers whose stacked form under vmap measures faster than a loop over workers on CPUs, and which draw nothing at
@@ -75,13 +75,8 @@ class Loop:
 
     def outputs(self, inputs: Tensor) -> Tensor:
         """Outputs (w, b, ...) of every model on the same inputs (b, ...)."""
-        found = []
-        for worker, module in zip(self.workers.hosted, self.workers.modules, strict=True):
-            # A model may change its inputs in place, and draw at random also when it is tested.
-            self.workers.reseed("test", worker)
-            given = inputs.clone(memory_format=self.workers.layout)
-            found.append(tested(lambda module=module, given=given: module(given)))
-        return torch.stack(found)
+        hosted = zip(self.workers.hosted, self.workers.modules, strict=True)
+        return torch.stack([self.workers.output(module, inputs, worker) for worker, module in hosted])
 
 
 class Vmap(Loop):
@@ -233,38 +228,29 @@ class Streams(Loop):
 
     def __init__(self, workers):
         super().__init__(workers)
-        self.parameters = [trainable(module) for module in workers.modules]
         self.losses = torch.zeros(len(workers.modules), dtype=workers.dtype, device=workers.device)
         on_gpu = workers.device.type == "cuda"
-        self.streams = [torch.cuda.Stream(workers.device) if on_gpu else None for _ in workers.modules]
-
-    @contextlib.contextmanager
-    def side(self, stream):
-        """What happens inside runs on ``stream``, after all that the current one was given before."""
-        if stream is None:
-            yield
-            return
-        stream.wait_stream(torch.cuda.current_stream(stream.device))
-        with torch.cuda.stream(stream):
-            yield
-
-    def join(self) -> None:
-        """The current stream waits for all of them."""
-        for stream in filter(None, self.streams):
-            torch.cuda.current_stream(stream.device).wait_stream(stream)
+        self.streams = [torch.cuda.Stream(workers.device) for _ in workers.modules] if on_gpu else []
 
     def gradients(self, inputs, targets, step):
         workers = self.workers
         for i, module in enumerate(workers.modules):
-            with self.side(self.streams[i]):
+            with beside(self.streams[i]) if self.streams else nullcontext():
                 with workers.arithmetic.forward():
                     scores = module(inputs[i])
                 loss = workers.loss(scores.to(workers.dtype), targets[i])
-                gradients = torch.autograd.grad(loss, self.parameters[i], allow_unused=True, materialize_grads=True)
+                gradients = torch.autograd.grad(loss, workers.tensors[i], allow_unused=True, materialize_grads=True)
                 torch.cat([g.reshape(-1) for g in gradients], out=workers.gradients[i])
                 self.losses[i] = loss.detach()
-        self.join()
+        for stream in self.streams:
+            torch.cuda.current_stream(workers.device).wait_stream(stream)
         return self.losses.clone()
+
+
+def beside(stream: torch.cuda.Stream) -> AbstractContextManager:
+    """What happens inside runs on ``stream``, after all that the current one was given before."""
+    stream.wait_stream(torch.cuda.current_stream(stream.device))
+    return torch.cuda.stream(stream)
 
 
 def worker_losses(loss: Loss, scores: Tensor, targets: Tensor) -> Tensor:
@@ -314,10 +300,8 @@ def choose(engine: str, model: nn.Module, device: torch.device, loss: Loss = F.c
         if found is not None:
             raise ConfigError(f"the {engine} engine cannot stack {found}; use engine='loop'")
         return engine, "asked for"
-    found = None
-    for name in ("stacked", "vmap") if device.type == "cuda" else ("vmap",):
-        found_here = BY_NAME[name].obstacle(model)
-        if found_here is None:
+    names = ("stacked", "vmap") if device.type == "cuda" else ("vmap",)
+    for name in names:
+        if BY_NAME[name].obstacle(model) is None:
             return name, "every layer can be stacked"
-        found = found or found_here
-    return "loop", f"the model holds {found}"
+    return "loop", f"the model holds {BY_NAME[names[0]].obstacle(model)}"

@@ -101,7 +101,7 @@ class Evaluator:
         over test sets where each worker has one."""
         with self._model(workers, row, mean_statistics) as model:
             self._complete(model, workers)
-            found = self._test(lambda inputs: outputs(model, inputs, workers)[None], 1, workers)
+            found = self._test(lambda inputs: workers.output(model, inputs)[None], 1, workers)
         return {name: value.mean().item() for name, value in found.items()}
 
     @contextlib.contextmanager
@@ -187,7 +187,7 @@ class Evaluator:
                 batch = data.train_inputs[part.to(device)]
                 if self.policy != "reestimated" and self.augmented:
                     batch = augment(batch, *(draw.to(device) for draw in augmentation(draws, (len(part),))))
-                outputs(model, normalise(batch, data.mean, data.std, workers.dtype), workers)
+                workers.output(model, normalise(batch, data.mean, data.std, workers.dtype))
 
 
 def counted(loss: Loss, outputs: Tensor, targets: Tensor) -> Tensor:
@@ -252,14 +252,6 @@ def renew_directions(model: nn.Module) -> None:
                 for _ in range(POWER_STEPS):
                     getattr(part, name)
                 chain.train(mode)
-
-
-def outputs(model: nn.Module, inputs: Tensor, workers: Workers) -> Tensor:
-    """Outputs (b, ...) of one model in the arithmetic of ``workers``."""
-    # As between workers: a model may change its inputs in place, and draw at random also when it is tested.
-    workers.reseed("test", workers.n)
-    with workers.arithmetic.forward():
-        return tested(lambda: model(inputs.clone(memory_format=workers.layout))).to(workers.dtype)
 
 
 def mean_statistics(modules: list[nn.Module], network=None) -> list[Tensor]:

@@ -127,18 +127,6 @@ def flat(module: nn.Module) -> Tensor:
     return cat([p.detach().reshape(-1) for p in trainable(module)])
 
 
-def attach(module: nn.Module, row: Tensor, gradient: Tensor | None = None) -> None:
-    """Make the module's trainable parameters (and their gradients) views of ``row`` (P,), keeping their values."""
-    offset = 0
-    for p in trainable(module):
-        part = slice(offset, offset + p.numel())
-        row[part].copy_(p.detach().reshape(-1))
-        p.data = row[part].view_as(p)
-        if gradient is not None:  # by ``data`` each counts its own changes, which tell whether it was used
-            p.grad = gradient.data[part].data.view_as(p)
-        offset = part.stop
-
-
 def assign(place: Tensor, value: Tensor) -> None:
     """Copy ``value`` (same shape) into ``place``, also where that was expanded, so that its numbers share memory."""
     if place.layout != torch.strided:

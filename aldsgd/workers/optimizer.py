@@ -53,9 +53,7 @@ class LocalRule:
         lr: the rate of the next step, a scalar, or (w,) where workers differ, which stays the same tensor, or (w, P)
             where the tensors of a model do. decay: the weight decay that belongs to the gradient. acting: positions of
             the workers that move in this step, None for all.
-        workers: (w,) int64, numbers of the hosted workers. own: their optimizers, or one for all. again: gives the
-            gradients of the same mini-batches at the models as they are now. unused: by worker, the tensors that have
-            no gradient, and so stay where they are. The training loop sets both.
+        workers: (w,) int64, numbers of the hosted workers. own: their optimizers, or one for all.
 
     Raises:
         ConfigError: an optimizer or a schedule that cannot be made, or an optimizer that cannot step.
@@ -166,16 +164,19 @@ class LocalRule:
         if direction.numel() != self.parameters.numel():
             given, models = tuple(direction.shape), tuple(self.parameters.shape)
             raise ConfigError(f"a direction of shape {given} for models of shape {models}; give each worker a row")
-        if acting is not None and not self.apart:
-            self._part()
+        if acting is not None and not self.apart:  # from now on each has its own, with the same state and rate
+            self.restore([self.saved(i) for i in range(len(self.parameters))], self.taken, apart=True)
         if self.writes:
             direction = direction.clone()
         still = self._unmoved() if any(self.unused.values()) else ()
-        if self.apart:
-            for i in range(len(self.own)) if acting is None else acting:
-                self._move(i, direction[i])
-        else:
-            self._move(0, direction)
+        for i in range(len(self.own)) if acting is None else acting:
+            own, along = self.own[i], direction[i] if self.apart else direction
+            if self.plain and own.stepped:
+                # What SGD does, in a tenth of the time that torch's wrapper takes for one small row. The first step
+                # goes through that, so that the schedule has seen one.
+                self.rows[i].add_(along, alpha=-(own.lr if self.apart else self.lr))
+            else:
+                own(along)
         for place, value in still:
             place.copy_(value)
 
@@ -183,15 +184,6 @@ class LocalRule:
         """What stays, since it has no gradient, with what its optimizers remember of it: each with its value."""
         unused = [(self.own[i if self.apart else 0], p) for i, each in self.unused.items() for p in each]
         return [(place, place.clone()) for own, p in unused for place in (p.data, *remembered(own.optimizer, p))]
-
-    def _move(self, i: int, direction: Tensor) -> None:
-        own = self.own[i]
-        if self.plain and own.stepped:
-            # What SGD does, in a tenth of the time that torch's wrapper takes for one small row. The first step goes
-            # through that, so that the schedule has seen one.
-            self.rows[i].add_(direction, alpha=-(own.lr if self.apart else self.lr))
-        else:
-            own(direction)
 
     def next(self) -> None:
         """Go on to the rate of the next step."""
@@ -279,10 +271,6 @@ class LocalRule:
                         value = torch.stack([each[name] for each in state])
                     own.optimizer.state[own.parameters[0]][name] = value.clone().to(empty.device)
 
-    def _part(self) -> None:
-        """From one optimizer for all workers to one for each, with the same state and rate."""
-        self.restore([self.saved(i) for i in range(len(self.parameters))], self.taken, apart=True)
-
 
 def options_of(optimizer: optim.Optimizer) -> tuple:
     """The numbers and switches of an optimizer's groups of parameters."""
@@ -358,7 +346,5 @@ def check_local(settings) -> None:
         raise ConfigError("nesterov needs a momentum above 0; give momentum = 0.9, say")
     if len(settings.betas) != 2 or not all(0 <= beta < 1 for beta in settings.betas):
         raise ConfigError(f"betas = {settings.betas} must be two numbers, 0 or more and below 1")
-    if not (math.isfinite(settings.warmup) and settings.warmup >= 0):
-        raise ConfigError(f"warmup = {settings.warmup} must be a number of epochs, 0 or more")
     if settings.schedule_per not in ("step", "epoch"):
         raise ConfigError(f"schedule_per = {settings.schedule_per!r} must be 'step' or 'epoch'")

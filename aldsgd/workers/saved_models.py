@@ -18,11 +18,11 @@ import numpy as np
 import torch
 from torch import Tensor, nn
 from torch.nn.modules.batchnorm import _BatchNorm
-from torch.utils.hooks import RemovableHandle
 
 from aldsgd.data.arrays import in_order, same_scale, tensor_of, white_of
 from aldsgd.data.datasets import Data
 from aldsgd.data.shards import Standardised, normalise
+from aldsgd.data.tasks import Loss, ScaledLoss
 from aldsgd.files.images import pictures
 from aldsgd.support.cache import replace_file
 from aldsgd.support.errors import ConfigError, brief, checked_format, one_line, package
@@ -86,11 +86,25 @@ def describe(data: Data, model: str | None) -> dict:
     }
 
 
-def in_units(model: nn.Module, about: Mapping) -> RemovableHandle | None:
-    """Let a model's outputs be in the units of the targets, where training standardised those; ends with what is
-    returned."""
-    scale = (about.get("table") or {}).get("scale")
-    return model.register_forward_hook(partial(_unscaled, *scale)) if scale else None
+def in_units(model: nn.Module, about: Mapping) -> None:
+    """Let a model's outputs be in the units of the targets, where training standardised those."""
+    if scale := (about.get("table") or {}).get("scale"):
+        model.register_forward_hook(partial(_unscaled, *scale))
+
+
+def out_of_units(model: nn.Module, loss: Loss | None = None) -> nn.Module:
+    """A model that a run has left gives values in the units of its targets; to be trained on, it has to give again what
+    it was trained to. Raises ConfigError where ``loss`` needs something else."""
+    for key, hook in list(model._forward_hooks.items()):
+        if getattr(hook, "func", None) is _unscaled:
+            needed = (loss.mean, loss.std) if isinstance(loss, ScaledLoss) else None
+            if loss is not None and hook.args != needed:
+                raise ConfigError(
+                    "build gives a trained model whose outputs are in the units of other targets; load its state_dict "
+                    "into a new one"
+                )
+            del model._forward_hooks[key]
+    return model
 
 
 def _unscaled(mean: float, std: float, module: nn.Module, inputs: tuple, outputs: Tensor) -> Tensor:

@@ -8,7 +8,7 @@ initial model and random stream depend on its number and the seed alone, never o
 import random
 import warnings
 from collections.abc import Callable, Iterator, Sequence
-from contextlib import contextmanager, suppress
+from contextlib import ExitStack, contextmanager, suppress
 from typing import Any
 
 import numpy as np
@@ -16,7 +16,6 @@ import torch
 import torch.nn.functional as F
 from torch import Tensor, nn
 
-from aldsgd.data.tasks import ScaledLoss
 from aldsgd.support.choices import STARTS
 from aldsgd.support.errors import ConfigError, checked_choice, one_line
 from aldsgd.support.streams import torch_seed
@@ -24,19 +23,19 @@ from aldsgd.workers.engines import Loop, Loss, choose, path_of
 from aldsgd.workers.flat_models import (
     asleep,
     assign,
-    attach,
     built,
     checked_model,
     fingerprint,
     flat,
     lent,
     structure,
+    tested,
     trainable,
     untrained,
 )
 from aldsgd.workers.losses import Losses, copied, same
 from aldsgd.workers.precision import Arithmetic
-from aldsgd.workers.saved_models import _unscaled
+from aldsgd.workers.saved_models import out_of_units
 
 
 class Workers:
@@ -96,7 +95,6 @@ class Workers:
                     assign(own, shared)
         # Of worker 0's initial model, which every process makes for itself.
         self.fingerprint = fingerprint(first) if len(self.hosted) < n else 0
-        start_of_centres = flat(first) if centres else None
         if trainable(first)[0].dtype == torch.float64 != self.dtype:
             warnings.warn(
                 "the model is in double precision, and trains in single; to leave it so give precision='float64'",
@@ -109,23 +107,17 @@ class Workers:
                 stacklevel=5,
             )
         self.modules = [module.to(device=self.device, dtype=self.dtype) for module in self.modules]
-        size = sum(p.numel() for p in trainable(self.modules[0]))
         self.engine, self.engine_reason = choose(engine, self.modules[0], self.device, loss)
-        self.rows = torch.empty(len(self.hosted) + centres, size, dtype=self.dtype, device=self.device)
-        if centres:
-            self.rows[len(self.hosted) :] = start_of_centres.to(self.rows)
+        self.rows = flat(first).to(self.device, self.dtype).repeat(len(self.hosted) + centres, 1)
         self.parameters = self.rows[: len(self.hosted)]
         self.gradients = torch.zeros_like(self.parameters)
-        self.join()
         self.tensors = [trainable(module) for module in self.modules]
+        self.join()
         self.unused: dict[int, list[nn.Parameter]] = {}
         self.draws, self.forgotten = False, list[str]()
         self.layout = torch.preserve_format
         if start == "mean":
-            mean = torch.zeros(size, dtype=torch.float64)
-            for worker in range(n):
-                mean += self.initial(worker).double()
-            self.parameters.copy_((mean / n).to(self.parameters)[None].expand_as(self.parameters))
+            self.parameters.copy_(sum(self.initial(worker).double() for worker in range(n)) / n)
         self.path = path_of(self)
 
     def __getstate__(self) -> dict[str, Any]:
@@ -163,9 +155,12 @@ class Workers:
             model.train(mode)
 
     def join(self) -> None:
-        """Let the parameters of the models lie side by side in ``rows``, where they are trained."""
-        for module, row, gradient in zip(self.modules, self.parameters, self.gradients, strict=True):
-            attach(module, row, gradient)
+        """Let the parameters of the models lie side by side in ``rows``, where they are trained, with their values."""
+        sizes = [p.numel() for p in self.tensors[0]]
+        for own, row, gradients in zip(self.tensors, self.parameters, self.gradients, strict=True):
+            for p, place, gradient in zip(own, row.split(sizes), gradients.split(sizes), strict=True):
+                p.data = place.view_as(p).copy_(p.detach())
+                p.grad = gradient.data.view_as(p)  # by ``data`` each counts its own changes, which tell if it was used
 
     def part(self) -> None:
         """Give each model tensors of its own again, as its user made them, and no gradients."""
@@ -225,8 +220,7 @@ class Workers:
             raise ConfigError("gradients are switched off here; train outside of torch.no_grad and inference_mode")
         with (
             self.losses.tried(),
-            torch.random.fork_rng(devices=[]),
-            other_streams() as undrawn,
+            forked() as undrawn,
             self.arithmetic.flags(),
             self._moving(inputs),
             lent(self.modules[0], self.parameters[0].clone()) as model,
@@ -301,11 +295,10 @@ class Workers:
     def _alike(self, inputs: Tensor) -> bool:
         """Whether the first two models are the same function of what they train and keep."""
         answers = []
-        with torch.random.fork_rng(devices=[]), other_streams(), self.arithmetic.flags():
+        with forked(), self.arithmetic.flags():
             for module in self.modules[:2]:
-                self.reseed("test")
-                with lent(module, self.parameters[0].clone()) as model, self.arithmetic.forward():
-                    answers.append(model(inputs.clone(memory_format=self.layout)).detach())
+                with lent(module, self.parameters[0].clone()) as model:
+                    answers.append(self.output(model, inputs))
         return torch.allclose(answers[0], answers[-1], rtol=0.01, atol=1e-3, equal_nan=True)
 
     @contextmanager
@@ -314,9 +307,8 @@ class Workers:
         still = [(k, p, p.detach().clone()) for k, p in enumerate(self.modules[0].parameters()) if not p.requires_grad]
         yield
         if still:  # seen from elsewhere, since a teacher begins as a copy of who learns
-            with torch.no_grad(), suppress(Exception), lent(self.modules[0], 2 * self.parameters[0]) as model:
-                with self.arithmetic.forward():
-                    model(inputs.clone(memory_format=self.layout))
+            with suppress(Exception), lent(self.modules[0], 2 * self.parameters[0]) as model:
+                self.output(model, inputs)
         for k, p, before in still:
             if not torch.equal(p, before):
                 p.data.copy_(before)
@@ -333,6 +325,13 @@ class Workers:
             random.seed(torch_seed(purpose, self.seed, *numbers))
             np.random.seed(torch_seed(purpose, self.seed, *numbers) % 2**32)
 
+    def output(self, model: nn.Module, inputs: Tensor, worker: int | None = None) -> Tensor:
+        """Outputs (b, ...) of one model in a test: that of a worker, or another."""
+        # A model may change its inputs in place, and draw at random also when it is tested.
+        self.reseed("test", self.n if worker is None else worker)
+        with self.arithmetic.forward():
+            return tested(lambda: model(inputs.clone(memory_format=self.layout))).to(self.dtype)
+
     @torch.no_grad()
     def outputs(self, inputs: Tensor, path: Loop | None = None) -> Tensor:
         """Outputs (w, b, ...) of every hosted model on the same inputs (b, ...), by the engine or another ``path``."""
@@ -341,51 +340,32 @@ class Workers:
 
 
 @contextmanager
-def other_streams() -> Iterator[Callable[[], bool]]:
-    """Afterwards Python's and NumPy's random numbers go on as if nobody had drawn any; within, whether nobody has."""
+def forked() -> Iterator[Callable[[], bool]]:
+    """Afterwards all random numbers go on as if nobody had drawn any: Python's, NumPy's, and torch's of the CPU and of
+    the GPU in use. Within, whether nobody has drawn from the first two."""
     python, numpy = random.getstate(), np.random.get_state()
-
-    def as_before() -> bool:
-        return random.getstate() == python and all(map(np.array_equal, np.random.get_state(), numpy))
-
     try:
-        yield as_before
+        with torch.random.fork_rng(devices=[torch.cuda.current_device()] if torch.cuda.is_initialized() else []):
+            yield lambda: random.getstate() == python and all(map(np.array_equal, np.random.get_state(), numpy))
     finally:
         random.setstate(python)
         np.random.set_state(numpy)
-
-
-def gpu() -> list[int]:
-    """The GPU in use, whose random numbers are put back beside those of the CPU."""
-    return [torch.cuda.current_device()] if torch.cuda.is_initialized() else []
 
 
 @contextmanager
 def drawing(purpose: str, seed: int, *numbers: int, others: str | None = None) -> Iterator[None]:
     """Within, torch's random numbers are those of one stream, and Python's and NumPy's of it or of the ``others``;
     afterwards all go on as if nobody had drawn any."""
-    with torch.random.fork_rng(devices=gpu()), other_streams():
-        # Where there are no other devices, to ask for them takes longer than to build a small model.
-        seeded = torch.manual_seed if torch.accelerator.is_available() else torch.default_generator.manual_seed
+    # Where there are no other devices, to ask for them takes longer than to build a small model.
+    devices = torch.accelerator.is_available()
+    seeded = torch.manual_seed if devices else torch.default_generator.manual_seed
+    with ExitStack() as after, forked():
+        if devices and not torch.cuda.is_initialized():  # no state to put back yet: it gets the seed of the CPU again
+            after.callback(torch.cuda.manual_seed_all, torch.initial_seed())
         seeded(torch_seed(purpose, seed, *numbers))
         random.seed(torch_seed(others or purpose, seed, *numbers))
         np.random.seed(torch_seed(others or purpose, seed, *numbers) % 2**32)
         yield
-
-
-def out_of_units(model: nn.Module, loss: Loss | None) -> nn.Module:
-    """A model that a run has left gives values in the units of its targets; to be trained on, it has to give again what
-    it was trained to. Raises ConfigError where ``loss`` needs something else."""
-    for key, hook in list(model._forward_hooks.items()):
-        if getattr(hook, "func", None) is _unscaled:
-            needed = (loss.mean, loss.std) if isinstance(loss, ScaledLoss) else None
-            if loss is not None and hook.args != needed:
-                raise ConfigError(
-                    "build gives a trained model whose outputs are in the units of other targets; load its state_dict "
-                    "into a new one"
-                )
-            del model._forward_hooks[key]
-    return model
 
 
 def initial_model(build: Callable[[], nn.Module], seed: int, worker: int, loss: Loss | None = None) -> nn.Module:

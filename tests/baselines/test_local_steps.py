@@ -166,12 +166,12 @@ def test_a_second_gradient_is_that_of_the_same_mini_batches_where_the_models_are
     trainer = Trainer(config.algorithm(2), config.build(data), data, config.settings())
     stepper, workers = trainer.stepper, trainer.workers
     stepper.begin(0)
-    stepper.gradients(0)
+    trainer.passes.gradients(0, trainer.local.decay)
     first = workers.gradients.clone()
     workers.parameters.mul_(3)
     found = trainer.passes.again(0).clone()
     trainer.passes.position.sub_(1)
-    stepper.gradients(0)
+    trainer.passes.gradients(0, trainer.local.decay)
     expected = workers.gradients - trainer.local.decay * workers.parameters
     np.testing.assert_allclose(found, expected, **CLOSE)
     assert trainer.local.decay > 0 and not np.allclose(found, first, atol=1e-3)

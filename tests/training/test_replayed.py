@@ -1,7 +1,7 @@
 """Steps that a GPU replays: equal ones have equal coefficients, touch nothing of the host, and give the plain rows."""
 
 from dataclasses import replace
-from functools import lru_cache
+from functools import lru_cache, partial
 
 import pytest
 import torch
@@ -191,8 +191,8 @@ def test_replayed_steps_give_the_rows_of_plain_ones(make, most, monkeypatch):
         settings = Settings(epochs=4, batch=4, lr=0.1, lr_drops=((2, 0.1),))
         trainer = Trainer(make(), lambda: models.mlp(10), data, settings)
         if replayed:
-            stepper = trainer.stepper
-            stepper.replayed_pass, stepper.capture_update = Recorded(stepper.gradients, None, None), True
+            stepper, gradients = trainer.stepper, partial(trainer.passes.gradients, decay=trainer.local.decay)
+            stepper.replayed_pass, stepper.capture_update = Recorded(gradients, None, None), True
         return trainer, trainer.run().rows
 
     (plain, expected), (trainer, rows) = finished(False), finished(True)

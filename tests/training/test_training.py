@@ -301,3 +301,23 @@ def test_shards_can_have_a_seed_of_their_own():
     for bad in (-1, 1.5, True, 2**32):
         with pytest.raises(ConfigError, match="split_seed"):
             Settings(split_seed=bad)
+
+
+def test_the_statistics_of_the_averaged_model_leave_the_users_random_numbers_as_they_were():
+    def build():
+        return nn.Sequential(nn.Flatten(), nn.BatchNorm1d(64), nn.Linear(64, 10))
+
+    before = torch.get_rng_state()
+    train(Single(2), build, small_digits(), epochs=1)
+    assert torch.equal(torch.get_rng_state(), before)
+
+
+def test_a_gpu_that_is_not_in_use_yet_keeps_the_users_seed(monkeypatch):
+    """torch keeps the last seed for when CUDA is initialised."""
+    seeds = []
+    monkeypatch.setattr(torch.accelerator, "is_available", lambda: True)
+    monkeypatch.setattr(torch.cuda, "is_initialized", lambda: False)
+    monkeypatch.setattr(torch.cuda, "manual_seed_all", seeds.append)
+    torch.manual_seed(11)
+    train(Single(2), digits_mlp, small_digits(), epochs=1)
+    assert seeds[0] == seeds[-1] == 11 and len(set(seeds)) > 1
