@@ -12,6 +12,7 @@ from typing import Any
 
 import torch
 from torch import Tensor, nn
+from torch.nn.modules.batchnorm import _BatchNorm
 
 from aldsgd.own_loop.model_row import Gathered, bit_sum
 from aldsgd.own_loop.one_worker import checksum, look
@@ -59,6 +60,14 @@ def pooled(network: Any, buffers: Mapping[str, Tensor], names: list[str]) -> dic
     return {name: (total - mean.square()) ** (1 / power) for name, power, (total, mean) in found}
 
 
+def uncalibrated(model: nn.Module, statistics: list[str]) -> list[str]:
+    """Those of the statistics that look like a BatchNorm's and belong to none of torch's, as in a scripted model or a
+    layer of one's own; all of them where calibration reaches none."""
+    parts = dict(model.named_modules())
+    beyond = [name for name in statistics if not isinstance(parts[name.rpartition(".")[0]], _BatchNorm)]
+    return beyond if beyond == statistics else [name for name in beyond if name.endswith("running_mean")]
+
+
 @contextmanager
 def in_place(owner: Any, calibration: Iterable | None) -> Iterator[nn.Module]:
     """``DecentralizedOptimizer.averaged`` of ``owner``, which then knows the consensus ``distance``."""
@@ -82,10 +91,12 @@ def in_place(owner: Any, calibration: Iterable | None) -> Iterator[nn.Module]:
             break
     taken = [name for name in real if name not in statistics and not DIRECTION.search(name)]
     unfit = ["BatchNorm"] * (calibration is None and any(name.endswith("running_mean") for name in real))
+    passed = [] if calibration is None else uncalibrated(owner.model, statistics)
     for names, said in (
         (shaped, "has another shape or pattern in each process; the average holds each one's own"),
         (taken, "differs between workers, and may have no mean; the average holds that of rank 0"),
         (unfit, "has the workers' statistics, which do not fit the average; give your training loader as calibration"),
+        (passed, "stays as pooled from the workers; calibration reaches torch's BatchNorm alone, and no scripted one"),
     ):
         if names:
             warnings.warn(f"{', '.join(names)} of the model {said}", stacklevel=4)

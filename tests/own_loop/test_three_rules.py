@@ -213,6 +213,16 @@ with warnings.catch_warnings(record=True) as said, wrapped(model, synchronise=Fa
 named = [str(each.message).partition(" of the model")[0] for each in said]
 assert named == ["rest.seen", "codes.ema_codes, codes.ema_sizes, inputs.count, rest.best, rest.mask"], named
 assert all(map(torch.equal, model.buffers(), kinds(rank).buffers()))
+
+norm = nn.BatchNorm1d(4)
+norm.running_mean += rank
+models = [(nn.Sequential(nn.Linear(4, 4), holding(moving_mean=torch.ones(4) * rank)), "1.moving_mean")]
+if hasattr(torch.jit, "script"):  # gone since torch 2.16
+    models.append((torch.jit.script(nn.Sequential(norm)), "0.running_mean"))
+for model, name in models:
+    with warnings.catch_warnings(record=True) as said, wrapped(model, synchronise=False).averaged([torch.eye(4)]):
+        pass
+    assert str(said[-1].message).startswith(f"{name} of the model stays as pooled from the workers; calibration")
 """
 
 
