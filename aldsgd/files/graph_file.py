@@ -183,9 +183,8 @@ def _of_pajek(text: str) -> Reading:
             raise ValueError(f"it has several graphs, or a section that is not read, *{title}")
     if len({*names.values()}) == count:
         return graph_of(names.values(), [(names.get(a), names.get(b), data) for a, b, data in links], True)
-    return graph_of(
-        names if len(names) == count else range(1, count + 1), links, True
-    )  # not all have a line of their own
+    numbers = [*names] if len(names) == count else range(1, count + 1)  # not all have a line of their own
+    return graph_of(numbers, links, True)
 
 
 def _of_dimacs(text: str) -> Reading:

@@ -280,6 +280,7 @@ GRAPHS = {
     "JSON by place": json.dumps({"nodes": NODES, "links": [{"source": i, "target": (i + 1) % 3} for i in range(3)]}),
     "JSON of neighbours": json.dumps({"0": [1, 2], "1": [2]}),
     "two sections of Pajek": PAJEK,
+    "Pajek with a label twice": '*Vertices 3\n1 "pump"\n2 "pump"\n3 "dam"\n*Edges\n1 2\n2 3\n3 1\n',
     "GEXF 1.3": GEXF.format("".join(f'<node id="{i}"/>' for i in range(3)), "".join(
         f'<edge id="{i}" source="{i}" target="{(i + 1) % 3}"/>' for i in range(3))),
     "neighbours by name": "# GMT Mon\nmill dam lock\ndam lock\nlock\n",
