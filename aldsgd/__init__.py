@@ -73,15 +73,14 @@ def _methods() -> dict[str, str]:
 
 
 def __getattr__(name: str):
-    if name not in _HOME and not name.startswith("_") and name in _methods():
-        return getattr(import_module(_methods()[name]), name)
     if f"aldsgd.{name}" in sys.modules:
         return sys.modules[f"aldsgd.{name}"]
-    if name not in _HOME:
+    home = _HOME.get(name) or not name.startswith("_") and _methods().get(name)
+    if not home:
         raise AttributeError(f"module 'aldsgd' has no attribute '{name}'")
-    if not _HOME[name].startswith("aldsgd."):
+    if not home.startswith("aldsgd."):
         ready()
-    return getattr(import_module(_HOME[name]), name)
+    return getattr(import_module(home), name)
 
 
 def __dir__() -> list[str]:

@@ -82,9 +82,8 @@ def _of_matrix(text: str) -> Reading:
 def _of_gml(text: str) -> Reading:
     """By the labels of its nodes, which networkx takes for their names; by their ids where not all have their own."""
     text = re.sub(r"^\s*multigraph\s+\d", "", text, flags=re.M)
-    text = re.sub(
-        r"^(\s*\w+\s+)(\d[\d.]*[a-df-z]\w*|[-+]?inf|nan)\s*$", r'\1"\2"', text, flags=re.M | re.I
-    )  # 10G has no quotes
+    # 10G has no quotes.
+    text = re.sub(r"^(\s*\w+\s+)(\d[\d.]*[a-df-z]\w*|[-+]?inf|nan)\s*$", r'\1"\2"', text, flags=re.M | re.I)
     # Not all say so whose links are there in both directions.
     text = re.sub(r"^\s*graph\s*\[", "graph [\n multigraph 1\n", text, count=1, flags=re.M | re.I)
     try:

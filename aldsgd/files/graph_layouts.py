@@ -33,7 +33,8 @@ def read_table(table: Table) -> Reading:
     asked: list[ConfigError] = []
     odd = [NoLinkError(table.rows[0][0])]
     # Those that say more of the same rows stand first, and ask in their words.
-    for layout in [neighbours] if table.lists else [neighbours, matrix, counted, ends_in_rows, numbered, kinds, links]:
+    counting = [matrix, counted, ends_in_rows] if table.n is None else []  # which say themselves how many there are
+    for layout in [neighbours] if table.lists else [neighbours, *counting, numbered, kinds, links]:
         try:
             found += filter(None, [layout(table)])
         except NoLinkError as error:
@@ -131,8 +132,6 @@ def matrix(table: Table) -> Reading | None:
     """A row and a column for each worker, with their names or without. Raises ConfigError for one that does not say of
     each pair whether it has a link."""
     cells, shown = table.cells, table.shown
-    if table.n is not None:
-        return None
     names, side = [*filter(None, cells[0])], [row[0] for row in cells[1:]]
     top = cells[0][len(cells[0]) == len(cells[-1]) :]  # some leave the corner out
     if {*top} != {*side}:
@@ -194,9 +193,8 @@ def matrix(table: Table) -> Reading | None:
     if np.count_nonzero(entries) == len(cells) * (len(cells) - 1) and entries.min() < 0 < entries.max():
         raise ConfigError(f"numbers below 0 in the matrix in {shown} may be links or none: write 0 for none")
     ends = [(names[i], names[j], {"weight": entries[i, j]}) for i, j in np.argwhere(entries)]
-    reading = graph_of(
-        names, ends, bool(np.tril(entries).any() and np.triu(entries).any())
-    )  # some write one half alone
+    directed = bool(np.tril(entries).any() and np.triu(entries).any())  # some write one half alone
+    reading = graph_of(names, ends, directed)
     return None if question and table.names_neighbours else reading._replace(sure=not question, question=question)
 
 
@@ -206,7 +204,7 @@ def counted(table: Table) -> Reading | None:
     below = replace(table, rows=table.rows[1:], notes=())
     width = min((len([*filter(None, words)]) for words in below.cells), default=0)
     counts = all(map(is_number, first)) and int(first[0]) > 1 and first[1:] in ([], [str(len(below.rows))])
-    if not counts or table.n is not None or len(below.rows) < 2 or width < 2:
+    if not counts or len(below.rows) < 2 or width < 2:
         return None
     reading = links(below) if first[1:] else read_table(below)
     workers = {end for edge in reading.edges.values() for end in edge}
@@ -221,9 +219,7 @@ def counted(table: Table) -> Reading | None:
 
 def ends_in_rows(table: Table) -> Reading | None:
     """The one ends of all links in a row, and the others in another, as PyTorch Geometric has them."""
-    if table.n is not None or len(table.rows) != 2 or not 2 < len(table.cells[0]) == len(table.cells[1]):
-        return None
-    if not _are_links(*table.cells):
+    if len(table.rows) != 2 or not 2 < len(table.cells[0]) == len(table.cells[1]) or not _are_links(*table.cells):
         return None
     question = (
         f"{table.shown} may hold two links with weights, or the ends of all links in two rows: write a link in each "

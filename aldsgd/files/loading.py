@@ -32,14 +32,7 @@ CONTEXT = 64
 Read = tuple[list[np.ndarray], dict]
 
 
-def read(
-    name: str,
-    task: str | None = None,
-    side: int | None = None,
-    asked: Asked | None = None,
-    table: "Table | None" = None,
-    few: bool = False,
-) -> Read:
+def read(name: str, task: str | None, side: int | None, asked: Asked, table: "Table | None", few: bool) -> Read:
     """What "kind:PATH" stands for. task: that of a table; asked: what the user says of it; table: of another file, as
     which it is read; few: whether others hold more classes. side: of the squares that images are scaled to. Raises
     ConfigError for what cannot be read."""
@@ -47,7 +40,7 @@ def read(
     if kind == "table":
         from aldsgd.files.tables import read_table  # which loads pandas
 
-        arrays, table, classes = read_table(*table_parts(path), task, asked or Asked(), table, few)
+        arrays, table, classes = read_table(*table_parts(path), task, asked, table, few)
         return arrays, {"table": table, "class_names": classes, "notes": table.notes}
     return _text(path) if kind == "text" else _folder(path, side, few)
 

@@ -220,9 +220,7 @@ class DecentralizedOptimizer(OptimizerProxy):
             self._check()
         before = self.exchanged
         if before.changed(self.optimizer):
-            self._choose(
-                before.parameters
-            )  # what is frozen is still exchanged, so that the workers come to agree on it
+            self._choose(before.parameters)  # what is frozen is still exchanged, so that the workers agree on it
         self.exchanged.check(self.model)
         if self.state_of_method is None or self.exchanged is not before:
             self.renew_memory(self.algorithm.state)

@@ -30,7 +30,6 @@ import numpy as np
 import torch._dynamo  # noqa: F401 - which the first optimizer loads; workers are forked with all that is imported here
 import torch.distributed as dist
 
-import aldsgd.own_loop  # noqa: F401
 from aldsgd.own_loop.membership import ENDED, coordination
 from aldsgd.support.errors import ConfigError
 

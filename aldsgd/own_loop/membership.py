@@ -280,10 +280,8 @@ class Members:
             torch.save([owner.model.state_dict(), owner.exchanged.beside, self.happened, *states], file)
         data = torch.from_numpy(np.frombuffer(file.getbuffer(), np.uint8))
         (size,) = owner.network._carry([torch.tensor([len(data)])], giver, taker)
-        if owner.world.rank == giver:
-            owner.network._carry([data], giver, taker)
-        elif owner.world.rank == taker:
-            (data,) = owner.network._carry([data.new_empty(int(size))], giver, taker)
+        (data,) = owner.network._carry([data if len(data) else data.new_empty(int(size))], giver, taker)
+        if owner.world.rank == taker:
             model, beside, self.happened, state, self._schedules = torch.load(
                 io.BytesIO(data.numpy()), weights_only=True
             )

@@ -73,10 +73,8 @@ class Move:
     def __init__(self, owner: Any, step: Step, closure: Callable[[], Any] | None, loss: Any):
         check_step(step)
         self.owner, self.model, self.optimizer = owner, owner.exchanged, owner.optimizer
-        self.workers, self.shapes = (
-            torch.full((1,), owner.world.rank, device=self.model.buffer.device),
-            self.model.shapes,
-        )
+        self.workers = torch.full((1,), owner.world.rank, device=self.model.buffer.device)
+        self.shapes = self.model.shapes
         self.step, self.loss, self.losses = step, loss, self.model.buffer.new_full((1,), torch.nan)
         self.closure = None if closure is None else torch.enable_grad()(closure)
         self.in_place = along_gradients(owner.algorithm)

@@ -16,7 +16,7 @@ from inspect import signature
 import torch
 from torch import Tensor, nn, optim
 
-from aldsgd.compat.optimizers import made_by
+from aldsgd.compat.training import made_by
 from aldsgd.support.choices import SCHEDULES
 from aldsgd.support.errors import ConfigError, checked_choice, one_line
 from aldsgd.workers.muon import Muon

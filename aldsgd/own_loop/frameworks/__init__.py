@@ -15,6 +15,7 @@ import torch
 
 from aldsgd.own_loop import DecentralizedOptimizer
 from aldsgd.own_loop.method_state import parted
+from aldsgd.support.cache import replace_file
 from aldsgd.support.errors import ConfigError
 
 #: Where a worker keeps what is its own.
@@ -64,10 +65,7 @@ def gradients(optimizer: torch.optim.Optimizer) -> list:
 
 def keep(folder: str | Path, rank: int, states: list[dict]) -> None:
     """Save the states of a worker's models and optimizers; the file is whole, or not there."""
-    place = Path(folder, OWN_FILE.format(rank))
-    place.parent.mkdir(parents=True, exist_ok=True)
-    torch.save(states, part := place.with_suffix(".part"))
-    os.replace(part, place)
+    replace_file(Path(folder, OWN_FILE.format(rank)), lambda temporary: torch.save(states, temporary))
 
 
 def warn_missing(place: str | Path, rank: int) -> None:
