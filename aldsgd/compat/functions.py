@@ -10,23 +10,30 @@ from dataclasses import dataclass
 from functools import partial
 from inspect import signature
 from pathlib import Path
+from types import SimpleNamespace
 from typing import Any
 
 import numpy as np
 from torch import Tensor
 
 from aldsgd import al_dsgd
+from aldsgd.data.tasks import TASKS, Task
 from aldsgd.graphs import Topology
+from aldsgd.graphs.links import AllReduce, Link, Pairs
+from aldsgd.graphs.matchings import Matching
 from aldsgd.method import iteration
 from aldsgd.method.algorithm import Algorithm
 from aldsgd.method.catalogue import Options, arguments_of, built, option
-from aldsgd.method.step import Exchange, Step
+from aldsgd.method.step import LOSS_BYTES, Exchange, Step
 from aldsgd.network import one_process
+from aldsgd.records import listings
 from aldsgd.records.listings import load_experiment, read_experiment
 from aldsgd.support.errors import ConfigError, checked_counts
 from aldsgd.theory import leaders, quadratics, selection, spectra
 from aldsgd.theory.orders import Leading, Moments
-from aldsgd.workers import models
+from aldsgd.training.settings import Settings
+from aldsgd.workers import evaluation, models
+from aldsgd.workers.optimizer import LocalRule
 
 Weights = tuple[float, float, float]
 
@@ -40,6 +47,16 @@ def advance(
         if value is not None:
             setattr(state, name, value)
     iteration.advance(algorithm, step, network, state, *values, **named)
+
+
+def iterate(
+    algorithm: Algorithm, t: int, network: Any, parameters: Tensor, gradients: Tensor, lr: float | Tensor,
+    losses: Tensor,
+) -> None:  # fmt: skip
+    """aldsgd.DecentralizedOptimizer, or aldsgd.method.iteration.advance"""
+    local = LocalRule(parameters, network.workers, Settings(lr=lr, weight_decay=0.0), steps=1)
+    state = iteration.started(algorithm, parameters, (parameters.shape[1],))
+    iteration.advance(algorithm, algorithm.step(t), network, state, gradients, local, losses)
 
 
 def meet(exchange: Exchange, network: Any, state: Any, heard: Any, lr: Any) -> None:
@@ -74,9 +91,36 @@ class LocalNetwork(one_process.LocalNetwork):
             super().mix(models, rows, *values, **named)
 
 
+class Evaluator(evaluation.Evaluator):
+    """aldsgd.workers.evaluation.Evaluator(data, task, policy, bn_images), whose tests are dictionaries"""
+
+    def __new__(cls, data: Any, *values: Any, **named: Any) -> Any:
+        later = "task" in named or isinstance((*values, None)[0], Task)
+        return evaluation.Evaluator(data, *values, **named) if later else super().__new__(cls)
+
+    def __init__(self, data: Any, policy: str = "reestimated", bn_images: int = 2048):
+        super().__init__(data, TASKS["classification"], policy, bn_images)
+
+    def workers(self, *values: Any, **named: Any) -> Any:
+        return tuple(super().workers(*values, **named).values())
+
+    def averaged(self, *values: Any, **named: Any) -> Any:
+        return tuple(super().averaged(*values, **named).values())
+
+
 def kind_of(algorithm: Any, t: int) -> Any:
     """algorithm.step(t), whose values are equal where steps are"""
     return algorithm.kind(t)
+
+
+def exchange_cost(matchings: Sequence[Matching], row_bytes: int, link: Link, with_loss: bool) -> tuple[int, float]:
+    """aldsgd.Pairs(matchings).cost(message, link)"""
+    return Pairs(tuple(matchings)).cost(row_bytes + LOSS_BYTES * with_loss, link)
+
+
+def allreduce_cost(n: int, row_bytes: int, link: Link) -> tuple[int, float]:
+    """aldsgd.AllReduce(n).cost(message, link)"""
+    return AllReduce(n).cost(row_bytes, link)
 
 
 def best_worker(hood: Any, candidates: str = "closed") -> Tensor:
@@ -87,6 +131,14 @@ def best_worker(hood: Any, candidates: str = "closed") -> Tensor:
 def maximum_degree_worker(hood: Any, candidates: str = "closed") -> Tensor:
     """aldsgd.al_dsgd.maximum_degree_worker(hood, losses, candidates)"""
     return al_dsgd.maximum_degree_worker(hood, hood.loss, candidates)
+
+
+def shards_of(labels: Any, n: int, settings: Any) -> list[np.ndarray]:
+    """aldsgd.data.shards.shards_of, of the Data in place of its labels"""
+    from aldsgd.data import shards
+
+    data = labels if hasattr(labels, "train_targets") else SimpleNamespace(train_targets=labels)
+    return shards.shards_of(data, n, settings)
 
 
 def algebraic_connectivity(topology: Topology) -> float:
@@ -194,6 +246,23 @@ class Coefficients(Options):
     c2: float = option(0.1, "averaging weight of the maximum-degree neighbour (w_tau)")
     p1: float = option(0.2, "force toward the best neighbour (lambda_N)")
     p2: float = option(0.2, "force toward the maximum-degree neighbour (lambda_tau)")
+
+
+def path_of(root: Path | str, name: str, preset: str = "") -> Path:
+    """aldsgd.records.listings.path_of(root, name, preset)"""
+    first = Path(root) / "experiments" / f"{name}.json"
+    return listings.path_of(root, name, preset) if preset else first
+
+
+def accuracy_axis(axes: Any, label: str) -> None:
+    """figures.style.error_axis, and draw errors"""
+    from matplotlib.ticker import FixedLocator
+
+    stretched = (lambda accuracy: -np.log10(100 - np.minimum(accuracy, 99.95)), lambda y: 100 - 10.0**-y)
+    axes.set_ylabel(label)
+    axes.set_yscale("function", functions=stretched)
+    axes.yaxis.set_major_locator(FixedLocator([0, 20, 40, 60, 70, 80, 85, 90, 93, 95, 97, 98, 99, 99.5, 99.8]))
+    axes.yaxis.set_major_formatter("{x:g}")
 
 
 def available(root: Path, name: str) -> tuple[list[Any], int]:

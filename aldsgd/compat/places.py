@@ -136,9 +136,13 @@ RENAMED = {
 #: Module -> what is kept of it in ``aldsgd.compat.functions``, whose texts say what to write today.
 KEPT = {
     "aldsgd.al_dsgd_variants": "Coefficients",
-    "aldsgd.algorithm": "Heard advance kind_of meet",
+    "aldsgd.algorithm": "Heard advance iterate kind_of meet",
+    "aldsgd.communication": "allreduce_cost exchange_cost",
+    "aldsgd.data": "shards_of",
+    "aldsgd.evaluation": "Evaluator",
     "aldsgd.iteration": "Heard advance meet",
     "aldsgd.leaders": "Coefficients best_worker maximum_degree_worker",
+    "aldsgd.listings": "path_of",
     "aldsgd.models": "build:model",
     "aldsgd.network": "LocalNetwork",
     "aldsgd.network.local": "LocalNetwork",
@@ -146,6 +150,7 @@ KEPT = {
     "aldsgd.theory": "algebraic_connectivity consensus_recursion",
     "aldsgd.theory_adversary": "ergodic_coefficient",
     "aldsgd.theory_leaders": "laplacian sample_matrix",
+    "figures.style": "accuracy_axis",
     "baselines.choco": "compressed",
     "baselines.lsgd": "build",
     "baselines.outer_step": "apart check_outer",

@@ -494,6 +494,9 @@ COMPUTED = [
     ("aldsgd.quadratics Quadratics, exact_trajectory",
      "exact_trajectory(Quadratics.random(8, 3, 1, 0.1, 1, 0.5), [W], [np.kron(W, W)], 0.05, 50, np.ones(3))[0][-1]",
      0.03223405358542926),
+    ("aldsgd.communication exchange_cost, LINKS", "exchange_cost(four.matchings, 1000, LINKS['10gbe'], True)[0]", 8032),
+    ("aldsgd.communication allreduce_cost, Link", "allreduce_cost(4, 1000, Link(latency=1e-5))", (6000, 6.12e-05)),
+    ("aldsgd.data shards_of", "sum(map(len, shards_of(torch.arange(12) % 3, 4, Settings(split='label'))))", 12),
     ("aldsgd.asynchronous Gossip", "Gossip(own).n", 4),
     ("aldsgd.clocks Clock, Fault", "Clock(faults=('leave:1:2',)).parsed == (Fault('leave', 1, 2.0),)", True),
     ("aldsgd.leaders JUDGES, TIMINGS, Coefficients, LeaderOptions",
@@ -537,9 +540,14 @@ def test_quadratics_are_simulated_as_they_were():
     assert np.isfinite(random["gradient"]).all()
 
 
-def test_leaders_are_chosen_by_hand():
+def test_one_iteration_by_hand():
     """Numbers of 0a09309."""
+    with pytest.warns(DeprecationWarning):
+        from aldsgd.algorithm import iterate
+    models = torch.arange(12.0).view(4, 3)
     losses = torch.tensor([3.0, 1.0, 2.0, 4.0])
+    iterate(ALDSGD(DPSGD(ring(4))), 0, LocalNetwork(4), models, torch.ones(4, 3), 0.1, losses)
+    assert models[:, 0].tolist() == pytest.approx([2.48, 2.9, 4.76, 6.32])
     with pytest.warns(DeprecationWarning):
         from aldsgd.leaders import best_worker, maximum_degree_worker
     hood = LocalNetwork(4).neighbourhood(Pairs(ring(4).matchings))

@@ -9,17 +9,20 @@ import numpy as np
 import pytest
 import torch
 from aldsgd.algorithm import AVERAGE, Wrapper
+from aldsgd.evaluation import Evaluator, mean_statistics
 from aldsgd.iteration import advance, started
 from torch import nn
 
 import paper_tables
 from aldsgd import ALDSGD, DPSGD, Algorithm, ConfigError, Settings, Trainer, load, train
 from aldsgd.data.shards import Batches
+from aldsgd.data.tasks import TASKS
 from aldsgd.graphs import line, ring
 from aldsgd.method.catalogue import OnCore, option
 from aldsgd.network import LocalNetwork
 from aldsgd.training.checkpoint import Checkpoints
 from aldsgd.workers.optimizer import LocalRule
+from aldsgd.workers.virtual_workers import Workers
 from baselines.allreduce import AllReduce
 from experiments import paper_grid, quickstart
 from experiments.report.runs import Experiment
@@ -345,3 +348,13 @@ def test_a_wrapper_over_fixed_links_refuses_others():
     assert Fixed(DPSGD(ring(4))).step(1).after
     with pytest.raises(ConfigError, match="links change"):
         Fixed(DPSGD([ring(4), line(4)])).step(1)
+
+
+def test_an_evaluator_gives_losses_and_accuracies():
+    data, network = load("digits").subset(40, 10), LocalNetwork(4)
+    workers, evaluator = Workers(linear, range(4), 4), Evaluator(data, "own", 64)
+    statistics = mean_statistics(workers.modules)
+    losses, accuracies = evaluator.workers(workers, statistics)
+    loss, accuracy = evaluator.averaged(workers, network.mean_row(workers.parameters), statistics)
+    assert losses.shape == accuracies.shape == (4,) and loss > 0 and 0 <= accuracy <= 1
+    assert Evaluator(data, TASKS["classification"]).policy == "augmented"
