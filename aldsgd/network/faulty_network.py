@@ -4,6 +4,8 @@ It stands between a method and where the workers live, so that neither knows of 
 processes have it. Rows are combined one after another as they were heard: the sums are the same for every R.
 """
 
+from itertools import pairwise
+
 import torch
 from torch import Tensor
 
@@ -100,33 +102,21 @@ class FaultyNetwork:
         self.led += torch.stack([led, near, torch.ones_like(led)], dim=1)
 
     def heard(self, models: Tensor, hood) -> list[Tensor]:
-        """The row (P,) of each entry: false ones of faulty workers, but each worker's own as it is."""
-        false = self._false(models)
-        true = {i: models[i].clone() for i in false}
-        for i, row in false.items():
-            models[i].copy_(row)
-        found = list(self.network.heard(models, hood))
-        for i, row in true.items():
-            models[i].copy_(row)
-        first = self.network.workers.start
-        for e, (row, worker) in enumerate(zip(hood.row.tolist(), hood.col.tolist(), strict=True)):
-            if worker - first in false and row != worker - first:
-                found[e] = false[worker - first]
-        return found
+        """The row (P,) of each entry: false ones of faulty workers, but each worker's own as it is. Those of others
+        are copies, which stay as they are while models are mixed."""
+        found = self.network.heard(self._falsified(models.clone(), models), hood)
+        entries = zip(found, hood.row.tolist(), hood.itself.tolist(), strict=True)
+        return [models[i] if itself else row for row, i, itself in entries]
 
-    def _false(self, models: Tensor) -> dict[int, Tensor]:
-        """Position -> what others hear of the hosted faulty workers."""
-        if not self.fault:
-            return {}
-        step, name = self.network.step, self._name(models)
+    def _falsified(self, sent: Tensor, models: Tensor) -> Tensor:
+        """``sent``, which is ``models`` or a copy, with the rows of the hosted faulty workers as others hear them."""
+        step, name = self.network.step, next((name for name in self.names if getattr(self.state, name) is models), None)
         if name in self.kept:
             self._remember(name, models, step)
-        return {
-            i: self.fault.message(
-                models[i], self.kept[name][i] if name in self.kept else None, self.network.workers[i], step, self.seed
-            ).to(models)
-            for i in self.faulty
-        }
+        for i in self.faulty:
+            kept = self.kept[name][i] if name in self.kept else None
+            sent[i] = self.fault.message(models[i], kept, self.network.workers[i], step, self.seed)
+        return sent
 
     def _remember(self, name: str, models: Tensor, step: int) -> None:
         """Keep the rows of the faulty workers where the first step of a period of their fault gave them."""
@@ -135,33 +125,22 @@ class FaultyNetwork:
                 self.kept[name][i] = models[i]
                 self.when[name][i] = self.fault.period(step)
 
-    def _name(self, models: Tensor) -> str | None:
-        return next((name for name in self.names if getattr(self.state, name) is models), None)
-
     def mix(self, models, rows, hood, codec=None) -> None:
         """Combine, for each hosted row, what is heard; a row that is not finite counts as the worker's own."""
         table, weights = self.heard(models, hood), rows.to(models.dtype)
         self.network.sound(models)
-        new, pointer = [], hood.pointer.tolist()
-        for i, (start, end) in enumerate(zip(pointer, pointer[1:], strict=False)):
-            own = models[i]
+        for own, (start, end) in zip(models, pairwise(hood.pointer.tolist()), strict=True):
             others = [row if all_finite(row) else own for row in table[start + 1 : end]]
             heard = torch.stack(others) if others else own.new_zeros(0, len(own))
-            new.append(self._combined(own, heard, weights[start:end]))
-        for i, row in enumerate(new):
-            models[i].copy_(row)
+            if self.defence.kind == "none":  # also where coefficients do not sum to one
+                own.copy_(weights[start] * own + weights[start + 1 : end] @ heard)
+            else:
+                own.copy_(self.defence.combine(own, heard, weights[start + 1 : end]))
         self.network.forget()
-
-    def _combined(self, own: Tensor, heard: Tensor, weights: Tensor) -> Tensor:
-        if self.defence.kind == "none":  # also where coefficients do not sum to one
-            return weights[0] * own + weights[1:] @ heard
-        return self.defence.combine(own, heard, weights[1:])
 
     def average(self, models) -> None:
         """The mean of what all send, which nobody can defend against."""
-        for i, row in self._false(models).items():
-            models[i].copy_(row)
-        self.network.average(models)
+        self.network.average(self._falsified(models, models))
 
     def saved(self, worker: int) -> dict[str, Tensor]:
         """What a checkpoint keeps of a worker, wherever it lives, in place; empty for a centre."""

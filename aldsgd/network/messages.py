@@ -39,7 +39,7 @@ class SharedNeighbourhood(Neighbourhood):
     Attributes:
         crossings: of every round with a message that leaves or enters this process, in order.
         inside: the entries between hosted workers. senders: rows that are sent, ascending; copied: or that hear one.
-        give: (peer, row) of each loss to send; take: (peer, worker) of each to receive; sorted, so that ends agree.
+        give, take: peer -> the workers whose losses go there, or come from there; ascending, so that ends agree.
     """
 
     def __init__(self, n: int, links: Links, workers: range, device, owner: Callable[[int], int]):
@@ -47,26 +47,27 @@ class SharedNeighbourhood(Neighbourhood):
         first, me = workers.start, owner(workers.start)
         row, col = self.row.cpu(), self.col.cpu()
         entry = {pair: e for e, pair in enumerate(zip(row.tolist(), col.tolist(), strict=True))}
-        crossings, give, take = [], set(), set()
+        crossings, give, take = [], dict[int, set[int]](), dict[int, set[int]]()
         for arcs in links.rounds:
             sends, receives = [], []
             for source, target in arcs:
                 here, there = owner(source), owner(target)
                 if here == me != there:
                     sends.append((source - first, there))
-                    give.add((there, source - first))
+                    give.setdefault(there, set()).add(source)
                 elif there == me != here:
                     receives.append((entry[target - first, source], here))
-                    take.add((here, source))
+                    take.setdefault(here, set()).add(source)
             if sends or receives:
                 crossings.append(Crossing(tuple(sends), tuple(receives)))
-        self.crossings, self.give, self.take = tuple(crossings), sorted(give), sorted(take)
+        self.crossings = tuple(crossings)
+        self.give, self.take = (
+            {peer: torch.tensor(sorted(told[peer]), device=device) for peer in sorted(told)} for told in (give, take)
+        )
         self.senders = sorted({row for crossing in crossings for row, _ in crossing.sends})
         hears = {int(row[entry]) for crossing in crossings for entry, _ in crossing.receives}
         self.copied = sorted({*self.senders, *hears})
         entries = torch.nonzero((col >= first) & (col < workers.stop)).flatten()
         pointer = torch.searchsorted(row[entries].contiguous(), torch.arange(len(workers) + 1, device=row.device))
         self.inside = Inside(*(part.to(device) for part in (entries, row[entries], col[entries] - first, pointer)))
-        self.given_rows = torch.tensor([row for _, row in self.give], dtype=torch.int64, device=device)
-        self.taken_workers = torch.tensor([worker for _, worker in self.take], dtype=torch.int64, device=device)
         self.host = self.row.tolist()

@@ -206,22 +206,16 @@ def in_blocks(models: Tensor, work: Callable[[Tensor], None]) -> None:
     operations of one thread: when the threads share each operation instead, a block's product lies in one core's cache
     and is copied back by the other, which takes 2.5 times as long.
     """
-    if models.numel() <= BLOCK:
-        work(models)
-        return
-    threads = torch.get_num_threads()
-    if models.is_cuda or threads == 1 or models.numel() < LARGE:
-        for block in column_blocks(models):
-            work(block)
-        return
 
     def walk(columns: Tensor) -> None:
         for block in column_blocks(columns):
             work(block)
 
-    ranges = models.chunk(threads, dim=1)
-    for done in [_threads(threads).submit(walk, columns) for columns in ranges]:
-        done.result()
+    threads = torch.get_num_threads()
+    if models.is_cuda or threads == 1 or models.numel() < LARGE:
+        walk(models)
+    else:
+        list(_threads(threads).map(walk, models.chunk(threads, dim=1)))
 
 
 @lru_cache(maxsize=1)

@@ -17,10 +17,6 @@ from aldsgd.support.errors import ConfigError, brief
 SOON, LONGEST = 5.0, 1e6
 
 
-class Silence(RuntimeError):
-    """No answer came in time."""
-
-
 def serve(questions: SimpleQueue) -> None:
     """Ask what is in ``questions``, until None is."""
     for ask, reply in iter(questions.get, None):
@@ -29,29 +25,6 @@ def serve(questions: SimpleQueue) -> None:
         except Exception as error:
             reply.put((None, error))
         del ask, reply  # which would keep the store
-
-
-class Helper:
-    """A thread that asks in the place of whoever may give up. It ends with this object."""
-
-    def __init__(self) -> None:
-        self._questions: SimpleQueue = SimpleQueue()
-        Thread(target=serve, args=(self._questions,), daemon=True).start()
-        finalize(self, self._questions.put, None)
-
-    def answered(self, ask: Callable[[], Any], limit: Callable[[], float]) -> Any:
-        """``ask()``, which may never return. Raises Silence after ``limit()`` seconds, which may become fewer
-        meanwhile."""
-        reply: SimpleQueue = SimpleQueue()
-        began = time.monotonic()
-        self._questions.put((ask, reply))
-        while time.monotonic() - began < limit():
-            with suppress(Empty):
-                answer, error = reply.get(timeout=0.1)
-                if error is not None:
-                    raise error
-                return answer
-        raise Silence("timed out")
 
 
 def limit_of(timeout: float) -> timedelta:
@@ -63,9 +36,9 @@ def limit_of(timeout: float) -> timedelta:
 
 def reached(connect: Callable[[timedelta], Any], timeout: float) -> Any:
     """The store that ``connect(limit)`` gives. Torch tries twice, and waits for ever where another program listens
-    there that says nothing; this raises Silence."""
+    there that says nothing; this raises RuntimeError."""
     limit = limit_of(timeout)
-    return Helper().answered(lambda: connect(limit), lambda: 2 * float(timeout) + SOON)
+    return Patient(None, 2 * float(timeout) + SOON).answer(lambda: connect(limit))
 
 
 class Patient:
@@ -76,27 +49,38 @@ class Patient:
         self.store, self.limit, self.silent = store, limit, False
 
     @cached_property
-    def _helper(self) -> Helper:
-        return Helper()  # one for all questions: to start a thread takes longer than an answer
+    def _questions(self) -> SimpleQueue:
+        """For a thread that asks in the place of whoever may give up, and ends with this object. One for all questions:
+        to start a thread takes longer than an answer."""
+        questions: SimpleQueue = SimpleQueue()
+        Thread(target=serve, args=(questions,), daemon=True).start()
+        finalize(self, questions.put, None)
+        return questions
 
     def hurry(self) -> None:
         """Wait for no more than a moment from now on, also where somebody waits already."""
         self.limit = min(self.limit, SOON)
 
     def set(self, key: str, value: Any) -> None:
-        self._answer(lambda: self.store.set(key, value))
+        self.answer(lambda: self.store.set(key, value))
 
     def get(self, key: str) -> Any:
-        return self._answer(lambda: self.store.get(key))
+        return self.answer(lambda: self.store.get(key))
 
     def check(self, keys: list[str]) -> bool:
-        return self._answer(lambda: self.store.check(keys))
+        return self.answer(lambda: self.store.check(keys))
 
-    def _answer(self, ask: Callable[[], Any]) -> Any:
-        if self.silent:
-            raise RuntimeError("timed out")
-        try:
-            return self._helper.answered(ask, lambda: self.limit)
-        except Silence:
-            self.silent = True
-            raise
+    def answer(self, ask: Callable[[], Any]) -> Any:
+        """``ask()``, which may never return; once that has happened, nothing is asked any more."""
+        if not self.silent:
+            reply: SimpleQueue = SimpleQueue()
+            began = time.monotonic()
+            self._questions.put((ask, reply))
+            while time.monotonic() - began < self.limit:  # which may shrink meanwhile
+                with suppress(Empty):
+                    answer, error = reply.get(timeout=0.1)
+                    if error is not None:
+                        raise error
+                    return answer
+        self.silent = True
+        raise RuntimeError("timed out")

@@ -60,21 +60,17 @@ class ProcessNetwork(LocalNetwork):
     def exchange_losses(self, losses, hood):
         known = losses.new_full((self.n + self.centres,), torch.nan)
         known[self.workers.start : self.workers.stop] = losses
-        own = known[self.hosted.start : self.hosted.stop]
-        if hood.give or hood.take:
-            given = own[hood.given_rows]
-            taken = losses.new_empty(len(hood.take))
-            sends = [(given[_part(hood.give, peer)], peer) for peer in sorted({peer for peer, _ in hood.give})]
-            receives = [(taken[_part(hood.take, peer)], peer) for peer in sorted({peer for peer, _ in hood.take})]
-            self._wait(self._fly(sends, receives))
-            known[hood.taken_workers] = taken
+        if hood.crossings:
+            receives = [(losses.new_empty(len(workers)), peer) for peer, workers in hood.take.items()]
+            self._wait(self._fly([(known[workers], peer) for peer, workers in hood.give.items()], receives))
+            for taken, peer in receives:
+                known[hood.take[peer]] = taken
         return known[hood.col]
 
     @timed
     def all_losses(self, losses):
-        everyone = losses.new_empty(self.n)
         self.wire_bytes += (self.size - 1) * losses.numel() * losses.element_size()
-        return self._everyone(everyone, losses.contiguous())
+        return self._everyone(losses)
 
     @timed
     def post(self, models, hood, copied=False):
@@ -141,20 +137,15 @@ class ProcessNetwork(LocalNetwork):
 
     def _mix_in_turn(self, models, rows, hood, coefficients, codec):
         # A row that a later round sends must leave as it is now, so what is sent are copies, packed or not.
+        own = dict(zip(hood.copied, self._buffer("send", len(hood.copied), models), strict=True))
+        for row, copy in own.items():
+            copy.copy_(models[row])
+        most = max((len(crossing.receives) for crossing in hood.crossings), default=0)
         if codec is None:
-            copies = self._buffer("send", len(hood.copied), models)
-            for copy, row in zip(copies, hood.copied, strict=True):
-                copy.copy_(models[row])
-            own = dict(zip(hood.copied, copies, strict=True))
-            source = own
-            empty = self._buffer("receive", max((len(c.receives) for c in hood.crossings), default=0), models)
+            source, empty = own, self._buffer("receive", most, models)
         else:
-            own = {row: models[row].clone() for row in hood.copied}
             source = {row: codec.pack(models[row]) for row in hood.senders}
-            size = codec.size(models.shape[1], models.element_size())
-            empty = torch.empty(
-                max((len(c.receives) for c in hood.crossings), default=0), size, dtype=torch.uint8, device=self.device
-            )
+            empty = models.new_empty(most, codec.size(models.shape[1], models.element_size()), dtype=torch.uint8)
         if not hood.crossings:
             self._mix_inside(models, rows, hood)
         for i, crossing in enumerate(hood.crossings):
@@ -277,12 +268,9 @@ class ProcessNetwork(LocalNetwork):
         peers = [operation.peer for operation in operations]
         with self.world.names(lambda: self.world.called(sorted(set(peers))), self.step):
             works = dist.batch_isend_irecv(operations)
-        # gloo has one work per message, NCCL one for the batch.
-        return (
-            [(work, [peer]) for work, peer in zip(works, peers, strict=True)]
-            if len(works) == len(peers)
-            else [(work, sorted(set(peers))) for work in works]
-        )
+        if len(works) == len(peers):  # gloo has one work per message, NCCL one for the batch
+            return [(work, [peer]) for work, peer in zip(works, peers, strict=True)]
+        return [(work, sorted(set(peers))) for work in works]
 
     def _wait(self, flight) -> None:
         for work, peers in flight:
@@ -307,9 +295,7 @@ class ProcessNetwork(LocalNetwork):
     def _all_reduce(self, total: Tensor) -> Tensor:
         # What a ring sends: 2 (R - 1) / R of the data; the backend does not tell.
         self.wire_bytes += 2 * (self.size - 1) * total.numel() * total.element_size() // self.size
-        with self.world.names(self.world.silent, self.step):
-            dist.all_reduce(total)
-        return total
+        return self._sum(total)
 
     def _sum(self, total: Tensor) -> Tensor:
         """All-reduce for the records, which wire bytes leave out as logical bytes do."""
@@ -333,14 +319,14 @@ class ProcessNetwork(LocalNetwork):
         return [part.view_as(group[0]).to(group[0].dtype) for part, group in zip(parts, groups, strict=True)]
 
     def gather(self, values):
-        values = values.to(self.device)
-        return self._everyone(values.new_empty(self.n), values.contiguous()).cpu()
+        return self._everyone(values.to(self.device)).cpu()
 
-    def _everyone(self, everyone: Tensor, values: Tensor) -> Tensor:
+    def _everyone(self, values: Tensor) -> Tensor:
+        everyone = values.new_empty(self.n)
         # The newer of two names of one collective; torch warns of the older where both are there.
         gather = getattr(dist, "all_gather_single", None) or dist.all_gather_into_tensor
         with self.world.names(self.world.silent, self.step):
-            gather(everyone, values)
+            gather(everyone, values.contiguous())
         return everyone
 
     def total_wire_bytes(self):
@@ -370,12 +356,6 @@ class ProcessNetwork(LocalNetwork):
 
     def agree(self, number):
         return int(self._sum(torch.tensor(number if self.rank == 0 else 0, device=self.device)).item())
-
-
-def _part(pairs: list[tuple[int, int]], peer: int) -> slice:
-    """Where the pairs of ``peer`` stand in the sorted list."""
-    places = [i for i, (other, _) in enumerate(pairs) if other == peer]
-    return slice(places[0], places[-1] + 1)
 
 
 def sum_into(total: Tensor, models: Tensor) -> Tensor:

@@ -301,7 +301,8 @@ def test_exchanges_hold_only_edges_that_leave_the_process():
     assert [crossing.sends for crossing in hood.crossings] == [((1, 0), (0, 0)), ((1, 3),)]
     heard = [[(peer, int(hood.col[entry])) for entry, peer in crossing.receives] for crossing in hood.crossings]
     assert heard == [[(0, 1), (0, 0)], [(3, 6)]]
-    assert hood.give == [(0, 0), (0, 1), (3, 1)] and hood.take == [(0, 0), (0, 1), (3, 6)]
+    give, take = ([(peer, workers.tolist()) for peer, workers in told.items()] for told in (hood.give, hood.take))
+    assert give == [(0, [4, 5]), (3, [5])] and take == [(0, [0, 1]), (3, [6])]
     assert hood.inside.row.tolist() == [0, 1] and hood.inside.col.tolist() == [0, 1]
 
 
