@@ -135,13 +135,7 @@ def factors(number: int, most: int) -> tuple[int, ...]:
     """The fewest factors, from 2 to ``most``, whose product this is. Raises ConfigError where there are none."""
     if number == 1:
         return ()
-    found = []
-    for f in range(min(most, number), 1, -1):
-        if number % f == 0:
-            try:
-                found.append((f, *factors(number // f, most)))
-            except ConfigError:
-                continue
+    found = [(f, *factors(number // f, most)) for f in range(min(most, number), 1, -1) if number % f == 0]
     if not found:
         raise ConfigError(f"{number} has a prime factor above {most}")
     return min(found, key=len)

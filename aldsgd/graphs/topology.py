@@ -166,13 +166,8 @@ class Topology:
     @cached_property
     def matching_laplacians(self) -> np.ndarray:
         """Laplacian of each matching, float64 (M, n, n), read-only."""
-        laplacians = np.zeros((len(self.matchings), self.n, self.n))
-        for laplacian, matching in zip(laplacians, self.matchings, strict=True):
-            if matching:
-                i, j = np.array(matching).T
-                laplacian[i, j] = laplacian[j, i] = -1
-                laplacian[i, i] = laplacian[j, j] = 1
-        return _frozen(laplacians)
+        each = [Topology(self.n, (matching,)).laplacian for matching in self.matchings]
+        return _frozen(np.array(each).reshape(-1, self.n, self.n))
 
     @cached_property
     def laplacian(self) -> np.ndarray:

@@ -146,8 +146,8 @@ class InBlocks(Compressor):
         return found
 
     def each(self, row: Tensor) -> Iterator[tuple[Tensor, tuple[int, int, int, int], Sparse]]:
-        """Of each tensor a view, and what ``tensors`` says."""
-        parts = row.split([math.prod(tiles) for tiles, _ in self.tensors])
+        """Of each tensor a view of its part of a row (P,), or of rows (w, P), and what ``tensors`` says."""
+        parts = row.split([math.prod(tiles) for tiles, _ in self.tensors], dim=-1)
         return ((part, *known) for part, known in zip(parts, self.tensors, strict=True))
 
     def compress_(self, row, draw):
@@ -183,14 +183,10 @@ class Cosines:
     def blocks(self) -> InBlocks:
         return InBlocks(self.codec, self.shapes)
 
-    def each(self, rows: Tensor) -> Iterator[tuple[Tensor, tuple[int, int, int, int], Sparse]]:
-        """Of each tensor its columns of rows (w, P), and what ``InBlocks.tensors`` says."""
-        return ((part.T, tiles, codec) for part, tiles, codec in self.blocks.each(rows.T))
-
     def dct(self, rows: Tensor) -> Tensor:
         """The orthonormal DCT-II of rows (w, P), block after block."""
         found = []
-        for part, (below, h, beside, w), _ in self.each(rows):
+        for part, (below, h, beside, w), _ in self.blocks.each(rows):
             down, across = (cosines(side, rows.dtype, rows.device) for side in (h, w))
             found.append((down @ (part.unflatten(1, (below, h, beside, w)) @ across.T).transpose(2, 3)).flatten(1))
         return torch.cat(found, dim=1)
@@ -198,7 +194,7 @@ class Cosines:
     def idct(self, rows: Tensor) -> Tensor:
         """The way back of ``dct``."""
         found = []
-        for part, (below, h, beside, w), _ in self.each(rows):
+        for part, (below, h, beside, w), _ in self.blocks.each(rows):
             down, across = (cosines(side, rows.dtype, rows.device) for side in (h, w))
             found.append((down.T @ (part.unflatten(1, (below, beside, h, w)) @ across)).transpose(2, 3).flatten(1))
         return torch.cat(found, dim=1)
@@ -206,7 +202,7 @@ class Cosines:
     def top_k(self, rows: Tensor) -> Tensor:
         """Of what ``dct`` gives the largest numbers of each block; zeros elsewhere."""
         found = []
-        for part, (below, _, beside, _), codec in self.each(rows):
+        for part, (below, _, beside, _), codec in self.blocks.each(rows):
             blocks = part.unflatten(1, (below * beside, -1))
             places = blocks.abs().topk(int(codec.count) // (below * beside), sorted=False).indices
             found.append(torch.zeros_like(blocks).scatter_(2, places, blocks.gather(2, places)).flatten(1))

@@ -74,10 +74,7 @@ class Neighbourhood:
         if not isinstance(weight, Tensor):
             weight = torch.full_like(self.degree, weight)
         entries = weight.to(self.degree).expand_as(self.degree).masked_fill(self.itself, 0.0)
-        kept = 1.0 - torch.zeros(len(self.workers), dtype=torch.float64, device=self.row.device).index_add_(
-            0, self.row, entries
-        )
-        return torch.where(self.itself, kept[self.row], entries)
+        return torch.where(self.itself, 1.0 - self.sums(entries), entries)
 
     def select(self, entry: Tensor) -> Tensor:
         """Row coefficients (E,) of a selection matrix S: one on ``entry`` (w,), the chosen entry of each row."""
@@ -106,12 +103,9 @@ class Neighbourhood:
 
     def first_smallest(self, score: Tensor) -> Tensor:
         """Position (w,) of the smallest ``score`` (E,) in each row; ties go to the earliest; no NaN."""
-        w, device = len(self.workers), self.row.device
-        least = torch.full((w,), torch.inf, dtype=score.dtype, device=device)
-        least.scatter_reduce_(0, self.row, score, "amin")
-        position = torch.arange(len(score), device=device)
-        position = position.masked_fill(score != least[self.row], len(score))
-        return torch.full((w,), len(score), device=device).scatter_reduce_(0, self.row, position, "amin")
+        position = torch.arange(len(score), device=score.device)
+        position = position.masked_fill(score != self.extreme(score, "amin"), len(score))
+        return self.extreme(position, "amin")[self.pointer[:-1]]
 
     def entries_of(self, matrix: Sequence[Sequence[float]]) -> Tensor:
         """Row coefficients (E,) of a matrix (n, n). Raises ConfigError where it has weight on workers that are not
@@ -133,11 +127,9 @@ class Neighbourhood:
         shape = tuple(getattr(rows, "shape", ())) if rows is not None else None
         if shape != tuple(self.row.shape):
             raise ConfigError(f"a rule gave coefficients of shape {shape}, not one for each of {len(self.row)} entries")
-        sums = torch.zeros(len(self.workers), dtype=torch.float64, device=self.row.device)
-        sums.index_add_(0, self.row, rows.double())
         if not bool(rows.isfinite().all()):
             raise ConfigError("a rule gave coefficients that are not finite; look for a division by zero")
-        if stochastic and bool(((sums - 1).abs() > 1e-6).any()):
+        if stochastic and bool(((self.sums(rows.double()) - 1).abs() > 1e-6).any()):
             raise ConfigError(
                 "the coefficients of a worker do not sum to one; give the rest of one to the worker itself, or "
                 "stochastic=False to the exchange where they need not, as in push-sum"
