@@ -20,7 +20,6 @@ from typing import Annotated
 
 from aldsgd.al_dsgd import C1, C2, P1, P2
 from aldsgd.method.catalogue import Look, Method, OnCore, Option, Variant
-from aldsgd.support.errors import checked_numbers
 from baselines.adsgd import ADSGD
 from baselines.arguments import above_zero
 
@@ -36,7 +35,6 @@ class AsynchronousALDSGD(ADSGD):
     def __init__(
         self, core, c1: C1 = 0.3, c2: C2 = 0.1, p1: P1 = 0.2, p2: P2 = 0.2, age: Age = "bound", age_limit: Limit = 3.0
     ):
-        checked_numbers(dict(c1=c1, c2=c2, p1=p1, p2=p2))
         self.coefficients = {"c1 + c2": c1 + c2, "p1 + p2": p1 + p2}
         self.own, self.age, self.limit = (c1, c2, p1, p2), age, age_limit
         super().__init__(core)

@@ -20,6 +20,7 @@ class AsynchronousEASGD(Asynchronous):
     """Asynchronous EASGD on n workers and a centre. The first exchange is at step 0."""
 
     centres, state, place = 1, {"pull": "row"}, "x"
+    described = ("tau", "alpha")
 
     def __init__(self, n: int, beta: Force = 0.43, tau: Period = 16):
         self.n, self.alpha, self.tau = n, beta / n, tau
@@ -53,9 +54,6 @@ class AsynchronousEASGD(Asynchronous):
     def helpers(self, i):
         return (self.n,)
 
-    def description(self):
-        return {"tau": self.tau, "alpha": self.alpha}
-
 
 class AsynchronousEAMSGD(AsynchronousEASGD):
     """Asynchronous EAMSGD; X holds x + delta v, where the gradient is taken, and x itself is in ``place``. delta = 0 is
@@ -63,6 +61,7 @@ class AsynchronousEAMSGD(AsynchronousEASGD):
 
     state, place = {"pull": "row", "place": "row", "velocity": "row"}, "place"
     own_momentum = "delta"
+    described = ("tau", "alpha", "delta")
 
     def __init__(self, n: int, beta: Force = 0.43, tau: Period = 16, delta: Delta = 0.9):
         super().__init__(n, beta, tau)
@@ -77,9 +76,6 @@ class AsynchronousEAMSGD(AsynchronousEASGD):
         state.velocity[i].mul_(self.delta).add_(net.x[i] - before)
         state.place[i].add_(state.velocity[i] - state.pull[i])
         net.x[i].copy_(state.place[i]).add_(state.velocity[i], alpha=self.delta)
-
-    def description(self):
-        return super().description() | {"delta": self.delta}
 
 
 METHOD = Method.of("async_easgd", "asynchronous EASGD", AsynchronousEASGD, place=226)

@@ -16,6 +16,7 @@ class AsynchronousLSGD(Asynchronous):
     """LSGD with unequal numbers of local steps; tau: of a worker, on average."""
 
     state = {"leader": "row", "total": "number", "seen": "number", "waits": "number"}
+    described = ("tau", "c", "p")
 
     def __init__(self, n: int, tau: Period = 16, c: Pull = 0.1, p: Prox = 0.1):
         self.n, self.tau, self.c, self.p = n, tau, c, p
@@ -49,9 +50,6 @@ class AsynchronousLSGD(Asynchronous):
         net.state.leader[i].copy_(net.carried(message))
         net.x[i].lerp_(net.state.leader[i], self.c)
         net.compute(i)
-
-    def description(self):
-        return {"tau": self.tau, "c": self.c, "p": self.p}
 
 
 METHOD = Method.of("async_lsgd", "LSGD, unequal steps", AsynchronousLSGD, place=228)

@@ -12,7 +12,7 @@ from contextlib import contextmanager
 from dataclasses import replace
 from functools import cache, reduce
 from importlib import import_module
-from operator import or_
+from operator import attrgetter, or_
 from pathlib import Path
 from typing import Annotated, Any, get_args
 
@@ -23,30 +23,20 @@ from aldsgd.support.errors import ConfigError
 from aldsgd.support.installation import folder
 
 
-def _found() -> dict[str, Method]:
-    modules = [
-        "aldsgd.al_dsgd_variants",
-        *(f"baselines.{found.name}" for found in pkgutil.iter_modules(baselines.__path__)),
-    ]
-    entries = [
-        entry
-        for name in modules
-        if name != __name__
-        for entry in vars(importlib.import_module(name)).values()
-        if isinstance(entry, Method)
-    ]
-    return {entry.name: entry for entry in sorted(entries, key=lambda entry: (entry.place, entry.name))}
+def entries_of(module: str) -> list[Method]:
+    """The entries that stand in a module."""
+    return [entry for entry in vars(import_module(module)).values() if isinstance(entry, Method)]
 
 
-METHODS: dict[str, Method] = _found()
+_FILES = [found.name for found in pkgutil.iter_modules(baselines.__path__, "baselines.") if found.name != __name__]
+_FOUND = [entry for module in ("aldsgd.al_dsgd_variants", *_FILES) for entry in entries_of(module)]
+METHODS: dict[str, Method] = {entry.name: entry for entry in sorted(_FOUND, key=attrgetter("place", "name"))}
 #: Names of the methods that AL-DSGD can wrap.
 CORES: tuple[str, ...] = tuple(name for name, entry in METHODS.items() if entry.core)
 #: Names of the methods that local steps and the like can wrap.
 INNER: tuple[str, ...] = tuple(name for name, entry in METHODS.items() if entry.core or entry.inner)
 #: Label -> variant of every method, in the order in which tables and legends show them.
-VARIANTS: dict[str, Variant] = {}
-for _entry in METHODS.values():
-    VARIANTS |= _entry.named()
+VARIANTS: dict[str, Variant] = reduce(or_, (entry.named() for entry in METHODS.values()))
 # Colours for methods without one of their own, apart from those of Okabe and Ito that the others have.
 SPARE = ("#1B9E77", "#7570B3", "#E7298A", "#66A61E", "#A50F15", "#08519C", "#54278F", "#636363")
 MARKERS = "o^sDvP*X<>hp"
@@ -81,11 +71,7 @@ def _own(name: str) -> Method:
 
 def module_of(name: str) -> str:
     """The module that explains a method: that of its entry, or ``aldsgd.al_dsgd`` for the paper's method."""
-    for found in pkgutil.iter_modules(baselines.__path__, "baselines."):
-        entries = vars(importlib.import_module(found.name)).values()
-        if found.name != __name__ and any(entry is METHODS[name] for entry in entries):
-            return found.name
-    return "aldsgd.al_dsgd"
+    return next((module for module in _FILES if METHODS[name] in entries_of(module)), "aldsgd.al_dsgd")
 
 
 def imported(name: str):
@@ -186,18 +172,14 @@ def variant_of(record: Mapping) -> str:
     behind it what makes other variants and holds as well, on whichever core: "AL-DSGD, three graphs, second draw"."""
     if record.get("method") not in METHODS:  # a user's own, which may change
         return _variant_of(record)
-    told: Any = (len(VARIANTS), *map(record.get, _telling(len(VARIANTS))))
-    try:
-        hash(told)
-    except TypeError:  # a list
-        told = repr(told)
+    told = len(VARIANTS), repr([*map(record.get, _telling(len(VARIANTS)))])  # as text, since a list has no hash
     if told not in _LABELS:
         _LABELS[told] = _variant_of(record)
     return _LABELS[told]
 
 
 #: What tells a variant -> its label: tables ask for the same few thousands of times.
-_LABELS: dict[tuple | str, str] = {}
+_LABELS: dict[tuple[int, str], str] = {}
 
 
 @cache
@@ -266,7 +248,7 @@ def taken(own: type) -> list[inspect.Parameter]:
             break
         if "__init__" in vars(base):
             _, _, *more = arguments_of(vars(base)["__init__"])
-            entries = [entry for entry in vars(import_module(base.__module__)).values() if isinstance(entry, Method)]
+            entries = entries_of(base.__module__)
             offered = {"seed", "rotation"}.union(*(entry.defaults for entry in entries))
             names = {parameter.name for parameter in found}
             more = [

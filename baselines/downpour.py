@@ -15,6 +15,7 @@ class Downpour(Asynchronous):
     """DOWNPOUR of n workers."""
 
     centres, state = 1, {"moved": "row"}
+    described = ("tau",)
 
     def __init__(self, n: int, tau: Period = 4):
         self.n, self.tau = n, tau
@@ -44,9 +45,6 @@ class Downpour(Asynchronous):
 
     def helpers(self, i):
         return (self.n,)
-
-    def description(self):
-        return {"tau": self.tau}
 
 
 METHOD = Method.of("downpour", "DOWNPOUR", Downpour, place=225)

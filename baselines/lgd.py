@@ -34,15 +34,14 @@ class Follow:
 class LGD(Algorithm):
     """LGD on n workers; the force acts at every tau-th step."""
 
+    described = ("tau",)
+
     def __init__(self, n: int, strength: Strength = 1.0, tau: Period = 1):
         self.n, self.tau = n, tau
         self.led = Step(before=Exchange(Broadcast((tuple(range(n)),)), Follow(float(strength))), losses="all")
 
     def step(self, t):
         return self.led if t % self.tau == 0 else Step()
-
-    def description(self):
-        return {"tau": self.tau}
 
 
 METHOD = Method.of("lgd", "LGD", LGD)

@@ -73,6 +73,8 @@ class Algorithm(Earlier):
     asynchronous = False
     #: Whether its workers train alone on purpose, so that no exchange is missing where there was none.
     meets_nobody = False
+    #: Names of the attributes that a record keeps (``description``).
+    described: tuple[str, ...] = ()
 
     def __init_subclass__(cls, **options: Any) -> None:
         super().__init_subclass__(**options)
@@ -109,8 +111,8 @@ class Algorithm(Earlier):
         yield from step.after
 
     def description(self) -> dict:
-        """What a record should keep of the weights that were worked out (JSON-able)."""
-        return {}
+        """What a record should keep of its options, and of the weights that were worked out (JSON-able)."""
+        return {name: getattr(self, name) for name in self.described}
 
     def in_virtual_time(self) -> "Algorithm":
         """The method in virtual time, where that is another one."""
@@ -211,7 +213,7 @@ class Wrapper(Algorithm):
         yield from self.core.update(step, state, gradients, local)
 
     def description(self) -> dict:
-        return self.core.description()
+        return self.core.description() | super().description()
 
 
 def by_row(lr: "float | Tensor", method: str) -> "float | Tensor":
