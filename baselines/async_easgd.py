@@ -20,7 +20,7 @@ class AsynchronousEASGD(Asynchronous):
     """Asynchronous EASGD on n workers and a centre. The first exchange is at step 0."""
 
     centres, state, place = 1, {"pull": "row"}, "x"
-    described = ("tau", "alpha")
+    described: tuple[str, ...] = ("tau", "alpha")
 
     def __init__(self, n: int, beta: Force = 0.43, tau: Period = 16):
         self.n, self.alpha, self.tau = n, beta / n, tau

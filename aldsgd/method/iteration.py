@@ -34,7 +34,7 @@ class State(SimpleNamespace):
 def widths(algorithm: Algorithm, parameters: int, tensors: int = 1) -> dict[str, int]:
     """Numbers in a row of ``x`` and of each tensor that the method declares, for a model of so many parameters in so
     many tensors."""
-    named: dict[Any, int] = {"row": parameters, "number": 1, "tensors": tensors}
+    named: dict[Any, Any] = {"row": parameters, "number": 1, "tensors": tensors}
     return {"x": parameters} | {
         name: math.ceil(shape * parameters) if isinstance(shape, Fraction) else named.get(shape, shape)
         for name, shape in algorithm.state.items()
