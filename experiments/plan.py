@@ -14,22 +14,24 @@ Time:     seconds.
 
 import argparse
 import csv
-import math
-import re
 import sys
+import time
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
-from fractions import Fraction
 from pathlib import Path
+from typing import Any
 
 from aldsgd.asynchronous.clocks import Clock, ComputeTimes, SynchronousClock
 from aldsgd.graphs.links import Link
 from aldsgd.method.algorithm import Algorithm
+from aldsgd.method.iteration import widths
 from aldsgd.method.step import Meter
 from aldsgd.support.choices import FORMATS
 from aldsgd.support.errors import ConfigError
-from experiments.report.cells import Cell, Table
+from experiments.report.captions import brief
+from experiments.report.cells import Cell, Table, Unit
 from experiments.report.layouts import LAYOUTS, layout
+from experiments.report.runs import experiment
 from experiments.running.command import Session, command
 from experiments.running.configuration import RunConfig
 from experiments.running.options import TIMEOUT, Execution, Parser, add_wide, launched, positive
@@ -42,44 +44,30 @@ PERIODS = (16, 32, 64, 125, 250, 500)
 WAITING, WORTH = 0.2, 1.2
 #: Times of DiLoCo that others measured; its head says who.
 MEASURED = Path(__file__).resolve().parents[1] / "results" / "reported" / "diloco_measured.csv"
+#: Methods that are compared: label -> fields of the run.
+Methods = Mapping[str, Mapping[str, Any]]
+EVERY_STEP: Methods = {
+    "all-reduce": {"method": "allreduce"},
+    "D-PSGD": {"method": "dpsgd"},
+    "AL-DSGD": {"method": "aldsgd", "core": "dpsgd"},
+    "CHOCO-SGD": {"method": "choco"},
+}
 
 
-@dataclass(frozen=True)
-class Choice:
-    """A method that is compared: fields of its run, and how it is made in Python; ``{n}`` and ``{graph}`` stand for the
-    number of workers and their graph."""
-
-    label: str
-    changes: Mapping[str, object]
-    python: str
-
-    @property
-    def names(self) -> list[str]:
-        """What its Python needs from the package."""
-        return re.findall(r"(?<!\.)\b[A-Z]\w+|codecs", self.python)
-
-
-EVERY_STEP = (
-    Choice("all-reduce", {"method": "allreduce"}, "AllReduce({n})"),
-    Choice("D-PSGD", {"method": "dpsgd"}, "DPSGD({graph})"),
-    Choice("AL-DSGD", {"method": "aldsgd", "core": "dpsgd"}, "ALDSGD(DPSGD({graph}))"),
-    Choice("CHOCO-SGD", {"method": "choco"}, "CHOCO(DPSGD({graph}), codecs.Sparse(0.1))"),
-)
-
-
-def rare(tau: int) -> tuple[Choice, ...]:
+def rare(tau: int) -> Methods:
     """What exchanges every ``tau`` steps."""
-    return (
-        Choice(f"local SGD, every {tau} steps", {"method": "local_sgd", "tau": tau}, f"LocalSGD({{n}}, tau={tau})"),
-        Choice(f"DiLoCo, every {tau} steps", {"method": "diloco", "tau": tau}, f"DiLoCo({{n}}, tau={tau})"),
-    )
+    return {
+        f"local SGD, every {tau} steps": {"method": "local_sgd", "tau": tau},
+        f"DiLoCo, every {tau} steps": {"method": "diloco", "tau": tau},
+    }
 
 
 @dataclass(frozen=True)
 class Planned:
     """What a method comes to: bytes that a worker sends a step, and seconds of a step in the long run."""
 
-    choice: Choice
+    label: str
+    changes: Mapping[str, Any]
     sent: float
     seconds: float
     step: float
@@ -101,35 +89,32 @@ def graph_of(workers: int) -> str:
     return "ring" if workers > 2 else "line"
 
 
-def planned(choice: Choice, parameters: int, step: float, links: Sequence[Link], size: int = 4) -> Planned:
-    """The modelled costs of a method. step: seconds of a gradient. links: of each worker. size: bytes of a number."""
-    n = len(links)
-    config = RunConfig(workers=n, graph=graph_of(n)).but(**choice.changes)
-    period = int(choice.changes.get("tau", 64))  # type: ignore[call-overload]
-    sent, seconds = modelled(config.algorithm(period), period, parameters, step, links, size)
-    return Planned(choice, sent / n, seconds, step, n)
+def planned(methods: Methods, parameters: int, step: float, links: Sequence[Link]) -> list[Planned]:
+    """The modelled costs of each method. step: seconds of a gradient. links: of each worker."""
+    n, found = len(links), []
+    for label, changes in methods.items():
+        config, period = RunConfig(workers=n, graph=graph_of(n)).but(**changes), changes.get("tau", 64)
+        sent, seconds = modelled(config.algorithm(period), period, parameters, step, links)
+        found.append(Planned(label, changes, sent / n, seconds, step, n))
+    return found
 
 
 def waiting_clock(
     algorithm: Algorithm, parameters: int, step: float, links: Sequence[Link], size: int = 4
 ) -> SynchronousClock:
     """The clock of workers that are equally fast and wait for one another, with the meter of what they send; arguments
-    as for ``planned``."""
-    rows = {"x": parameters} | {
-        name: math.ceil(parameters * shape) if isinstance(shape, Fraction) else parameters
-        for name, shape in algorithm.state.items()
-    }
-    meter = Meter({name: (length, size) for name, length in rows.items()}, algorithm.n, links[0])
+    as for ``planned``. size: bytes of a number."""
+    meter = Meter({name: (width, size) for name, width in widths(algorithm, parameters).items()}, algorithm.n, links[0])
     times = ComputeTimes(Clock(), algorithm.n, 0, 1, step)
     return SynchronousClock(algorithm.n, 0, times, meter, links)
 
 
 def modelled(
-    algorithm: Algorithm, period: int, parameters: int, step: float, links: Sequence[Link], size: int = 4
+    algorithm: Algorithm, period: int, parameters: int, step: float, links: Sequence[Link]
 ) -> tuple[float, float]:
     """(bytes sent by all workers, seconds) of a step in the long run: the mean over the second ``period``, since
     the first exchange of some methods sends more. A message takes as long as over the slower link of its two ends."""
-    clock, ended = waiting_clock(algorithm, parameters, step, links, size), 0.0
+    clock, ended = waiting_clock(algorithm, parameters, step, links), 0.0
     for t in range(2 * period):
         if t == period:
             ended = max(clock.now.ready)
@@ -139,26 +124,19 @@ def modelled(
     return clock.meter.bytes / period, step * (max(clock.now.ready) - ended) / period
 
 
-def advised(parameters: int, step: float, links: Sequence[Link], size: int = 4) -> tuple[list[Planned], Planned | None]:
+def advised(parameters: int, step: float, links: Sequence[Link]) -> tuple[list[Planned], Planned | None]:
     """Every method that is compared, and the one to take; None where one worker alone is as good.
 
     Taken is what exchanges at every step, all-reduce first, if workers then wait for no more than ``WAITING`` of the
     time; else DiLoCo with the shortest period that keeps to it, or the longest that there is.
     """
-
-    def each(choices: Sequence[Choice]) -> list[Planned]:
-        return [planned(choice, parameters, step, links, size) for choice in choices]
-
-    found = each(EVERY_STEP)
-    best = next((one for one in found[:2] if one.waiting <= WAITING), None)
-    if best is None:
-        for tau in PERIODS:
-            seldom = each(rare(tau))
-            if seldom[-1].waiting <= WAITING:
-                break
-        best = seldom[-1]
-    else:
-        seldom = each(rare(PERIODS[0]))
+    found = planned(EVERY_STEP, parameters, step, links)
+    often = next((one for one in found[:2] if one.waiting <= WAITING), None)
+    for tau in PERIODS:
+        seldom = planned(rare(tau), parameters, step, links)
+        best = often or seldom[-1]
+        if best.waiting <= WAITING:
+            break
     return found + seldom, best if best.speedup >= WORTH else None
 
 
@@ -175,22 +153,9 @@ def errors() -> list[tuple[float, float]]:
         step, tau, megabits = float(run["compute_s"]) / int(run["steps"]), int(run["tau"]), float(run["megabits"])
         links = [usual_link(megabits * 1e6 / 8)] * int(run["workers"])
         measured = step + float(run["waiting_s"]) / int(run["exchanges"]) / tau
-        found.append((megabits, measured / planned(rare(tau)[-1], int(run["parameters"]), step, links).seconds))
+        diloco = RunConfig(workers=len(links), method="diloco").but(tau=tau).algorithm(tau)
+        found.append((megabits, measured / modelled(diloco, tau, int(run["parameters"]), step, links)[1]))
     return found
-
-
-def error_table(root: Path) -> Table:
-    """How far the model is from what others measured, by the speed of their links."""
-    found, rows = errors(), []
-    for megabits in dict.fromkeys(speed for speed, _ in found):
-        own = sorted(ratio for speed, ratio in found if speed == megabits)
-        ends = {"least": Cell(own[0], "{:.2f}".format), "most": Cell(own[-1], "{:.2f}".format)}
-        rows.append({"links": f"{megabits:g} Mb/s", "runs": Cell(len(own)), **ends})
-    return Table.of(
-        "Measured over modelled seconds a step of DiLoCo: four GPU machines, 31 million parameters, an exchange every "
-        "1 to 128 steps. Measured by others (github.com/Adnan082/diloco-measured, commit 07b7885).",
-        rows,
-    )
 
 
 def links_of(options: argparse.Namespace, workers: int) -> list[Link]:
@@ -210,8 +175,6 @@ def links_of(options: argparse.Namespace, workers: int) -> list[Link]:
 
 def measured_links(timeout: float) -> list[Link]:
     """The link of each process of this job: what it sends to the next while it receives from the one before."""
-    import time
-
     import torch
     import torch.distributed as dist
 
@@ -271,17 +234,15 @@ def measured_step(options: argparse.Namespace) -> tuple[int, float]:
     return trainer.workers.parameters.shape[1], (last - first) / trainer.steps
 
 
-def lines_of(best: Planned | None) -> list[str]:
+def lines_of(best: Planned) -> list[str]:
     """The lines of Python that take the advice."""
-    if best is None:
-        return []
-    n = best.workers
-    made = best.choice.python.format(n=n, graph=f"{graph_of(n)}({n})")
-    graph = [f"from aldsgd.graphs import {graph_of(n)}"] * ("{graph}" in best.choice.python)
+    n, graph, tau = best.workers, graph_of(best.workers), best.changes.get("tau")
+    calls = {"allreduce": f"AllReduce({n})", "dpsgd": f"DPSGD({graph}({n}))", "diloco": f"DiLoCo({n}, tau={tau})"}
+    made = calls[best.changes["method"]]
     return [
         "# A script outside the checkout finds the package by PYTHONPATH or after pip install.",
-        f"from aldsgd import {', '.join(sorted({*best.choice.names, 'DecentralizedOptimizer'}))}",
-        *graph,
+        f"from aldsgd import {', '.join(sorted([made.partition('(')[0], 'DecentralizedOptimizer']))}",
+        *[f"from aldsgd.graphs import {graph}"] * (graph in made),
         f"optimizer = DecentralizedOptimizer(optimizer, model, {made})",
     ]
 
@@ -290,17 +251,17 @@ def advice(best: Planned | None, found: Sequence[Planned]) -> str:
     """Whether it pays, what to take, and what the choice costs in accuracy where our records say it."""
     most = best or max(found, key=lambda one: one.speedup)
     pays = (
-        f"{'A' if best else 'No'} second machine pays here: with {most.choice.label} all {most.workers} workers "
+        f"{'A' if best else 'No'} second machine pays here: with {most.label} all {most.workers} workers "
         f"together get through {most.speedup:.2g} times as many samples as one alone."
     )
     if best is None:
         return pays
-    said = f"{pays} Take {best.choice.label}: workers wait {best.waiting:.0%} of the time"
-    if best.choice.label != found[0].choice.label:
-        said += f", with {found[0].choice.label} {found[0].waiting:.0%}"
-    if best.choice.label == "all-reduce":
+    said = f"{pays} Take {best.label}: workers wait {best.waiting:.0%} of the time"
+    if best.label != found[0].label:
+        said += f", with {found[0].label} {found[0].waiting:.0%}"
+    if best.label == "all-reduce":
         said += "; PyTorch's DistributedDataParallel, which averages gradients, does as well"
-    return f"{said}.{recorded_cost(best.choice)}"
+    return f"{said}.{recorded_cost(best)}"
 
 
 #: Method -> the experiment in which it stands beside all-reduce after as many epochs, and its labels there.
@@ -310,13 +271,9 @@ BESIDE = {
 }
 
 
-def recorded_cost(choice: Choice) -> str:
+def recorded_cost(best: Planned) -> str:
     """How far a method ended from all-reduce in the recorded runs, as a sentence; "" where nothing is recorded."""
-    from experiments.report.captions import brief
-    from experiments.report.cells import Unit
-    from experiments.report.runs import experiment
-
-    name, *labels = BESIDE.get(str(choice.changes["method"]), ("",))
+    name, *labels = BESIDE.get(best.changes["method"], ("",))
     runs = experiment(Path("results"), name) if name else None
     if not runs:
         return ""
@@ -327,21 +284,19 @@ def recorded_cost(choice: Choice) -> str:
     said = (
         f" After as many epochs {own[0].label} ended {difference} points from all-reduce in our runs ({brief([own])})."
     )
-    return said if choice.changes.get("tau") in (None, 16) else f"{said} Of longer periods nothing is recorded."
+    return said if best.changes.get("tau") in (None, 16) else f"{said} Of longer periods nothing is recorded."
 
 
 def compared(found: Sequence[Planned], best: Planned | None) -> Table:
     """A row for each method, and DiLoCo's again with the largest error that the model is known to have made."""
     said, shown = advice(best, found), list(found)
     if ratios := [ratio for _, ratio in errors()]:
-        label = f"the same, {max(ratios) - 1:.0%} longer"
-        shown.append(
-            replace(found[-1], choice=replace(found[-1].choice, label=label), seconds=found[-1].seconds * max(ratios))
-        )
+        diloco, error = found[-1], max(ratios)
+        shown.append(replace(diloco, label=f"the same, {error - 1:.0%} longer", seconds=diloco.seconds * error))
         said += f" Last row: the model's largest error in {len(ratios)} runs of DiLoCo that others timed on real links."
     rows = [
         {
-            "method": one.choice.label,
+            "method": one.label,
             "MB a worker sends a step": Cell(one.sent / 1e6, "{:.3g}".format),
             "seconds a step": Cell(one.seconds, "{:.3g}".format),
             "waiting": Cell(one.waiting, "{:.0%}".format),
@@ -352,12 +307,8 @@ def compared(found: Sequence[Planned], best: Planned | None) -> Table:
     return Table.of(said, rows)
 
 
-#: Further tables by name.
-TABLES = {"plan_error": error_table}
-
-
 def main(session: Session) -> None:
-    p = Parser(description=__doc__.strip(), formatter_class=argparse.RawDescriptionHelpFormatter)
+    p = Parser(description=__doc__)
     p.add_argument("--parameters", metavar="NUMBER", help="size of the model: 50M, 1.2B")
     p.add_argument("--step", metavar="TIME", help="time of a worker's step without any exchange: 0.35, 350ms")
     p.add_argument("--model", help="measure what of both is not given on this model, as experiments.run takes it")

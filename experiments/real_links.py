@@ -12,21 +12,17 @@ Expect:   written before the first run: measured and modelled time at most 1.33 
           D-PSGD: it sends as many models, and a loss with each.
 """
 
-import argparse
-import shutil
-import sys
-import time
-from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 from pathlib import Path
-from tempfile import TemporaryDirectory
+from typing import Any
 
 from aldsgd.graphs.links import Link
 from aldsgd.support.commands import call
 from aldsgd.support.errors import ConfigError
 from aldsgd.support.statistics import Interval, mean_interval
 from experiments.bench.hosts import Hosts, hosts
-from experiments.plan import modelled
+from experiments.bench.ranks import on_ranks
+from experiments.plan import errors, modelled
 from experiments.report.cells import Cell, Estimate, Table, plus_minus
 from experiments.report.layouts import to_markdown
 from experiments.running.command import Session, command
@@ -66,79 +62,23 @@ SHOWN = ("100 Mb/s", "10 Mb/s", "100 Mb/s, one of 10")
 CSV = Path("bench", "real_links.csv")
 
 
-def phases() -> Iterator[tuple[str, int, tuple[int, ...]]]:
-    """(name of the links, part, megabits a second of each host) in order."""
-    for name, parts in SPEEDS.items():
-        for part, speeds in enumerate(parts):
-            yield name, part, speeds
-
-
-def wait(file: Path, alive: Callable[[], bool] = lambda: True) -> None:
-    """Return once a file is there, by which the parent and the hosts tell one another. Raises ConfigError where whoever
-    should write it is not ``alive``."""
-    while not file.exists():
-        if not alive():
-            raise ConfigError("a process on one of the hosts ended early; see above")
-        time.sleep(0.02)
-
-
-def work(folder: Path) -> None:
-    """What each host does: time every method on all links, as the parent sets them."""
+def measured(world: Any, made: Hosts) -> list[dict]:
+    """What each host does: set its own link, and time every method on it; a row for each repetition."""
     import torch.distributed as dist
 
-    from aldsgd.network.world import join
-    from experiments.bench.common import machine, write
+    from experiments.bench.common import machine, seconds_of
     from experiments.bench.network import ours
 
-    rows = []
-    with join("cpu", timeout=120.0) as world:
-        steps = {name: ours(MODEL, config.algorithm(period), world) for name, (config, period) in METHODS.items()}
-        for place, (name, part, _) in enumerate(phases()):
-            dist.barrier()
-            if world.rank == 0:
-                (folder / f"ready {place}").touch()
-            wait(folder / f"set {place}")
+    rows, context = [], machine()
+    steps = {name: ours(MODEL, config.algorithm(period), world) for name, (config, period) in METHODS.items()}
+    for links, parts in SPEEDS.items():
+        for part, speeds in enumerate(parts):
+            made.limit(world.rank, speeds[world.rank])
             for method, step in steps.items():
-                period = METHODS[method][1]
-                for repeat in range(REPEATS + 1):  # the first is not counted
-                    dist.barrier()
-                    started = time.perf_counter()
-                    for _ in range(period):
-                        step()
-                    dist.barrier()
-                    seconds = (time.perf_counter() - started) / period
-                    size = step.workers.parameters.shape[1]
-                    rows.append({"links": name, "part": part, "method": method, "seconds": seconds, "parameters": size})
-                    if not repeat:
-                        rows.pop()
-        if world.rank == 0:
-            context = machine()
-            write([row | context for row in rows], folder / CSV.name)
-
-
-def measure(folder: Path) -> Path:
-    """Time every method on hosts of this machine's own; returns the CSV. Raises ConfigError where there can be none."""
-    with hosts(HOSTS) as made:
-        meeting = {"MASTER_ADDR": made.address(0), "MASTER_PORT": "29533", "WORLD_SIZE": str(HOSTS)}
-        words = [sys.executable, "-m", "experiments.real_links", "--work", str(folder)]
-        started = [made.start(i, words, RANK=str(i), **meeting) for i in range(HOSTS)]
-        try:
-            for place, (_, _, speeds) in enumerate(phases()):
-                wait(folder / f"ready {place}", lambda: all(one.poll() is None for one in started))
-                set_speeds(made, speeds)
-                (folder / f"set {place}").touch()
-            if any([one.wait() for one in started]):
-                raise ConfigError("a process on one of the hosts failed; see above")
-        finally:
-            for one in started:
-                one.kill()
-    return folder / CSV.name
-
-
-def set_speeds(made: Hosts, speeds: tuple[int, ...]) -> None:
-    """Give each host its link."""
-    for i, speed in enumerate(speeds):
-        made.limit(i, speed)
+                times = [seconds_of(step, dist.barrier, METHODS[method][1]) for _ in range(REPEATS + 1)]
+                case, size = {"links": links, "part": part, "method": method}, step.workers.parameters.shape[1]
+                rows += [case | {"seconds": one, "parameters": size} | context for one in times[1:]]  # after a warm-up
+    return rows
 
 
 @dataclass(frozen=True)
@@ -208,20 +148,33 @@ def in_short(root: Path) -> Table:
     return Table.of(caption, [*rows.values()])
 
 
-TABLES = {"real_links": table, "found_real_links": in_short}
+def error_table(root: Path) -> Table:
+    """How far the model is from what others measured, by the speed of their links."""
+    found, rows = errors(), []
+    for megabits in dict.fromkeys(speed for speed, _ in found):
+        own = sorted(ratio for speed, ratio in found if speed == megabits)
+        ends = {"least": Cell(own[0], "{:.2f}".format), "most": Cell(own[-1], "{:.2f}".format)}
+        rows.append({"links": f"{megabits:g} Mb/s", "runs": Cell(len(own)), **ends})
+    return Table.of(
+        "Measured over modelled seconds a step of DiLoCo: four GPU machines, 31 million parameters, an exchange every "
+        "1 to 128 steps. Measured by others (github.com/Adnan082/diloco-measured, commit 07b7885).",
+        rows,
+    )
+
+
+TABLES = {"plan_error": error_table, "real_links": table, "found_real_links": in_short}
 
 
 def main(session: Session) -> None:
-    p = Parser(description=(__doc__ or "").strip(), formatter_class=argparse.RawDescriptionHelpFormatter)
+    p = Parser(description=__doc__)
     p.add_argument("--results", type=Path, help="measure anew, and keep it in this folder")
-    p.add_argument("--work", type=Path, help=argparse.SUPPRESS)
     options = p.parse_args()
-    if options.work:
-        return work(options.work)
     if options.results:
+        from experiments.bench.common import write
+
         (options.results / CSV).parent.mkdir(parents=True, exist_ok=True)
-        with TemporaryDirectory() as folder:
-            shutil.move(measure(Path(folder)), options.results / CSV)
+        with hosts(HOSTS) as made:
+            write(on_ranks(HOSTS, measured, made, made=made), options.results / CSV)
     print(to_markdown(table(options.results or Path("results"))))
 
 

@@ -12,16 +12,16 @@ Hardware: two CPU cores. Each run is on 64 digits and takes a second or less.
 Expect:   0 lost, 0 doubled, 0 hangs, 0 wrong.
 """
 
-import csv
 import json
 import os
 import signal
-import socket
 import sys
 import tempfile
 import time
+import warnings
 from collections import Counter
 from importlib import import_module
+from itertools import product
 from multiprocessing import get_context
 from pathlib import Path
 
@@ -35,24 +35,26 @@ from aldsgd.support.commands import call
 from aldsgd.support.errors import ConfigError
 from aldsgd.support.streams import rng
 from experiments import run as single
+from experiments.bench.ranks import meeting
 from experiments.report.cells import Table
 from experiments.running.command import Session, command
 from experiments.running.configuration import RunConfig
 from experiments.running.options import Parser, positive
+from experiments.running.run_options import configuration, run_parser
 
-BASE = RunConfig(
-    model="logistic", train_images=64, test_images=16, batch=4, lr=0.05, epochs=3, precision="float64", bn_images=16
+#: Options of ``experiments.run``: those of every run, and those of which one is drawn.
+BASE = (
+    "--model logistic --train-images 64 --test-images 16 --batch 4 --lr 0.05 --epochs 3 --precision float64 "
+    "--bn-images 16 --quiet --checkpoint-every 1 --threads 1"
 )
 METHODS = (
-    {"method": "dpsgd"}, {"method": "matcha"}, {"method": "allreduce"}, {"method": "single"}, {"method": "aldsgd"},
-    {"method": "aldsgd", "core": "matcha"}, {"method": "aldsgd", "order": "printed"}, {"method": "gt"},
-    {"method": "aldsgd", "judge": "average"}, {"method": "lsgd", "tau": 2}, {"method": "easgd", "tau": 2},
-    {"method": "qg"}, {"method": "choco", "compressor": "qsgd"}, {"method": "sgp"},
+    "dpsgd", "matcha", "allreduce", "single", "aldsgd", "aldsgd --core matcha", "aldsgd --order printed", "gt",
+    "aldsgd --judge average", "lsgd --tau 2", "easgd --tau 2", "qg", "choco --compressor qsgd", "sgp",
 )  # fmt: skip
 GRAPHS = ("ring", "line", "complete", "star")
 WORKERS = (4, 6, 8)
-OPTIMIZERS = ({}, {"momentum": 0.9, "nesterov": True}, {"optimizer": "adam", "lr": 0.005}, {"schedule": "cosine"})
-FAULTS = ({}, {}, {}, {"fault": "nan", "faulty": (0,)}, {"fault": "noise", "faulty": (1,), "lies": True})
+OPTIMIZERS = ("", "--momentum 0.9 --nesterov", "--optimizer adam --lr 0.005", "--schedule cosine")
+FAULTS = ("", "", "", "--fault nan --faulty 0", "--fault noise --faulty 1 --lies")
 SIGNALS = (signal.SIGKILL, signal.SIGTERM, signal.SIGINT)
 #: Seconds after which a run counts as one that hangs.
 HANG = 300
@@ -64,58 +66,42 @@ AGAIN = 10
 COUNTED = ("R = 1", "R = 2", "starts", "kills", "failed", "hangs", "compared")
 
 
-def drawn(seed: int, number: int) -> tuple[RunConfig, int]:
-    """(configuration, number of processes R) of a run; its seed is its number, so that all differ."""
+def drawn(seed: int, number: int) -> tuple[list[str], int]:
+    """(options, number of processes R) of a run; its seed is its number, so that all differ."""
     draws = rng("soak", seed, number)
     pick = lambda among: among[int(draws.integers(len(among)))]  # noqa: E731
-    workers = pick(WORKERS)
-    config = BASE.but(seed=number, workers=workers, **pick(METHODS), **pick(OPTIMIZERS), **pick(FAULTS))
-    if config.uses_graph:
-        config = config.but(graph=pick(GRAPHS))
-    return config, 1 if draws.random() < 0.8 else 2
+    text = f"{BASE} --workers {pick(WORKERS)} --method {pick(METHODS)} {pick(OPTIMIZERS)} {pick(FAULTS)}"
+    words = [*text.split(), "--seeds", str(number)]
+    if configured(words).uses_graph:
+        words += ["--graph", pick(GRAPHS)]
+    return words, 1 if draws.random() < 0.8 else 2
 
 
-def words(config: RunConfig, results: Path) -> list[str]:
-    """The command line that makes a run."""
-    found = ["--quiet", "--results", str(results), "--checkpoint-every", "1", "--threads", "1",
-             "--seeds", str(config.seed)]  # fmt: skip
-    base = RunConfig()
-    named = {name: getattr(config, name) for name in config.record() if hasattr(config, name)}
-    for name, value in {**named, **config.options}.items():
-        if name in ("seed", "options") or name in config.unused or value == getattr(base, name, ...):
-            continue
-        if name in ("graph", "graphs", "disconnected") and not config.uses_graph:
-            continue
-        option = f"--{name.replace('_', '-')}"
-        if value is True:
-            found.append(option)
-        else:
-            found += [option, *map(str, value if isinstance(value, tuple) else (value,))]
-    return found
+def configured(words: list[str]) -> RunConfig:
+    """The run that these options make."""
+    options = run_parser("", words).parse_args(words)
+    with warnings.catch_warnings(action="ignore"):  # each start gives them itself
+        return configuration(options).but(seed=options.seeds[0])
 
 
 class Start:
     """A run begun as the command line would, in processes forked from this one, which has all modules."""
 
-    def __init__(self, config: RunConfig, processes: int, results: Path):
+    def __init__(self, words: list[str], processes: int):
         self.said = tempfile.TemporaryFile("w+")
-        with socket.socket() as free:
-            free.bind(("127.0.0.1", 0))
-            port = free.getsockname()[1]
-        given = ["experiments.run", *words(config, results)], processes, port
+        given = words, meeting(processes) if processes > 1 else {}
         self.ranks = [get_context("fork").Process(target=self._work, args=(rank, *given)) for rank in range(processes)]
         for process in self.ranks:
             process.start()
 
-    def _work(self, rank: int, argv: list[str], processes: int, port: int) -> None:
+    def _work(self, rank: int, words: list[str], launcher: dict[str, str]) -> None:
         os.dup2(self.said.fileno(), 1)
         os.dup2(self.said.fileno(), 2)
-        if processes > 1:
-            os.environ |= {"RANK": str(rank), "LOCAL_RANK": str(rank), "WORLD_SIZE": str(processes),
-                           "MASTER_ADDR": "127.0.0.1", "MASTER_PORT": str(port)}  # fmt: skip
-        for sign in (signal.SIGINT, signal.SIGTERM):
-            signal.signal(sign, signal.default_int_handler if sign == signal.SIGINT else signal.SIG_DFL)
-        sys.argv = argv
+        if launcher:
+            os.environ |= launcher | {"RANK": str(rank), "LOCAL_RANK": str(rank)}
+        signal.signal(signal.SIGINT, signal.default_int_handler)
+        signal.signal(signal.SIGTERM, signal.SIG_DFL)
+        sys.argv = ["experiments.run", *words]
         command(single.main)
 
     def wait(self, seconds: float) -> bool:
@@ -137,11 +123,12 @@ class Start:
         return self.said.read()
 
 
-def trained(config: RunConfig, processes: int, results: Path, kills: list[tuple[float, int]], counts: Counter) -> None:
+def trained(words: list[str], processes: int, results: Path, kills: list[tuple[float, int]], counts: Counter) -> None:
     """Start a run until one start ends by itself; each of ``kills``, (seconds, signal), ends a start if it comes in
     time. One killed after its record was complete is started again too: that clears away what it had no time to."""
+    config = configured(words)
     for delay, sign in [*kills, (None, None)]:
-        start = Start(config, processes, results)
+        start = Start([*words, "--results", str(results)], processes)
         counts["starts"] += 1
         ended = start.wait(HANG if delay is None else delay)
         if not ended:
@@ -159,12 +146,6 @@ def trained(config: RunConfig, processes: int, results: Path, kills: list[tuple[
             return
 
 
-def rows(path: Path) -> list[dict]:
-    """The rows of a run without its clocks."""
-    with open(path, newline="", encoding="utf-8") as file:
-        return [{k: v for k, v in row.items() if k not in CLOCK_COLUMNS} for row in csv.DictReader(file)]
-
-
 def wrong(config: RunConfig, results: Path) -> str | None:
     """What is wrong with the record of a run, None where it is as it should be."""
     run = RunStore(results).load(config.record())
@@ -172,21 +153,19 @@ def wrong(config: RunConfig, results: Path) -> str | None:
         return "lost"
     if len(list((results / "runs").glob(f"*{config.key}.json"))) != 1:
         return "doubled"
-    workers = [row for row in rows(run.csv) if row["worker"] and int(row["worker"]) < config.workers]
-    found = Counter((int(row["epoch"]), int(row["worker"])) for row in workers)
-    expected = {(epoch, worker) for epoch in range(1, config.epochs + 1) for worker in range(config.workers)}
-    if set(found) != expected or set(found.values()) != {1}:
+    expected = product(range(1, config.epochs + 1), range(config.workers))
+    if sorted(zip(run.workers["epoch"], run.workers["worker"], strict=True)) != list(expected):
         return "rows"
     return "left over" if list(results.glob(f"checkpoints/*{config.key}*")) else None
 
 
 def differs(config: RunConfig, processes: int, results: Path, again: Path) -> bool:
     """Whether a run that nobody killed, in one process, has other rows."""
-    one, other = (rows(RunStore(root).load(config.record()).csv) for root in (results, again))
+    runs = (RunStore(root).load(config.record()) for root in (results, again))
+    one, other = (run.rows.drop(columns=list(CLOCK_COLUMNS)).astype(float) for run in runs)
     if processes == 1 and "choco" != config.method:
-        return one != other
-    values = [[float(v or "nan") for row in table for v in row.values()] for table in (one, other)]
-    return len(one) != len(other) or not np.allclose(*values, rtol=1e-6, atol=1e-9, equal_nan=True)
+        return not one.equals(other)
+    return one.shape != other.shape or not np.allclose(one, other, rtol=1e-6, atol=1e-9, equal_nan=True)
 
 
 #: What is counted -> how a reader calls it.
@@ -237,20 +216,20 @@ def main(_session: Session) -> None:
     made_with = environment()
     counts, bad, began = Counter(dict.fromkeys(COUNTED, 0)), Counter(), time.perf_counter()
     for number in range(options.runs):
-        (config, processes), draws = drawn(options.seed, number), rng("soak", options.seed, number, 1)
+        (words, processes), draws = drawn(options.seed, number), rng("soak", options.seed, number, 1)
         kills = [
             (float(draws.uniform(0.05, LATEST)), SIGNALS[int(draws.integers(3))]) for _ in range(draws.integers(0, 3))
         ]
-        trained(config, processes, root, kills, counts)
+        trained(words, processes, root, kills, counts)
         counts[f"R = {processes}"] += 1
-        fault = wrong(config, root)
+        fault = wrong(config := configured(words), root)
         if fault is None and number % AGAIN == 0:
-            trained(config, 1, root / "again", [], counts)
+            trained(words, 1, root / "again", [], counts)
             counts["compared"] += 1
             fault = "differs" if differs(config, processes, root, root / "again") else None
         if fault:
             bad[fault] += 1
-            print(f"run {number}: {fault}: {' '.join(words(config, root))}", flush=True)
+            print(f"run {number}: {fault}: {' '.join(words)} --results {root}", flush=True)
         if (number + 1) % 25 == 0 or number + 1 == options.runs:
             found = {"runs": number + 1, "seed": options.seed, **counts, "wrong": dict(bad)}
             found |= {"minutes": round((time.perf_counter() - began) / 60, 1), "environment": made_with}

@@ -10,7 +10,6 @@ Hardware: two CPU cores, otherwise idle. Time: about 10 minutes (``--quick`` lea
 Expect:   ratios of at most 2.5, 0.02, 1.10 and 2. Medians of at least 5 repeats, the order alternated.
 """
 
-import argparse
 from importlib import import_module
 
 from aldsgd.support.errors import ConfigError
@@ -19,7 +18,7 @@ from experiments.running.options import Parser, positive
 
 
 def main(_session) -> None:
-    p = Parser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    p = Parser(description=__doc__)
     p.add_argument("--repeats", type=positive, default=7, help="rounds; the median is reported (default: 7)")
     p.add_argument("--quick", action="store_true", help="leave out WRN-28-10")
     other = p.add_mutually_exclusive_group()

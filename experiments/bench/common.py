@@ -1,6 +1,7 @@
 """What the benches share: steps on fixed batches, medians in alternating order, and tables of ratios."""
 
 import csv
+import io
 import statistics
 import time
 from collections.abc import Callable, Iterable, Mapping
@@ -21,10 +22,22 @@ from aldsgd.support.errors import ConfigError
 from aldsgd.training.gradients import Passes
 from aldsgd.training.settings import Settings
 from aldsgd.training.stepper import Stepper
+from aldsgd.workers import models
 from aldsgd.workers.precision import Arithmetic
 from aldsgd.workers.virtual_workers import Workers, initial_model
 
-BATCH = 16
+BATCH, SHAPE = 16, (3, 32, 32)
+
+
+def model_of(name: str) -> nn.Module:
+    """A model for images of ``SHAPE``, with the classes that it has in the paper."""
+    return models.build(name, 100 if name == "wrn28_10" else 10, SHAPE)
+
+
+def batches(n: int) -> tuple[Tensor, Tensor]:
+    """Fixed random images (n, b, *SHAPE) and labels (n, b), the same in every process."""
+    draw = torch.Generator().manual_seed(0)
+    return torch.randn(n, BATCH, *SHAPE, generator=draw), torch.randint(10, (n, BATCH), generator=draw)
 
 
 class Fixed(Passes):
@@ -89,21 +102,29 @@ def plain_steps(build, images: Tensor, labels: Tensor, optimizer: Callable, prec
     return run
 
 
+def seconds_of(function: Callable[[], object], together: Callable[[], object], calls: int) -> float:
+    """Seconds of one of so many calls in a row.
+
+    together: waits, before and after them, for what runs beside this process: a device, other processes.
+    """
+    together()
+    started = time.perf_counter()
+    for _ in range(calls):
+        function()
+    together()
+    return (time.perf_counter() - started) / calls
+
+
 def medians(
-    functions: Mapping[Any, Callable[[], object]], repeats: int, together: Callable[[], object] = lambda: None
+    functions: Mapping[Any, Callable], repeats: int, together: Callable[[], object] = lambda: None, calls: int = 1
 ) -> dict[Any, float]:
-    """Median seconds of each function; every round calls all of them, in an order that alternates, and the first does
-    not count. together: waits, before and after each, for what runs beside this process: a device, other processes."""
+    """Median ``seconds_of`` each function; every round calls all of them, in an order that alternates, and the first
+    does not count."""
     seconds: dict[Any, list[float]] = {name: [] for name in functions}
     for i in range(repeats + 1):
         for name in list(functions)[:: 1 if i % 2 else -1]:
-            together()
-            started = time.perf_counter()
-            functions[name]()
-            together()
-            if i:
-                seconds[name].append(time.perf_counter() - started)
-    return {name: statistics.median(values) for name, values in seconds.items()}
+            seconds[name].append(seconds_of(functions[name], together, calls))
+    return {name: statistics.median(values[1:]) for name, values in seconds.items()}
 
 
 def row(what: str, value: float, reference: float | None = None, bar: float | None = None, unit: str = "ms") -> dict:
@@ -119,15 +140,6 @@ def row(what: str, value: float, reference: float | None = None, bar: float | No
         "bar": bar,
         "met": None if bar is None else ratio <= bar,
     }
-
-
-def show(rows: list[dict]) -> None:
-    """Print the table."""
-    for r in rows:
-        reference = "" if r["reference"] is None else f"{r['reference']:12.3f}"
-        ratio = "" if r["ratio"] is None else f"{r['ratio']:8.4f}"
-        bar = "" if r["bar"] is None else f"  bar {r['bar']:g}: {'met' if r['met'] else 'MISSED'}"
-        print(f"{r['what']:58s} {r['value']:12.3f} {reference} {r['unit']} {ratio}{bar}", flush=True)
 
 
 def place(results: str | None, name: str, part: bool) -> Path:
@@ -148,25 +160,24 @@ def place(results: str | None, name: str, part: bool) -> Path:
 
 def write(rows: list[dict], path: Path) -> None:
     """Write rows as CSV in one piece. Raises ConfigError where that cannot be done."""
-
-    def written(temporary):
-        with open(temporary, "w", newline="") as file:
-            writer = csv.DictWriter(file, list(rows[0]))
-            writer.writeheader()
-            writer.writerows(rows)
-
+    writer = csv.DictWriter(text := io.StringIO(), list(rows[0]))
+    writer.writeheader()
+    writer.writerows(rows)
     try:
-        replace_file(path, written)
+        replace_file(path, lambda temporary: temporary.write_text(text.getvalue(), newline=""))
     except OSError as error:
         raise ConfigError(f"{path} cannot be written ({error.strerror}); choose another --results") from None
 
 
 def measure(lines: Iterable[dict], path: Path) -> None:
-    """Print each line as soon as it has been measured, and save them all."""
+    """Print each ``row`` as soon as it has been measured, and save them all."""
     rows = []
-    for line in lines:
-        show([line])
-        rows.append(line)
+    for r in lines:
+        reference = "" if r["reference"] is None else f"{r['reference']:12.3f}"
+        ratio = "" if r["ratio"] is None else f"{r['ratio']:8.4f}"
+        bar = "" if r["bar"] is None else f"  bar {r['bar']:g}: {'met' if r['met'] else 'MISSED'}"
+        print(f"{r['what']:58s} {r['value']:12.3f} {reference} {r['unit']} {ratio}{bar}", flush=True)
+        rows.append(r)
     save(rows, path)
 
 

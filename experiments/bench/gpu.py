@@ -24,7 +24,6 @@ from functools import partial
 from pathlib import Path
 
 import torch
-from torch import nn
 from torch.utils.flop_counter import FlopCounterMode
 
 from aldsgd.al_dsgd import ALDSGD
@@ -33,29 +32,25 @@ from aldsgd.data.shards import Batches, split
 from aldsgd.data.tasks import task_of
 from aldsgd.graphs import line, ring
 from aldsgd.network.one_process import LocalNetwork
-from aldsgd.records.provenance import environment
 from aldsgd.support.errors import ConfigError, one_line
 from aldsgd.training.gradients import Passes
 from aldsgd.training.samples import Samples
 from aldsgd.training.settings import Settings
 from aldsgd.training.stepper import WARM_UP, Stepper
-from aldsgd.workers import models
 from aldsgd.workers.engines import BY_NAME
 from aldsgd.workers.evaluation import Evaluator, mean_statistics
 from aldsgd.workers.precision import Arithmetic, prepare_device
 from aldsgd.workers.virtual_workers import Workers
 from baselines.dpsgd import DPSGD
 from baselines.single import Single
-from experiments.bench.common import medians, place, plain_steps, write
+from experiments.bench.common import SHAPE, machine, medians, model_of, place, plain_steps, write
 from experiments.running.command import command
 from experiments.running.options import Parser, positive
 
 LR, DECAY = 0.01, 5e-4
-CLASSES = {"wrn28_10": 100}
-SHAPE = (3, 32, 32)
 #: name of a path: engine, whether the step is recorded as CUDA graphs. "plain" is what the others are compared with.
 PATHS = {
-    "plain": None,
+    "plain": (None, False),
     "loop": ("loop", False),
     "vmap": ("vmap", False),
     "stacked": ("stacked", False),
@@ -68,10 +63,6 @@ MODELS = (
     "wrn28_10",
 )  # fmt: skip
 LONGEST_FLOOR = 1.0
-
-
-def model_of(name: str) -> nn.Module:
-    return models.build(name, CLASSES.get(name, 10), SHAPE)
 
 
 def count(name: str) -> dict[str, float]:
@@ -100,14 +91,9 @@ def floor_seconds(counted: dict, n: int, b: int, precision: str, rate: float, ba
     return max(counted["train"] * n * b / rate, traffic / bandwidth)
 
 
-def synchronise(device: str) -> None:
-    if device == "cuda":
-        torch.cuda.synchronize()
-
-
-def seconds_of(function: Callable[[], None], device: str, repeats: int) -> float:
-    """Median seconds of ``function``, all work of the device included."""
-    return medians({"it": function}, repeats, partial(synchronise, device))["it"]
+def seconds_of(function: Callable[[], object], device: str, repeats: int, calls: int = 1) -> float:
+    """Median seconds of one of so many calls of ``function``, all work of the device included."""
+    return medians({"it": function}, repeats, torch.get_device_module(device).synchronize, calls)["it"]
 
 
 def ceilings(device: str, precisions, quick: bool) -> tuple[dict[str, float], float]:
@@ -117,29 +103,11 @@ def ceilings(device: str, precisions, quick: bool) -> tuple[dict[str, float], fl
     rates = {}
     for precision in precisions:
         arithmetic = Arithmetic(precision, device)
-
-        def product(arithmetic=arithmetic):
-            with arithmetic.flags(), arithmetic.forward():
-                for _ in range(10):
-                    a @ b
-
-        rates[precision] = 10 * 2 * side**3 / seconds_of(product, device, 5)
+        with arithmetic.flags(), arithmetic.forward():
+            rates[precision] = 2 * side**3 / seconds_of(lambda: a @ b, device, 5, calls=10)
     source = torch.empty(size, device=device)
     target = torch.empty_like(source)
     return rates, 2 * 4 * size / seconds_of(lambda: target.copy_(source), device, 5)
-
-
-def their_steps(name: str, n: int, b: int, precision: str, device: str, steps: int) -> Callable[[], None]:
-    """``steps`` times n ordinary PyTorch steps one after another, on batches that lie ready."""
-    images, labels = torch.randn(n, b, *SHAPE, device=device), torch.randint(10, (n, b), device=device)
-    optimizer = partial(torch.optim.SGD, lr=LR, weight_decay=DECAY)
-    step = plain_steps(lambda: model_of(name), images, labels, optimizer, precision)
-
-    def run():
-        for _ in range(steps):
-            step()
-
-    return run
 
 
 def random_data(samples: int, tests: int, device: str) -> Data:
@@ -196,10 +164,14 @@ def measure(case: tuple, data: Data, device: str, least: float, repeats: int) ->
     # The first call, which does not count, has room for the plain runs before a capture, and for the capture.
     steps = max(WARM_UP + 2, min(50, int(0.2 / max(least, 1e-6))))
     if path == "plain":
-        run = their_steps(name, n, b, precision, device, steps)
+        images, labels = torch.randn(n, b, *SHAPE, device=device), torch.randint(10, (n, b), device=device)
+        optimizer = partial(torch.optim.SGD, lr=LR, weight_decay=DECAY)
+        step = plain_steps(partial(model_of, name), images, labels, optimizer, precision)
+        seconds = seconds_of(step, device, repeats, steps)
     else:
         run, _ = our_steps(path, name, n, b, precision, device, steps, data)
-    found = speed(seconds_of(run, device, repeats) / steps, n * b, least)
+        seconds = seconds_of(run, device, repeats) / steps
+    found = speed(seconds, n * b, least)
     return found | {"peak_MB": torch.cuda.max_memory_allocated() / 1e6 if device == "cuda" else None}
 
 
@@ -230,9 +202,10 @@ def rows(options: argparse.Namespace, device: str) -> Iterator[dict]:
     order = itertools.product(options.models, options.workers, options.batches, options.precisions, options.paths)
     for case in order:
         name, n, b, precision, path = case
-        if path != "plain" and BY_NAME[PATHS[path][0]].obstacle(model_of_meta(name)):
-            continue
-        if device != "cuda" and path.endswith("captured"):
+        with torch.device("meta"):
+            model = model_of(name)
+        engine, captured = PATHS[path]
+        if engine and BY_NAME[engine].obstacle(model) or captured and device != "cuda":
             continue
         counted = count(name)
         least = floor_seconds(counted, n, b, precision, rates[precision], bandwidth)
@@ -261,13 +234,8 @@ def profile(options: argparse.Namespace, device: str) -> str:
     steps()
     with torch.profiler.profile() as found:
         steps()
-        synchronise(device)
+        torch.get_device_module(device).synchronize()
     return found.key_averages().table(sort_by=f"self_{device}_time_total", row_limit=20, max_name_column_width=80)
-
-
-def model_of_meta(name: str) -> nn.Module:
-    with torch.device("meta"):
-        return model_of(name)
 
 
 def show(what: str, case: tuple, measured: dict) -> dict:
@@ -320,11 +288,11 @@ def run(options: argparse.Namespace) -> None:
     path = place(options.results, "gpu_quick.csv" if options.quick else "gpu.csv", options.quick)
     device = "cuda" if available else "cpu"
     prepare_device(device, deterministic=False)
-    name = torch.cuda.get_device_name() if available else None
-    made = environment(name, torch.get_num_threads())
     if getattr(options, "profile", False):
         return print(profile(options, device))
-    context = {"device": name or made["hardware"]["cpu"], "torch": made["versions"]["torch"], "commit": made["commit"]}
+    made = machine()
+    name = torch.cuda.get_device_name() if available else made["cpu"]
+    context = {"device": name, "torch": made["torch"], "commit": made["commit"]}
     for row in rows(options, device):
         save(row, context, path)
     print(f"in {path}")

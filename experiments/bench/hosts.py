@@ -9,12 +9,10 @@ import os
 import shutil
 import subprocess
 import sys
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator
 from contextlib import contextmanager
 
 from aldsgd.support.errors import ConfigError
-
-ADDRESS = "10.77.0.{}"
 
 
 def run(*command: object) -> None:
@@ -31,28 +29,9 @@ class Hosts:
         self.names = [f"aldsgd-{os.getpid()}-{i}" for i in range(count)]
         self.hub = f"aldsgd-{os.getpid()}-hub"
 
-    def make(self) -> None:
-        """Create the namespaces, the bridge and the links."""
-        for name in (self.hub, *self.names):
-            run("ip", "netns", "add", name)
-            run("ip", "-n", name, "link", "set", "lo", "up")
-        run("ip", "-n", self.hub, "link", "add", "bridge", "type", "bridge")
-        run("ip", "-n", self.hub, "link", "set", "bridge", "up")
-        for i, name in enumerate(self.names):
-            port = f"port{i}"
-            run("ip", "-n", self.hub, "link", "add", port, "type", "veth", "peer", "name", "eth0", "netns", name)
-            run("ip", "-n", self.hub, "link", "set", port, "master", "bridge", "up")
-            run("ip", "-n", name, "address", "add", f"{self.address(i)}/24", "dev", "eth0")
-            run("ip", "-n", name, "link", "set", "eth0", "up")
-
-    def remove(self) -> None:
-        """Delete the namespaces, and with them all that lies in them."""
-        for name in (*self.names, self.hub):
-            subprocess.run(["ip", "netns", "delete", name], capture_output=True)
-
     def address(self, i: int) -> str:
         """The address of a host."""
-        return ADDRESS.format(i + 1)
+        return f"10.77.0.{i + 1}"
 
     def limit(self, i: int, megabits: float) -> None:
         """Set the speed of a host's link, each way."""
@@ -78,11 +57,6 @@ class Hosts:
             finally:
                 enter(here.fileno(), 0)
 
-    def start(self, i: int, command: Sequence[str], **environment: str) -> subprocess.Popen:
-        """Start a command on a host; its processes meet over eth0."""
-        usual = {"GLOO_SOCKET_IFNAME": "eth0", "OMP_NUM_THREADS": "1", "TORCH_CPP_LOG_LEVEL": "ERROR"}
-        return subprocess.Popen(["ip", "netns", "exec", self.names[i], *command], env=os.environ | usual | environment)
-
 
 @contextmanager
 def hosts(count: int) -> Iterator[Hosts]:
@@ -91,7 +65,18 @@ def hosts(count: int) -> Iterator[Hosts]:
         raise ConfigError("hosts with links of their own need Linux, root and the commands ip and tc (iproute2)")
     made = Hosts(count)
     try:
-        made.make()
+        for name in (made.hub, *made.names):
+            run("ip", "netns", "add", name)
+            run("ip", "-n", name, "link", "set", "lo", "up")
+        run("ip", "-n", made.hub, "link", "add", "bridge", "type", "bridge")
+        run("ip", "-n", made.hub, "link", "set", "bridge", "up")
+        for i, name in enumerate(made.names):
+            port = f"port{i}"
+            run("ip", "-n", made.hub, "link", "add", port, "type", "veth", "peer", "name", "eth0", "netns", name)
+            run("ip", "-n", made.hub, "link", "set", port, "master", "bridge", "up")
+            run("ip", "-n", name, "address", "add", f"{made.address(i)}/24", "dev", "eth0")
+            run("ip", "-n", name, "link", "set", "eth0", "up")
         yield made
     finally:
-        made.remove()
+        for name in (*made.names, made.hub):  # with a namespace goes all that lies in it
+            subprocess.run(["ip", "netns", "delete", name], capture_output=True)

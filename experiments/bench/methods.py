@@ -11,17 +11,17 @@ Expect:   at most 1.15 of D-PSGD's step; top-k of 1 % at most 6 copies, signs at
 import math
 from collections.abc import Iterator
 from functools import partial
+from itertools import chain
 
 import torch
 
 from aldsgd.graphs import paper_graph
 from aldsgd.method.codecs import QSGD, RandomSparse, Sign, Sparse, largest, only_, uniform
 from aldsgd.training.settings import Settings
-from aldsgd.workers import models
 from baselines.dpsgd import DPSGD
 from baselines.gradient_tracking import GradientTracking
 from baselines.quasi_global import QuasiGlobal
-from experiments.bench.common import BATCH, Steps, measure, medians, place, row
+from experiments.bench.common import Steps, batches, measure, medians, model_of, place, row
 from experiments.running.command import command
 from experiments.running.options import Parser, positive
 
@@ -44,27 +44,23 @@ METHODS = {
 }
 
 
-def training(repeats: int) -> list[dict]:
+def training(repeats: int) -> Iterator[dict]:
     """A step of 8 workers with each method against D-PSGD's."""
-    torch.manual_seed(0)
-    images, labels = torch.randn(8, BATCH, 3, 32, 32), torch.randint(10, (8, BATCH))
-    build = partial(models.build, "resnet50_narrow", 10, (3, 32, 32))
-    rows = []
+    build = partial(model_of, "resnet50_narrow")
     for name, method in METHODS.items():
         steps = {
-            side: Steps(build, algorithm, images, labels, Settings(lr=0.1))
+            side: Steps(build, algorithm, *batches(8), Settings(lr=0.1))
             for side, algorithm in (("plain", DPSGD(paper_graph(100))), ("own", method(DPSGD(paper_graph(100)))))
         }
         found = medians(steps, repeats)
-        rows.append(row(f"step of 8 narrow ResNet-50, {name} / D-PSGD", found["own"], found["plain"], 1.15))
-    return rows
+        yield row(f"step of 8 narrow ResNet-50, {name} / D-PSGD", found["own"], found["plain"], 1.15)
 
 
-def compression(repeats: int) -> list[dict]:
+def compression(repeats: int) -> Iterator[dict]:
     """Compressing 8 x 11.2 M float32 in place, draws included, against copying it."""
     torch.manual_seed(0)
     source = torch.randn(8, PARAMETERS)
-    target, rows, step = torch.empty_like(source), [], torch.tensor(3)
+    target, step = torch.empty_like(source), torch.tensor(3)
     for name, (codec, _, bar) in CODECS.items():
 
         def compress(codec=codec):
@@ -74,11 +70,10 @@ def compression(repeats: int) -> list[dict]:
 
         # What is compressed has to be brought there first; that copy is not the codec's.
         found = medians({"both": compress, "copy": lambda: target.copy_(source)}, repeats)
-        rows.append(row(f"{name} of 8 x 11.2 M / copying it", found["both"] - found["copy"], found["copy"], bar))
-    return rows
+        yield row(f"{name} of 8 x 11.2 M / copying it", found["both"] - found["copy"], found["copy"], bar)
 
 
-def parts_of_topk(repeats: int) -> list[dict]:
+def parts_of_topk(repeats: int) -> Iterator[dict]:
     """What top-k spends on 8 x 11.2 M: finding the places, and zeros but there; beside a whole ``torch.topk``."""
     torch.manual_seed(0)
     source, count = torch.randn(8, PARAMETERS), PARAMETERS // 100
@@ -93,26 +88,18 @@ def parts_of_topk(repeats: int) -> list[dict]:
         repeats,
     )
     named = {"find": "finding the places", "keep": "zeros but there", "whole": "a whole torch.topk instead"}
-    return [row(f"top-k, 1 %: {name} / a copy", found[part], found["copy"]) for part, name in named.items()]
+    for part, name in named.items():
+        yield row(f"top-k, 1 %: {name} / a copy", found[part], found["copy"])
 
 
-def wire() -> list[dict]:
+def wire() -> Iterator[dict]:
     """Bytes of a packed row against a count by hand."""
     drawn = torch.randn(PARAMETERS, generator=torch.Generator().manual_seed(0))
-    rows = []
     for name, (codec, bits, _) in CODECS.items():
         draw = uniform(0, torch.tensor([0]), torch.tensor([0]), PARAMETERS) if codec.random else None
         sent = len(codec.pack(codec(drawn, draw)))
         counted = math.ceil(bits / 8)
-        rows.append(row(f"bytes of a row of 11.2 M, {name} / by hand", sent, counted, 1.0, "MB"))
-    return rows
-
-
-def lines(repeats: int) -> Iterator[dict]:
-    """All parts."""
-    yield from wire()
-    for part in (compression, parts_of_topk, training):
-        yield from part(repeats)
+        yield row(f"bytes of a row of 11.2 M, {name} / by hand", sent, counted, 1.0, "MB")
 
 
 def main(_session) -> None:
@@ -123,7 +110,8 @@ def main(_session) -> None:
         "--results", metavar="DIR", help="where the CSV goes (default: results; of other rounds: my_results)"
     )
     options = p.parse_args()
-    measure(lines(options.repeats), place(options.results, "methods.csv", options.repeats != REPEATS))
+    path, repeats = place(options.results, "methods.csv", options.repeats != REPEATS), options.repeats
+    measure(chain(wire(), compression(repeats), parts_of_topk(repeats), training(repeats)), path)
 
 
 if __name__ == "__main__":

@@ -12,14 +12,8 @@ Expect:   ratios of at most 1.15 (11.2 M and 23.5 M parameters) and 1.05, in a p
 
 import argparse
 import importlib.util
-import json
-import os
-import subprocess
-import sys
-import tempfile
 import warnings
-from collections.abc import Callable, Iterator
-from pathlib import Path
+from collections.abc import Callable, Iterable, Iterator
 
 import torch
 import torch.distributed as dist
@@ -32,15 +26,15 @@ from aldsgd.method.algorithm import Algorithm
 from aldsgd.method.step import Exchange, Gossip, Step
 from aldsgd.network.one_process import LocalNetwork
 from aldsgd.network.processes import ProcessNetwork
-from aldsgd.network.world import World, join
+from aldsgd.network.world import World
 from aldsgd.own_loop import DecentralizedOptimizer
 from aldsgd.support.errors import ConfigError
 from aldsgd.training.settings import Settings
-from aldsgd.workers import models
 from aldsgd.workers.virtual_workers import initial_model
 from baselines.allreduce import AllReduce
 from baselines.dpsgd import DPSGD
-from experiments.bench.common import BATCH, Steps, measure, medians, place, row
+from experiments.bench.common import Steps, batches, measure, medians, model_of, place, row
+from experiments.bench.ranks import on_ranks
 
 LR, DECAY = 0.01, 5e-4
 PROCESSES = 4
@@ -51,15 +45,13 @@ SIZES = {11_200_000: 1.15, 23_500_000: 1.15, 545_930: None}
 MODELS = {"narrow ResNet-50 (0.55 M)": "resnet50_narrow", "MLP (11.0 M)": "wide_mlp"}
 
 
-def wide_mlp() -> nn.Module:
-    """11.0 M parameters and little arithmetic, so that the exchange shows."""
+def built(name: str) -> nn.Module:
+    """A model; "wide_mlp" has 11.0 M parameters and little arithmetic, so that the exchange shows."""
+    if name != "wide_mlp":
+        return model_of(name)
     return nn.Sequential(
         nn.Flatten(), nn.Linear(3072, 2816), nn.ReLU(), nn.Linear(2816, 800), nn.ReLU(), nn.Linear(800, 10)
     )
-
-
-def built(name: str) -> nn.Module:
-    return wide_mlp() if name == "wide_mlp" else models.build(name, 10, (3, 32, 32))
 
 
 class OnePeerRing(Algorithm):
@@ -72,13 +64,6 @@ class OnePeerRing(Algorithm):
     def step(self, t):
         # decent-dp counts its second step twice.
         return self.halves[(t + (t > 1)) % 2]
-
-
-def batches(n: int) -> tuple[torch.Tensor, torch.Tensor]:
-    """Fixed random images (n, b, 3, 32, 32) and labels (n, b), the same in every process."""
-    generator = torch.Generator().manual_seed(0)
-    images = torch.randn(n, BATCH, 3, 32, 32, generator=generator)
-    return images, torch.randint(10, (n, BATCH), generator=generator)
 
 
 def ours(model: str, algorithm: Algorithm, world: World) -> Steps:
@@ -176,18 +161,13 @@ def transfer(world: World, repeats: int) -> list[dict]:
     return found
 
 
-def steps(world: World, repeats: int, quick: bool, ours: Callable = ours) -> list[dict]:
-    """Training steps of ``ours`` beside decent-dp and DistributedDataParallel."""
-    found, count, n = [], STEPS[quick], world.size
+def steps(world: World, repeats: int, count: int, ours: Callable) -> list[tuple[dict, list[float], list[float]]]:
+    """Training steps of ``ours`` beside decent-dp and DistributedDataParallel, timed ``count`` at a time: the row of
+    each pair, and the losses of both after the first steps and at the end."""
+    found, n = [], world.size
     pairs = {
-        "ring D-PSGD / decent-dp": (
-            lambda m: ours(m, OnePeerRing(n), world),
-            lambda m: Plain(m, world, decent_dp),
-        ),
-        "all-reduce / DDP": (
-            lambda m: ours(m, AllReduce(n), world),
-            lambda m: Plain(m, world, distributed_data_parallel, sgd),
-        ),
+        "ring D-PSGD / decent-dp": (OnePeerRing, (decent_dp,), 1.05),
+        "all-reduce / DDP": (AllReduce, (distributed_data_parallel, sgd), 1.0 if ours is own_loop else 1.05),
     }
     if importlib.util.find_spec("decent_dp") is None:
         if world.rank == 0:
@@ -196,98 +176,53 @@ def steps(world: World, repeats: int, quick: bool, ours: Callable = ours) -> lis
             )
         del pairs["ring D-PSGD / decent-dp"]
     for model_name, model in MODELS.items():
-        for name, (make_ours, make_theirs) in pairs.items():
-            runners = {"ours": make_ours(model), "theirs": make_theirs(model)}
-
-            def several(which, runners=runners, count=count):
-                for _ in range(count):
-                    loss = runners[which]()
-                return loss
-
-            losses = torch.tensor([several(which, count=COMPARED) for which in runners])
-            dist.all_reduce(losses)
-            seconds = medians({which: lambda w=which: several(w) for which in runners}, repeats, dist.barrier)
-            final = torch.tensor([several(which) for which in runners])
-            dist.all_reduce(final)
-            bar = 1.0 if ours is own_loop and name.endswith("DDP") else 1.05
-            timed = row(f"step, {name}, {model_name}", seconds["ours"] / count, seconds["theirs"] / count, bar)
-            found.append({"row": timed, "losses": (losses / n).tolist(), "final": (final / n).tolist()})
+        for name, (method, theirs, bar) in pairs.items():
+            runners = {"ours": ours(model, method(n), world), "theirs": Plain(model, world, *theirs)}
+            first = losses_after(COMPARED, runners.values())
+            seconds = medians(runners, repeats, dist.barrier, count)
+            timed = row(f"step, {name}, {model_name}", seconds["ours"], seconds["theirs"], bar)
+            found.append((timed, first, losses_after(count, runners.values())))
     return found
 
 
-def hosting(world: World, repeats: int, quick: bool) -> list[dict]:
-    """A step of 8 workers on the 8-ring, in this world's processes."""
-    found, count = [], STEPS[quick]
-    for model_name, model in MODELS.items():
-        step = ours(model, DPSGD(ring(8)), world)
+def losses_after(count: int, runners: Iterable[Callable[[], float]]) -> list[float]:
+    """The loss of each after so many further steps, mean over the processes."""
+    losses = torch.tensor([[step() for _ in range(count)][-1] for step in runners])
+    dist.all_reduce(losses)
+    return (losses / dist.get_world_size()).tolist()
 
-        def several(step=step):
-            for _ in range(count):
-                step()
 
-        together = dist.barrier if world.size > 1 else lambda: None
-        found.append({"what": model_name, "value": medians({"it": several}, repeats, together)["it"] / count})
+def hosting(world: World, repeats: int, count: int) -> dict[str, float]:
+    """Model -> seconds of a step of 8 workers on the 8-ring, in this world's processes."""
+    found, together = {}, dist.barrier if world.size > 1 else lambda: None
+    for name, model in MODELS.items():
+        found |= medians({name: ours(model, DPSGD(ring(8)), world)}, repeats, together, count)
     return found
 
 
-PARTS = {
-    "transfer": lambda world, o: transfer(world, o.repeats),
-    "steps": lambda world, o: steps(world, o.repeats, o.quick),
-    "own_loop": lambda world, o: steps(world, o.repeats, o.quick, own_loop),
-    "hosting": lambda world, o: hosting(world, o.repeats, o.quick),
-}
-
-
-def processes(part: str, size: int, threads: int, options: argparse.Namespace) -> list[dict]:
-    """Run a part on ``size`` processes of ``threads`` threads; what rank 0 found."""
-    with tempfile.TemporaryDirectory() as folder:
-        out = Path(folder) / "found.json"
-        command = [sys.executable, "-m", "torch.distributed.run", "--standalone", "--nproc_per_node", str(size)]
-        command += ["-m", "experiments.bench.network", part, str(out), "--repeats", str(options.repeats)]
-        command += ["--quick"] if options.quick else []
-        environment = {**os.environ, "OMP_NUM_THREADS": str(threads), "LOGURU_LEVEL": "WARNING"}
-        try:
-            subprocess.run(command, check=True, env=environment)
-        except subprocess.CalledProcessError:
-            raise ConfigError(f"the part '{part}' of the bench failed on {size} processes; see above") from None
-        return json.loads(out.read_text())
-
-
-def lines(options: argparse.Namespace) -> Iterator[dict]:
-    """All parts, or the steps of a plain loop alone."""
-    if not options.own_loop:
-        yield from processes("transfer", 2, 1, options)
-    for f in processes("own_loop", 2, 1, options) if options.own_loop else processes("steps", PROCESSES, 1, options):
-        yield f["row"]
-        (ours, theirs), what = f["losses"], f["row"]["what"]
-        print(f"loss after {COMPARED} steps, {what.removeprefix('step, ')}: {ours:.6f} / {theirs:.6f}", flush=True)
-        print("final loss: {:.4f} / {:.4f}".format(*f["final"]), flush=True)
-        if abs(ours - theirs) > 1e-3 * abs(theirs):
+def compared(size: int, repeats: int, count: int, ours: Callable) -> Iterator[dict]:
+    """The rows of ``steps`` on so many processes. Raises ConfigError where the two sides have other losses."""
+    for timed, (own, theirs), final in on_ranks(size, steps, repeats, count, ours):
+        yield timed
+        what = timed["what"]
+        print(f"loss after {COMPARED} steps, {what.removeprefix('step, ')}: {own:.6f} / {theirs:.6f}", flush=True)
+        print("final loss: {:.4f} / {:.4f}".format(*final), flush=True)
+        if abs(own - theirs) > 1e-3 * abs(theirs):
             raise ConfigError(f"{what}: the two do not compute the same, so their times do not compare")
-    if not options.own_loop:
-        for one, many in zip(processes("hosting", 1, 2, options), processes("hosting", 8, 1, options), strict=True):
-            yield row(f"8 workers, one process / 8 processes, {one['what']}", one["value"], many["value"])
+
+
+def lines(repeats: int, count: int) -> Iterator[dict]:
+    """All parts."""
+    yield from on_ranks(2, transfer, repeats)
+    yield from compared(PROCESSES, repeats, count, ours)
+    one, many = on_ranks(1, hosting, repeats, count, threads=2), on_ranks(8, hosting, repeats, count)
+    for name in one:
+        yield row(f"8 workers, one process / 8 processes, {name}", one[name], many[name])
 
 
 def run(options: argparse.Namespace) -> None:
     """Print the table and write ``bench/network.csv``. ``options``: repeats, results, quick, and own_loop: nothing but
     steps of a plain loop, into ``bench/own_loop.csv``."""
     path = place(options.results, "own_loop.csv" if options.own_loop else "network.csv", options.quick)
-    measure(lines(options), path)
-
-
-def main() -> None:
-    p = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    p.add_argument("part", choices=PARTS)
-    p.add_argument("out", type=Path)
-    p.add_argument("--repeats", type=int, default=7)
-    p.add_argument("--quick", action="store_true")
-    options = p.parse_args()
-    with join("cpu", timeout=600.0) as world:
-        found = PARTS[options.part](world, options)
-        if world.rank == 0:
-            options.out.write_text(json.dumps(found))
-
-
-if __name__ == "__main__":
-    main()
+    timing = options.repeats, STEPS[options.quick]
+    measure(compared(2, *timing, own_loop) if options.own_loop else lines(*timing), path)

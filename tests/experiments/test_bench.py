@@ -1,9 +1,8 @@
 """The benches: every part runs, in small; their step is a trainer's; what they refuse, they refuse before they
 measure."""
 
-import io
 import json
-from contextlib import redirect_stdout
+from concurrent.futures import ThreadPoolExecutor
 from importlib.util import find_spec
 from pathlib import Path
 from types import SimpleNamespace
@@ -13,12 +12,14 @@ import pytest
 import torch
 
 from aldsgd.graphs import ring
+from aldsgd.support.errors import ConfigError
 from aldsgd.training.settings import Settings
 from aldsgd.workers import models
 from baselines.dpsgd import DPSGD
 from experiments.bench import __main__ as bench
-from experiments.bench import agreement, cpu, gpu, methods, network, virtual
+from experiments.bench import agreement, common, cpu, gpu, methods, network, virtual
 from experiments.bench.common import Steps, plain_steps
+from experiments.bench.ranks import on_ranks
 from tests.helpers import launched
 from tests.helpers.calling import call, files
 
@@ -33,7 +34,7 @@ def measured(monkeypatch, tmp_path):
     for part in ("mixing", "scaling", "training"):
         monkeypatch.setattr(cpu, part, lambda *_: began.append("cpu") or [])
     monkeypatch.setattr(cpu, "memory", lambda: began.append("cpu") or [ROW])
-    monkeypatch.setattr(network, "processes", lambda *_: began.append("network") or [])
+    monkeypatch.setattr(network, "on_ranks", lambda *_: began.append("network") or [])
     monkeypatch.setattr(agreement, "measure", lambda name: began.append("agreement") or [])
     monkeypatch.setattr(gpu, "ceilings", lambda *_: began.append("gpu") or ({}, 1.0))
     for part in ("training", "compression", "parts_of_topk"):
@@ -88,18 +89,11 @@ def small(monkeypatch, tmp_path):
     monkeypatch.chdir(tmp_path)
     for part in (cpu, methods):
         monkeypatch.setattr(part, "PARAMETERS", 1000)
-        monkeypatch.setattr(part, "BATCH", 2)
+    monkeypatch.setattr(common, "BATCH", 2)
     monkeypatch.setattr(cpu, "RINGS", (4, 8))
     large, build = {"resnet50_narrow": "mlp", "wrn28_10": "mlp"}, models.build
     monkeypatch.setattr(models, "build", lambda name, *others, **more: build(large.get(name, name), *others, **more))
-
-    def at_once(command, **_):
-        text = io.StringIO()
-        with redirect_stdout(text):
-            cpu.peak(command[-2], int(command[-1]))
-        return SimpleNamespace(stdout=text.getvalue())
-
-    monkeypatch.setattr(cpu, "subprocess", SimpleNamespace(run=at_once))
+    monkeypatch.setattr(cpu, "ProcessPoolExecutor", lambda count, **_: ThreadPoolExecutor(count))
     trainer, ceilings = virtual.trainer, gpu.ceilings
     monkeypatch.setattr(gpu, "ceilings", lambda *given: ceilings(*given) and (dict.fromkeys(given[1], 1e9), 1e9))
     monkeypatch.setattr(
@@ -124,14 +118,18 @@ def test_every_part_measures(small, script, name, arguments, rows):
 
 #: The parts of the bench between processes, and that of averages in pairs, in small.
 PROCESSES = """
-import sys
-from experiments.bench import network, peers
+import json, sys
+from pathlib import Path
+from aldsgd.network.world import join
+from experiments.bench import common, network, peers
 from experiments.command import command
 
-network.SIZES, network.MODELS, network.BATCH = {1000: 1.15}, {"logistic": "logistic"}, 2
-for part in network.PARTS:
-    sys.argv = ["network", part, f"{part}.json", "--repeats", "1", "--quick"]
-    network.main()
+network.SIZES, network.MODELS, common.BATCH = {1000: 1.15}, {"logistic": "logistic"}, 2
+with join("cpu") as world:
+    found = {"transfer": network.transfer(world, 1), "hosting": network.hosting(world, 1, 2)}
+    found |= {ours.__name__: network.steps(world, 1, 2, ours) for ours in (network.ours, network.own_loop)}
+    if world.rank == 0:
+        Path("found.json").write_text(json.dumps(found))
 sys.argv = ["peers", "--graphs", "2", "--results", "mine"]
 command(peers.main)
 """
@@ -142,11 +140,24 @@ def test_every_part_between_processes_measures(monkeypatch, tmp_path):
     assert done.returncode == 0, done.stderr
     monkeypatch.chdir(tmp_path)
     assert len(pd.read_csv("mine/bench/peers.csv")) == 2
-    monkeypatch.setattr(network, "processes", lambda part, *_: json.loads(Path(f"{part}.json").read_text()))
+    found = json.loads(Path("found.json").read_text())
+
+    def recorded(size, part, *arguments, **_):
+        return found[(arguments[-1] if part is network.steps else part).__name__]
+
+    monkeypatch.setattr(network, "on_ranks", recorded)
     more = find_spec("decent_dp") is not None  # a row where it is installed
     for option, name, rows in (("--network", "network", 5 + more), ("--own-loop", "own_loop", 1 + more)):
         ended = call(bench, option, "--results", "mine")
         assert ended.code == 0 and len(pd.read_csv(f"mine/bench/{name}.csv")) == rows, ended.err
+
+
+@pytest.mark.long
+def test_new_processes_give_what_rank_0_found_or_say_that_one_failed(capsys):
+    assert on_ranks(2, getattr, "rank") == 0
+    with pytest.raises(ConfigError, match="'getattr' failed on 1 processes"):
+        on_ranks(1, getattr, "nothing")
+    assert "no attribute 'nothing'" in capsys.readouterr().err
 
 
 @pytest.mark.parametrize("momentum", [{}, {"momentum": 0.9, "nesterov": True}])

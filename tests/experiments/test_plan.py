@@ -6,6 +6,7 @@ import pandas as pd
 import pytest
 
 from aldsgd.graphs.links import Link
+from baselines.allreduce import AllReduce
 from experiments import plan
 from tests.helpers.calling import call
 
@@ -15,7 +16,7 @@ SIZE = 4 * 50_000_000
 
 def costs(speed: float) -> dict[str, plan.Planned]:
     found, _ = plan.advised(50_000_000, 0.35, [Link(LATENCY, speed)] * 4)
-    return {one.choice.label.partition(",")[0]: one for one in found}
+    return {one.label.partition(",")[0]: one for one in found}
 
 
 @pytest.mark.parametrize("speed", [FAST, SLOW])
@@ -28,7 +29,7 @@ def test_costs_are_those_of_arithmetic_by_hand(speed):
     assert found["D-PSGD"].seconds == pytest.approx(0.35 + 2 * one)  # two neighbours on a ring, one after the other
     assert found["D-PSGD"].sent == pytest.approx(2 * SIZE)
     assert found["AL-DSGD"].sent == pytest.approx(2 * (SIZE + 4))
-    tau = found["DiLoCo"].choice.changes["tau"]
+    tau = found["DiLoCo"].changes["tau"]
     assert found["DiLoCo"].seconds == pytest.approx(0.35 + ring / tau)
     assert found["D-PSGD"].speedup == pytest.approx(4 * 0.35 / (0.35 + 2 * one))
     assert found["D-PSGD"].waiting == pytest.approx(2 * one / (0.35 + 2 * one))
@@ -46,9 +47,10 @@ def test_slow_links_want_rare_exchanges_and_fast_ones_none():
     assert "No second machine pays here" in advice("--bandwidth", "10kb/s")
 
 
-@pytest.mark.parametrize("choice", [*plan.EVERY_STEP, *plan.rare(8)], ids=lambda choice: choice.label)
-def test_the_lines_of_python_make_the_method_that_was_compared(choice):
-    lines = plan.lines_of(plan.planned(choice, 10**6, 0.1, [Link(0.0, 1e6)] * 4))
+@pytest.mark.parametrize("place", [0, 1, -1], ids=["all-reduce", "D-PSGD", "DiLoCo"])
+def test_the_lines_of_python_make_the_method_that_was_compared(place):
+    found, _ = plan.advised(10**6, 0.1, [Link(0.0, 1e6)] * 4)
+    lines = plan.lines_of(found[place])
     names = {"optimizer": None, "model": None}
     exec("\n".join(lines[:-1]), names)
     names["DecentralizedOptimizer"] = lambda optimizer, model, method: method
@@ -69,8 +71,9 @@ def test_speeds_and_sizes_are_read_as_people_write_them():
 
 
 def test_half_as_many_bytes_take_half_as_long():
-    whole, half = (plan.planned(plan.EVERY_STEP[0], 10**6, 0.1, [Link(0.0, 1e6)] * 2, size) for size in (4, 2))
-    assert whole.seconds - 0.1 == pytest.approx(2 * (half.seconds - 0.1))
+    clocks = (plan.waiting_clock(AllReduce(2), 10**6, 0.1, [Link(0.0, 1e6)] * 2, size) for size in (4, 2))
+    whole, half = (0.1 * max(clock.after(AllReduce(2).step(0)).ready) for clock in clocks)
+    assert whole - 0.1 == pytest.approx(2 * (half - 0.1)) and half > 0.1
 
 
 @pytest.mark.parametrize(

@@ -39,7 +39,8 @@ def test_a_link_is_as_fast_as_it_was_set():
         words = ["ip", "netns", "exec", made.names[1], sys.executable, "-c", TALK, made.address(1)]
         with subprocess.Popen(words, stdout=subprocess.PIPE, text=True) as hearing:
             assert hearing.stdout.readline() == "ready\n"
-            assert made.start(0, [sys.executable, "-c", TALK, made.address(1), "send"]).wait() == 0
+            with made.on(0):
+                subprocess.run([sys.executable, "-c", TALK, made.address(1), "send"], check=True)
             assert 0.1 < float(hearing.stdout.read()) < 2  # 0.16 s by arithmetic
         with made.on(1):
             server = socket.create_server((made.address(1), 29501))

@@ -187,7 +187,7 @@ SOURCES = {
     str(path.relative_to(ROOT)): path.read_text(encoding="utf-8")
     for path in sorted((ROOT / "experiments").rglob("*.py"))
 }
-#: Those that a user calls, which say with which command; the benches start two more files in processes of their own.
+#: Those that a user calls, which say with which command.
 SCRIPTS = [
     name for name, source in SOURCES.items()
     if f"python -m {name.removesuffix('.py').replace('/', '.').removesuffix('.__main__')}" in source

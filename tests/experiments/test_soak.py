@@ -1,17 +1,13 @@
 """The soak finds what it should find, trains what it says, and its table is what it counted."""
 
 import json
-import sys
 from pathlib import Path
-from unittest.mock import patch
 
 import pytest
 
 from aldsgd.records.store import RunStore
 from aldsgd.support.errors import ConfigError
-from experiments.running.configuration import linked
-from experiments.running.run_options import configuration, run_parser
-from experiments.soak import differs, drawn, soak, words, wrong
+from experiments.soak import configured, differs, drawn, soak, wrong
 from tests.helpers import warm
 
 ROOT = Path(__file__).parents[2]
@@ -26,13 +22,12 @@ def soaked(tmp_path_factory):
     return folder
 
 
-def test_a_command_line_is_the_run_that_was_drawn():
+def test_runs_of_every_kind_are_drawn():
     seen = set()
     for number in range(200):
-        config, processes = drawn(0, number)
-        with patch.object(sys, "argv", ["run", *words(config, Path("nowhere"))]):
-            options = run_parser("").parse_args()
-        assert linked(configuration(options), options.link).but(seed=config.seed).key == config.key, number
+        words, processes = drawn(0, number)
+        config = configured(words)
+        assert config.seed == number and ("--graph" in words) == config.uses_graph, number
         seen.add((config.method, processes))
     assert len(seen) > 15 and {processes for _, processes in seen} == {1, 2}
 
@@ -50,7 +45,8 @@ def test_what_is_counted_stands_in_the_table(soaked, tmp_path):
 
 
 def test_every_kind_of_wrong_record_is_found(soaked):
-    config, processes = drawn(3, 0)
+    words, processes = drawn(3, 0)
+    config = configured(words)
     store, folder = RunStore(soaked), soaked / "runs"
     stem = store.stem(config.record())
     assert wrong(config, soaked) is None and not differs(config, processes, soaked, soaked / "again")
