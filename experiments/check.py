@@ -10,26 +10,29 @@ Command:  python -m experiments.check FILE
 Time:     seconds.
 """
 
-import argparse
+import json
 import warnings
+from collections.abc import Iterator
 from contextlib import suppress
-from itertools import chain
+from itertools import product
 from pathlib import Path
 from typing import Any
 
 import numpy as np
 
 from aldsgd.support.cache import replace_file
-from aldsgd.support.errors import ConfigError, brief, checked_numbers
+from aldsgd.support.errors import ConfigError, brief, checked_numbers, one_line
+from aldsgd.support.installation import folder
 from experiments.running.command import Session, command
 from experiments.running.options import Parser
 
+FOLDER = folder() / "results" / "reference"
 #: Largest difference that float32 makes, and that between processors.
 FLOAT32, ROUNDING = 1e-4, 1e-11
 
 
 def main(session: Session) -> None:
-    p = Parser(description=__doc__.strip(), formatter_class=argparse.RawDescriptionHelpFormatter)
+    p = Parser(description=__doc__)
     p.add_argument("files", nargs="*", type=Path, metavar="FILE", help="a trajectory (default: those of the library)")
     p.add_argument("--write", type=Path, metavar="DIR", help="write the reference anew from the library")
     p.add_argument(
@@ -46,32 +49,42 @@ def main(session: Session) -> None:
         session.end(1)
 
 
-def write(folder: Path) -> None:
-    """The whole reference; what is the same to rounding stays as it is."""
-    from experiments import reference
+def read(path: Path) -> dict[str, Any]:
+    """A file of the reference, or of another code. Raises ConfigError where it is none."""
+    try:
+        found = json.loads(path.read_text(encoding="utf-8"))
+    except ValueError as error:
+        raise ConfigError(f"{path} is no JSON ({one_line(error)})") from None
+    if not isinstance(found, dict):
+        raise ConfigError(f'{path} holds no object; write {{"method": ..., "models": ...}}')
+    return found
 
-    problem = reference.made_problem()
-    texts = {"problem": problem} | {
-        name: reference.recorded(name, reference.Problem(problem)) for name in reference.configurations()
-    }
-    folder.mkdir(parents=True, exist_ok=True)
-    for name, made in texts.items():
-        path = folder / f"{name}.json"
-        if not (path.exists() and same(reference.read(path), made)):
-            replace_file(path, lambda temporary, made=made: temporary.write_text(reference.text_of(made)))
+
+def beside(root: Path, problem: dict[str, Any]) -> Iterator[tuple[Path, dict[str, Any], bool]]:
+    """Of each method: its file in a folder, what the library does now on a problem, and whether the file says that."""
+    from experiments.reference import Problem, configurations, recorded
+
+    for name in configurations():
+        path, made = root / f"{name}.json", recorded(name, Problem(problem))
+        yield path, made, path.exists() and same(read(path), made)
+
+
+def write(root: Path) -> None:
+    """The whole reference, with a line for each entry of a file; what is the same to rounding stays as it is."""
+    from experiments.reference import made_problem
+
+    first, problem = root / "problem.json", made_problem()
+    for path, made, right in [(first, problem, first.exists() and same(read(first), problem)), *beside(root, problem)]:
+        if not right:
+            lines = ",\n".join(f"{json.dumps(key)}: {json.dumps(value)}" for key, value in made.items())
+            replace_file(path, lambda temporary, lines=lines: temporary.write_text(f"{{\n{lines}\n}}\n"))
             print(path)
 
 
 def own() -> list[tuple[str, bool]]:
     """What the library does now, beside each file."""
-    from experiments import reference
-
-    problem, found = reference.Problem(reference.read(reference.FOLDER / "problem.json")), []
-    for name in reference.configurations():
-        path = reference.FOLDER / f"{name}.json"
-        right = path.exists() and same(reference.read(path), reference.recorded(name, problem))
-        found.append((f"{name}: {'as recorded' if right else 'not as in ' + str(path)}", right))
-    return found
+    found = beside(FOLDER, read(FOLDER / "problem.json"))
+    return [(f"{path.stem}: {'as recorded' if right else f'not as in {path}'}", right) for path, _, right in found]
 
 
 def same(a: Any, b: Any) -> bool:
@@ -85,57 +98,60 @@ def same(a: Any, b: Any) -> bool:
     return a == b
 
 
+def quantities(file: dict[str, Any]) -> dict[str, list]:
+    """Name -> rows of all workers after each step, None where there are none."""
+    return {"models": file["models"], **{f"sent {name}": rows for name, rows in file.get("sent", {}).items()}}
+
+
+def apart(found: list, right: list, tolerance: float) -> np.ndarray:
+    """Which numbers of some rows differ by more than ``tolerance``, relative to numbers above one."""
+    return ~(abs(np.array(found, dtype=float) - right) <= tolerance * np.maximum(1, np.abs(right)))
+
+
 def judged(path: Path, tolerance: float) -> tuple[str, bool]:
     """What is to be said of a trajectory, and whether it is right. Raises ConfigError where it is none."""
-    from experiments import reference
+    from experiments.reference import configurations
 
-    file, names = reference.read(path), reference.configurations()
+    file, names = read(path), configurations()
     if (name := file.get("method")) not in names:
         raise ConfigError(f"{path}: method is {brief(name)}; the reference has {', '.join(names)}")
-    right = reference.quantities(reference.read(reference.FOLDER / f"{name}.json"))
-    found = checked(path, file, right)
-    first = reference.first_difference(found, right, tolerance)
-    if first is None:
-        gaps = [
-            abs(np.subtract(rows, right[key][t])).max()
-            for key, steps in found.items()
-            for t, rows in enumerate(steps)
-            if rows is not None
-        ]
-        return f"{path}: as {name} in {len(found['models'])} steps, to {max(gaps):.1g}", True
-    text = (
-        f"{path}: not as {name} from step {first.step} on (the first is 0): {first.quantity} of worker {first.worker}: "
-        f"{first.found:.6g}, where {first.expected:.6g} is right"
-    )
-    known = named(found["models"], names[name], tolerance)
-    return text + (f"\n    {known}" if known else ""), False
+    right = quantities(read(FOLDER / f"{name}.json"))
+    found, gap = checked(path, file, right), 0.0
+    for t, quantity in product(range(len(found["models"])), found):
+        if found[quantity][t] is None:
+            continue
+        rows, expected = np.array(found[quantity][t], dtype=float), np.array(right[quantity][t])
+        if (wrong := apart(rows, expected, tolerance)).any():
+            worker, number = np.argwhere(wrong)[0]
+            text = (
+                f"{path}: not as {name} from step {t} on (the first is 0): {quantity} of worker {worker}: "
+                f"{rows[worker, number]:.6g}, where {expected[worker, number]:.6g} is right"
+            )
+            known = named(found["models"], names[name], tolerance)
+            return text + (f"\n    {known}" if known else ""), False
+        gap = max(gap, abs(rows - expected).max())
+    return f"{path}: as {name} in {len(found['models'])} steps, to {gap:.1g}", True
 
 
 def named(models: list, config: Any, tolerance: float) -> str | None:
     """The other form of the method, or the mistake, that gives these models; None where none is known."""
-    from experiments import reference
-    from experiments.shared.known_mistakes import forms, mistakes
+    from experiments.reference import Problem
+    from experiments.shared.known_mistakes import explanations
 
-    problem = reference.Problem(reference.read(reference.FOLDER / "problem.json"))
-    wrong = ((f"known mistake: {name}", steps) for name, steps in mistakes(config, problem))
-    for name, steps in chain(forms(config, problem), wrong):
+    problem = Problem(read(FOLDER / "problem.json"))
+    for name, kind, other in explanations(config):
         with suppress(Exception), warnings.catch_warnings(action="ignore"):  # a mistake that this method cannot make
-            expected = steps()
-            if all(
-                not reference.first_difference({"models": [rows]}, {"models": [next(expected)]}, tolerance)
-                for rows in models
-            ):
+            steps = zip(models, kind(other, problem).models(), strict=False)
+            if not any(apart(rows, expected, tolerance).any() for rows, (expected, _) in steps):
                 return name
     return None
 
 
 def checked(path: Path, file: dict[str, Any], right: dict[str, list]) -> dict[str, list]:
     """The quantities of a file. Raises ConfigError unless they have the shapes of the right ones."""
-    from experiments import reference
-
     if not isinstance(file.get("models"), list) or not isinstance(file.get("sent", {}), dict):
         raise ConfigError(f"{path}: give models, a list with the models of all workers after each step")
-    found = reference.quantities(file)
+    found = quantities(file)
     if unknown := found.keys() - right.keys():
         raise ConfigError(f"{path}: {min(unknown)} is not in the reference, which has {', '.join(right)}")
     for name, steps in found.items():

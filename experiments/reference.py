@@ -4,11 +4,9 @@
 """
 
 import inspect
-import json
 from collections.abc import Iterator
 from importlib import import_module
-from pathlib import Path
-from typing import Any, NamedTuple
+from typing import Any
 
 import numpy as np
 import torch
@@ -19,14 +17,11 @@ from aldsgd.method.algorithm import Algorithm, checked
 from aldsgd.method.iteration import advance, started
 from aldsgd.method.step import Step
 from aldsgd.network.one_process import LocalNetwork
-from aldsgd.support.errors import ConfigError, one_line
-from aldsgd.support.installation import folder
 from aldsgd.workers.optimizer import LocalRule
 from baselines.d2 import matrix_of
 from baselines.discovery import METHODS, module_of
 from experiments.running.configuration import RunConfig
 
-FOLDER = folder() / "results" / "reference"
 #: Steps that are recorded, and steps of an epoch, of which the schedule of the rate has three.
 STEPS, EPOCH = 20, 8
 LR = 0.2
@@ -176,48 +171,3 @@ def recorded(name: str, problem: Problem) -> dict[str, Any]:
         "models": [models for models, _ in steps],
         "sent": {key: [sent.get(key) for _, sent in steps] for key in names},
     }
-
-
-def read(path: Path) -> dict[str, Any]:
-    """A file of the reference, or of another code. Raises ConfigError where it is none."""
-    try:
-        found = json.loads(path.read_text(encoding="utf-8"))
-    except ValueError as error:
-        raise ConfigError(f"{path} is no JSON ({one_line(error)})") from None
-    if not isinstance(found, dict):
-        raise ConfigError(f'{path} holds no object; write {{"method": ..., "models": ...}}')
-    return found
-
-
-def text_of(found: dict[str, Any]) -> str:
-    """As a file, with a line for each entry."""
-    return "{\n" + ",\n".join(f"{json.dumps(key)}: {json.dumps(value)}" for key, value in found.items()) + "\n}\n"
-
-
-def quantities(found: dict[str, Any]) -> dict[str, list]:
-    """Name -> rows of all workers after each step, None where there are none."""
-    return {"models": found["models"], **{f"sent {name}": rows for name, rows in found.get("sent", {}).items()}}
-
-
-class Difference(NamedTuple):
-    """The first place where a trajectory is not the one that it should be."""
-
-    step: int
-    quantity: str
-    worker: int
-    found: float
-    expected: float
-
-
-def first_difference(found: dict[str, list], expected: dict[str, list], tolerance: float) -> Difference | None:
-    """Where the first of these quantities differs by more than ``tolerance``, relative to numbers above one."""
-    for t in range(len(found["models"])):
-        for name, steps in found.items():
-            if steps[t] is None:
-                continue
-            own, right = np.array(steps[t], dtype=float), np.array(expected[name][t], dtype=float)
-            wrong = ~(abs(own - right) <= tolerance * np.maximum(1, abs(right)))
-            if wrong.any():
-                worker, number = np.argwhere(wrong)[0]
-                return Difference(t, name, int(worker), own[worker, number], right[worker, number])
-    return None

@@ -1,9 +1,9 @@
 """What codes of others got wrong in methods of this kind, or do in another form, as runs of the reference that do the
 same."""
 
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 from dataclasses import replace
-from itertools import chain, permutations
+from itertools import permutations
 from typing import Any
 
 import torch
@@ -11,11 +11,17 @@ import torch
 from aldsgd.method.catalogue import choices_of
 from aldsgd.method.step import ALONE, Exchange, Step
 from baselines.discovery import METHODS, module_of
-from experiments.reference import Problem, Run, Watched, gossip_of
+from experiments.reference import EPOCH, Problem, Run, Watched, gossip_of
 from experiments.running.configuration import RunConfig
 
 #: Options that say which form of a method it is.
 FORMS = ("form", "weights", "order", "candidates", "norms", "score")
+
+
+class WithStart(Run):
+    def models(self) -> Iterator[tuple[list, dict[str, list]]]:
+        yield self.problem.start.repeat(self.algorithm.n + self.algorithm.centres, 1).tolist(), {}
+        yield from super().models()
 
 
 class Opposite(Run):
@@ -51,14 +57,9 @@ class HeavyBall(Run):
         method.update = update
 
 
-class LateSchedule(Run):
-    def step(self, t: int) -> Step:
-        return super().step(t - 1) if t else ALONE
-
-
 def early(steps: int) -> type[Run]:
-    """A run whose exchanges come so many steps too soon."""
-    return type("Early", (Run,), {"step": lambda self, t: self.algorithm.step(t + steps)})
+    """A run whose exchanges come so many steps too soon, or, below zero, too late."""
+    return type("Early", (Run,), {"step": lambda self, t: self.algorithm.step(t + steps) if t >= -steps else ALONE})
 
 
 class LateRate(Run):
@@ -103,48 +104,44 @@ def without(lost: set[tuple[int, int]], kept: bool) -> type[Run]:
     return type("Without", (Run,), {"network": Deaf})
 
 
-def forms(config: RunConfig, problem: Problem) -> Iterator[tuple[str, Callable[[], Iterator[list]]]]:
-    """Name -> models after each step, as of ``mistakes``, of what is right in itself: other methods of the same file,
-    and other forms."""
+def explanations(config: RunConfig) -> Iterator[tuple[str, type[Run], RunConfig]]:
+    """What a code may do in place of a method: its name, and the kind of run and the configuration that do it."""
+    yield from ((name, Run, other) for name, other in forms(config))
+    yield from ((f"known mistake: {name}", kind, config) for name, kind in mistakes(config))
 
-    def of(config: RunConfig) -> Callable[[], Iterator[list]]:
-        return lambda: (models for models, _ in Run(config, problem).models())
 
+def forms(config: RunConfig) -> Iterator[tuple[str, RunConfig]]:
+    """What is right in itself, by name: other methods of the same file, and other forms."""
     used = {name: value for _, chosen in config.parts for name, value in chosen.used().items()}
     for name, entry in METHODS.items():
         if name != config.method and not entry.asynchronous and module_of(name) == module_of(config.method):
             shared = {key: value for key, value in used.items() if key in entry.defaults}
-            yield f"it is {name}, {entry.label}", of(replace(config, method=name, options=shared))
+            yield f"it is {name}, {entry.label}", replace(config, method=name, options=shared)
     for entry, chosen in config.parts:
         for name in FORMS:
             known = entry.options.__dataclass_fields__.get(name)
             for other in choices_of(known.metadata) or () if known else ():
                 if other != getattr(chosen, name):
-                    yield f"it is the form with {name} = {other}", of(config.but(**{name: other}))
+                    yield f"it is the form with {name} = {other}", config.but(**{name: other})
 
 
-def mistakes(config: RunConfig, problem: Problem) -> Iterator[tuple[str, Callable[[], Iterator[list]]]]:
-    """Name -> what gives the models after each step; it fails where the method cannot make that mistake."""
-
-    def of(kind: type[Run], config: RunConfig = config) -> Callable[[], Iterator[list]]:
-        return lambda: (models for models, _ in kind(config, problem).models())
-
-    algorithm = Run(config, problem).algorithm
-    start = problem.start.repeat(algorithm.n + algorithm.centres, 1).tolist()
-    yield "the start is listed as the first step", lambda: chain([start], of(Run)())
-    yield "the sign of the gradient", of(Opposite)
-    yield "the sign of the outer gradient", of(OppositeOuter)
-    yield "the outer momentum is heavy ball, not Nesterov's", of(HeavyBall)
-    yield "the schedule is one step late", of(LateSchedule)
-    yield from ((f"the schedule is {k} step{'s' * (k > 1)} early", of(early(k))) for k in (1, 2, 3))
-    yield "the learning rate is one step late", of(LateRate)
+def mistakes(config: RunConfig) -> Iterator[tuple[str, type[Run]]]:
+    """The run that makes a mistake, by name; it fails where the method cannot make that one."""
+    algorithm = config.algorithm(EPOCH)
+    yield "the start is listed as the first step", WithStart
+    yield "the sign of the gradient", Opposite
+    yield "the sign of the outer gradient", OppositeOuter
+    yield "the outer momentum is heavy ball, not Nesterov's", HeavyBall
+    yield "the schedule is one step late", early(-1)
+    yield from ((f"the schedule is {k} step{'s' * (k > 1)} early", early(k)) for k in (1, 2, 3))
+    yield "the learning rate is one step late", LateRate
     first = any(algorithm.step(t).before for t in range(2))
-    yield f"models are mixed {'after' if first else 'before'} the local step", of(OtherOrder)
-    yield "the momentum is mixed with the models", of(MixedMomentum)
+    yield f"models are mixed {'after' if first else 'before'} the local step", OtherOrder
+    yield "the momentum is mixed with the models", MixedMomentum
     for a, b in permutations(range(algorithm.n), 2):
         for kept in (True, False):
-            yield f"worker {a} does not hear worker {b}", of(without({(a, b)}, kept))
+            yield f"worker {a} does not hear worker {b}", without({(a, b)}, kept)
             if a < b:
-                yield f"workers {a} and {b} do not exchange", of(without({(a, b), (b, a)}, kept))
+                yield f"workers {a} and {b} do not exchange", without({(a, b), (b, a)}, kept)
     for a in range(algorithm.n):
-        yield f"worker {a} is missing from the mean", of(without({(a, a)}, False))
+        yield f"worker {a} is missing from the mean", without({(a, a)}, False)

@@ -10,7 +10,7 @@ import pytest
 from aldsgd.support.errors import ConfigError
 from baselines.discovery import METHODS
 from experiments import check
-from experiments.reference import FOLDER
+from experiments.check import FOLDER
 from tests.helpers import equations
 
 NAMES = sorted(path.stem for path in FOLDER.glob("*.json") if path.stem != "problem")
