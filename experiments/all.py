@@ -109,15 +109,13 @@ class Clock:
         return (config.epochs * train + tests * test) / RATES.get(config.model, 1000)
 
 
-def summary(entries, store: RunStore, clock: Clock, jobs: int) -> str:
-    """A line per experiment, runs complete and left, and the time that the runs not yet counted will take."""
-    lines, counted = [], set()
+def summary(entries: dict[str, Runs], tasks: Runs, store: RunStore, clock: Clock, jobs: int) -> str:
+    """A line per experiment, runs complete and left, and the time that its ``tasks`` will take."""
+    lines = []
     for name, runs in entries.items():
-        left = [config for _, _, config in runs if store.load(config.record()) is None]
-        new = {store.stem(config.record()): config for config in left}
-        seconds = sum(clock(config) for stem, config in new.items() if stem not in counted)
-        counted |= set(new)
-        share = f"{len(runs) - len(left)} of {len(runs)} runs"
+        left = sum(store.load(config.record()) is None for _, _, config in runs)
+        seconds = sum(clock(config) for label, _, config in tasks if label.startswith(f"{name}: "))
+        share = f"{len(runs) - left} of {len(runs)} runs"
         needed = f"{duration(seconds / jobs):>10s} to go" if seconds else "  trained with those above"
         lines.append(f"  {name:16s} {share:>20s}   " + (needed if left else ""))
     return "\n".join(line.rstrip() for line in lines)
@@ -137,9 +135,8 @@ def main(session: Session) -> None:
         raise ConfigError("--time-limit stops one run at a time: give it to the script of an experiment")
     store = RunStore(how.results)
     entries = plan([name for name in known if name in options.only], options)
-    clock = Clock(store)
-    print(f"preset {options.preset}, results in {how.results}\n{summary(entries, store, clock, how.jobs)}")
-    tasks = missing(entries, store)
+    tasks, clock = missing(entries, store), Clock(store)
+    print(f"preset {options.preset}, results in {how.results}\n{summary(entries, tasks, store, clock, how.jobs)}")
     left = sum(clock(config) for _, _, config in tasks)
     print(
         f"{len(tasks)} runs to train, about {duration(left / how.jobs)} on CPUs, in {how.jobs} process(es)", flush=True

@@ -84,30 +84,26 @@ COUNTED = {place: stage.number for place, stage in enumerate(STAGES, 1)}
 Line = tuple[int, str, RunConfig]
 
 
-def grid(preset: str, precision: str = "float32", stages: Collection[int] | None = None) -> list[Line]:
+def grid(
+    preset: str, precision: str = "float32", stages: Collection[int] | None = None, link: str | None = None
+) -> list[Line]:
     """Every run in order, or those of some stages. Raises ConfigError for a preset other than smoke and paper."""
     if preset not in ("smoke", "paper"):
         raise ConfigError(f"the grid is the paper's setting and has no preset {preset}; use smoke or paper")
-    found, seen = [], set()
-    for place, stage in enumerate(STAGES):
+    found: dict[str, Line] = {}
+    for stage in STAGES[:3] if preset == "smoke" else STAGES:  # the first three are of one seed
         if stages is not None and stage.number not in stages:
             continue
-        for seed in stage.seeds:
-            for label, graphs in product(stage.methods, stage.graphs or (None,)):
-                base = CIFAR10.but(**stage.changes)
-                if preset == "smoke":
-                    base = SMOKE.but(graph=base.graph, disconnected=base.disconnected)
-                config = base.but(**VARIANTS[label].changes, precision=precision, seed=seed)
-                if graphs:
-                    config = config.but(graphs=graphs)
-                if preset == "smoke" and (place > 2 or seed):
-                    continue
-                if config.key not in seen:
-                    seen.add(config.key)
-                    title = f"{preset}, {config.graph}" if preset == "smoke" else stage.title
-                    several = f", {graphs} graphs" if (graphs or 1) > 1 else ""
-                    found.append((stage.number, f"{title}: {label}{several}", config))
-    return found
+        base, title = CIFAR10.but(**stage.changes), stage.title
+        if preset == "smoke":
+            base, title = SMOKE.but(graph=base.graph), f"smoke, {base.graph}"
+        for seed, label, graphs in product(stage.seeds, stage.methods, stage.graphs or (None,)):
+            config = linked(base, link).but(**VARIANTS[label].changes, precision=precision, seed=seed)
+            if graphs:
+                config = config.but(graphs=graphs)
+            several = f", {graphs} graphs" if (graphs or 1) > 1 else ""
+            found.setdefault(config.key, (stage.number, f"{title}: {label}{several}", config))
+    return list(found.values())
 
 
 def meant(options: argparse.Namespace) -> list[int] | None:
@@ -147,7 +143,7 @@ def listing(lines: list[Line], store: RunStore, options: argparse.Namespace) -> 
             stage = number
             command = call("paper_grid", "--device", "cuda", "--data", "DIR", "--stages", stage, *own)
             out.append(f"stage {stage}: {command}")
-        run = store.load(linked(config, options.link).record())
+        run = store.load(config.record())
         took = minutes(run)
         end = {} if run is None else run.final
         ended = f"{'':>6s} {'':>7s}" if run is None else f"{end['worst_accuracy']:6.4f} {end['averaged_accuracy']:7.4f}"
@@ -157,19 +153,15 @@ def listing(lines: list[Line], store: RunStore, options: argparse.Namespace) -> 
     return "\n".join(out)
 
 
-def comparison(lines: list[Line], precision: str, store: RunStore, options: argparse.Namespace) -> str:
+def comparison(lines: list[Line], precision: str, store: RunStore) -> str:
     """Final accuracies in ``precision`` minus float32, paired by seed, for each configuration with 3 pairs or more."""
     from aldsgd.support.statistics import paired_interval
 
-    def ends(config: RunConfig):
-        run = store.load(linked(config, options.link).record())
-        return None if run is None else run.final
-
     pairs: dict[str, list] = {}
     for _, label, config in lines:
-        one, two = ends(config.but(precision="float32")), ends(config.but(precision=precision))
+        one, two = (store.load(config.but(precision=each).record()) for each in ("float32", precision))
         if one is not None and two is not None:
-            pairs.setdefault(label, []).append((one, two))
+            pairs.setdefault(label, []).append((one.final, two.final))
     out = []
     for label, found in pairs.items():
         if len(found) < 3:
@@ -198,12 +190,7 @@ def prepare_weights(lines: list[Line]) -> str:
 def main(session: Session) -> None:
     p = parser(__doc__, None, preset="paper", presets=("smoke", "paper"))
     p.add_argument(
-        "--stages",
-        type=int,
-        nargs="+",
-        default=None,
-        metavar="STAGE",
-        help="these stages alone, by the numbers of --list",
+        "--stages", type=int, nargs="+", metavar="STAGE", help="these stages alone, by the numbers of --list"
     )
     p.add_argument("--precision", choices=("float32", "tf32", "bf16"), default="float32",
                    help="arithmetic of all runs (default: float32, the reference)")  # fmt: skip
@@ -216,7 +203,7 @@ def main(session: Session) -> None:
     p.add_argument("--compare", choices=("tf32", "bf16"), help="compare the store's runs with float32, train nothing")
     options = p.parse_args()
     how = execution(options)
-    lines = grid(options.preset, options.compare or options.precision, meant(options))
+    lines = grid(options.preset, options.compare or options.precision, meant(options), options.link)
     if options.seeds is not None:
         lines = [line for line in lines if line[2].seed in options.seeds]
     if not lines:
@@ -230,22 +217,18 @@ def main(session: Session) -> None:
                 print(samples_of(config, how))
         return print(prepare_weights(lines))
     if options.compare:
-        return print(comparison(lines, options.compare, store, options))
+        return print(comparison(lines, options.compare, store))
     if not options.list:
         from experiments.running.runner import train_missing
 
         try:
-            train_missing(session, "paper_grid", entries(lines, options.link), how)
+            train_missing(session, "paper_grid", [(label, c.seed, c) for _, label, c in lines], how)
         finally:  # for the tables, also where the time limit comes first
-            done = [e for e in entries(grid(options.preset), options.link) if store.load(e[2].record()) is not None]
+            every = [(label, c.seed, c.record()) for _, label, c in grid(options.preset, link=options.link)]
+            done = [entry for entry in every if store.load(entry[2]) is not None]
             if done and (session.world is None or session.world.rank == 0):
-                write_experiment(how.results, "paper_grid", options.preset, [(la, s, c.record()) for la, s, c in done])
+                write_experiment(how.results, "paper_grid", options.preset, done)
     print(listing(lines, store, options))
-
-
-def entries(lines: list[Line], link: str | None) -> list[tuple[str, int, RunConfig]]:
-    """(label, seed, configuration) of lines of the grid."""
-    return [(label, config.seed, linked(config, link)) for _, label, config in lines]
 
 
 if __name__ == "__main__":

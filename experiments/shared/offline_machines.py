@@ -20,6 +20,7 @@ from experiments.paper_grid import grid, prepare_weights
 LOADS = Path("loads")
 #: Bytes of one load, beside the checkout itself.
 MOST = 45 * 10**6
+PIP = (sys.executable, "-m", "pip")
 
 
 def pack(files: dict[str, Path], folder: Path, most: int) -> int:
@@ -43,7 +44,7 @@ def unpack(folder: Path) -> Path | None:
     """
     wheels = [str(path) for path in folder.glob("*/*.whl")]
     if wheels and not (folder / "packages").is_dir():
-        pip = [sys.executable, "-m", "pip", "install", "-q", "--no-index", "--no-deps", "--target"]
+        pip = [*PIP, "install", "-q", "--no-index", "--no-deps", "--target"]
         subprocess.run([*pip, str(folder / "packages"), *wheels], check=True)
     names = {path: re.fullmatch(r"(\d+)-of-(\d+)", path.name) for path in folder.glob("*/*-of-*")}
     pieces = {(int(name[2]), int(name[1])): path for path, name in names.items() if name}
@@ -86,17 +87,7 @@ def files_of(dataset: str, root: Path) -> dict[str, Path]:
 def fetch(packages: list[str], python: str, folder: Path) -> None:
     """Wheels of these packages alone, for Linux on x86-64. Raises ConfigError where there is none of one."""
     platforms = [f"--platform=manylinux{kind}_x86_64" for kind in ("2014", "_2_17", "_2_27", "_2_28")]
-    pip = [
-        sys.executable,
-        "-m",
-        "pip",
-        "download",
-        "-q",
-        "--no-deps",
-        "--only-binary=:all:",
-        "--python-version",
-        python,
-    ]
+    pip = [*PIP, "download", "-q", "--no-deps", "--only-binary=:all:", "--python-version", python]
     if subprocess.run([*pip, *platforms, "-d", str(folder), *packages]).returncode:
         raise ConfigError(f"pip finds no wheel of one of {', '.join(packages)} for Python {python}")
 

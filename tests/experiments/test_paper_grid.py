@@ -1,6 +1,5 @@
 """The grid of the paper's runs: what it holds, that it goes on after a stop, needs few packages; and the GPU bench."""
 
-import argparse
 import csv
 import json
 import os
@@ -167,8 +166,8 @@ def test_a_run_needs_torch_and_numpy_alone(tmp_path):
 
 def test_comparison_of_precisions_needs_three_pairs(tmp_path):
     lines = [line for line in paper_grid.grid("smoke") if line[2].method == "dpsgd"][:1]
-    options, store = argparse.Namespace(link=None), RunStore(tmp_path)
-    assert "no run" in paper_grid.comparison(lines, "bf16", store, options)
+    store = RunStore(tmp_path)
+    assert "no run" in paper_grid.comparison(lines, "bf16", store)
     lines = [(1, lines[0][1], lines[0][2].but(seed=seed)) for seed in range(3)]
     for _, _, config in lines:
         for precision, shift in (("float32", 0.0), ("bf16", 0.2)):
@@ -176,9 +175,9 @@ def test_comparison_of_precisions_needs_three_pairs(tmp_path):
             with store.writer(config.but(precision=precision).record(), {"hardware": {"device": None}}) as writer:
                 writer.append([{"epoch": 1, "step": 1, "worker": None, **row}])
                 writer.finish({})
-    text = paper_grid.comparison(lines, "bf16", store, options)
+    text = paper_grid.comparison(lines, "bf16", store)
     assert text.count("EXCLUDES 0") == 3 and "+0.20" in text
-    assert "3 are needed" in paper_grid.comparison(lines[:2], "bf16", store, options)
+    assert "3 are needed" in paper_grid.comparison(lines[:2], "bf16", store)
 
 
 def test_bench_counts_operations_and_bytes():
