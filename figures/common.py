@@ -12,7 +12,6 @@ from matplotlib.axes import Axes
 from matplotlib.figure import Figure
 
 from aldsgd.compat.names import lost
-from aldsgd.graphs import parse
 from aldsgd.records.runs import Run
 from aldsgd.support.errors import ConfigError
 from aldsgd.support.statistics import Interval, mean_interval
@@ -62,11 +61,6 @@ def title(runs: Experiment, drawn: str = "mean and 95\xa0% interval") -> str:
     return f"{style.verbatim(said)}{smoke}: {seeds}{missing}"
 
 
-def links(graph: str, graphs: int, workers: int) -> str:
-    """A graph and how many are taken in turn, in words: "12 links, one graph"."""
-    return f"{len(parse(graph, workers).edges)} links, {'one graph' if graphs == 1 else f'{graphs} graphs in turn'}"
-
-
 def measured(unit: Unit, on: str = "") -> str:
     """What an axis of test results is called."""
     return style.verbatim(f"{on or unit.on} {unit.metric}") + " (%)" * (unit.scale == 100)
@@ -109,6 +103,14 @@ def told_apart(
         if len(mean):
             named.append((name, mean[-1], color if name in shown else style.ASIDE_NAME))
     return named
+
+
+def along_spent(axes: Axes, label: str, runs: Runs, spent: Callable[[Run], Any], reached: Callable[[Run], Any]) -> None:
+    """What the runs of a method have ``reached`` by each test against what they have ``spent``, with its interval."""
+    mean, low, high = band(pd.DataFrame([reached(entry.run) for entry in runs]).T)
+    x, look = np.mean([spent(entry.run) for entry in runs], axis=0), style.look(label)
+    axes.plot(x, mean, color=look.color, marker=look.marker, linestyle=look.linestyle, markersize=3)
+    axes.fill_between(x, low, high, color=look.color, alpha=0.15, linewidth=0)
 
 
 def tested_on(runs: Iterable[Run]) -> str:

@@ -3,14 +3,11 @@
 from collections.abc import Callable
 from functools import partial
 
-import numpy as np
-import pandas as pd
-
 from experiments.gossip_diloco import LINKS, losses
 from experiments.report.links import seconds_on
 from experiments.report.runs import Experiment
 from figures import style
-from figures.common import Figure, band, figure, script
+from figures.common import Figure, along_spent, figure, script
 
 #: What an axis is called -> what a run has spent by each tested epoch.
 SPENT: dict[str, Callable] = {
@@ -26,11 +23,7 @@ def draw(runs: Experiment) -> Figure:
     for row, (model, own) in zip(panels, models.items(), strict=True):
         for axes, (shown, spent) in zip(row, SPENT.items(), strict=True):
             for name in own.variants:
-                each, look = [entry.run for entry in own.select(variant=name)], style.look(name)
-                mean, low, high = band(pd.DataFrame([losses(run) for run in each]).T)
-                x = np.mean([spent(run) for run in each], axis=0)
-                axes.plot(x, mean, color=look.color, marker=look.marker, linestyle=look.linestyle, markersize=3)
-                axes.fill_between(x, low, high, color=look.color, alpha=0.15, linewidth=0)
+                along_spent(axes, name, own.select(variant=name), spent, losses)
             axes.set(xlabel=shown, ylabel=f"{model}: loss (nats)", xscale="log")
     style.heading(
         fig, f"Four workers with a text each: test loss of the averaged model, {len(runs.field('seed'))} seeds"

@@ -1,12 +1,9 @@
 """Nats a character against steps, bytes, and time on slow and on unequal links. python -m figures.language"""
 
-import numpy as np
-import pandas as pd
-
 from experiments.language import SPENT, nats, target_of
 from experiments.report.runs import Experiment
 from figures import style
-from figures.common import Figure, band, figure, finish, script
+from figures.common import Figure, along_spent, figure, finish, script
 
 AXES = {
     "steps": "steps", "MB": "sent by all workers (MB)", "slow links": "modelled time on slow links (s)",
@@ -19,11 +16,7 @@ def draw(runs: Experiment) -> Figure:
     fig, panels = style.grid(2, 2, 5.2, 2.2, sharey="all")
     for axes, (what, shown) in zip(panels.flat, AXES.items(), strict=True):
         for label in runs.labels:
-            own = [entry.run for entry in runs.of(label)]
-            mean, low, high = band(pd.DataFrame([nats(run) for run in own]).T)
-            spent, look = np.mean([SPENT[what](run) for run in own], axis=0), style.look(label)
-            axes.plot(spent, mean, color=look.color, marker=look.marker, linestyle=look.linestyle, markersize=3)
-            axes.fill_between(spent, low, high, color=look.color, alpha=0.15, linewidth=0)
+            along_spent(axes, label, runs.of(label), SPENT[what], nats)
         axes.axhline(target_of(runs), color="0.4", linewidth=0.6)
         axes.set(xlabel=shown, ylabel="nats a character", xscale="linear" if what == "steps" else "log")
     return finish(fig, runs, runs.labels, note="mean worker; line: 5 % above the end of all-reduce")

@@ -1,14 +1,16 @@
 """The worst worker with many links and with few, and what leaders add on the same graphs. python -m figures.sparsity"""
 
+from aldsgd.graphs import parse
 from experiments.report.runs import Experiment
 from figures import style
-from figures.common import Figure, categories, figure, finish, links, script, within_percent
+from figures.common import Figure, categories, figure, finish, script, within_percent
 
 
 @figure("sparsity")
 def draw(runs: Experiment) -> Figure:
     places = [(graph, graphs) for graph in runs.field("graph") for graphs in sorted(runs.field("graphs"))]
-    names = [links(*place, runs[0].run.config["workers"]) for place in places]
+    links = {graph: len(parse(graph, runs[0].run.config["workers"]).edges) for graph, _ in places}
+    names = [f"{links[g]} links, {'one graph' if k == 1 else f'{k} graphs in turn'}" for g, k in places]
     cells = {family: [runs.select(family=family, graph=g, graphs=k) for g, k in places] for family in runs.families}
     worst = {family: [cell.interval("worst") for cell in own] for family, own in cells.items()}
     gains = {

@@ -106,24 +106,15 @@ def grid(
     stand ``across`` beside one another in reading order, or, ``turned``, each row of the array as a column, ``each``
     inches high; title and legend add their own height. sharex, sharey: "all", "row" or "col" of the array.
     """
-    places = [(row, column) for row in range(rows) for column in range(columns)]
-    where, shape = {place: place for place in places}, (rows, columns)
+    shape = rows, columns
     if narrow():
-        shape = (columns, rows) if turned else (-(-rows * columns // across), across)
-        where = {p: p[::-1] if turned else divmod(number, across) for number, p in enumerate(places)}
-        width_ratios = None
+        shape, width_ratios = (columns, rows) if turned else (-(-rows * columns // across), across), None
     fig = empty(shape[0] * each if narrow() else height)
-    spec = fig.add_gridspec(*shape, width_ratios=width_ratios)
-    panels, first = np.empty((rows, columns), dtype=object), {}
-    for row, column in places:
-        same = {"all": 0, "row": row, "col": column}
-        shared = {
-            which: first.get((which, same[how])) for which, how in (("sharex", sharex), ("sharey", sharey)) if how
-        }
-        panels[row, column] = fig.add_subplot(spec[where[row, column]], **shared)
-        for which, how in (("sharex", sharex), ("sharey", sharey)):
-            if how:
-                first.setdefault((which, same[how]), panels[row, column])
+    spec, panels = fig.add_gridspec(*shape, width_ratios=width_ratios), np.full((rows, columns), None)
+    for number, (row, column) in enumerate(np.ndindex(rows, columns)):
+        first = {"": None, "all": panels[0, 0], "row": panels[row, 0], "col": panels[0, column]}
+        place = spec[column, row] if turned and narrow() else spec[number]
+        panels[row, column] = fig.add_subplot(place, sharex=first[sharex], sharey=first[sharey])
     return fig, panels
 
 
