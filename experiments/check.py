@@ -103,7 +103,7 @@ def quantities(file: dict[str, Any]) -> dict[str, list]:
     return {"models": file["models"], **{f"sent {name}": rows for name, rows in file.get("sent", {}).items()}}
 
 
-def apart(found: list, right: list, tolerance: float) -> np.ndarray:
+def apart(found: list | np.ndarray, right: list | np.ndarray, tolerance: float) -> np.ndarray:
     """Which numbers of some rows differ by more than ``tolerance``, relative to numbers above one."""
     return ~(abs(np.array(found, dtype=float) - right) <= tolerance * np.maximum(1, np.abs(right)))
 
