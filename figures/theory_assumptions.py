@@ -13,19 +13,18 @@ from matplotlib.lines import Line2D
 from aldsgd.support.statistics import mean_interval
 from figures import style
 from figures.common import Figure, figure, script
-from figures.theory_common import COLORS, Frames, frames, panel_letter, plain
+from figures.theory_common import COLORS, Frames, frames, plain
 
 KINDS = ["dataset", "model"]
 
 
-def lines(axes: Axes, rows, column: str, label: str, length, log: bool = False) -> None:
+def lines(axes: Axes, title: str, rows, column: str, label: str, length, log: bool = True) -> None:
     """One line per model and split; length (key of the model to its epochs) puts runs of any length on one axis.
 
     log: intervals of the logarithm, as wide above as below on this axis.
     """
-    axes.set(xlabel="share of the run", ylabel=label, xlim=(-0.06, 1.14))
-    if log:
-        axes.set_yscale("log")
+    axes.set(title=title, xlabel="share of the run", ylabel=label, xlim=(-0.06, 1.14))
+    axes.set_yscale("log" if log else "linear")
     for k, (key, model) in enumerate(rows.groupby(KINDS, sort=False)):
         for j, (split, own) in enumerate(model.groupby("split", sort=False)):
             groups = [(epoch, group[column].to_numpy()) for epoch, group in own.groupby("epoch")]
@@ -50,7 +49,6 @@ JUDGES = {"by mini-batch loss (e)": ("best_hits", COLORS[4], "P"), "by degree (e
 
 
 def hits(axes: Axes, probes) -> None:
-    panel_letter(axes, "e", "the leader is truly the best")
     names = []
     later = probes[probes["step"] > 0]
     for place, (key, own) in enumerate(later.groupby([*KINDS, "split"], sort=False)):
@@ -62,6 +60,7 @@ def hits(axes: Axes, probes) -> None:
         axes.plot([seeds["chance"].mean()] * 2, [place - 0.35, place + 0.35], color="0.3", linewidth=1)
         names.append(f"{key[1].partition('_')[0]}, {'IID' if key[2] == 'iid' else 'Dir.'}")
     axes.set_yticks(range(len(names)), names)
+    axes.set_title("(e) the leader is truly the best")
     axes.set(xlabel="share of workers", xlim=(0, 1), ylim=(len(names) - 0.5, -0.5))
     axes.grid(False, axis="y")
 
@@ -71,21 +70,16 @@ def draw(tables: Frames) -> Figure:
     rows, probes = tables["assumptions"], tables["assumptions_leaders"]
     length = rows.groupby(KINDS)["epoch"].max()
     fig, ((one, two, three), (four, five, six)) = style.grid(2, 3, 4.8, 1.7, across=2)
-    panel_letter(one, "a", "smoothness")
-    lines(one, rows, "curvature", "curvature of $F$", length, log=True)
-    panel_letter(two, "b", "noise")
-    lines(two, rows, "variance", "mini-batch gradient variance", length, log=True)
-    panel_letter(three, "c", "dissimilarity")
-    lines(three, rows, "zeta2", r"$\zeta^2$", length, log=True)
     smooth = binned(probes, length)
-    panel_letter(four, "d", "losses on 16 and on all")
-    lines(four, smooth, "with_loss", "rank correlation", length)
+    lines(one, "(a) smoothness", rows, "curvature", "curvature of $F$", length)
+    lines(two, "(b) noise", rows, "variance", "mini-batch gradient variance", length)
+    lines(three, "(c) dissimilarity", rows, "zeta2", r"$\zeta^2$", length)
+    lines(four, "(d) losses on 16 and on all", smooth, "with_loss", "rank correlation", length, log=False)
     four.axhline(0, color="0.4", linewidth=0.8, linestyle=":")
     low, high = four.get_ylim()
     four.set_ylim(max(low, -1.05), min(high, 1.05))
     hits(five, probes)
-    panel_letter(six, "f", "true losses of workers")
-    lines(six, smooth, "spread", "spread", length, log=True)
+    lines(six, "(f) true losses of workers", smooth, "spread", "spread", length)
     handles = [Line2D([], [], **plain(k), label=" ".join(map(str, key)))
                for k, (key, _) in enumerate(rows.groupby(KINDS, sort=False))]  # fmt: skip
     handles += [Line2D([], [], color="0.3", label="IID"), Line2D([], [], color="0.3", linestyle="--",

@@ -8,7 +8,7 @@ Eight workers on the exponential graph, runs that go on until the squared gradie
 
 from figures import style
 from figures.common import Figure, figure, script
-from figures.theory_common import Frames, frames, panel_letter, ticks_at
+from figures.theory_common import Frames, frames, ticks_at
 
 PROBLEMS = {"quadratics": "quadratics with additive noise", "logistic": "non-convex logistic regression"}
 METHODS = ("AL-DSGD on D-PSGD", "D-PSGD")
@@ -19,7 +19,7 @@ def draw(tables: Frames) -> Figure:
     rows = tables["floor"]
     fig, (panels,) = style.grid(1, 2, 2.6, 1.9, sharey="all")
     for axes, letter, (problem, title) in zip(panels, "ab", PROBLEMS.items(), strict=True):
-        panel_letter(axes, letter, title)
+        axes.set_title(f"({letter}) {title}")
         axes.set(xscale="log", yscale="log", xlabel=r"step $\eta$", ylabel=r"$\|\nabla F\|^2$ at the end")
         for method in METHODS:
             own = rows[(rows["problem"] == problem) & (rows["method"] == method)].sort_values("eta")

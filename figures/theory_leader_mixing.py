@@ -16,7 +16,7 @@ from matplotlib.lines import Line2D
 from aldsgd.support.statistics import mean_interval
 from figures import style
 from figures.common import Figure, figure, script
-from figures.theory_common import LEADERS, Frames, frames, panel_letter
+from figures.theory_common import LEADERS, Frames, frames
 
 
 def cases(rows) -> list[tuple[str, int]]:
@@ -42,7 +42,7 @@ def values(rows, shown, column: str) -> np.ndarray:
 
 
 def decides(axes: Axes, rows, shown) -> None:
-    panel_letter(axes, "a", "what decides (D-PSGD core)")
+    axes.set_title("(a) what decides (D-PSGD core)")
     own = rows[(rows["core"] == "dpsgd") & (rows["leaders"] == "random ranks")]
     readme, alone = own[own["coefficients"] == "README"], own[own["coefficients"] == "core alone"]
     worst = rows[rows["leaders"] == "adversarial"]
@@ -61,7 +61,7 @@ def decides(axes: Axes, rows, shown) -> None:
 
 
 def averaged(axes: Axes, rows, shown) -> None:
-    panel_letter(axes, "b", "workers averaged by consensus")
+    axes.set_title("(b) workers averaged by consensus")
     own = rows[(rows["leaders"] == "random ranks") & (rows["coefficients"] == "README")]
     for (core, method), up in zip(LEADERS.items(), (-0.15, 0.15), strict=True):
         look = style.look(method)
@@ -73,7 +73,7 @@ def averaged(axes: Axes, rows, shown) -> None:
 
 
 def observed(axes: Axes, rows, runs) -> None:
-    panel_letter(axes, "c", "real runs against the model")
+    axes.set_title("(c) real runs against the model")
     readme = rows[(rows["leaders"] == "random ranks") & (rows["coefficients"] == "README")]
     for core, method in LEADERS.items():
         own = runs[runs["core"] == core]

@@ -14,7 +14,7 @@ from matplotlib.lines import Line2D
 
 from figures import style
 from figures.common import Figure, figure, script
-from figures.theory_common import Frames, frames, panel_letter, plain, ticks_at
+from figures.theory_common import Frames, frames, plain, ticks_at
 
 COMPARED = {
     "D-PSGD": "--",
@@ -50,7 +50,7 @@ def against_steps(axes: Axes, rows, workers: list[int]) -> None:
 
 
 def against_workers(axes: Axes, rows) -> None:
-    panel_letter(axes, "d", r"speed-up with n, $\zeta = 0$")
+    axes.set_title(r"(d) speed-up with n, $\zeta = 0$")
     axes.set(xscale="log", xlabel="n", ylabel=r"$\|\nabla F(\bar x)\|^2$, n = 1 is 1")
     last = rows[(rows["K"] == rows["K"].max()) & (rows["problem"] == "quadratics, zeta = 0")]
     one = last[(last["n"] == 1) & (last["method"] == "D-PSGD")]["mean"].iloc[0]
@@ -66,7 +66,7 @@ def against_workers(axes: Axes, rows) -> None:
 
 
 def floor(axes: Axes, rows) -> None:
-    panel_letter(axes, "e", "the floor, complete graphs")
+    axes.set_title("(e) the floor, complete graphs")
     axes.set(xscale="log", yscale="log", xlabel=r"$\eta$", ylabel=r"$\|\nabla F\|^2$ / predicted floor")
     for n, own in rows.groupby("n"):
         for second, part in own.groupby("second_draw"):
@@ -76,8 +76,7 @@ def floor(axes: Axes, rows) -> None:
 
 
 def moments(axes: Axes, rows) -> None:
-    panel_letter(axes, "f", "exact moments, simulation")
-    axes.set(xscale="log", xlabel="step", ylabel=r"$E\|(I-J)X\|^2/n$")
+    axes.set(title="(f) exact moments, simulation", xscale="log", xlabel="step", ylabel=r"$E\|(I-J)X\|^2/n$")
     for method, own in rows[rows["quantity"] == "consensus"].groupby("method", sort=False):
         look = style.look(method)
         axes.plot(own["step"], own["exact"], color=look.color, linestyle=look.linestyle)
@@ -95,7 +94,7 @@ def draw(tables: Frames) -> Figure:
     for axes, letter, (problem, title) in zip(upper, "abc", TITLES.items(), strict=True):
         if axes is not upper[0]:
             axes.sharey(upper[0])
-        panel_letter(axes, letter, title)
+        axes.set_title(f"({letter}) {title}")
         against_steps(axes, rows[rows["problem"] == problem], workers)
     against_workers(four, rows)
     floor(five, tables["rate_floor"])

@@ -12,14 +12,14 @@ from matplotlib.lines import Line2D
 
 from figures import style
 from figures.common import Figure, figure, script
-from figures.theory_common import Frames, frames, panel_letter, plain
+from figures.theory_common import Frames, frames, plain
 
 METHODS = (("D-PSGD", "--"), ("AL-DSGD on D-PSGD", "-"))
 
 
-def iterations(axes: Axes, rows, graphs: list[str]) -> None:
+def iterations(axes: Axes, title: str, rows, graphs: list[str]) -> None:
     k_max = rows["k_max"].max()
-    axes.set(xscale="log", yscale="log", xlabel="n", ylabel="iterations")
+    axes.set(title=title, xscale="log", yscale="log", xlabel="n", ylabel="iterations")
     axes.axhline(k_max, color="0.4", linewidth=0.8, linestyle=":")
     axes.set_ylim(1, 1.6 * k_max)
     workers_axis(axes, rows)
@@ -50,7 +50,7 @@ def workers_axis(axes: Axes, rows) -> None:
 
 
 def consensus(axes: Axes, rows, graphs: list[str]) -> None:
-    panel_letter(axes, "c", "consensus distance, noisy quadratics")
+    axes.set_title("(c) consensus distance, noisy quadratics")
     axes.set(xscale="log", yscale="log", xlabel="n", ylabel=r"$\|(I-J)X\|^2/n$")
     workers_axis(axes, rows)
     for k, graph in enumerate(graphs):
@@ -60,7 +60,7 @@ def consensus(axes: Axes, rows, graphs: list[str]) -> None:
 
 
 def cost(axes: Axes, rows, graphs: list[str]) -> None:
-    panel_letter(axes, "d", "cost of an exchange")
+    axes.set_title("(d) cost of an exchange")
     axes.set(xscale="log", yscale="log", xlabel=r"entries of $C_t$", ylabel="time (ms)")
     for k, graph in enumerate(graphs):
         for method, line in METHODS:
@@ -80,10 +80,8 @@ def draw(tables: Frames) -> Figure:
     fig, ((one, two), (three, four)) = style.grid(2, 2, 4.8, 1.7, across=2)
     for axes in (two, three):
         axes.sharex(one)
-    panel_letter(one, "a", "agreement to 1\xa0%, exchanges alone")
-    iterations(one, rows[rows["problem"] == "agreement"], graphs)
-    panel_letter(two, "b", "excess loss of 1\xa0%, noisy quadratics")
-    iterations(two, rows[rows["problem"] == "quadratics"], graphs)
+    iterations(one, "(a) agreement to 1\xa0%, exchanges alone", rows[rows["problem"] == "agreement"], graphs)
+    iterations(two, "(b) excess loss of 1\xa0%, noisy quadratics", rows[rows["problem"] == "quadratics"], graphs)
     consensus(three, rows[rows["problem"] == "quadratics"], graphs)
     cost(four, tables["scaling_cost"], graphs)
     handles = [Line2D([], [], **plain(k), linestyle="none", label=graph.partition(",")[0].replace("_", "-"))

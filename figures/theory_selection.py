@@ -16,7 +16,7 @@ from matplotlib.lines import Line2D
 from aldsgd.support.statistics import mean_interval
 from figures import style
 from figures.common import Figure, figure, script
-from figures.theory_common import COLORS, Frames, frames, panel_letter, ticks_at
+from figures.theory_common import COLORS, Frames, frames, ticks_at
 
 #: What the tables call a method -> what comparisons call it.
 SHOWN = {
@@ -38,8 +38,7 @@ def small(method: str) -> dict:
 
 
 def plane(axes: Axes, points: pd.DataFrame, targets: pd.DataFrame) -> None:
-    panel_letter(axes, "a", "where training settles")
-    axes.set(xlabel="weight along the classes", ylabel="intercept")
+    axes.set(title="(a) where training settles", xlabel="weight along the classes", ylabel="intercept")
     own = points[(points["graph"] == "complete") & (points["eta"] == ETA)]
     for method in SHOWN:
         part = own[own["method"] == method]
@@ -57,7 +56,7 @@ def plane(axes: Axes, points: pd.DataFrame, targets: pd.DataFrame) -> None:
 
 
 def share(axes: Axes, points: pd.DataFrame) -> None:
-    panel_letter(axes, "b", "minimum of the loss: 0, of the mixture: 1")
+    axes.set_title("(b) minimum of the loss: 0, of the mixture: 1")
     axes.set(xscale="log", xlabel="learning rate", ylabel="share of the way")
     for level in (0, 1):
         axes.axhline(level, color="0.4", linewidth=0.8, linestyle=":")
@@ -75,7 +74,7 @@ def share(axes: Axes, points: pd.DataFrame) -> None:
 
 
 def trajectory(axes: Axes, paths: pd.DataFrame) -> None:
-    panel_letter(axes, "c", "AL-DSGD goes the way of SGD on the mixture")
+    axes.set_title("(c) AL-DSGD goes the way of SGD on the mixture")
     axes.set(yscale="log", xlabel="step", ylabel="distance to AL-DSGD's mean")
     own = paths[(paths["eta"] == ETA) & (paths["step"] > 0)]
     for color, (name, shown) in zip(COLORS, {"mixture": "mixture", "F": "loss"}.items(), strict=False):

@@ -13,7 +13,7 @@ from matplotlib.axes import Axes
 from experiments.report.statements import CORES
 from figures import style
 from figures.common import Figure, figure, script
-from figures.theory_common import Frames, frames, panel_letter, plain
+from figures.theory_common import Frames, frames, plain
 
 SHOWN = ("paper:100", "paper:69.2", "paper:53.8", "matcha:1", "matcha:3", "ring")
 SCHEDULES = (
@@ -43,15 +43,14 @@ def name(graph: str) -> str:
 
 
 def budgets(axes: Axes, rows) -> None:
-    panel_letter(axes, "a", "MATCHA: budget and rate")
-    axes.set(xlabel="budget", ylabel=r"$\rho$")
+    axes.set(title="(a) MATCHA: budget and rate", xlabel="budget", ylabel=r"$\rho$")
     for k, graph in enumerate(graph for graph in SHOWN if (rows["graph"] == graph).any()):
         own = rows[rows["graph"] == graph].sort_values("budget")
         axes.plot(own["budget"], own["rho"], **plain(k), label=name(graph))
 
 
 def schedules(axes: Axes, rows) -> None:
-    panel_letter(axes, "b", "per-step rate of schedules")
+    axes.set_title("(b) per-step rate of schedules")
     levels = [graph for graph in dict.fromkeys(rows["graph"]) if graph.startswith("paper:")]
     axes.set(ylabel=r"rate ($\rho$ for one graph)", xticks=range(len(levels)), xlim=(-0.5, len(levels) - 0.5))
     axes.set_xticklabels([graph.removeprefix("paper:") for graph in levels])
@@ -70,7 +69,7 @@ def schedules(axes: Axes, rows) -> None:
 
 
 def neighbours(axes: Axes, rows) -> None:
-    panel_letter(axes, "c", "workers averaged")
+    axes.set_title("(c) workers averaged")
     own = rows[(rows["method"] == "dpsgd") & (rows["graphs"] == 1)]
     axes.set(xlabel=r"$\rho$", ylabel="effective neighbours (decay 0.9)")
     for k, workers in enumerate(sorted(own["workers"].unique())):
