@@ -27,11 +27,10 @@ import numpy as np
 from aldsgd.al_dsgd import ALDSGD
 from aldsgd.graphs import paper_graph
 from aldsgd.support.errors import ConfigError
-from aldsgd.support.statistics import mean_interval
 from aldsgd.theory import records
 from baselines.dpsgd import DPSGD
-from experiments.report.statements import Case, Frames, Statement, above, allowed_step, below, gaps, said
-from experiments.shared.theory_common import Frame, add_data, kept, script
+from experiments.report.statements import Case, Statement, allowed_step, at_most, gaps, intervals, named
+from experiments.shared.theory_common import Frame, Frames, add_data, kept, script
 
 if TYPE_CHECKING:
     from aldsgd.data.datasets import Data
@@ -174,71 +173,55 @@ def tables(options) -> dict[str, list[dict]]:
 
 
 ALONG = "Logistic regression and MLP on the digits; network on images"
-KINDS = ["dataset", "model", "split"]
-
-
-def kind(key: tuple[str, ...]) -> str:
-    return f"{key[0]} {key[1]}, {key[2]}"
+KIND = "{dataset} {model}, {split}"
 
 
 def statements(frames: Frames) -> list[Statement]:
-    rows, probes = frames["assumptions"], frames["assumptions_leaders"]
-    sampled = rows["curvature"].groupby([rows[k] for k in [*KINDS, "seed"]]).transform("max")
-    smooth = (rows["quotient"] / sampled).groupby([rows[k] for k in KINDS], sort=False).max()
-    steep = (rows["lr"] * rows["curvature"]).groupby([rows[k] for k in KINDS], sort=False).max()
-    start = rows[rows["epoch"] == 0].groupby(KINDS, sort=False)["variance"].mean()
-    later = rows[rows["epoch"] > 0].groupby([*KINDS, "seed"], sort=False)["variance"].max()
-    grown = {key: mean_interval(own.to_numpy() / start[key]) for key, own in later.groupby(KINDS, sort=False)}
-    last = rows[rows["epoch"] == rows.groupby(KINDS)["epoch"].transform("max")]
-    apart = gaps(last, KINDS, "zeta2", "gradient2")
-    allowed = allowed_step()
+    rows = named(frames["assumptions"], KIND)
+    sampled, steep = rows.groupby(["name", "seed"])["curvature"].transform("max"), rows["lr"] * rows["curvature"]
+    start = rows[rows["epoch"] == 0].groupby("name")["variance"].mean()
+    later = rows[rows["epoch"] > 0].groupby(["name", "seed"], sort=False)["variance"].max()
+    last = rows[rows["epoch"] == rows.groupby("name")["epoch"].transform("max")]
     found = [
         Statement("F is smooth where training goes: no gradient difference exceeds the curvature measured",
-                  "largest difference quotient over the curvature",
-                  [Case(kind(key), said(most <= 1), most) for key, most in smooth.items()], ALONG),
-        Statement("The learning rate satisfies ηL ≤ 1, with the L of F", "largest ηL",
-                  [Case(kind(key), said(most <= 1), most) for key, most in steep.items()], ALONG),
+                  "largest difference quotient over the curvature", at_most(rows["quotient"] / sampled, 1), ALONG),
+        Statement("The learning rate satisfies ηL ≤ 1, with the L of F", "largest ηL", at_most(steep, 1), ALONG),
         Statement("It satisfies the condition of the bound for the graph used", "largest ηL over what is allowed",
-                  [Case(kind(key), said(most <= allowed), most / allowed) for key, most in steep.items()], ALONG),
+                  at_most(steep / allowed_step(), 1), ALONG),
         Statement("The variance of a gradient is largest at the start", "largest later, over that at the start",
-                  [Case(kind(key), below(one, 1), one) for key, one in grown.items()], ALONG),
+                  intervals(later / start).below(1), ALONG),
         Statement("At the end local gradients differ from the gradient of F by less than its norm",
-                  "ζ² minus the squared norm", [Case(kind(key), below(one), one) for key, one in apart.items()], ALONG),
-        *leaders_in_training(probes),
+                  "ζ² minus the squared norm", gaps(last, "zeta2", "gradient2").below(0), ALONG),
+        *leaders_in_training(named(frames["assumptions_leaders"], KIND)),
     ]  # fmt: skip
     if "assumptions_force" in frames:  # not in earlier tables
         found.append(Statement("The largest distance to a leader falls from the second quarter to the last", "change",
-                               distances(frames["assumptions_force"]), ALONG))  # fmt: skip
+                               distances(named(frames["assumptions_force"], KIND)), ALONG))  # fmt: skip
     return found
 
 
 def leaders_in_training(probes: Frame) -> list[Statement]:
     """Whether the loss of a mini-batch tells who is good, and who leads is."""
     # One value a seed; the first probe is before any exchange, when workers are strangers: it is left to the figure.
-    seeds = probes[probes["step"] > 0].groupby([*KINDS, "seed"], sort=False).mean(numeric_only=True).reset_index()
-
-    def cases(column: str, chance: str = "nothing") -> list[Case]:
-        found = gaps(seeds.assign(nothing=0.0), KINDS, column, chance)
-        return [Case(kind(key), above(one), one) for key, one in found.items()]
-
+    seeds = probes[probes["step"] > 0].groupby(["name", "seed"], sort=False).mean(numeric_only=True)
+    loss, accuracy = (intervals(seeds[column]).above(0) for column in ("with_loss", "with_accuracy"))
+    best, degree = (gaps(seeds, column, "chance").above(0) for column in ("best_hits", "degree_hits"))
+    ranks, share = "mean rank correlation", "share minus that of chance"
     return [
-        Statement("A loss of 16 samples ranks workers by their training loss over all data", "mean rank correlation",
-                  cases("with_loss"), ALONG),
-        Statement("and by their test accuracy", "mean rank correlation", cases("with_accuracy"), ALONG),
-        Statement("The chosen best leader is the best candidate more often than chance", "share minus that of chance",
-                  cases("best_hits", "chance"), ALONG),
-        Statement("and so is the largest-degree leader", "share minus that of chance",
-                  cases("degree_hits", "chance"), ALONG),
-    ]  # fmt: skip
+        Statement("A loss of 16 samples ranks workers by their training loss over all data", ranks, loss, ALONG),
+        Statement("and by their test accuracy", ranks, accuracy, ALONG),
+        Statement("The chosen best leader is the best candidate more often than chance", share, best, ALONG),
+        Statement("and so is the largest-degree leader", share, degree, ALONG),
+    ]
 
 
 def distances(force: Frame) -> list[Case]:
     """How the largest distance from a worker to its leader changes from the second quarter of a run to the last."""
-    last = force.groupby(KINDS)["epoch"].transform("max") + 1
+    last = force.groupby("name")["epoch"].transform("max") + 1
     part = force.assign(quarter=(4 * force["epoch"] / last).astype(int))
     part = part[part["quarter"].isin((1, 3))]
-    far = part.groupby([*KINDS, "seed", "quarter"], sort=False)["largest_distance"].max().unstack()
-    return [Case(kind(key), below(one), one) for key, one in gaps(far, KINDS, 3, 1).items()]
+    far = part.groupby(["name", "seed", "quarter"], sort=False)["largest_distance"].max().unstack()
+    return gaps(far, 3, 1).below(0)
 
 
 if __name__ == "__main__":

@@ -15,52 +15,39 @@ Expect:   written before the run. The rate goes to the core's, but not always fr
           keep more, or AL-DSGD's goes away by itself, fading is not what brings them there.
 """
 
+from itertools import product
+
 import numpy as np
 
-from aldsgd.graphs import Topology, complete, paper_graph, paper_set
+from aldsgd.graphs import Topology, complete, paper_graph
 from aldsgd.support.statistics import Interval
 from aldsgd.theory.fading import RULES, contraction_bound, drift_bound, faded, falling, safe_share, step_norms
-from aldsgd.theory.leaders import (
-    README,
-    GossipStep,
-    column_moments,
-    combine,
-    compress,
-    dpsgd_schedule,
-    matcha_schedule,
-    mean_matrix,
-    mean_square_radius,
-    one_step_norm,
-    operator,
-    step_terms,
-)
-from aldsgd.theory.orders import Leading
+from aldsgd.theory.leaders import README, agreement_rate, compress, dpsgd_schedule, step_terms
+from aldsgd.theory.orders import Leading, described, period_moments
 from aldsgd.theory.quadratics import Quadratics
 from aldsgd.theory.selection import RareClass, selection_floor, selection_weights
 from experiments.report.statements import (
     ADDITIVE,
     ANY,
     BELOW_ONE,
-    PLACE,
     PLAIN,
     RANKS,
     Case,
-    Frames,
+    Means,
     Statement,
-    above,
-    at,
-    below,
+    at_most,
+    each,
     intervals,
     label,
-    number,
+    named,
     said,
     slopes,
 )
-from experiments.shared.theory_common import Frame, Tables, script
-from experiments.theory_selection import RARE
+from experiments.shared.theory_common import Frame, Frames, Tables, script
+from experiments.theory_leader_mixing import LEVELS, schedule_of
+from experiments.theory_selection import GROUPS, PARAMETERS, RARE
 
 SEEDS = range(10)
-LEVELS = {"smoke": (53.8,), "cpu": (100, 84.6, 69.2, 53.8, 38.5)}
 #: Scales of the coefficients; 0 is the core.
 SCALES = (0.0, 0.001, *np.linspace(0.05, 1, 20).round(2).tolist())
 #: Of the rate, one stage each.
@@ -70,39 +57,26 @@ GRAPHS = {"complete": complete(8), "53.8": paper_graph(53.8)}
 FIRST = {"quadratics": 0.2, "rare class": 0.8}
 UNITS = {"quadratics": {"smoke": 4, "cpu": 40}, "rare class": {"smoke": 8, "cpu": 200}}
 RUNS = 4  # of each seed
-GROUPS = {"smoke": 500, "cpu": 20_000}
 REPEATS = 3  # independent samples of groups for a mixture's minimiser
-
-
-def schedules(preset: str) -> dict[tuple[str, float, int], list[GossipStep]]:
-    """(core, level, graphs) -> a period of steps."""
-    found = {}
-    for level in LEVELS[preset]:
-        found["dpsgd", level, 1] = dpsgd_schedule([paper_graph(level)])
-        found["dpsgd", level, 3] = dpsgd_schedule(paper_set(level, 3))
-        found["matcha", level, 1] = matcha_schedule([paper_graph(level)], 0.5)
-    return found
 
 
 def mixing(preset: str) -> list[dict]:
     """One row for each schedule and scale: the exact rate, the bound of one step, and what the mean drifts."""
     rows = []
-    for (core, level, graphs), steps in schedules(preset).items():
-        whole = [step_terms(step) for step in steps]
-        terms = [compress(own) for own in whole]
+    for level, (core, graphs) in product(LEVELS[preset], (("dpsgd", 1), ("dpsgd", 3), ("matcha", 1))):
+        steps = schedule_of(core, level, graphs)
         first, graph = steps[0], Topology(8, steps[0].events[-1][1])  # of MATCHA: with all edges, which is its worst
+        terms = compress(step_terms(first))
         for s in SCALES:
             weights = faded(README, s)
-            moments = [combine(own, step.alpha, weights) for own, step in zip(terms, steps, strict=True)]
-            lam, kappa = step_norms(terms[0], first.alpha, weights)
-            drift = column_moments(combine(whole[0], first.alpha, weights), mean_matrix(first, weights))["drift"]
+            alone = described(period_moments([first], Leading(weights)))
+            lam, kappa = step_norms(terms, first.alpha, weights)
             rows.append({
                 "core": core, "level": level, "graphs": graphs, "s": s,
-                "rate": mean_square_radius([operator(own) for own in moments]),
-                "one_step": one_step_norm(moments[0]),
+                "rate": agreement_rate(steps, weights), "one_step": alone["one_step"],
                 "bound": contraction_bound(lam, kappa, weights[0]), "lead": 1 - weights[0],
                 "lam": lam, "kappa": kappa, "safe": safe_share(lam, kappa, README),
-                "drift": drift, "drift_bound": drift_bound(graph, README, s),
+                "drift": alone["drift"], "drift_bound": drift_bound(graph, README, s),
             })  # fmt: skip
     return rows
 
@@ -119,7 +93,7 @@ def targets(preset: str, problem: RareClass) -> list[dict]:
             for s, way in zip(SHARES[preset], ways, strict=True):
                 rows.append({"graph": graph, "s": s, "repeat": repeat,
                              "share": float(way @ ways[0] / (ways[0] @ ways[0])),
-                             **dict(zip(("along", "across", "intercept"), ways[0], strict=True))})  # fmt: skip
+                             **dict(zip(PARAMETERS, ways[0], strict=True))})  # fmt: skip
     return rows
 
 
@@ -131,7 +105,7 @@ def rests(options, problems: dict, ways: dict[str, np.ndarray]) -> list[dict]:
         rare = name == "rare class"
         start = problem.minimiser if rare else np.zeros(len(problem.hessian))
         for graph, topology in GRAPHS.items():
-            core = None
+            core, way = None, ways[graph] if rare else np.full(len(start), np.nan)
             for rule_name, rule in RULES.items():
                 found = falling(
                     problem, topology, README, rule, FIRST[name], SHARES[preset], UNITS[name][preset],
@@ -140,11 +114,7 @@ def rests(options, problems: dict, ways: dict[str, np.ndarray]) -> list[dict]:
                 core = core or found
                 for s, own, plain in zip(SHARES[preset], found, core, strict=True):
                     weights = selection_weights(dpsgd_schedule([topology]), Leading(faded(README, s)))
-                    way = ways.get(graph) if rare else None
-                    shares = (
-                        (own["mean"] - plain["mean"]) @ way / (way @ way) if rare else np.full(len(own["mean"]), np.nan)
-                    )
-                    for k, share in enumerate(shares):
+                    for k, share in enumerate((own["mean"] - plain["mean"]) @ way / (way @ way)):
                         rows.append({
                             "problem": name, "graph": graph, "method": rule_name, "s": s, "run": k, "share": share,
                             "gradient2": own["gradient"][k], "force": own["force"][k],
@@ -162,8 +132,7 @@ def tables(options) -> Tables:
     rare = RareClass.random(8)
     problems = {"quadratics": Quadratics(np.ones(10), np.zeros((8, 10)), 10.0), "rare class": rare}
     aims = pd.DataFrame(targets(options.preset, rare))
-    ways = {graph: own[["along", "across", "intercept"]].mean().to_numpy()
-            for graph, own in aims[aims["s"] == 1].groupby("graph")}  # fmt: skip
+    ways = {graph: own[[*PARAMETERS]].mean().to_numpy() for graph, own in aims[aims["s"] == 1].groupby("graph")}
     return {
         "fading_mixing": mixing(options.preset),
         "fading_targets": aims,
@@ -178,31 +147,26 @@ FADES, CONSTANT = tuple(PAIRS.values()), tuple(PAIRS)
 
 def statements(frames: Frames) -> list[Statement]:
     """Of the script, in the order in which its page shows them."""
-    return [*contraction(frames["fading_mixing"]), *moved_means(frames["fading_mixing"], frames["fading_rest"]),
-            *at_low_rates(frames["fading_rest"]), *bias(frames["fading_rest"], frames["fading_targets"])]  # fmt: skip
+    rows, rest = named(frames["fading_mixing"], label), frames["fading_rest"]
+    return [*contraction(rows), *moved_means(rows, rest), *at_low_rates(rest), *bias(rest, frames["fading_targets"])]
 
 
 def contraction(rows: Frame) -> list[Statement]:
     """How fast the workers agree, from s = 1 to the core."""
-    curves = {label(own.iloc[0]): own.set_index("s")["rate"].sort_index()
-              for _, own in rows.groupby(PLACE, sort=False)}  # fmt: skip
-    agree = {name: curve for name, curve in curves.items() if curve[0] < BELOW_ONE}
-    steps = {name: np.diff(curve) for name, curve in curves.items()}
-    tight = float((rows["one_step"] / rows["bound"]).max())
+    rates = rows.pivot_table("rate", "name", "s", sort=False).sort_index(axis=1)
+    core, most, ends, steps = rates[0.0], rates.max(axis=1), rates.iloc[:, [0, -1]].max(axis=1), np.diff(rates)
+    tight = named(rows, "every schedule and s").eval("one_step / bound")
     return [
         Statement("As leaders fade, the rate of agreement goes to the core's", "difference at the smallest s",
-                  [Case(name, said(abs(c.iloc[1] - c[0]) < 0.01), abs(c.iloc[1] - c[0])) for name, c in curves.items()],
-                  RANKS),
+                  at_most(abs(rates.iloc[:, 1] - core), 0.01), RANKS),
         Statement("On the way the workers agree, where the core's do", "largest rate",
-                  [Case(name, said(c.max() < BELOW_ONE), c.max()) for name, c in agree.items()], RANKS),
+                  at_most(most[core < BELOW_ONE], BELOW_ONE), RANKS),
         Statement("It goes there monotonically", "least rate over the core's",
-                  [Case(name, said((steps[name] <= 1e-9).all() or (steps[name] >= -1e-9).all()), c.min() / c[0])
-                   for name, c in curves.items()], RANKS),
+                  each(rates.min(axis=1) / core, (steps <= 1e-9).all(axis=1) | (steps >= -1e-9).all(axis=1)), RANKS),
         Statement("It is never slower than at both ends", "largest rate over that of the slower end",
-                  [Case(name, said(c.max() <= max(c[0], c.iloc[-1]) + 1e-9), c.max() / max(c[0], c.iloc[-1]))
-                   for name, c in curves.items()], RANKS),
+                  each(most / ends, most <= ends + 1e-9), RANKS),
         Statement("One step contracts no worse than its bound", "largest norm over the bound",
-                  [Case("every schedule and s", said(tight <= 1 + 1e-12), tight)], RANKS, True),
+                  at_most(tight, 1 + 1e-12), RANKS, True),
     ]  # fmt: skip
 
 
@@ -210,76 +174,64 @@ def moved_means(rows: Frame, rest: Frame) -> list[Statement]:
     """How far leaders move the mean."""
     led = rows[rows["lead"] > 0]
     alone = led["drift"] / led["lead"]  # what leaders alone do; it hardly depends on s
-    over = alone / alone.where(led["s"] == 1).groupby([led[name] for name in PLACE]).transform("max")
-    forces = by_rule(rest[rest["method"] != PLAIN], ["problem", "graph", "method"], "force")
+    over = (alone / alone.where(led["s"] == 1).groupby("name").transform("max")).groupby("name", sort=False)
+    fading, constant = (by_rule(rest, rules, "{problem}, {graph}, {method}", "force") for rules in (FADES, CONSTANT))
     most = max(float((led["drift"] / led["drift_bound"]).max()), float(rest["largest"].max()))
     both = "Quadratics with additive noise; logistic regression with a rare class"
     return [
         Statement("The mean moves in proportion to the weight of the leaders", "move over that weight, at s = 1 one",
-                  [Case(label(own.iloc[0]), said(abs(over[own.index] - 1).max() <= 0.1), over[own.index].min())
-                   for _, own in led.groupby(PLACE, sort=False)], RANKS),
+                  each(over.min(), (over.min() >= 0.9) & (over.max() <= 1.1)), RANKS),
         Statement("Over the rate, the force of fading leaders falls with s", "log-log slope",
-                  [Case(name, above(found, 0.5), found) for name, found in forces.items() if name.endswith(FADES)],
-                  both),
-        Statement("and that of constant ones stays", "log-log slope",
-                  [Case(name, said(abs(found.mean) + found.half_width < 0.5), found)
-                   for name, found in forces.items() if not name.endswith(FADES)], both),
+                  fading.above(0.5), both),
+        Statement("and that of constant ones stays", "log-log slope", constant.judged(within, 0.5), both),
         Statement("The mean moves by no more than its bound",
                   "largest share of the bound", [Case("every schedule and run", said(most <= 1), most)], ANY, True),
     ]  # fmt: skip
 
 
-def by_rule(rest: Frame, keys: list[str], column: str) -> dict[str, Interval]:
-    """Interval over runs of the log-log slope of a column in s."""
-    return {", ".join(key): slopes(own, "s", "run", column) for key, own in rest.groupby(keys, sort=False)}
+def within(found: Interval, limit: float) -> str:
+    """Whether an interval lies nearer to zero than a limit."""
+    return said(abs(found.mean) + found.half_width < limit)
+
+
+def by_rule(rest: Frame, rules: tuple[str, ...], name: str, column: str) -> Means:
+    """Interval over runs of the log-log slope of a column in s, for the cases of these rules."""
+    return slopes(named(rest[rest["method"].isin(rules)], name), "s", "run", column)
 
 
 def at_low_rates(rest: Frame) -> list[Statement]:
     """Where additive noise leaves the squared gradient as the rate falls."""
     own = rest[rest["problem"] == "quadratics"]
-    found = by_rule(own, ["graph", "method"], "gradient2")
-
-    def cases(*methods: str, stops: bool = False) -> list[Case]:
-        chosen = {name: slope for name, slope in found.items() if name.partition(", ")[2] in methods}
-        return [Case(name, (below if stops else above)(slope, 0.5), slope) for name, slope in chosen.items()]
-
+    fading, constant, receiver = (by_rule(own, rules, "{graph}, {method}", "gradient2")
+                                  for rules in ((PLAIN, *FADES), CONSTANT[:1], CONSTANT[1:]))  # fmt: skip
     return [
         Statement("The squared gradient falls faster than the root of the rate where leaders fade, as without leaders",
-                  "log-log slope", cases(PLAIN, *FADES), ADDITIVE),
+                  "log-log slope", fading.above(0.5), ADDITIVE),
         Statement("With constant ones, judged by their own batch, it falls more slowly than the root of the rate",
-                  "log-log slope",
-                  cases(CONSTANT[0], stops=True), ADDITIVE),
+                  "log-log slope", constant.below(0.5), ADDITIVE),
         Statement("Judged by the receiver it falls faster even with constant ones", "log-log slope",
-                  cases(CONSTANT[1]), ADDITIVE),
+                  receiver.above(0.5), ADDITIVE),
     ]  # fmt: skip
 
 
 def bias(rest: Frame, targets: Frame) -> list[Statement]:
     """How far from its core a rule rests, in units of the way from the minimiser of F to that of the mixture."""
-    own = rest[(rest["problem"] == "rare class") & (rest["method"] != PLAIN)]
-    found = intervals(own, ["graph", "method", "s"], "share")
-    aims = targets.groupby(["graph", "s"])["share"].mean()
-    least = own["s"].min()
-
-    def at_last(method: str) -> dict[str, Interval]:
-        return {graph: one for (graph, name, s), one in found.items() if name == method and s == least}
-
+    own, stage = rest[rest["problem"] == "rare class"], "{graph}, s {s:.3g}"
+    lowest = named(own[own["s"] == own["s"].min()], "{graph}")
+    last = {method: intervals(shares) for method, shares in lowest.groupby("method")["share"]}
+    on_the_way = intervals(named(own[own["method"] == "AL-DSGD, fading"], stage)["share"])
+    aims = named(targets, stage).groupby("name")["share"].mean()
     share = "share of the way at the lowest rate"
-
-    def little(method: str) -> list[Case]:
-        return [Case(graph, said(-0.25 < one.low and one.high < 0.25), one) for graph, one in at_last(method).items()]
-
     return [
         Statement("At the lowest rate AL-DSGD keeps more than half of its bias", share,
-                  [Case(graph, above(one, 0.5), one) for graph, one in at_last("AL-DSGD").items()], RARE),
-        Statement("Fading leaves less than a quarter of it", share, little("AL-DSGD, fading"), RARE),
+                  last["AL-DSGD"].above(0.5), RARE),
+        Statement("Fading leaves less than a quarter of it", share, last[FADES[0]].judged(within, 0.25), RARE),
         Statement("and so does the repository's own rule, judged by the receiver as well", share,
-                  little("fading leaders"), RARE),
-        Statement("On the way it rests where the mixture of s is least", "share of the way",
-                  [Case(f"{graph}, s {number(s)}", at(one, aims[graph, s]), one)
-                   for (graph, name, s), one in found.items() if name == "AL-DSGD, fading"], RARE),
+                  last[FADES[1]].judged(within, 0.25), RARE),
+        Statement("On the way it rests where the mixture of s is least", "share of the way", on_the_way.at(aims),
+                  RARE),
         Statement("Judged by the receiver with constant leaders there is no bias", share,
-                  [Case(graph, at(one, 0), one) for graph, one in at_last(CONSTANT[1]).items()], RARE),
+                  last[CONSTANT[1]].at(0), RARE),
     ]  # fmt: skip
 
 

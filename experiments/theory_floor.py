@@ -27,8 +27,8 @@ from aldsgd.theory.quadratics import simulate
 from experiments.report.claims import Claim, Measure
 from experiments.report.primary_comparisons import ONE
 from experiments.report.runs import Unmeasured
-from experiments.report.statements import PROBLEMS, Case, Frames, Statement, at, between, step_limits
-from experiments.shared.theory_common import Frame, script
+from experiments.report.statements import PROBLEMS, Statement, step_limits
+from experiments.shared.theory_common import Frame, Frames, script
 from experiments.theory_rate import methods, problems, start_of
 
 SEEDS = range(20)
@@ -56,13 +56,9 @@ def tables(options: Namespace) -> dict[str, list[dict]]:
 
 
 def statements(frames: Frames) -> list[Statement]:
-    limits = step_limits(frames["floor"], ("problem", "method"))
-    found: dict[str, list[Case]] = {}
-    for _, r in limits.iterrows():
-        limit = between(r["ratio"], r["high"])
-        found.setdefault(r["method"], []).append(Case(r["problem"], at(limit, 0), limit))
-    return [Statement(f"{method}: the squared gradient goes to zero with the step", "limit", cases, PROBLEMS)
-            for method, cases in found.items()]  # fmt: skip
+    return [Statement(f"{method}: the squared gradient goes to zero with the step", "limit",
+                      step_limits(own, "problem").at(0), PROBLEMS)
+            for method, own in frames["floor"].groupby("method", sort=False)]  # fmt: skip
 
 
 #: Problems of ``experiments.theory_floor``, in words.
@@ -93,13 +89,13 @@ def floors(runs: Mapping) -> list[Measure]:
     if not isinstance(source, Theory):
         return []
     found = []
-    limits = step_limits(source.frame, ["method", "problem"]).set_index(["method", "problem"])
+    limits = step_limits(source.frame, ["method", "problem"])
     settled = source.frame.set_index(["method", "problem"])
     for method in (ONE, "AL-DSGD, losses of a second draw", "D-PSGD"):
         for problem, shown in IN_WORDS.items():
-            own, limit = settled.loc[(method, problem)], limits.loc[(method, problem)]
+            own, limit = settled.loc[(method, problem)], limits[method, problem]
             steps = ", ".join(f"{row.mean:.2g} at {row.eta:g}" for row in own.itertuples())
-            text = f"squared gradient {steps}; limit {limit.ratio:.2g} ± {limit.high - limit.ratio:.1g}"
+            text = f"squared gradient {steps}; limit {limit.mean:.2g} ± {limit.half_width:.1g}"
             found.append(Measure(f"{method}, {shown}", None, None, shown=text, counted=bool(limit.low <= 0)))
     return found
 

@@ -23,7 +23,6 @@ from aldsgd.graphs.links import LINKS
 from aldsgd.graphs.schedules import Schedule, base, equidyn, hypercube, one_peer, random_matching
 from aldsgd.method.step import Meter
 from aldsgd.support.errors import ConfigError
-from aldsgd.support.statistics import mean_interval
 from aldsgd.theory.spectra import disagreement_part, period_contraction
 from baselines.allreduce import AllReduce
 from baselines.d2 import D2
@@ -33,8 +32,8 @@ from baselines.exact_diffusion import ExactDiffusion
 from baselines.gradient_tracking import GradientTracking
 from baselines.momentum_tracking import MomentumTracking
 from baselines.quasi_global import QuasiGlobal
-from experiments.report.statements import ANY, PLAIN, RANKS, UNTESTED, Case, Frames, Statement, below, each, said
-from experiments.shared.theory_common import Frame, script
+from experiments.report.statements import ANY, PLAIN, RANKS, Statement, at_most, each, intervals, named
+from experiments.shared.theory_common import Frame, Frames, script
 
 WORKERS = {"smoke": (8,), "cpu": (8, 12, 16)}
 GRAPHS = {8: "paper:53.8", 12: "ring", 16: "torus:4x4"}
@@ -159,64 +158,50 @@ UNLIKE = "Quadratics without noise, workers that differ in minima and curvatures
 
 def agreeing(rows: Frame) -> list[Statement]:
     """Exact averaging, and what a schedule does for a model that a worker sends."""
-    rows = rows.assign(name=rows["schedule"] + ", " + rows["workers"].astype(str) + " workers")
-    exact = rows[rows["schedule"].isin(FINITE)]
-    found = [
-        Statement(f"A period from {begun} averages exactly: hypercube, one peer, Base-2, Base-3",
-                  "squared norm that is left",
-                  each(exact, exact[column] < EXACT, exact[column]), ANY)
-        for column, begun in (("start", "its start"), ("worst", "any step"))
-    ]  # fmt: skip
-    cases = []
+    exact, cases = rows[rows["schedule"].isin(FINITE)], []
     for _, own in rows.groupby("workers"):
-        power = (own["rate"] ** (1 / own["models"])).set_axis(own["name"])
-        static = ~own["schedule"].isin((*FINITE, "equidyn", "matching")).to_numpy()
-        once = power[static].iloc[0]
-        cases += [Case(str(name), said(value < once - 1e-9), value / once) for name, value in power[~static].items()]
+        power, changing = own["rate"] ** (1 / own["models"]), own["schedule"].isin((*FINITE, "equidyn", "matching"))
+        (once,) = power[~changing]
+        cases += each(power[changing] / once, power[changing] < once - 1e-9)
     drawn = rows[rows["schedule"] == "matching"]
     expected = 0.5 - 0.5 / (drawn["workers"] - 1)
     # From it, at 0, to 1/2, at 1; a norm of few draws is too large.
     place = (drawn["rate"] - expected) / (0.5 - expected)
-    words = [UNTESTED if 0.5 <= one <= 1.5 else said(abs(one) < 0.5) for one in place]
     return [
-        *found,
+        *(Statement(f"A period from {begun} averages exactly: hypercube, one peer, Base-2, Base-3",
+                    "squared norm that is left", at_most(exact[column], EXACT), ANY)
+          for column, begun in (("start", "its start"), ("worst", "any step"))),
         Statement("They and random matchings agree faster for each model sent than a tree, ring or torus",
                   "disagreement left, over the fixed graph's", cases, ANY),
         Statement("Random matchings of n workers leave 1/2 − 1/(2(n − 1)) of the squared disagreement",
                   "left, over the predicted",
-                  [Case(*case) for case in zip(drawn["name"], words, drawn["rate"] / expected, strict=True)], ANY,
-                  True),
+                  each(drawn["rate"] / expected, abs(place) < 0.5, ~place.between(0.5, 1.5)), ANY, True),
     ]  # fmt: skip
 
 
 def with_leaders(rows: Frame) -> list[Statement]:
     """What AL-DSGD leaves of a schedule's exactness, and how far it moves the mean."""
-    less, kept = [], []
-    for (n, schedule), own in rows.groupby(["workers", "schedule"], sort=False):
-        led, name = own[own["method"] == "AL-DSGD"], f"{schedule}, {n} workers"
-        plain = own[own["method"] == PLAIN]["left"].mean()
-        left, moved = mean_interval(list(led["left"])), mean_interval(list(led["moved"]))
-        less.append(Case(name, below(left, plain), left))
-        kept.append(Case(name, below(moved, EXACT), moved))
+    led, plain = rows[rows["method"] == "AL-DSGD"], rows[rows["method"] == PLAIN].groupby("name")["left"].mean()
     return [
-        Statement("With leaders a period leaves less disagreement than without", "share left", less, RANKS),
-        Statement("and keeps the mean of the workers", "squared move of its weights", kept, RANKS),
+        Statement("With leaders a period leaves less disagreement than without", "share left",
+                  intervals(led["left"]).below(plain), RANKS),
+        Statement("and keeps the mean of the workers", "squared move of its weights",
+                  intervals(led["moved"]).below(EXACT), RANKS),
     ]  # fmt: skip
 
 
 def resting(rows: Frame) -> list[Statement]:
     """Where methods rest at a constant rate; the largest distance over seeds, infinite where one diverges. A run that
     still moved when it was stopped shows nothing."""
-    settings = len(rows[["graph", "weights", "eta"]].drop_duplicates())
-    rows = rows[~rows["refused"].astype(bool)]
+    rows = named(rows, "{graph}, {weights} weights, eta {eta:g}")
+    settings, rows = rows.index.nunique(), rows[~rows["refused"].astype(bool)]
     found = []
     for methods, column, who in ((CORRECTORS, "worst", "every worker rests"), (OTHERS, "mean", "the mean rests")):
         for method in methods:
-            cases = []
-            for place, own in rows[rows["method"] == method].groupby(["graph", "weights", "eta"], sort=False):
-                far, ended = own[column].max(), (own["rested"].eq(True) | np.isinf(own[column])).all()
-                word = said(far < EXACT) if ended or far < EXACT else UNTESTED
-                cases.append(Case("{}, {} weights, eta {:g}".format(*place), word, far))
+            own = rows[rows["method"] == method]
+            far = own[column].groupby("name", sort=False).max()
+            ended = (own["rested"].eq(True) | np.isinf(own[column])).groupby("name", sort=False).all()
+            cases = each(far, far < EXACT, ended | (far < EXACT))
             allowed = f", where weights allow it ({len(cases)} of {settings})" * (len(cases) < settings)
             text = f"{method}{allowed}: {who} at the minimum of F at a constant rate"
             found.append(Statement(text, "squared distance", cases, UNLIKE))
@@ -225,11 +210,8 @@ def resting(rows: Frame) -> list[Statement]:
 
 def statements(frames: Frames) -> list[Statement]:
     """All of them."""
-    return [
-        *agreeing(frames["gossip_agreement"]),
-        *with_leaders(frames["gossip_led"]),
-        *resting(frames["gossip_rest"]),
-    ]
+    plain, led = (named(frames[name], "{schedule}, {workers} workers") for name in ("gossip_agreement", "gossip_led"))
+    return [*agreeing(plain), *with_leaders(led), *resting(frames["gossip_rest"])]
 
 
 if __name__ == "__main__":

@@ -20,7 +20,6 @@ import numpy as np
 
 from aldsgd.graphs import Topology, parse_set
 from aldsgd.graphs.weights import metropolis_matrix
-from aldsgd.support.statistics import mean_interval
 from aldsgd.theory.adversary import (
     ellipsoid_rate,
     fixed_order_rate,
@@ -50,19 +49,15 @@ from experiments.report.statements import (
     ANY,
     BELOW_ONE,
     DIGITS,
-    PLACE,
     RANKS,
-    UNTESTED,
-    Case,
-    Frames,
     Statement,
-    at,
-    below,
+    at_most,
     each,
+    intervals,
     label,
-    said,
+    named,
 )
-from experiments.shared.theory_common import Frame, script
+from experiments.shared.theory_common import Frame, Frames, script
 from experiments.theory_spectrum import MOST_NEIGHBOURS, add_graph, rates, usable
 
 OPTIONS = add_graph
@@ -85,6 +80,11 @@ RUNS = {"smoke": (("53.8", 1, "dpsgd"),),
         "cpu": tuple((level, count, core) for core in ("dpsgd", "matcha")
                      for level, count in (("100", 1), ("53.8", 1), ("38.5", 3)))}  # fmt: skip
 MOST_PAIRS = 400_000
+
+
+def schedule_of(core: str, level: str, count: int) -> list[GossipStep]:
+    """A period of a core on so many of the paper's graphs in turn."""
+    return CORES[core](parse_set(f"paper:{level}", count, 8))
 
 
 def degree_leads(schedule: list[GossipStep]) -> float:
@@ -130,7 +130,7 @@ def adversarial(level: str, graphs: Sequence[Topology], sample: int, most_pairs:
     low = greedy_rate(steps)
     how = f"{len(steps[0])} matrices from all {len(orders)} orders" if exhaustive else f"{len(orders)} sampled orders"
     if len(steps) == 1:
-        low = max(low, fixed_order_rate(steps[0][:, None]))
+        low = max(low, fixed_order_rate(steps[0]))
     crude, high = max(map(worst_one_step, steps)), np.nan
     if low < BELOW_ONE and exhaustive:
         high = ellipsoid_rate(steps)
@@ -180,18 +180,16 @@ def tables(options) -> dict[str, list[dict]]:
                 rows += random_ranks(core, level, graphs)
                 if core != "dpsgd_released":
                     cells += map_rows(core, level, graphs, ALPHAS[preset], GRID[preset])
-            rows.append(adversarial(level, graphs, sample, pairs))
-            rows.append(any_leaders(level, graphs))
+            rows += [adversarial(level, graphs, sample, pairs), any_leaders(level, graphs)]
             print(f"  level {level}, {count} graphs: done", flush=True)
     others = {} if smoke else {"ring": 8, "matcha:1": 16}
     for spec, workers in (others | dict.fromkeys(options.graph, options.workers)).items():
         graphs = parse_set(spec, 1, workers)
         rows += random_ranks("dpsgd", spec, graphs)
-        rows.append(adversarial(spec, graphs, sample, pairs))
-        rows.append(any_leaders(spec, graphs))
+        rows += [adversarial(spec, graphs, sample, pairs), any_leaders(spec, graphs)]
     observed = []
     for level, count, core in RUNS[preset]:
-        schedule = CORES[core](parse_set(f"paper:{level}", count, 8))
+        schedule = schedule_of(core, level, count)
         for seed in options.seeds:
             found, _ = observe(level, count, core, README, seed, epochs=2 if smoke else 20)
             found["random_rate"] = random_rate(schedule, Leading.released(*README), found["steps"])
@@ -204,69 +202,51 @@ def tables(options) -> dict[str, list[dict]]:
 
 
 def statements(frames: Frames) -> list[Statement]:
-    rows, runs = frames["leader_mixing"], frames["leader_runs"]
-    rows = rows.assign(name=[label(row) for _, row in rows.iterrows()])
-    random = rows[rows["leaders"] == "random ranks"]
-    readme = random[random["coefficients"] == "README"]
-    released = readme[readme["core"] == "dpsgd_released"]
-    alone = random[random["coefficients"] == "core alone"].set_index(PLACE)["low"]
-    led = random[random["coefficients"] != "core alone"]
-    led = led.assign(
-        alone=[alone[tuple(row)] for row in led[PLACE].itertuples(index=False)],
-        name=led["name"] + ", coefficients " + led["coefficients"],
-    )
+    rows = named(frames["leader_mixing"], label)
+    random, bad, sure = (rows[rows["leaders"] == kind] for kind in ("random ranks", "adversarial", "any"))
+    readme, alone = (random[random["coefficients"] == name] for name in ("README", "core alone"))
+    led = random[random["coefficients"] != "core alone"].assign(alone=alone["low"])
+    led = named(led, "{name}, coefficients {coefficients}")
     connected, agreed = led[led["low"] < BELOW_ONE], readme[readme["low"] < BELOW_ONE]
     own = connected[connected["coefficients"] == "README"]
-    bad, sure = rows[rows["leaders"] == "adversarial"], rows[rows["leaders"] == "any"]
-    decided = np.where(bad["high"] < 1, said(True), np.where(bad["low"] >= BELOW_ONE, said(False), UNTESTED))
     return [
         Statement("Columns of C_t sum to one", "root mean square error of a column sum",
-                  each(readme, readme["column_rms"] < 1e-8, readme["column_rms"]), RANKS),
+                  at_most(readme["column_rms"], 1e-8), RANKS),
         Statement("AL-DSGD's workers agree exactly where its core's do", "rate per step",
-                  each(led, (led["low"] < BELOW_ONE) == (led["alone"] < BELOW_ONE), led["low"]), RANKS),
+                  each(led["low"], (led["low"] < BELOW_ONE) == (led["alone"] < BELOW_ONE)), RANKS),
         Statement("Leaders make them agree faster than the core alone", "rate over the core's",
-                  each(own, own["low"] < own["alone"] - 1e-9, own["low"] / own["alone"]), RANKS),
+                  each(own["low"] / own["alone"], own["low"] < own["alone"] - 1e-9), RANKS),
         Statement("Where they agree, each single step contracts: norm of E[Cᵀ(I − J)C] below one", "norm",
-                  each(connected, connected["one_step"] < 1, connected["one_step"]), RANKS),
-        Statement("and twelve steps together do", "norm",
-                  each(connected, connected["norm_12"] < 1, connected["norm_12"]), RANKS),
+                  each(connected["one_step"], connected["one_step"] < 1), RANKS),
+        Statement("and twelve steps together do", "norm", each(connected["norm_12"], connected["norm_12"] < 1), RANKS),
         Statement("Every sequence of leaders agrees, however losses are ordered (D-PSGD core)",
                   "least rate of the worst leaders",
-                  [Case(*case) for case in zip(bad["name"], map(str, decided), bad["low"], strict=True)], ANY),
+                  each(bad["low"], bad["high"] < 1, (bad["high"] < 1) | (bad["low"] >= BELOW_ONE)), ANY),
         Statement("The same for Metropolis weights, whatever losses depend on", "bound on the rate",
-                  each(sure, sure["high"] < BELOW_ONE, sure["high"]), ANY),
+                  at_most(sure["high"], BELOW_ONE), ANY),
         Statement("What they agree on averages the noise of all 8 to 16 workers", "workers averaged",
-                  each(agreed, agreed["averaged"] > agreed["workers"] * (1 - 1e-6), agreed["averaged"]), RANKS),
+                  each(agreed["averaged"], agreed["averaged"] > agreed["workers"] * (1 - 1e-6)), RANKS),
         Statement("On the released schedule the maximum-degree leader is always the worker itself",
                   "share of workers led by another",
-                  each(released, released["degree_leads"] == 0, released["degree_leads"]), ANY, True),
-        *observed(runs),
+                  at_most(readme[readme["core"] == "dpsgd_released"]["degree_leads"], 0), ANY, True),
+        *observed(named(frames["leader_runs"], label)),
     ]  # fmt: skip
 
 
 def observed(runs: Frame) -> list[Statement]:
     """What the leaders of real runs did."""
-    found: dict[str, list[Case]] = {name: [] for name in ("agree", "model", "averaged", "drift", "bound")}
-    for key, own in runs.groupby(PLACE, sort=False):
-        name, rate = label(dict(zip(PLACE, key, strict=True))), mean_interval(own["rate"])
-        averaged, drift, most = mean_interval(own["averaged"]), own["drift"].max(), own["worst_ratio"].max()
-        found["agree"].append(Case(name, below(rate, 1), rate))
-        if "random_rate" in own:  # not in earlier tables
-            random = own["random_rate"].mean()
-            found["model"].append(Case(name, below(rate, random), rate.mean / random))
-        found["averaged"].append(Case(name, at(averaged, max(8, averaged.mean)), averaged))
-        found["drift"].append(Case(name, said(drift < 1e-6), drift))
-        found["bound"].append(Case(name, said(most <= 1 + 1e-6), most))
+    rates, averaged = intervals(runs["rate"]), intervals(runs["averaged"])
+    # Earlier tables have no rate of random orders.
+    faster = rates.under(runs.groupby("name")["random_rate"].mean()) if "random_rate" in runs else []
+    whole = averaged.at({name: max(8, one.mean) for name, one in averaged.items()})
     return [
-        Statement("In real runs the workers agree", "rate per step", found["agree"], DIGITS),
-        Statement("faster than runs in which the order of losses is random", "rate over theirs", found["model"],
-                  DIGITS),
-        Statement("What they agree on averages the noise of all 8 workers", "workers averaged", found["averaged"],
-                  DIGITS),
+        Statement("In real runs the workers agree", "rate per step", rates.below(1), DIGITS),
+        Statement("faster than runs in which the order of losses is random", "rate over theirs", faster, DIGITS),
+        Statement("What they agree on averages the noise of all 8 workers", "workers averaged", whole, DIGITS),
         Statement("C_t keeps the mean of the workers", "largest move in roots of the consensus distance",
-                  found["drift"], DIGITS),
+                  at_most(runs["drift"], 1e-6), DIGITS),
         Statement("The mean moves by no more than proposition 2 allows", "largest share of the bound",
-                  found["bound"], DIGITS, True),
+                  at_most(runs["worst_ratio"], 1 + 1e-6), DIGITS, True),
     ]  # fmt: skip
 
 

@@ -15,12 +15,11 @@ import numpy as np
 
 from aldsgd.al_dsgd import ALDSGD
 from aldsgd.graphs import Topology, paper_graph
-from aldsgd.method.iteration import advance, started
 from aldsgd.theory.leaders import README, pulls
 from aldsgd.theory.lies import WAYS, factor, hops, mean_matrix, share, stubborn
 from baselines.dpsgd import DPSGD
-from experiments.report.statements import Case, Frames, Statement, each, said
-from experiments.shared.theory_common import Series, script
+from experiments.report.statements import Case, Statement, at_most, each, named, said
+from experiments.shared.theory_common import Frames, script
 
 LEVELS = {"smoke": ("53.8",), "cpu": ("100", "84.6", "69.2", "53.8")}
 #: Steps from which the share is measured, each with losses drawn anew, where the attacker tells the truth.
@@ -36,26 +35,22 @@ def walked(graph: Topology, attacker: int, way: str, steps: int, seed: int, agai
     from aldsgd.network.defences import Defence
     from aldsgd.network.faults import Fault
     from aldsgd.network.faulty_network import FaultyNetwork
-    from aldsgd.network.one_process import LocalNetwork
+    from aldsgd.theory.gossip import BareStepper
     from aldsgd.training.settings import Settings
-    from aldsgd.workers.optimizer import LocalRule
 
     core = DPSGD(graph)
     algorithm = core if way == "D-PSGD" else ALDSGD(core, *README)
-    network, found = LocalNetwork(graph.n), []
-    state = started(algorithm, torch.zeros(graph.n, 1, dtype=torch.float64), (1,))
-    fault = Fault("stopped", (attacker,), lies=way == "AL-DSGD, lie")
-    distrust = FaultyNetwork(network, state, ["x"], fault, Defence(), seed)
-    distrust.kept["x"][attacker], distrust.when["x"][attacker] = 1.0, 0.0
-    local = LocalRule(state.x, network.workers, Settings(lr=0.0), steps=1)
-    losses = np.random.default_rng(seed).random((steps, graph.n)) + 0.1
-    for t in range(steps):
+    x, found = torch.zeros(graph.n, 1, dtype=torch.float64), []
+    step = BareStepper(algorithm, x, Settings(lr=0.0))
+    network, fault = step.network, Fault("stopped", (attacker,), lies=way == "AL-DSGD, lie")
+    step.network = FaultyNetwork(network, step.state, ["x"], fault, Defence(), seed)
+    step.network.kept["x"][attacker], step.network.when["x"][attacker] = 1.0, 0.0
+    for t, losses in enumerate(np.random.default_rng(seed).random((steps, graph.n)) + 0.1):
         network.step = t
         if again:
-            state.x.zero_()
-        step = algorithm.step(t)
-        advance(algorithm, step, distrust, state, torch.zeros_like(state.x), local, torch.from_numpy(losses[t]))
-        found.append(state.x.numpy().copy())
+            x.zero_()
+        step(t, torch.from_numpy(losses), torch.zeros_like(x))
+        found.append(x.numpy().copy())
     return np.stack(found)
 
 
@@ -116,36 +111,28 @@ HONEST = "Coordinates within the range of the honest, with clipping moved within
 
 
 def statements(frames: Frames) -> list[Statement]:
-    attacks, points = frames["lies_attacks"], frames["lies_breakdown"]
-    points = points[points["defence"] != "none"]
-    points = points.assign(name=points["defence"] + ", " + points["level"] + " %")
-    by_way = {way: rows.set_index(["level", "attacker"]) for way, rows in attacks.groupby("way", sort=False)}
-    lie, truth, plain = (by_way[way] for way in ("AL-DSGD, lie", "AL-DSGD, truth", "D-PSGD"))
+    attacks, points = named(frames["lies_attacks"], "{level} %"), frames["lies_breakdown"]
+    points = named(points[points["defence"] != "none"], "{defence}, {level} %")
+    plain, truth, lie = (attacks[attacks["way"] == way] for way in WAYS)
     certain = attacks[attacks["way"] != "AL-DSGD, truth"]
     error = float(np.abs(certain["share"] - certain["measured"]).max())
     closed = float(np.abs(lie["factor"] - lie["share"] / plain["share"]).max())
-
-    def by_level(ratio: Series, more: bool) -> list[Case]:
-        """Of every attacker at a level; the least favourable ratio."""
-        groups = ratio.groupby(level="level", sort=False)
-        ends = groups.min() if more else groups.max()
-        return [Case(f"{level} %", said(end > 1 if more else end < 1), end) for level, end in ends.items()]
-
+    # Of all attackers at a level, the least favourable ratio.
+    gain, over_truth = ((lie["share"] / other["share"]).groupby("name", sort=False).min() for other in (plain, truth))
+    sooner = (lie["half"] / plain["half"]).groupby("name", sort=False).max()
+    missed = named(attacks, "every attacker").eval("abs(hops - hops_measured)")
     return [
-        Statement("The lie gains influence over D-PSGD, whoever lies", "least factor in one step",
-                  by_level(lie["share"] / plain["share"], True), GRAPHS),
-        Statement("and over the truth", "least factor in one step", by_level(lie["share"] / truth["share"], True),
+        Statement("The lie gains influence over D-PSGD, whoever lies", "least factor in one step", each(gain, gain > 1),
                   GRAPHS),
+        Statement("and over the truth", "least factor in one step", each(over_truth, over_truth > 1), GRAPHS),
         Statement("An attacker that always sends the same draws the honest half the way sooner than under D-PSGD",
-                  "largest ratio of steps", by_level(lie["half"] / plain["half"], False), GRAPHS),
+                  "largest ratio of steps", each(sooner, sooner < 1), GRAPHS),
         Statement("It reaches the farthest worker after as many steps as there are links between", "largest difference",
-                  [Case("every attacker", said((attacks["hops"] == attacks["hops_measured"]).all()),
-                        (attacks["hops"] - attacks["hops_measured"]).abs().max())], GRAPHS),
+                  at_most(missed, 0), GRAPHS),
         Statement("Trimmed mean, median and clipping: every worker withstands one faulty neighbour",
-                  "workers that do, of 8",
-                  each(points, points["withstand_1"] == points["workers"], points["withstand_1"]), HONEST),
-        Statement("and still receives from others", "workers that do not",
-                  each(points, points["alone"] == 0, points["alone"]), HONEST),
+                  "workers that do, of 8", each(points["withstand_1"], points["withstand_1"] == points["workers"]),
+                  HONEST),
+        Statement("and still receives from others", "workers that do not", at_most(points["alone"], 0), HONEST),
         Statement("One step moves the honest mean by the share that is derived", "largest difference",
                   [Case("every attacker", said(error < 1e-12 and closed < 1e-8), error)], GRAPHS, True),
     ]  # fmt: skip

@@ -13,20 +13,17 @@ Expect:   the leader rests at stationary points and the others, where the pull i
           them. Mirrored workers hold EASGD's centre at the saddle; whether LGD's mean leaves it depends on the pull.
 """
 
-from collections.abc import Iterator
-
 import numpy as np
 
 from aldsgd.graphs.links import LINKS
 from aldsgd.method.step import Meter
-from aldsgd.support.statistics import mean_interval
 from aldsgd.theory.landscapes import METHODS, Landscape, descend, egg_box, factorisation, wells
 from baselines.allreduce import AllReduce
 from baselines.easgd import EASGD
 from baselines.lsgd import LSGD
 from baselines.lsgd_plus import LSGDPlus
-from experiments.report.statements import Case, Frames, Statement, above, said
-from experiments.shared.theory_common import Frame, script
+from experiments.report.statements import Statement, at_most, each, intervals, named
+from experiments.shared.theory_common import Frame, Frames, script
 
 RUNS = {"smoke": 6, "cpu": 24}
 STRENGTHS = {"smoke": (0.3, 3.0), "cpu": (0.1, 0.3, 1.0, 3.0)}
@@ -160,12 +157,7 @@ def tables(options) -> dict[str, list[dict]]:
 
 
 FLOW = "Gradient flow with forces on two wells, an egg box and matrix factorisation"
-
-
-def cases(rows: Frame, *more: str) -> Iterator[tuple[str, Frame]]:
-    """(name, rows) of each landscape and strength, over all seeds."""
-    for keys, own in rows.groupby(["landscape", "strength", *more], sort=False):
-        yield f"{keys[0]}, {keys[1]:g}" + "".join(", disturbed" for key in keys[2:] if key), own
+CASE = "{landscape}, {strength:g}"
 
 
 def stationary(rest: Frame) -> list[Statement]:
@@ -173,8 +165,7 @@ def stationary(rest: Frame) -> list[Statement]:
     norm, share = "gradient norm", "share of workers that do not"
     return [
         Statement(f"L1, {method}: {who} rests at a stationary point of f", measured,
-                  [Case(name, said(own[column].max() < limit), own[column].max())
-                   for name, own in cases(rest[rest["method"] == method].dropna(subset=[column]))], FLOW)
+                  at_most(rest[rest["method"] == method][column].dropna(), limit), FLOW)
         for method, who, column, measured, limit in (
             ("LGD", "the leader", "best_gradient", norm, STILL),
             ("LGD", "the mean, which its code tests,", "mean_gradient", norm, STILL),
@@ -185,8 +176,7 @@ def stationary(rest: Frame) -> list[Statement]:
         )
     ] + [
         Statement("L1, both: workers that all start at a stationary point of f stay there", "speed there",
-                  [Case(name, said(own["kept"].max() < STILL), own["kept"].max())
-                   for name, own in cases(rest.dropna(subset=["kept"]))], FLOW)
+                  at_most(rest["kept"].dropna(), STILL), FLOW)
     ]  # fmt: skip
 
 
@@ -195,25 +185,24 @@ def decelerated(speed: Frame) -> list[Statement]:
     found = []
     for method in ("LGD", "EASGD"):
         rows = speed[speed["method"] == method]
-        ratios = [(name, mean_interval(own["ratio"])) for name, own in cases(rows)]
+        reached = rows.groupby("name", sort=False)["reached"]
         found += [
             Statement(f"L2, {method}: some worker gets as low as the best would alone", "share of runs",
-                      [Case(name, said(own["reached"].min() > 1 - 1e-9), own["reached"].mean())
-                       for name, own in cases(rows)], FLOW),
+                      each(reached.mean(), reached.min() > 1 - 1e-9), FLOW),
             Statement(f"L2, {method}: it comes there later", "median ratio of times",
-                      [Case(name, above(ratio, 1), ratio) for name, ratio in ratios], FLOW),
+                      intervals(rows["ratio"]).above(1), FLOW),
         ]  # fmt: skip
     return found
 
 
 def symmetric(rows: Frame) -> list[Statement]:
     """L3: the curse of symmetry, from mirrored starts."""
+    rows = named(rows, lambda row: CASE.format_map(row) + ", disturbed" * bool(row["disturbed"]))
+    shares = {method: own.groupby("name", sort=False).mean(numeric_only=True) for method, own in rows.groupby("method")}
     return [
         Statement(f"L3, {method}, mirrored starts{CENTRED * (method == 'EASGD')}: "
                   f"{who} ends below half of the saddle's height",
-                  "share of runs that do not",
-                  [Case(name, said((own[f"{column}_trapped"] == 0).all()), own[f"{column}_trapped"].mean())
-                   for name, own in cases(rows[rows["method"] == method], "disturbed")], FLOW)
+                  "share of runs that do not", at_most(shares[method][f"{column}_trapped"], 0), FLOW)
         for method, column, who in (
             ("LGD", "best", "the leader"), ("LGD", "mean", "the mean"), ("LGD", "worst", "every worker"),
             ("EASGD", "best", "the best worker"), ("EASGD", "centre", "the centre"),
@@ -226,25 +215,17 @@ def communicated(traffic: Frame) -> list[Statement]:
     """L4: less communication, of one exchange; LSGD as a tree of whole models."""
     found = []
     for column, text in (("models", "sends fewer models"), ("seconds", "takes less modelled time")):
-        table = traffic.pivot(index="workers", columns="method", values=column)
-        for other in ("all-reduce", "EASGD, server"):
-            ratio = table["LSGD"] / table[other]
-            found.append(
-                Statement(f"L4, one exchange of LSGD {text} than one of {other}", "ratio",
-                          [Case(f"{n} workers", said(value < 1 - 1e-3), value) for n, value in ratio.items()],
-                          "The cost of a message by its size")
-            )  # fmt: skip
+        table = named(traffic, "{workers} workers").pivot_table(column, "name", "method", sort=False)
+        found += [Statement(f"L4, one exchange of LSGD {text} than one of {other}", "ratio",
+                            at_most(table["LSGD"] / table[other], 1 - 1e-3), "The cost of a message by its size")
+                  for other in ("all-reduce", "EASGD, server")]  # fmt: skip
     return found
 
 
 def statements(frames: Frames) -> list[Statement]:
     """All of them, in the order of the abstract."""
-    return [
-        *stationary(frames["lsgd_rest"]),
-        *decelerated(frames["lsgd_speed"]),
-        *symmetric(frames["lsgd_symmetry"]),
-        *communicated(frames["lsgd_traffic"]),
-    ]
+    rest, speed, symmetry, traffic = (frames[f"lsgd_{name}"] for name in ("rest", "speed", "symmetry", "traffic"))
+    return stationary(named(rest, CASE)) + decelerated(named(speed, CASE)) + symmetric(symmetry) + communicated(traffic)
 
 
 if __name__ == "__main__":

@@ -2,7 +2,7 @@
 
 import math
 from collections.abc import Sequence
-from functools import partial, reduce
+from functools import partial
 
 import numpy as np
 
@@ -23,12 +23,15 @@ from baselines.matcha import MATCHA
 
 
 class Watched(LocalNetwork):
-    """A network that keeps every matrix it mixed with, and how far each moved the mean of the workers."""
+    """A network that keeps of each step the product of the matrices it mixed with, the last of them, and how far that
+    one moved the mean of the workers: C_t B_t where a force comes first, and C_t. A step begins with ``begin``."""
 
     def __init__(self, n: int):
         super().__init__(n)
-        self.matrices: list[np.ndarray] = []
-        self.drifts: list[float] = []
+        self.seen: list[tuple[np.ndarray, np.ndarray, float]] = []
+
+    def begin(self) -> None:
+        self.seen.append((np.eye(self.n), np.eye(self.n), 0.0))
 
     def mix(self, models, rows, hood, codec=None):
         before = models.double()
@@ -38,8 +41,7 @@ class Watched(LocalNetwork):
         matrix = np.zeros((self.n, self.n))
         matrix[hood.row, hood.col] = rows.double()
         moved = (models.double().mean(dim=0) - mean).norm().item()
-        self.matrices.append(matrix)
-        self.drifts.append(moved / math.sqrt(max(distance, 1e-300)))
+        self.seen[-1] = matrix @ self.seen[-1][0], matrix, moved / math.sqrt(max(distance, 1e-300))
 
 
 def observe(
@@ -67,6 +69,7 @@ def observe(
     seen, compute = [], trainer.workers.compute_gradients
 
     def measured(inputs, targets, step, which=None):
+        watched.begin()
         losses = compute(inputs, targets, step, which)
         seen.append(leaders_at(trainer, step, losses))
         return losses
@@ -75,7 +78,7 @@ def observe(
     for epoch in range(epochs):
         trainer.train_epoch(epoch)
     best, largest, distances = map(np.stack, zip(*seen, strict=True))
-    matrices, last, drifts = by_step(algorithm, watched)
+    matrices, last, drifts = map(np.stack, zip(*watched.seen, strict=True))
     sums = matrices.sum(axis=1)
     bounds = np.linalg.norm(last.sum(axis=1) - 1, axis=1) / math.sqrt(8)
     period = math.lcm(count, algorithm.period)
@@ -93,19 +96,6 @@ def observe(
         "repeats": float(np.mean(best[count:] == best[:-count])),
     }
     return found, distances
-
-
-def by_step(algorithm: ALDSGD, watched: Watched) -> tuple[np.ndarray, np.ndarray, np.ndarray]:
-    """(product of each step's matrices (T, n, n), its last matrix (T, n, n), drift of that (T,)): the last is C_t, and
-    where a force comes first the product is C_t B_t."""
-    matrices, last, drifts, place = [], [], [], 0
-    while place < len(watched.matrices):
-        count = len(algorithm.step(len(matrices)).exchanges)
-        matrices.append(reduce(lambda product, matrix: matrix @ product, watched.matrices[place : place + count]))
-        place += count
-        last.append(watched.matrices[place - 1])
-        drifts.append(watched.drifts[place - 1])
-    return np.stack(matrices), np.stack(last), np.array(drifts)
 
 
 def product_rate(matrices: np.ndarray) -> float:

@@ -18,8 +18,7 @@ from itertools import product
 
 import numpy as np
 
-from aldsgd.graphs import complete, exponential, paper_graph, parse_set
-from aldsgd.support.statistics import mean_interval
+from aldsgd.graphs import complete, exponential, paper_graph
 from aldsgd.theory.leaders import README, dpsgd_schedule
 from aldsgd.theory.orders import described, period_moments
 from aldsgd.theory.quadratics import leader_mixer, simulate
@@ -33,19 +32,18 @@ from experiments.report.statements import (
     PROBLEMS,
     RANKS,
     Case,
-    Frames,
     Statement,
-    at,
-    below,
+    at_most,
     by_chance,
     each,
     gaps,
     intervals,
     label,
+    named,
     slopes,
 )
-from experiments.shared.theory_common import Frame, script
-from experiments.theory_leader_mixing import CORES, LEVELS
+from experiments.shared.theory_common import Frame, Frames, script
+from experiments.theory_leader_mixing import CORES, LEVELS, schedule_of
 from experiments.theory_rate import (
     CONSTANTS,
     DIMENSIONS,
@@ -56,7 +54,7 @@ from experiments.theory_rate import (
     problems,
     start_of,
 )
-from experiments.theory_selection import leading_of
+from experiments.theory_selection import JUDGES, leading_of
 
 ETA = 0.1
 #: Order, as ``leading_of`` takes it, and period of the leaders by name.
@@ -79,11 +77,9 @@ def mixing(options) -> list[dict]:
     """Agreement, drift and averaging, exact."""
     rows = []
     for level, count in product(LEVELS[options.preset], (1,) if options.preset == "smoke" else (1, 3)):
-        for core, schedule_of in CORES.items():
-            schedule = schedule_of(parse_set(f"paper:{level}", count, 8))
-            for way in WAYS:
-                found = described(period_moments(schedule, leading_of(*WAYS[way], ETA)))
-                rows.append({"core": core, "level": level, "graphs": count, "way": way, **found})
+        for core, way in product(CORES, WAYS):
+            found = described(period_moments(schedule_of(core, level, count), leading_of(*WAYS[way], ETA)))
+            rows.append({"core": core, "level": level, "graphs": count, "way": way, **found})
         print(f"  {level} %, {count} graphs: done", flush=True)
     return rows
 
@@ -113,7 +109,7 @@ def rates(options) -> list[dict]:
     schedule, rho = dpsgd_schedule([graph]), fastest_rho(spectrum(graph))
     for name, known in {"quadratics": "quadratics, zeta = 0", "logistic": "logistic"}.items():
         problem, start = problems(graph.n)[known], start_of(known)
-        for way, judge, steps in product(COMPARED, ("own", "second"), STEPS[options.preset]):
+        for way, judge, steps in product(COMPARED, JUDGES, STEPS[options.preset]):
             eta = FACTOR / problem.smoothness * math.sqrt(graph.n / steps)
             mixer = leader_mixer(schedule, leading_of(*WAYS[way], eta))
             seen = simulate(problem, mixer, eta, steps, len(options.seeds), start, options.seeds, judge)
@@ -151,66 +147,53 @@ def tables(options) -> dict[str, list[dict]]:
 
 
 def statements(frames: Frames) -> list[Statement]:
-    rows, runs, exact = frames["orders_mixing"], frames["orders_runs"], frames["orders_exact"]
+    rows, runs = frames["orders_mixing"], named(frames["orders_runs"], "{way}")
     rows = rows.merge(rows[rows["way"] == "released"], on=PLACE, suffixes=("", "_released"))
-    rows["name"] = [f"{label(row)}, {row['way']}" for _, row in rows.iterrows()]
+    rows = named(rows, lambda row: f"{label(row)}, {row['way']}")
     printed = rows[(rows["way"] == "printed") & (rows["rate"] < BELOW_ONE)]
-    random = runs.groupby("way")["random_rate"].mean() if "random_rate" in runs else {}  # not in earlier tables
-    seen, apart = intervals(runs, "way", "rate"), gaps(runs, "way", "distance_late", "distance_early")
+    rate, released = printed["rate"], printed["rate_released"]
+    # Earlier tables have no rate of random orders.
+    faster = intervals(runs["rate"]).below(runs.groupby("name")["random_rate"].mean()) if "random_rate" in runs else []
     return [
         Statement("In every order and period the workers agree exactly where the released order's do", "rate per step",
-                  each(rows, (rows["rate"] < BELOW_ONE) == (rows["rate_released"] < BELOW_ONE), rows["rate"]), RANKS),
+                  each(rows["rate"], (rows["rate"] < BELOW_ONE) == (rows["rate_released"] < BELOW_ONE)), RANKS),
         Statement("The printed order agrees no slower than the released one", "rate over the released order's",
-                  each(printed, printed["rate"] <= printed["rate_released"] + 1e-9,
-                       printed["rate"] / printed["rate_released"]), RANKS),
+                  each(rate / released, rate <= released + 1e-9), RANKS),
         Statement("Where it agrees, each single step contracts", "norm",
-                  each(printed, printed["one_step"] < 1, printed["one_step"]), RANKS),
+                  each(printed["one_step"], printed["one_step"] < 1), RANKS),
         Statement("It averages the noise of no fewer workers than the released one", "workers averaged, of 8",
-                  each(printed, printed["averaged"] >= printed["averaged_released"] - 1e-9, printed["averaged"]),
-                  RANKS),
+                  each(printed["averaged"], printed["averaged"] >= printed["averaged_released"] - 1e-9), RANKS),
         Statement("The mean of the workers is kept, in every order and period",
-                  "largest move in roots of the consensus distance",
-                  each(rows, rows["drift"] < 1e-7, rows["drift"]), RANKS),
+                  "largest move in roots of the consensus distance", at_most(rows["drift"], 1e-7), RANKS),
         Statement("In real runs they agree faster than in runs in which the order of losses is random", "rate per step",
-                  [Case(way, below(found, random[way]), found) for way, found in seen.items() if way in random],
-                  DIGITS),
+                  faster, DIGITS),
         Statement("The largest distance to a leader falls from the second quarter to the last", "change",
-                  [Case(way, below(found), found) for way, found in apart.items()], DIGITS),
+                  gaps(runs, "distance_late", "distance_early").below(0), DIGITS),
         *rates_of_orders(frames["orders_rate"]),
         Statement("The squared gradient stops at the floor that `selection_floor` predicts for the order and period",
-                  "limit over the floor", limits_of_orders(frames["orders_floor"]), ADDITIVE),
+                  "limit over the floor", limits_of_orders(named(frames["orders_floor"], "{graph}, {way}")), ADDITIVE),
         Statement("Exact moments are what simulation shows", "share of intervals that miss them",
-                  [by_chance(str(way), own) for way, own in exact.groupby("way", sort=False)], ADDITIVE, True),
+                  by_chance(named(frames["orders_exact"], "{way}")), ADDITIVE, True),
     ]  # fmt: skip
 
 
 def rates_of_orders(rate: Frame) -> list[Statement]:
     """Slopes in the number of steps, and the bound of the core."""
-    falls, bounds = [], []
-    for (problem, way, judge), g in rate.groupby(["problem", "way", "judge"], sort=False):
-        name = f"{problem}, {way}, {'own losses' if judge == 'own' else 'a second draw'}"
-        found = slopes(g, "K", "seed", "value")
-        falls.append(Case(name, below(found, -0.25), found))
-        for steps, k in g[g["bound"].notna()].groupby("K"):
-            value, most = mean_interval(k["value"].to_numpy()), k["bound"].iloc[0]
-            bounds.append(Case(f"{name}, K {steps}", below(value, most), value.mean / most))
+    rate = named(rate.assign(judge=rate["judge"].map(JUDGES)), "{problem}, {way}, {judge}")
+    bounded = named(rate.dropna(subset="bound"), "{name}, K {K}")
     return [
         Statement("In short runs the squared gradient falls faster than K^(-1/4)", "log-log slope, -0.5 for 1/√K",
-                  falls, PROBLEMS),
-        Statement("They obey the bound that is proved for their core alone", "mean over the bound", bounds, PROBLEMS),
+                  slopes(rate, "K", "seed", "value").below(-0.25), PROBLEMS),
+        Statement("They obey the bound that is proved for their core alone", "mean over the bound",
+                  intervals(bounded["value"]).under(bounded.groupby("name")["bound"].first()), PROBLEMS),
     ]  # fmt: skip
 
 
 def limits_of_orders(floor: Frame) -> list[Case]:
     """Continued linearly from the two smallest steps to zero, seed by seed, over the predicted floor."""
-    cases = []
-    for (graph, way), g in floor.groupby(["graph", "way"], sort=False):
-        table = g.pivot(index="eta", columns="seed", values="value").sort_index()
-        small, large = table.index[:2]
-        values = (large * table.iloc[0] - small * table.iloc[1]) / (large - small) / g["floor"].iloc[0]
-        found = mean_interval(values.to_numpy())
-        cases.append(Case(f"{graph}, {way}", at(found, 1), found))
-    return cases
+    small, large = sorted(set(floor["eta"]))[:2]
+    low, high = (floor[floor["eta"] == eta] for eta in (small, large))
+    return intervals((large * low["value"] - small * high["value"]) / (large - small) / low["floor"]).at(1)
 
 
 if __name__ == "__main__":

@@ -24,11 +24,11 @@ import numpy as np
 
 from aldsgd.graphs import Topology, complete, exponential, paper_graph, paper_set
 from aldsgd.graphs.weights import matcha_weights
-from aldsgd.support.statistics import mean_interval
+from aldsgd.support.statistics import Interval, mean_interval
 from aldsgd.theory.bounds import consensus_bound, largest_step, rate_bound
 from aldsgd.theory.leaders import README, GossipStep, dpsgd_schedule, matcha_schedule
 from aldsgd.theory.orders import CORE, Leading, period_moments
-from aldsgd.theory.quadratics import Logistic, Mixer, Quadratics, exact_trajectory, gossip_mixer, leader_mixer, simulate
+from aldsgd.theory.quadratics import Logistic, Mixer, Quadratics, exact_trajectory, leader_mixer, simulate
 from aldsgd.theory.selection import selection_floor
 from aldsgd.theory.spectra import fastest_rho, spectrum
 from experiments.report.statements import (
@@ -41,17 +41,15 @@ from experiments.report.statements import (
     REFUTED,
     UNTESTED,
     Case,
-    Frames,
+    Means,
     Statement,
-    at,
-    below,
-    between,
+    at_most,
     by_chance,
-    said,
-    slopes,
+    named,
+    slope,
     step_limits,
 )
-from experiments.shared.theory_common import Frame, Series, script
+from experiments.shared.theory_common import Frame, Frames, script
 
 SEEDS = range(20)
 WORKERS = {"smoke": (1, 4), "cpu": (1, 2, 4, 8, 16, 32, 64)}
@@ -82,9 +80,8 @@ def start_of(name: str) -> np.ndarray:
 
 def methods(graph: Topology, spec: str) -> dict:
     """(mixer, rho of its core, what leaders are judged by) by name."""
-    (step,) = schedule = dpsgd_schedule([graph])
-    rho = fastest_rho(spectrum(graph))
-    found = {"D-PSGD": (gossip_mixer([step.gossip(graph.matchings)]), rho, "own")}
+    schedule, rho = dpsgd_schedule([graph]), fastest_rho(spectrum(graph))
+    found = {"D-PSGD": (leader_mixer(schedule, CORE), rho, "own")}
     if spec.startswith("paper"):
         for name, leading in (("MATCHA", CORE), ("AL-DSGD on MATCHA", LEADING)):
             found[name] = (leader_mixer(matcha_schedule([graph], 0.5), leading), matcha_weights(graph, 0.5).rho, "own")
@@ -160,8 +157,8 @@ def all_slopes(rows: Frame, single: Frame) -> Iterator[dict]:
             # One worker alone has no graph, and the smallest n of leaders is 2: the same n for all methods.
             own = own[own[along] > 1]
             if own[along].nunique() > 1:
-                found = slopes(own, along, "seed", "value")
-                exact = slopes(own, along, "seed", "exact").mean if own["exact"].notna().all() else math.nan
+                found = slope(own, along, "seed", "value")
+                exact = slope(own, along, "seed", "exact").mean if own["exact"].notna().all() else math.nan
                 place = {"problem": problem, "method": method, "along": along, "fixed": fixed, "at": value}
                 yield place | {"slope": found.mean, "low": found.low, "high": found.high, "exact": exact}
 
@@ -228,52 +225,44 @@ def tables(options) -> dict[str, list[dict]]:
 
 
 def statements(frames: Frames) -> list[Statement]:
-    rows, known, exact = frames["rate"], frames["rate_slopes"], frames["rate_exact"]
-    bounded = rows[rows["bound"].notna()]
+    rows = named(frames["rate"], "{problem}, {method}, {graph}, n {n}, K {K}")
+    known, floor = named(frames["rate_slopes"], "{problem}, {fixed} {at}"), named(frames["rate_floor"], "n {n}")
+    claimed, led = (rows[rows["bound"].notna() & (rows["claimed"] == core)] for core in (True, False))
 
-    def name(r: Series) -> str:
-        return f"{r['problem']}, {r['method']}, {r['graph']}, n {r['n']}, K {r['K']}"
-
-    def under(part: Frame) -> list[Case]:
-        return [Case(name(r), below(between(r["mean"], r["high"]), r["bound"]), r["mean"] / r["bound"])
-                for _, r in part.iterrows()]  # fmt: skip
+    def recorded(part: Frame, mean: str) -> Means:
+        """The intervals that rows hold."""
+        return Means({name: Interval(r[mean], r["high"] - r[mean], 0) for name, r in part.iterrows()})
 
     def together(part: Frame) -> list[Case]:
         """What the graph adds to the bound: with a common Hessian the gradient at the mean does not show it."""
-        found = []
-        for _, r in part[part["rho"] > 1e-12].iterrows():
-            share = r["consensus"] / consensus_bound(*r[["eta", "L", "sigma2", "zeta2", "n", "rho"]])
-            found.append(Case(name(r), said(share <= 1), share))
-        return found
+        part = part[part["rho"] > 1e-12]
+        most = [consensus_bound(r.eta, r.L, r.sigma2, r.zeta2, r.n, r.rho) for r in part.itertuples()]
+        return at_most(part["consensus"] / most, 1)
 
     def falling(method: str, along: str) -> list[Case]:
         """Slopes nearer to -1/2 than to 0, a floor."""
-        part = known[(known["along"] == along) & (known["method"] == method)]
-        names = part["problem"] + ", " + part["fixed"] + " " + part["at"].astype(str)
-        found = [between(*ends) for ends in zip(part["slope"], part["high"], strict=True)]
-        return [Case(name, below(slope, -0.25), slope) for name, slope in zip(names, found, strict=True)]
+        return recorded(known[(known["along"] == along) & (known["method"] == method)], "slope").below(-0.25)
 
-    sure = known[known["exact"].notna()]
+    kept, kept_too = (recorded(part, "mean").under(part["bound"]) for part in (claimed, led))
+    share, limit, misses = "mean over the bound", "limit over the floor", "share of intervals that miss them"
     return [
-        Statement("D-PSGD and MATCHA obey the bound", "mean over the bound", under(bounded[bounded["claimed"]]),
-                  PROBLEMS, True),
-        Statement("and their consensus distance obeys the bound that the last term is made of", "mean over the bound",
-                  together(bounded[bounded["claimed"]]), PROBLEMS, True),
-        Statement("AL-DSGD obeys the bound too, although it is proved for its core alone", "mean over the bound",
-                  under(bounded[~bounded["claimed"]]), PROBLEMS),
-        Statement("and its consensus distance that of the core", "mean over the bound",
-                  together(bounded[~bounded["claimed"]]), PROBLEMS),
+        Statement("D-PSGD and MATCHA obey the bound", share, kept, PROBLEMS, True),
+        Statement("and their consensus distance obeys the bound that the last term is made of", share,
+                  together(claimed), PROBLEMS, True),
+        Statement("AL-DSGD obeys the bound too, although it is proved for its core alone", share, kept_too, PROBLEMS),
+        Statement("and its consensus distance that of the core", share, together(led), PROBLEMS),
         *(Statement(f"{method}: in short runs the squared gradient falls faster than {along}^(-1/4)",
                     f"log-log slope, -0.5 for 1/√{along}", falling(method, along), PROBLEMS)
           for method in dict.fromkeys(known["method"]) for along in "Kn"),
         *beside_the_core(rows[rows["graph"] == "exponential"]),
-        *at_the_floor(step_limits(frames["rate_floor"])),
-        Statement("D-PSGD's exact slopes lie in the intervals measured", "share of intervals that miss them",
-                  [by_chance(f"in {along}", own) for along, own in sure.groupby("along", sort=False)],
-                  ADDITIVE, True),
-        Statement("Exact moments are what simulation shows", "share of intervals that miss them",
-                  [by_chance(f"{method}, {quantity}", own)
-                   for (quantity, method), own in exact.groupby(["quantity", "method"], sort=False)], ADDITIVE, True),
+        Statement("AL-DSGD's squared gradient stops at the floor that `selection_floor` predicts", limit,
+                  step_limits(floor[~floor["second_draw"]]).at(1), ADDITIVE),
+        Statement("It goes to zero with the step when leaders are judged by a second draw", limit,
+                  step_limits(floor[floor["second_draw"]]).at(0), ADDITIVE),
+        Statement("D-PSGD's exact slopes lie in the intervals measured", misses,
+                  by_chance(named(known.dropna(subset="exact"), "in {along}")), ADDITIVE, True),
+        Statement("Exact moments are what simulation shows", misses,
+                  by_chance(named(frames["rate_exact"], "{method}, {quantity}")), ADDITIVE, True),
     ]  # fmt: skip
 
 
@@ -293,20 +282,6 @@ def beside_the_core(rows: Frame) -> list[Statement]:
         cases.append(Case(f"{problem}, n {n}", word, float((own["mean"][LED] / own["mean"][PLAIN]).max())))
     return [Statement("AL-DSGD's average squared gradient is smaller than D-PSGD's, at every K",
                       "largest ratio", cases, PROBLEMS)]  # fmt: skip
-
-
-def at_the_floor(limits: Frame) -> list[Statement]:
-    """Where the gradient stops on complete graphs with equal objectives, over the predicted floor."""
-    found = {(bool(r["second_draw"]), int(r["n"])): between(r["ratio"], r["high"]) for _, r in limits.iterrows()}
-    same = {f"n {n}": one for (second, n), one in found.items() if not second}
-    fresh = {f"n {n}": one for (second, n), one in found.items() if second}
-    limit = "limit over the floor"
-    return [
-        Statement("AL-DSGD's squared gradient stops at the floor that `selection_floor` predicts", limit,
-                  [Case(name, at(one, 1), one) for name, one in same.items()], ADDITIVE),
-        Statement("It goes to zero with the step when leaders are judged by a second draw", limit,
-                  [Case(name, at(one, 0), one) for name, one in fresh.items()], ADDITIVE),
-    ]  # fmt: skip
 
 
 if __name__ == "__main__":

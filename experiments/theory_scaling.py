@@ -23,8 +23,18 @@ from aldsgd.graphs.weights import metropolis_matrix
 from aldsgd.support.statistics import Interval, paired_interval
 from aldsgd.theory.spectra import circulant_spectrum
 from baselines.dpsgd import DPSGD
-from experiments.report.statements import ADDITIVE, BELOW_ONE, LED, PLAIN, Case, Frames, Statement, below, each, said
-from experiments.shared.theory_common import Frame, script
+from experiments.report.statements import (
+    ADDITIVE,
+    BELOW_ONE,
+    LED,
+    PLAIN,
+    Case,
+    Means,
+    Statement,
+    at_most,
+    named,
+)
+from experiments.shared.theory_common import Frame, Frames, script
 
 __getattr__ = lost(__name__)
 
@@ -78,9 +88,8 @@ def tables(options) -> dict[str, list[dict]]:
             if not graph.is_connected or (name.startswith("erdos") and n > 1024):
                 continue
             rho = metropolis_rho(name, graph)
-            for method in ("D-PSGD", "AL-DSGD on D-PSGD"):
-                core = DPSGD(graph, weights="metropolis")
-                algorithm = core if method == "D-PSGD" else ALDSGD(core)
+            core = DPSGD(graph, weights="metropolis")
+            for method, algorithm in ((PLAIN, core), (LED, ALDSGD(core))):
                 label = {"graph": name, "method": method, "n": n, "edges": len(graph.edges)}
                 costs.append({**label, "entries": n + 2 * len(graph.edges),
                               "seconds": cost(algorithm, REPEATS[options.preset])})  # fmt: skip
@@ -101,20 +110,16 @@ def statements(frames: Frames) -> list[Statement]:
     found = []
     large = costs[costs["n"] >= 128]
     if len(large) > 3:
-        slope = {method: float(np.polyfit(np.log(g["entries"].astype(float)), np.log(g["seconds"]), 1)[0])
-                 for method, g in large.groupby("method", sort=False)}  # fmt: skip
-        found.append(
-            Statement("Seconds per exchange grow no faster than edges, from 128 workers on", "log-log slope",
-                      [Case(method, said(value <= 1), value) for method, value in slope.items()], GOSSIP, True)
-        )  # fmt: skip
+        own = named(large, "{method}").groupby("name", sort=False)[["entries", "seconds"]]
+        powers = own.apply(lambda g: np.polyfit(np.log(g["entries"]), np.log(g["seconds"]), 1)[0])
+        found.append(Statement("Seconds per exchange grow no faster than edges, from 128 workers on", "log-log slope",
+                               at_most(powers, 1), GOSSIP, True))  # fmt: skip
     gossip = rows[(rows["problem"] == "agreement") & (rows["method"] == PLAIN) & rows["rho"].between(1e-12, BELOW_ONE)]
+    gossip = named(gossip, "{graph}, n {n}, seed {seed}")
     needed = np.ceil(math.log(0.01) / np.log(gossip["rho"]))
-    gossip = gossip.assign(needed=needed)[~gossip["censored"] | (needed <= gossip["k_max"])]
-    found.append(
-        Statement("D-PSGD agrees to 1 % within log(0.01) / log(ρ) iterations", "iterations over these",
-                  each(gossip.assign(name=[f"{r.graph}, n {r.n}, seed {r.seed}" for r in gossip.itertuples()]),
-                       gossip["iterations"] <= gossip["needed"], gossip["iterations"] / gossip["needed"]), GOSSIP, True)
-    )  # fmt: skip
+    shares = (gossip["iterations"] / needed)[~gossip["censored"] | (needed <= gossip["k_max"])]
+    found.append(Statement("D-PSGD agrees to 1 % within log(0.01) / log(ρ) iterations", "iterations over these",
+                           at_most(shares, 1), GOSSIP, True))  # fmt: skip
     for problem, what, on in (
         ("agreement", "agrees to 1 %", GOSSIP),
         ("quadratics", "comes to an excess loss of 1 %", ADDITIVE),
@@ -125,33 +130,28 @@ def statements(frames: Frames) -> list[Statement]:
         if {PLAIN, LED} <= set(taken.columns):
             found.append(Statement(f"AL-DSGD {what} in fewer iterations than D-PSGD",
                                    "iterations minus D-PSGD's", sooner(taken), on))  # fmt: skip
-    noisy = rows[rows["problem"] == "quadratics"]
-    cases = []
-    for (graph, method), g in noisy.groupby(["graph", "method"], sort=False):
-        values = g.pivot_table(index="seed", columns="n", values="consensus")
-        small = values[32 if 32 in values else values.columns[0]]
-        change = paired_interval(list(values[values.columns[-1]]), list(small))
-        cases.append(Case(f"{graph}, {method}", below(change), change))
+    noisy = named(rows[rows["problem"] == "quadratics"], "{graph}, {method}")
+    changes = Means()
+    for name, own in noisy.groupby("name", sort=False):
+        values = own.pivot_table(index="seed", columns="n", values="consensus")
+        changes[name] = paired_interval(values.iloc[:, -1], values.get(32, values.iloc[:, 0]))
     found.append(Statement("Workers are closer together the more they are, from 32 on", "change of consensus distance",
-                           cases, ADDITIVE))  # fmt: skip
+                           changes.below(0), ADDITIVE))  # fmt: skip
     return found
 
 
-def sooner(each: Frame) -> list[Case]:
+def sooner(taken: Frame) -> list[Case]:
     """Iterations of AL-DSGD minus D-PSGD's for each graph and n; infinite where a run never came there, and left out
     where none of either did."""
-    cases = []
-    for (graph, n), own in each.groupby(level=["graph", "n"], sort=False):
+    found = Means()
+    for (graph, n), own in taken.groupby(level=["graph", "n"], sort=False):
         core, led = own[PLAIN], own[LED]
         ended = np.isfinite(core).all(), np.isfinite(led).all()
-        if ended == (True, True):
-            gap = paired_interval(list(led), list(core))
+        if all(ended):
+            found[f"{graph}, n {n}"] = paired_interval(led, core)
         elif any(ended):
-            gap = Interval(math.inf if ended[0] else -math.inf, math.nan, len(own))
-        else:
-            continue
-        cases.append(Case(f"{graph}, n {n}", below(gap), gap))
-    return cases
+            found[f"{graph}, n {n}"] = Interval(math.inf if ended[0] else -math.inf, math.nan, len(own))
+    return found.below(0)
 
 
 if __name__ == "__main__":

@@ -22,12 +22,12 @@ from aldsgd.graphs import complete, paper_graph, paper_set
 from aldsgd.support.statistics import mean_interval
 from aldsgd.theory import records
 from aldsgd.theory.leaders import README, dpsgd_schedule, matcha_schedule
-from aldsgd.theory.orders import CORE, Leading, period_moments, perron_weights
+from aldsgd.theory.orders import CORE, Leading
 from aldsgd.theory.quadratics import Mixer, leader_mixer, simulate
 from aldsgd.theory.selection import LeastSquares, RareClass, agreeing, selection_weights
 from experiments.report.cells import Cell, Estimate, Table, plus_minus
-from experiments.report.statements import Case, Frames, Statement, above, at, below, gaps, intervals, said, slopes
-from experiments.shared.theory_common import Frame, script
+from experiments.report.statements import Statement, each, gaps, intervals, named, slopes
+from experiments.shared.theory_common import Frame, Frames, script
 
 SEEDS = range(10)
 GRAPHS = {
@@ -55,7 +55,10 @@ REPEATS = 5  # independent samples of groups for the mixture's minimiser
 RUNS = {"smoke": 20, "cpu": 200}  # of a trajectory
 SETS = {"smoke": 2, "cpu": 10}  # data sets drawn for the rare class; the first is that of all else
 THINNED = 4
+PARAMETERS = ("along", "across", "intercept")
 SQUARES = (0.1, 0.03, 0.01)
+#: Two judges of who leads, as cases call them.
+JUDGES = {"own": "own losses", "second": "a second draw"}
 
 
 def leading_of(order: str, period: int, eta: float) -> Leading:
@@ -69,7 +72,7 @@ def leading_of(order: str, period: int, eta: float) -> Leading:
 
 def described(problem: RareClass, x: np.ndarray) -> dict:
     """A model (3,): its parameters, the rare class's recall and mean loss, and ||grad F||^2."""
-    found = dict(zip(("along", "across", "intercept"), x, strict=True), recall=problem.recall(x))
+    found = dict(zip(PARAMETERS, x, strict=True), recall=problem.recall(x))
     return found | {"rare_loss": problem.losses(x)[problem.rare].mean(), "gradient2": float(problem.gradient_norm2(x))}
 
 
@@ -125,19 +128,19 @@ def settled(options, problem: RareClass) -> tuple[list[dict], list[dict]]:
     return points, targets
 
 
-def trajectories(options, problem: RareClass, targets: Frame) -> list[dict]:
+def trajectories(options, problem: RareClass, targets: list[dict]) -> list[dict]:
     """Mean trajectories from zero: AL-DSGD, SGD on the mixture and on F, with the same batches; distances over that
     between the two minimisers."""
     rows, start = [], np.zeros(3)
     for graph in COMPARED[options.preset]:
         schedule, leading = GRAPHS[graph](), Leading.released(*README)
-        own = targets[(targets["graph"] == graph) & (targets["method"] == "AL-DSGD")]
-        end = own[["along", "across", "intercept"]].to_numpy().mean(axis=0)
+        own = [row for row in targets if (row["graph"], row["method"]) == (graph, "AL-DSGD")]
+        end = np.mean([[row[name] for name in PARAMETERS] for row in own], axis=0)
         scale = np.linalg.norm(end - problem.minimiser)
         mixers = {
             "AL-DSGD": leader_mixer(schedule, leading),
-            "mixture": agreeing(leader_mixer(schedule, leading), perron_weights(period_moments(schedule, leading))),
-            "F": agreeing(leader_mixer(schedule, CORE), perron_weights(period_moments(schedule, CORE))),
+            "mixture": agreeing(schedule, leading),
+            "F": agreeing(schedule, CORE),
         }
         for eta in ETAS[options.preset]:
             steps = round(40 / eta)
@@ -157,7 +160,7 @@ def squares(options) -> list[dict]:
     mixer = leader_mixer(dpsgd_schedule([complete(8)]), Leading.released(*README))
     for eta in SQUARES[: 1 if options.preset == "smoke" else None]:
         steps = round(40 / eta)
-        for judge in ("own", "second"):
+        for judge in JUDGES:
             seen = simulate(problem, mixer, eta, steps, len(options.seeds), np.zeros(10), options.seeds, judge)
             for seed, value in zip(options.seeds, seen["gradient"][:, steps // 4 :].mean(axis=1), strict=True):
                 rows.append({"eta": eta, "judge": judge, "seed": seed, "gradient2": value})
@@ -165,15 +168,13 @@ def squares(options) -> list[dict]:
 
 
 def tables(options) -> dict[str, list[dict]]:
-    import pandas as pd
-
     problem = RareClass.random(8)
     points, targets = settled(options, problem)
     return {
         "selection_points": points,
         "selection_targets": targets,
         "selection_sets": data_sets(options),
-        "selection_trajectory": trajectories(options, problem, pd.DataFrame(targets)),
+        "selection_trajectory": trajectories(options, problem, targets),
         "selection_squares": squares(options),
     }
 
@@ -184,62 +185,42 @@ FOLLOWS = ("AL-DSGD", "printed order", "printed order, force times eta", "every 
 
 
 def statements(frames: Frames) -> list[Statement]:
-    points, paths = frames["selection_points"], frames["selection_trajectory"]
-    shares = intervals(points, ["method", "graph", "eta"], "share")
-    largest = points["eta"].max()
-
-    def settled(truth: float, methods: tuple[str, ...], large: bool | None = None) -> list[Case]:
-        return [
-            Case(f"{method}, {graph}, eta {eta:g}", at(found, truth), found)
-            for (method, graph, eta), found in shares.items()
-            if method in methods and large in (None, eta == largest)
-        ]
-
-    beside = [
-        Case(f"{method}, {graph}, eta {eta:g}", below(found, 0.2), found)
-        for (method, graph, eta), found in intervals(points, ["method", "graph", "eta"], "off").items()
-        if method in FOLLOWS and eta < largest
-    ]
-    ways = [(f"{graph}, eta {eta:g}", g["AL-DSGD to mixture"].max(), g["AL-DSGD to F"].max())
-            for (graph, eta), g in paths.groupby(["graph", "eta"], sort=False)]  # fmt: skip
+    points = named(frames["selection_points"], "{method}, {graph}, eta {eta:g}")
+    largest, follows = points["eta"].max(), points[points["method"].isin(FOLLOWS)]
+    small, large = follows[follows["eta"] < largest], follows[follows["eta"] == largest]
+    blind = points[points["method"].isin(("second draw", "random leaders", "D-PSGD"))]
+    paths = named(frames["selection_trajectory"], "{graph}, eta {eta:g}").groupby("name", sort=False)
+    mixture, plain = paths["AL-DSGD to mixture"].max(), paths["AL-DSGD to F"].max()
+    squares = slopes(named(frames["selection_squares"], lambda row: JUDGES[row["judge"]]), "eta", "seed", "gradient2")
     share = "share of the way from the minimum of F to the mixture's"
     return [
         Statement("AL-DSGD settles at the minimum of the mixture of proposition 3, small steps", share,
-                  settled(1, FOLLOWS, False), RARE),
-        Statement("and single runs lie beside that way by less than a fifth of it", "distance over the way", beside,
-                  RARE),
+                  intervals(small["share"]).at(1), RARE),
+        Statement("and single runs lie beside that way by less than a fifth of it", "distance over the way",
+                  intervals(small["off"]).below(0.2), RARE),
         Statement(f"It settles there at the largest step, too, η = {largest:g}", share,
-                  settled(1, FOLLOWS, True), RARE),
+                  intervals(large["share"]).at(1), RARE),
         Statement("With leaders by a second draw, at random, or none, it settles at the minimum of F", share,
-                  settled(0, ("second draw", "random leaders", "D-PSGD")), RARE),
+                  intervals(blind["share"]).at(0), RARE),
         Statement("and so it does with leaders by a running average of losses", share,
-                  settled(0, ("running average",)), RARE),
+                  intervals(points[points["method"] == "running average"]["share"]).at(0), RARE),
         *(rare_class(frames["selection_sets"]) if "selection_sets" in frames else ()),  # earlier tables have none
         Statement("SGD on the mixture stays nearer to AL-DSGD's mean trajectory than SGD on F does",
-                  "largest distance over that of SGD on F",
-                  [Case(name, said(own < other), own / other) for name, own, other in ways], RARE),
+                  "largest distance over that of SGD on F", each(mixture / plain, mixture < plain), RARE),
+        # A slope nearer to 1, in proportion, than to 0, a floor.
         Statement("The squared gradient falls in proportion to η, although leaders follow their own draw",
-                  "log-log slope", least_squares(frames["selection_squares"]), "Least squares with label noise"),
+                  "log-log slope", squares.above(0.5), "Least squares with label noise"),
     ]  # fmt: skip
 
 
 def rare_class(sets: Frame) -> list[Statement]:
     """What the mixture costs the rare class, over data sets drawn anew."""
-    table = sets.pivot_table(index=["graph", "data_set"], columns="method", sort=False)
-    recall, loss = (gaps(table[column], "graph", "AL-DSGD", "D-PSGD") for column in ("recall", "rare_loss"))
+    table = named(sets, "{graph}").pivot_table(["recall", "rare_loss"], ["name", "data_set"], "method", sort=False)
+    recall, loss = (gaps(table[column], "AL-DSGD", "D-PSGD") for column in ("recall", "rare_loss"))
     return [
-        Statement("AL-DSGD finds the rare class less often than D-PSGD", "difference in recall",
-                  [Case(graph, below(found), found) for graph, found in recall.items()], RARE),
-        Statement("and its loss on the rare class is larger", "difference in loss",
-                  [Case(graph, above(found), found) for graph, found in loss.items()], RARE),
+        Statement("AL-DSGD finds the rare class less often than D-PSGD", "difference in recall", recall.below(0), RARE),
+        Statement("and its loss on the rare class is larger", "difference in loss", loss.above(0), RARE),
     ]  # fmt: skip
-
-
-def least_squares(squares: Frame) -> list[Case]:
-    """A slope nearer to 1, in proportion, than to 0, a floor, for each judge of who leads."""
-    names = {"own": "own losses", "second": "a second draw"}
-    found = {who: slopes(g, "eta", "seed", "gradient2") for who, g in squares.groupby("judge")}
-    return [Case(names[who], above(slope, 0.5), slope) for who, slope in found.items()]
 
 
 def found_rare_class(root: Path) -> Table:

@@ -27,10 +27,11 @@ from aldsgd.theory.leaders import (
     released_schedule,
 )
 from aldsgd.theory.spectra import effective_neighbours, period_contraction, spectrum, union_components
-from experiments.report.statements import ANY, BELOW_ONE, Case, Frames, Statement, each, label, said
+from experiments.report.statements import ANY, BELOW_ONE, Case, Statement, at_most, each, label, named
 from experiments.running.command import Session, command
 from experiments.running.options import Parser
-from experiments.shared.theory_common import Series, parser, run
+from experiments.shared import theory_common
+from experiments.shared.theory_common import Frame, Frames
 
 LEVELS = ("100", "84.6", "69.2", "53.8", "38.5")
 PAPER = tuple(f"paper:{level}" for level in LEVELS)
@@ -42,13 +43,15 @@ MOST_EVENTS = 10  # matchings whose subsets are all listed
 MOST_NEIGHBOURS = 32  # workers whose effective neighbours, spectra of n^2 x n^2, are worth their time
 
 
-def add_graph(p: Parser) -> Parser:
+def add_graph(p: Parser) -> None:
     """The option for graphs of one's own."""
     p.add_argument("--graph", action="append", default=[], metavar="SPEC",
                    help="a graph of yours, such as file:edges.txt; repeatable")  # fmt: skip
     p.add_argument("--workers", type=int, metavar="N",
                    help="how many workers these graphs have, where their names do not say it, as of star")  # fmt: skip
-    return p
+
+
+OPTIONS, SEEDS = add_graph, ()
 
 
 def usable(spec: str, workers: int | None = None, most: int = MOST_WORKERS) -> Topology:
@@ -64,12 +67,16 @@ def usable(spec: str, workers: int | None = None, most: int = MOST_WORKERS) -> T
     return graph
 
 
+def cut_off(schedule: list[GossipStep]) -> str:
+    """The groups of workers between which no step of a schedule has a link; "" where all are joined."""
+    parts = union_components(schedule[0].n, [matching for step in schedule for matching in step.events[0][1]])
+    return " | ".join(" ".join(map(str, part)) for part in parts) if len(parts) > 1 else ""
+
+
 def rates(spec: str, *graphs: Topology) -> str:
     """What a step leaves of the disagreement, with which alpha, in a line; of several graphs in turn."""
     schedule, n = dpsgd_schedule(graphs), graphs[0].n
-    parts = union_components(n, [graph.edges for graph in graphs])
-    if len(parts) > 1:
-        cut = " | ".join(" ".join(map(str, part)) for part in parts)
+    if cut := cut_off(schedule):
         return f"{spec}: the workers never agree, since no link joins {cut}"
     core = period_contraction([step.gossip(step.events[0][1]) for step in schedule])["radius"]
     alphas = ", ".join(f"{step.alpha:.3g}" for step in schedule)
@@ -95,7 +102,6 @@ def period_row(method: str, spec: str, graphs, schedule: list[GossipStep], order
     matrices = [step.gossip(step.events[0][1]) for step in schedule]
     for w in matrices:
         check_gossip_matrix(w)
-    parts = union_components(n, [matching for step in schedule for matching in step.events[0][1]])
     found = period_contraction(matrices)
     static = len(schedule) == 1
     return {
@@ -106,7 +112,7 @@ def period_row(method: str, spec: str, graphs, schedule: list[GossipStep], order
         "norm": found["norm"], "rate": found["rate"], "rho": found["radius"],
         "neighbours": effective_neighbours(np.kron(matrices[0], matrices[0]), DECAY)
         if static and n <= MOST_NEIGHBOURS else np.nan,
-        "cut_off": " | ".join(" ".join(map(str, part)) for part in parts) if len(parts) > 1 else "",
+        "cut_off": cut_off(schedule),
     }  # fmt: skip
 
 
@@ -167,50 +173,40 @@ def tables(options) -> dict[str, list[dict]]:
 
 
 def statements(frames: Frames) -> list[Statement]:
-    rows, budgets = frames["spectrum_schedules"], frames["spectrum_budgets"]
-    rows = rows.assign(name=[label(row) for _, row in rows.iterrows()])
+    rows = named(frames["spectrum_schedules"], label)
+    one, turns = (rows[(rows["graphs"] > 1) == several] for several in (False, True))
+    static, errors = one[one["method"] == "dpsgd"], named(rows, "every schedule")["row_error"]
+    budgets = named(frames["spectrum_budgets"], lambda row: row["graph"].removeprefix("paper:"))
+    rho = budgets.pivot_table("rho", "name", "budget", sort=False).sort_index(axis=1)
+    agree = rho[(1e-12 < rho[1.0]) & (rho[1.0] < BELOW_ONE)]
+    kept = np.log(agree[0.5]) / np.log(agree[1.0])
 
-    def agreeing(method: str, chosen: Series) -> list[Case]:
-        part = rows[(rows["method"] == method) & chosen]
-        return each(part, part["rho"] < BELOW_ONE, part["rho"])
+    def agreeing(method: str, part: Frame) -> list[Case]:
+        return at_most(part[part["method"] == method]["rho"], BELOW_ONE)
 
-    one, static = rows["graphs"] == 1, rows[(rows["method"] == "dpsgd") & (rows["graphs"] == 1)]
-    alone = static.set_index("graph")["rho"]
-    full = budgets[budgets["budget"] == 1].set_index("graph")["rho"]
-    gaps = (full - alone.reindex(full.index)).abs()
-    rises, kept = [], []
-    for graph, own in budgets.groupby("graph", sort=False):
-        rho, name = own.set_index("budget")["rho"].sort_index(), str(graph).replace("paper:", "")
-        rise = float(np.diff(rho).max())
-        rises.append(Case(name, said(rise <= 1e-6), rise))
-        if 0.5 in rho and 1e-12 < rho.iloc[-1] < BELOW_ONE:
-            share = float(np.log(rho[0.5]) / np.log(rho.iloc[-1]))
-            kept.append(Case(name, said(share >= 0.5), share))
-    error = float(rows["row_error"].max())
     return [
         Statement("D-PSGD's W_t is symmetric and doubly stochastic, with all edges or one matching",
-                  "largest error of a column sum",
-                  [Case("every schedule", said(error < 1e-8), error)], ANY, True),
+                  "largest error of a column sum", at_most(errors, 1e-8), ANY, True),
         Statement("Entries of W_t are nonnegative (one graph, best equal weights)", "smallest entry",
-                  each(static, static["smallest_entry"] > -1e-9, static["smallest_entry"]), ANY),
+                  each(static["smallest_entry"], static["smallest_entry"] > -1e-9), ANY),
         Statement("D-PSGD on one graph: the workers agree", "ρ", agreeing("dpsgd", one), ANY),
-        Statement("D-PSGD on two or three graphs in turn: they agree", "ρ", agreeing("dpsgd", ~one), ANY),
+        Statement("D-PSGD on two or three graphs in turn: they agree", "ρ", agreeing("dpsgd", turns), ANY),
         Statement("Released two-matching schedule, one graph: they agree", "ρ", agreeing("dpsgd_released", one), ANY),
         Statement("Released two-matching schedule, two or three graphs in turn: they agree", "ρ",
-                  agreeing("dpsgd_released", ~one), ANY),
+                  agreeing("dpsgd_released", turns), ANY),
         Statement("MATCHA at budget 1 is D-PSGD with the best α", "difference in ρ",
-                  [Case(str(graph).replace("paper:", ""), said(gap < 1e-6), gap) for graph, gap in gaps.items()],
-                  ANY, True),
-        Statement("A larger budget never raises MATCHA's ρ", "largest rise between budgets", rises, ANY),
-        Statement("At half the budget MATCHA keeps half of D-PSGD's rate log(1/ρ)", "share kept", kept, ANY),
+                  at_most(abs(rho[1.0] - static["rho"]), 1e-6), ANY, True),
+        Statement("A larger budget never raises MATCHA's ρ", "largest rise between budgets",
+                  at_most(rho.diff(axis=1).max(axis=1), 1e-6), ANY),
+        Statement("At half the budget MATCHA keeps half of D-PSGD's rate log(1/ρ)", "share kept",
+                  each(kept, kept >= 0.5), ANY),
     ]  # fmt: skip
 
 
 def main(_session: Session) -> None:
-    p = add_graph(parser(__doc__))
-    options = p.parse_args()
+    options = theory_common.parser(globals()).parse_args()
     if not options.graph:
-        return run("theory_spectrum", p, tables)
+        return theory_common.main(globals())
     own = {spec: usable(spec, options.workers or OTHERS.get(spec)) for spec in options.graph}
     for spec, graph in own.items():
         print(rates(spec, graph), flush=True)

@@ -11,6 +11,7 @@ Expect:   the forms hold exactly where nothing is drawn, the bound in every even
           with the slowness of a worker.
 """
 
+from functools import partial
 from itertools import product
 
 import numpy as np
@@ -18,15 +19,15 @@ import numpy as np
 from aldsgd.asynchronous.clocks import Clock
 from aldsgd.compat.names import lost
 from aldsgd.graphs import paper_graph
-from aldsgd.support.statistics import mean_interval, paired_by_seed
+from aldsgd.support.statistics import mean_interval
 from aldsgd.theory.leaders import README
 from aldsgd.theory.quadratics import Quadratics
 from aldsgd.theory.staleness import geometric, harmonic, others_staleness, speed_up
 from baselines.async_aldsgd import AsynchronousALDSGD
 from baselines.async_server import AsynchronousServer
 from baselines.dpsgd import DPSGD
-from experiments.report.statements import UNTESTED, Case, Frames, Statement, below, by_chance, said
-from experiments.shared.theory_common import Frame, Series, script
+from experiments.report.statements import Case, Statement, at_most, by_chance, each, gaps, named, said
+from experiments.shared.theory_common import Frame, Frames, Series, script
 
 __getattr__ = lost(__name__)
 
@@ -98,25 +99,15 @@ def forms(options) -> list[dict]:
 def observed(level: str, rule, clock, seed: int, units: int) -> Frame:
     """Every event of one run: models that agree far from the minimum, on quadratics whose workers differ."""
     import pandas as pd
-    import torch
 
     from aldsgd.theory.virtual_time import Watched, engine
 
     graph, (age, limit), (times, slower, latency) = paper_graph(level), rule, clock
     problem = Quadratics.random(graph.n, 6, 1.0, 0.1, sigma2=0.5, zeta2=0.5, seed=seed)
-    noise = np.random.default_rng([seed, 1])
-
-    def gradients(workers):
-        def compute(which):
-            losses, found = problem.draw(workers.parameters.numpy()[None], noise)
-            workers.gradients[which] = torch.from_numpy(found[0][which])
-            return losses[0][which].tolist()
-
-        return compute
-
+    draw = partial(problem.draw, rng=np.random.default_rng([seed, 1]))
     method = AsynchronousALDSGD(DPSGD(graph), *README, age=age, age_limit=limit)
     virtual = Clock(times, stragglers=int(slower > 1), slowdown=slower)
-    events = engine(Watched, method, np.full((graph.n, 6), 10.0), virtual, seed, latency, gradients)
+    events = engine(Watched, method, np.full((graph.n, 6), 10.0), virtual, seed, latency, draw)
     events.run(units)
     return pd.DataFrame(events.seen)
 
@@ -165,45 +156,33 @@ GOSSIP = "Quadratics whose workers differ, D-PSGD core"
 
 def queues(rows: Frame) -> list[Statement]:
     """The closed forms: those that hold exactly, and those of something that is drawn."""
-    import pandas as pd
-
-    exact, drawn = rows[rows["seed"].isna()], rows[rows["seed"].notna()]
-    groups = drawn.groupby(["what", "n"], sort=False)
-    found = [(what, own["form"].iloc[0], mean_interval(own["measured"])) for (what, _), own in groups]
-    tests = pd.DataFrame([{"what": what, "exact": form, "low": seen.low, "high": seen.high}
-                          for what, form, seen in found])  # fmt: skip
+    rows = named(rows, "{what}")
+    drawn = rows[rows["seed"].notna()].groupby(["name", "n"], sort=False)
+    ends = {end: ("measured", lambda seen, end=end: getattr(mean_interval(seen), end)) for end in ("low", "high")}
     return [
         Statement("Constant times: staleness and gradients are those of the closed forms", "largest difference",
-                  [Case(str(what), said(own["difference"].abs().max() < EXACT), own["difference"].abs().max())
-                   for what, own in exact.groupby("what", sort=False)], QUEUE),
+                  at_most(rows[rows["seed"].isna()]["difference"].abs(), EXACT), QUEUE),
         Statement("Exponential times: staleness is geometric, and a step that waits takes H_n units",
-                  "share of intervals that miss it",
-                  [by_chance(str(what), own) for what, own in tests.groupby("what", sort=False)], QUEUE),
+                  "share of intervals that miss it", by_chance(drawn.agg(exact=("form", "first"), **ends)), QUEUE),
     ]  # fmt: skip
 
 
 def bounds(rows: Frame) -> list[Statement]:
     """The bound on an event, that of a rule of age, and what the rules are good for."""
-    regular = rows[rows["excess"].notna()]
+    regular = rows[rows["excess"].notna()].groupby("rule", sort=False)
     late = rows[(rows["times"] == "constant") & (rows["slower"] > 1)]
-    cases = []
-    for (slower, latency), here in late.groupby(["slower", "latency"], sort=False):
-        drag = {rule: dict(own.groupby("seed")["led"].mean()) for rule, own in here.groupby("rule", sort=False)}
-        for rule, own in drag.items():
-            if rule != "none":
-                less = paired_by_seed(own, drag["none"])
-                name = f"{rule}, {slower:g} times slower, latency {latency:g}"
-                cases.append(Case(name, below(less) if less else UNTESTED, less))
+    drag = late.groupby(["slower", "latency", "rule", "seed"], sort=False, as_index=False)["led"].mean()
+    drag = drag.merge(drag[drag["rule"] == "none"], on=["slower", "latency", "seed"], suffixes=("", "_none"))
+    drag = drag[drag["rule"] != "none"].sort_values(["slower", "latency"])
+    less = gaps(named(drag, "{rule}, {slower:g} times slower, latency {latency:g}"), "led", "led_none")
     return [
         Statement("An event moves the mean by no more than the bound for old copies", "largest share of the bound",
-                  [Case(f"{rule}, {times} times", said(own["ratio"].max() <= 1 + EXACT), own["ratio"].max())
-                   for (rule, times), own in rows.groupby(["rule", "times"], sort=False)], GOSSIP),
+                  at_most(named(rows, "{rule}, {times} times")["ratio"], 1 + EXACT), GOSSIP),
         Statement("However slow a worker is, leaders drag the mean back by no more than their rule of age allows",
                   "largest share of the bound",
-                  [Case(str(rule), said(own["excess"].max() <= EXACT), own["rule_ratio"].max())
-                   for rule, own in regular.groupby("rule", sort=False)], f"{GOSSIP}, constant times"),
+                  each(regular["rule_ratio"].max(), regular["excess"].max() <= EXACT), f"{GOSSIP}, constant times"),
         Statement("With one slow worker a rule of age lowers the leaders' drag",
-                  "change, over what gradients move the mean by", cases, f"{GOSSIP}, constant times"),
+                  "change, over what gradients move the mean by", less.below(0), f"{GOSSIP}, constant times"),
     ]  # fmt: skip
 
 

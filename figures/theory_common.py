@@ -6,7 +6,7 @@ from pathlib import Path
 from matplotlib.axes import Axes
 
 from aldsgd.theory import records
-from experiments.report.statements import Frames
+from experiments.shared.theory_common import Frames
 
 # For what is no method: levels, workers, graphs; none is a method's colour. Told apart by marker as well.
 COLORS = ("#440154", "#31688E", "#35B779", "#B8A800", "#B5396B", "#5D6D7E", "#80C000", "#6E2C00")
@@ -29,7 +29,3 @@ def ticks_at(axes: Axes, values: Iterable[float]) -> None:
     axes.set_xticks(sorted(set(values)))
     axes.xaxis.set_major_formatter("{x:g}")
     axes.xaxis.minorticks_off()
-
-
-def panel_letter(axes: Axes, letter: str, title: str) -> None:
-    axes.set_title(f"({letter}) {title}")

@@ -164,10 +164,10 @@ def laplacian(n: int, active: leaders.Active) -> np.ndarray:
 
 
 def sample_matrix(step: leaders.GossipStep, weights: Weights, rng: np.random.Generator) -> np.ndarray:
-    """aldsgd.theory.leaders.leader_matrix, with leaders of your choice"""
+    """aldsgd.theory.leaders.GossipStep.led, with leaders of your choice"""
     active = step.events[rng.choice(len(step.events), p=[chance for chance, _ in step.events])][1]
     [best] = leaders.best_leaders(leaders.closed_neighbourhoods(step.n, active), rng.random((1, step.n)))
-    return leaders.leader_matrix(step.n, active, step.alpha, best, weights)
+    return step.led(active, leaders.selection(best), weights)
 
 
 def ergodic_coefficient(matrix: np.ndarray) -> float:

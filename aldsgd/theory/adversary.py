@@ -10,12 +10,11 @@ import itertools
 import math
 import warnings
 from collections.abc import Sequence
-from functools import reduce
 
 import numpy as np
 
 from aldsgd.support.errors import ConfigError
-from aldsgd.theory.leaders import GossipStep, best_leaders, closed_neighbourhoods
+from aldsgd.theory.leaders import GossipStep, best_leaders, closed_neighbourhoods, selection
 from aldsgd.theory.spectra import check_sequence, disagreement_part
 
 MOST_ENUMERATED = 8
@@ -29,29 +28,19 @@ def loss_orders(n: int, sample: int, seed: int = 0) -> tuple[np.ndarray, bool]:
     return np.stack([rng.permutation(n) for _ in range(sample)]), False
 
 
-def reachable_leaders(n: int, active, orders: np.ndarray) -> np.ndarray:
-    """Distinct vectors of best workers (D, n) that the loss orders (R, n) make; the rest is idle."""
-    closed = closed_neighbourhoods(n, active)
-    parts = [best_leaders(closed, part) for part in np.array_split(orders, max(1, len(orders) // 4096))]
-    return np.unique(np.concatenate(parts), axis=0)
-
-
 def reachable_matrices(step: GossipStep, weights, orders: np.ndarray) -> np.ndarray:
     """Every C (D, n, n) of a step with certain edges that some loss order makes. ConfigError for random edges."""
     if len(step.events) != 1:
         raise ConfigError("the adversarial bounds need steps whose edges are certain: use D-PSGD's schedule")
     active = step.events[0][1]
-    return step.led(active, reachable_leaders(step.n, active, orders), weights)
+    closed = closed_neighbourhoods(step.n, active)
+    parts = [best_leaders(closed, part) for part in np.array_split(orders, max(1, len(orders) // 4096))]
+    return step.led(active, selection(np.unique(np.concatenate(parts), axis=0)), weights)
 
 
-def fixed_order_rate(period: np.ndarray) -> float:
-    """Largest per-step rate of an adversary that keeps one choice for ever; period: D periods as (D, T, n, n).
-
-    A lower bound on what an adversary can do: each choice is a periodic product of matrices he may use.
-    """
-    parts = disagreement_part(period)
-    products = reduce(lambda product, part: part @ product, parts.swapaxes(0, 1))
-    return float(np.abs(np.linalg.eigvals(products)).max() ** (2 / parts.shape[1]))
+def fixed_order_rate(matrices: np.ndarray) -> float:
+    """A lower bound on what an adversary can do: the largest rate of one of the matrices (D, n, n), kept for ever."""
+    return float(np.abs(np.linalg.eigvals(disagreement_part(matrices))).max() ** 2)
 
 
 def greedy_rate(steps: Sequence[np.ndarray], rounds: int = 24, starts: int = 8, seed: int = 0) -> float:

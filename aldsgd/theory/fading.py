@@ -35,13 +35,13 @@ distribution.
 import math
 from collections.abc import Sequence
 from dataclasses import dataclass
-from functools import lru_cache
 
 import numpy as np
 
 from aldsgd.graphs import Topology
-from aldsgd.graphs.weights import equal_weight_alpha, gossip_matrix
-from aldsgd.theory.leaders import Active, closed_neighbourhoods, combine, degree_leaders, one_step_norm, pulls
+from aldsgd.theory.leaders import combine, dpsgd_schedule, one_step_norm, pulls
+from aldsgd.theory.orders import CORE, Leading
+from aldsgd.theory.quadratics import leader_mixer
 
 
 def faded(coefficients: Sequence[float], s: float) -> tuple[float, float, float]:
@@ -94,23 +94,12 @@ RULES = {
 }
 
 
-@lru_cache(maxsize=16)
-def _parts(n: int, active: Active) -> tuple[np.ndarray, np.ndarray, np.ndarray]:
-    """(W, closed neighbourhoods, maximum-degree workers) of a graph with equal weights."""
-    laplacian = Topology(n, active).laplacian
-    gossip = gossip_matrix(Topology(n, active), equal_weight_alpha(laplacian, "nonzero"))
-    return gossip, closed_neighbourhoods(n, active), degree_leaders(n, active)
-
-
 def exchange(y: np.ndarray, score: np.ndarray, graph: Topology, weights: tuple[float, float, float]) -> np.ndarray:
     """C_s Y (R, n, d) for models y (R, n, d); score (R, n, n): [r, i, j] what i finds of j, the smallest leads.
 
     Ties go to the smallest number.
     """
-    a, b, c = weights
-    gossip, closed, largest = _parts(graph.n, graph.matchings)
-    best = np.where(closed, score, np.inf).argmin(axis=2)[:, :, None]
-    return a * (gossip @ y) + b * np.take_along_axis(y, best, axis=1) + c * y[:, largest]
+    return leader_mixer(dpsgd_schedule(graph), Leading(weights))(0, y, np.zeros(1), score, np.random.default_rng(0))
 
 
 def falling(
@@ -129,29 +118,22 @@ def falling(
     x = np.broadcast_to(start, (runs, graph.n, len(start))).copy()
     following, found = problem.sample(x.shape[:2], rng), []
     for s in shares:
-        lr, steps = s * eta, round(units / (s * eta))
-        weights = (1.0, 0.0, 0.0) if rule.judge is None else faded(coefficients, s if rule.fades else 1.0)
-        bound = drift_bound(graph, coefficients, s if rule.fades else 1.0)
-        mean, counted, largest = np.zeros((runs, len(start))), 0, 0.0
-        gradient, force, apart = (np.zeros(runs) for _ in range(3))
+        lr, steps, scale = s * eta, round(units / (s * eta)), s if rule.fades else 1.0
+        mixer = leader_mixer(dpsgd_schedule(graph), Leading(faded(coefficients, scale)) if rule.judge else CORE)
+        bound, seen, largest = drift_bound(graph, coefficients, scale), [], 0.0
         for t in range(steps):
             now, following = following, problem.sample(x.shape[:2], rng)
             losses, gradients = problem.on(x, now)
             y = x - lr * gradients
-            score = problem.judged(y, following) if rule.judge == "receiver" else losses[:, None]
-            x = exchange(y, score, graph, weights)
+            score = problem.judged(y, following) if rule.judge == "receiver" else losses
+            x = mixer(t, x, lr * gradients, score, rng)
             middle = x.mean(axis=1)
             moved = np.linalg.norm(middle - y.mean(axis=1), axis=1)
             distance = np.square(y - y.mean(axis=1, keepdims=True)).sum(axis=(1, 2)) / graph.n
             largest = max(largest, float((moved / (bound * np.sqrt(distance))).max()))
             if t >= steps // 2:
-                counted += 1
-                mean += middle
-                gradient += problem.gradient_norm2(middle)
-                force += np.square(moved / lr)
-                apart += np.square(x - middle[:, None]).sum(axis=(1, 2)) / graph.n / lr**2
-        found.append({
-            "mean": mean / counted, "gradient": gradient / counted, "force": np.sqrt(force / counted),
-            "consensus": apart / counted, "largest": largest,
-        })  # fmt: skip
+                apart = np.square(x - middle[:, None]).sum(axis=(1, 2)) / graph.n / lr**2
+                seen.append((middle, problem.gradient_norm2(middle), np.square(moved / lr), apart))
+        mean, norm2, force2, apart = (sum(values) / len(seen) for values in zip(*seen, strict=True))
+        found.append(dict(mean=mean, gradient=norm2, force=np.sqrt(force2), consensus=apart, largest=largest))
     return found

@@ -6,7 +6,7 @@ Nothing is modelled: every step is the library's own (``iteration.advance``) in 
 from collections.abc import Iterator
 from dataclasses import dataclass
 from itertools import count, islice
-from typing import NamedTuple
+from typing import Any, NamedTuple
 
 import numpy as np
 import torch
@@ -22,17 +22,26 @@ from aldsgd.workers.optimizer import LocalRule
 LOOK, STILL, FAR = 25, 1e-13, 1e6
 
 
+class BareStepper:
+    """Steps of a method in one process on the rows of ``x`` (n + centres, d), in place, with gradients given."""
+
+    def __init__(self, algorithm: Algorithm, x: torch.Tensor, settings: Settings):
+        self.algorithm, self.state = algorithm, started(checked(algorithm), x, (x.shape[1],))
+        self.network: Any = LocalNetwork(algorithm.n, centres=algorithm.centres)
+        self.local = LocalRule(x[: algorithm.n], self.network.workers, settings, steps=1)
+
+    def __call__(self, t: int, losses: torch.Tensor, gradients: torch.Tensor) -> None:
+        advance(self.algorithm, self.algorithm.step(t), self.network, self.state, gradients, self.local, losses)
+
+
 def states(algorithm: Algorithm, start: np.ndarray, eta: float, pull) -> Iterator[np.ndarray]:
     """The models (n, d) after each step from ``start``; ``pull``: models -> (losses (n,), gradients (n, d))."""
-    network = LocalNetwork(algorithm.n, centres=algorithm.centres)
     x = torch.tensor(np.concatenate([start, np.repeat(start.mean(axis=0)[None], algorithm.centres, axis=0)]))
-    state = started(checked(algorithm), x, (x.shape[1],))
-    local = LocalRule(x[: algorithm.n], network.workers, Settings(lr=eta, weight_decay=0.0), steps=1)
+    step = BareStepper(algorithm, x, Settings(lr=eta, weight_decay=0.0))
     for t in count():
-        losses, gradients = pull(state.x[: algorithm.n].numpy())
-        advance(algorithm, algorithm.step(t), network, state, torch.tensor(gradients), local, torch.tensor(losses))
-        local.next()
-        yield state.x[: algorithm.n].numpy().copy()
+        step(t, *map(torch.tensor, pull(step.state.x[: algorithm.n].numpy())))
+        step.local.next()
+        yield step.state.x[: algorithm.n].numpy().copy()
 
 
 def products(algorithm: Algorithm, steps: int, seed: int = 0) -> list[np.ndarray]:

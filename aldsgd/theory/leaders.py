@@ -52,9 +52,9 @@ class GossipStep:
         return np.eye(self.n) - self.alpha * self.laplacian(active)
 
     def led(self, active: Active, best: np.ndarray, weights: Sequence[float]) -> np.ndarray:
-        """C (..., n, n) = a W + b S_N + c S_tau for given best workers ``best`` (..., n); weights (a, b, c)."""
+        """C (..., n, n) = a W + b S_N + c S_tau for ``best`` = S_N (..., n, n), or its mean; weights (a, b, c)."""
         a, b, c = weights
-        return a * self.gossip(active) + b * selection(best) + c * selection(degree_leaders(self.n, active))
+        return a * self.gossip(active) + b * best + c * selection(degree_leaders(self.n, active))
 
 
 def in_turn(graphs: Topology | Sequence[Topology]) -> tuple[Topology, ...]:
@@ -168,11 +168,6 @@ def selection(leaders: np.ndarray) -> np.ndarray:
     return np.eye(np.shape(leaders)[-1])[leaders]
 
 
-def leader_matrix(n: int, active: Active, alpha: float, best: np.ndarray, weights) -> np.ndarray:
-    """``GossipStep.led`` with best equal weights, or any other alpha."""
-    return GossipStep(n, alpha, ((1.0, active),)).led(active, best, weights)
-
-
 def random_rank_moments(closed: np.ndarray) -> tuple[np.ndarray, np.ndarray]:
     """E[S_ik] (n, n) and E[S_ik S_jl] (n, n, n, n) of S = S_N under uniformly random loss ranks, exact.
 
@@ -228,14 +223,12 @@ def compress(moment: np.ndarray) -> np.ndarray:
 
 
 def operator(moment: np.ndarray) -> np.ndarray:
-    """Matrix (m^2, m^2) of M -> E[C^T M C] on row-major vec(M), from E[C_ik C_jl] as [i, k, j, l]."""
+    """Matrix (m^2, m^2) of M -> E[C^T M C] on row-major vec(M), from E[C_ik C_jl] as [i, k, j, l].
+
+    Its transpose is that of S -> E[C S C^T]: E[C (x) C] of ``spectra.effective_neighbours``.
+    """
     m = moment.shape[-1]
     return moment.transpose(1, 3, 0, 2).reshape(m * m, m * m)
-
-
-def covariance_operator(moment: np.ndarray) -> np.ndarray:
-    """Matrix (m^2, m^2) of S -> E[C S C^T], the adjoint: E[C (x) C] of ``spectra.effective_neighbours``."""
-    return operator(moment).T
 
 
 def mean_square_radius(operators: Sequence[np.ndarray]) -> float:
@@ -329,10 +322,8 @@ def column_moments(moment: np.ndarray, mean: np.ndarray) -> dict:
 
 def mean_matrix(step: GossipStep, weights) -> np.ndarray:
     """E[C] (n, n) under random loss ranks."""
-    a, b, c = weights
     total = np.zeros((step.n, step.n))
     for chance, active in step.events:
         closed = closed_neighbourhoods(step.n, active)
-        best = closed / closed.sum(axis=1, keepdims=True)
-        total += chance * (a * step.gossip(active) + b * best + c * selection(degree_leaders(step.n, active)))
+        total += chance * step.led(active, closed / closed.sum(axis=1, keepdims=True), weights)
     return total

@@ -25,10 +25,11 @@ hear the attacker over some path. It needs as many steps to reach a worker as th
 from collections.abc import Sequence
 
 import numpy as np
+from scipy.sparse.csgraph import shortest_path
 
 from aldsgd.graphs import Topology
-from aldsgd.graphs.weights import equal_weight_alpha, gossip_matrix
-from aldsgd.theory.leaders import closed_neighbourhoods, degree_leaders, selection
+from aldsgd.graphs.weights import equal_weight_alpha
+from aldsgd.theory.leaders import closed_neighbourhoods, degree_leaders, dpsgd_schedule
 
 #: How the attacker is heard.
 WAYS = ("D-PSGD", "AL-DSGD, truth", "AL-DSGD, lie")
@@ -39,17 +40,14 @@ def mean_matrix(graph: Topology, attacker: int, way: str, weights: Sequence[floa
 
     way: one of ``WAYS``. weights: (A, B, C) of W, S_N and S_tau.
     """
-    n, active = graph.n, graph.matchings
-    gossip = gossip_matrix(graph, equal_weight_alpha(graph.laplacian, "nonzero"))
+    (step,) = dpsgd_schedule(graph)
     if way == "D-PSGD":
-        return gossip
-    closed = closed_neighbourhoods(n, active).astype(float)
+        return step.gossip(graph.matchings)
+    closed = closed_neighbourhoods(graph.n, graph.matchings)
     best = closed / closed.sum(axis=1, keepdims=True)
     if way == "AL-DSGD, lie":
-        hears = closed[:, attacker] > 0
-        best[hears] = np.eye(n)[attacker]
-    a, b, c = weights
-    return a * gossip + b * best + c * selection(degree_leaders(n, active))
+        best[closed[:, attacker]] = np.eye(graph.n)[attacker]
+    return step.led(graph.matchings, best, weights)
 
 
 def share(matrix: np.ndarray, attacker: int) -> float:
@@ -80,9 +78,5 @@ def stubborn(matrix: np.ndarray, attacker: int, most: int = 10_000) -> tuple[flo
 
 def hops(graph: Topology, attacker: int) -> np.ndarray:
     """(n,): over how many links each worker hears the attacker, -1 for never."""
-    near, found = closed_neighbourhoods(graph.n, graph.matchings), np.full(graph.n, -1)
-    reached = np.arange(graph.n) == attacker
-    for distance in range(graph.n):
-        found[reached & (found < 0)] = distance
-        reached = near[:, reached].any(axis=1)
-    return found
+    found = shortest_path(closed_neighbourhoods(graph.n, graph.matchings), unweighted=True, indices=attacker)
+    return np.where(np.isinf(found), -1, found).astype(int)

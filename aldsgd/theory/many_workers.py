@@ -2,8 +2,6 @@
 
 import math
 import time
-from collections.abc import Callable
-from types import SimpleNamespace
 from typing import Any
 
 import numpy as np
@@ -11,10 +9,8 @@ import torch
 from torch import Tensor
 
 from aldsgd.method.algorithm import Algorithm
-from aldsgd.method.iteration import advance
-from aldsgd.network.one_process import LocalNetwork
+from aldsgd.theory.gossip import BareStepper
 from aldsgd.training.settings import Settings
-from aldsgd.workers.optimizer import LocalRule
 
 DIMENSIONS, ETA = 32, 0.1
 
@@ -116,26 +112,14 @@ def disagreement(x: Tensor) -> float:
     return float((x - x.mean(dim=0)).square().sum() / len(x))
 
 
-def step_on(x: Tensor, algorithm: Algorithm, lr: float) -> Callable[[int, Tensor, Tensor], None]:
-    """A function (k, gradients, losses) that takes step k of the method on the rows of ``x`` (n, d), in place."""
-    network, state = LocalNetwork(algorithm.n), SimpleNamespace(x=x)
-    local = LocalRule(x, range(algorithm.n), Settings(lr=lr), steps=1)
-
-    def step(k: int, gradients: Tensor, losses: Tensor) -> None:
-        advance(algorithm, algorithm.step(k), network, state, gradients, local, losses)
-
-    return step
-
-
 def one_run(algorithm: Algorithm, problem: Any, k_max: int) -> dict:
     """Iterations to the target (NaN if censored), consensus distance over the last fifth, final share of the excess."""
     x = problem.start.clone()
-    step = step_on(x, algorithm, problem.eta)
+    step = BareStepper(algorithm, x, Settings(lr=problem.eta))
     first = problem.excess(x)
     reached, distances = math.nan, []
     for k in range(k_max):
-        losses, gradients = problem.draw(x)
-        step(k, gradients, losses)
+        step(k, *problem.draw(x))
         if math.isnan(reached) and problem.excess(x) <= problem.target * first:
             reached = k + 1
         if k >= k_max - k_max // 5:
@@ -152,9 +136,9 @@ def cost(algorithm: Algorithm, repeats: int) -> float:
     The least of the repeats, because whatever else the machine does only ever adds to it.
     """
     x, gradients = torch.randn(algorithm.n, DIMENSIONS), torch.zeros(algorithm.n, DIMENSIONS)
-    losses, seconds, step = torch.rand(algorithm.n), [], step_on(x, algorithm, 0.0)
+    losses, seconds, step = torch.rand(algorithm.n), [], BareStepper(algorithm, x, Settings(lr=0.0))
     for k in range(repeats + 3):
         started = time.perf_counter()
-        step(k, gradients, losses)
+        step(k, losses, gradients)
         seconds.append(time.perf_counter() - started)
     return min(seconds[3:])

@@ -118,7 +118,6 @@ def step_moments(step: GossipStep, leading: Leading) -> Moments:
     for chance, active in step.events:
         shares, best = leader_choices(n, active)
         b, c = leading.matrices(step.gossip(active), selection(best), selection(degree_leaders(n, active)))
-        b, c = np.broadcast_to(b, (len(best), n, n)), np.broadcast_to(c, (len(best), n, n))
         m = c @ b
         weighted = (chance * shares)[:, None, None]
         for place, (one, two) in enumerate(((m, m), (m, c), (c, c))):
@@ -134,13 +133,8 @@ def period_moments(schedule: Sequence[GossipStep], leading: Leading) -> list[Mom
     return over_period(schedule, leading, step_moments)
 
 
-def period_means(schedule: Sequence[GossipStep], leading: Leading) -> list[np.ndarray]:
-    """E[M] of every step of that period; where no force comes first, of any number of workers."""
-    return over_period(schedule, leading, step_mean)
-
-
 def step_mean(step: GossipStep, leading: Leading) -> np.ndarray:
-    """E[M] (n, n) of a step with these leaders."""
+    """E[M] (n, n) of a step with these leaders; where no force comes first, of any number of workers."""
     return step_moments(step, leading).mean if any(leading.force) else mean_matrix(step, leading.weights)
 
 
@@ -158,30 +152,21 @@ def led_rate(schedule: Sequence[GossipStep], leading: Leading) -> float:
     )
 
 
-def perron_weights(moments: Sequence[Moments]) -> list[np.ndarray]:
-    """``final_weights`` from moments."""
-    return final_weights([moment.mean for moment in moments])
-
-
-def final_weights(means: Sequence[np.ndarray]) -> list[np.ndarray]:
-    """pi_t (n,) for each step of a period, from its E[M_t] (n, n): what is added to worker i after step t adds pi_t,i
-    to the final agreement.
+def perron_weights(schedule: Sequence[GossipStep], leading: Leading) -> list[np.ndarray]:
+    """pi_t (n,) for each step of the joint period: what is added to worker i after step t adds pi_t,i to the final
+    agreement.
 
     Products of M tend to 1 pi^T, and in expectation, the draws being independent, pi_(t-1)^T = pi_t^T E[M_t]: the left
     eigenvector of the period's product of E[M] to the eigenvalue one. Entries sum to one. Raises ConfigError where the
     workers do not agree on one model.
     """
+    means = over_period(schedule, leading, step_mean)
     found = [settled(reduce(np.matmul, [mean.T for mean in means]))]
     if np.isnan(found[0]).any():
         raise ConfigError("the workers never agree on one model: use a connected graph, or several in turn")
     for mean in reversed(means[1:]):
         found.append(found[-1] @ mean)
     return found[::-1]
-
-
-def noise_influence(moments: Sequence[Moments]) -> float:
-    """``leaders.influence`` for either order: noise enters with the gradients, so it meets E[C_t^T pi pi^T C_t]."""
-    return influence([operator(own.state) for own in moments], [operator(own.noise) for own in moments])
 
 
 def described(moments: Sequence[Moments]) -> dict[str, float]:
@@ -195,5 +180,6 @@ def described(moments: Sequence[Moments]) -> dict[str, float]:
         "period_norm": period_norm(operators),
         "drift": max(column_moments(own.state, own.mean)["drift"] for own in moments),
         "entry_rms": max(column_moments(own.noise, own.entry)["column_rms"] for own in moments),
-        "averaged": 1 / noise_influence(moments),
+        # Noise enters with the gradients, so it meets E[C_t^T pi pi^T C_t].
+        "averaged": 1 / influence([operator(own.state) for own in moments], [operator(own.noise) for own in moments]),
     }

@@ -1,20 +1,19 @@
 """Problems on which the theory's constants are known: quadratics with a common Hessian, non-convex logistic regression.
 
 Simulation is stacked over runs: X (R, n, d). A mixer maps (t, X, eta G, scores, rng) to the next X; the worker of
-smallest score (R, n) leads, anyone where it is None. In the method a score is the loss of the same draw as the
-gradient, as a mini-batch gives both; other judges are there to compare.
+smallest score (R, n) leads, anyone where it is None; scores (R, n, n) say what each worker finds of each. In the method
+a score is the loss of the same draw as the gradient, as a mini-batch gives both; other judges are there to compare.
 """
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable
 from dataclasses import dataclass
 from functools import cached_property
 
 import numpy as np
 
 from aldsgd.support.errors import ConfigError
-from aldsgd.theory.leaders import GossipStep, check_workers, closed_neighbourhoods, covariance_operator, degree_leaders
-from aldsgd.theory.orders import Leading, Moments
-from aldsgd.theory.spectra import in_order
+from aldsgd.theory.leaders import GossipStep, check_workers, closed_neighbourhoods, degree_leaders, operator
+from aldsgd.theory.orders import CORE, Leading, Moments
 
 Mixer = Callable[[int, np.ndarray, np.ndarray, np.ndarray, np.random.Generator], np.ndarray]
 #: What a leader is judged by: the loss of its own mini-batch, as in the method; of a second, independent one; the
@@ -127,7 +126,7 @@ def exact_trajectory(
     square = np.repeat(np.square(start)[:, None], n * n, axis=1).reshape(d, n, n)
     entering = np.einsum("dn,dm->dnm", pull, pull) + eta**2 * problem.sigma2 / d * np.eye(n)
     centre = problem.centres.mean(axis=0)
-    maps = [[covariance_operator(moment) for moment in own[:3]] for own in moments]
+    maps = [[operator(moment).T for moment in own[:3]] for own in moments]
     gradients, consensus = [], []
     for t in range(steps + 1):
         of_mean = square.mean(axis=(1, 2)) - 2 * centre * mean.mean(axis=1) + centre**2
@@ -223,26 +222,17 @@ def _sigmoid(value: np.ndarray) -> np.ndarray:
     return 0.5 * (1 + np.tanh(0.5 * value))
 
 
-def gossip_mixer(matrices: np.ndarray | Sequence[np.ndarray]) -> Mixer:
-    """One matrix (n, n), or a periodic sequence of them; whatever their rows and columns sum to."""
-    matrices = in_order(matrices)
-    return lambda t, x, move, score, rng: matrices[t % len(matrices)] @ (x - move)
-
-
 def leader_mixer(schedule: list[GossipStep], leading: Leading) -> Mixer:
     """AL-DSGD on a schedule, in either order (``orders``). Active edges are drawn anew for each run."""
     (a, b, c), (f, h) = leading.weights, leading.force
-    tables = []
-    for step in schedule:
-        actives = [active for _, active in step.events]
-        tables.append(
-            (
-                np.cumsum([chance for chance, _ in step.events]),
-                np.stack([step.gossip(active) for active in actives]),
-                np.stack([closed_neighbourhoods(step.n, active) for active in actives]),
-                np.stack([degree_leaders(step.n, active) for active in actives]),
-            )
-        )
+
+    def table(step: GossipStep) -> list[np.ndarray]:
+        """Cumulated chances, W, candidates and maximum-degree workers, each stacked over the events of a step."""
+        events = [(step.gossip(active), closed_neighbourhoods(step.n, active), degree_leaders(step.n, active))
+                  for _, active in step.events]  # fmt: skip
+        return [np.cumsum([chance for chance, _ in step.events]), *map(np.stack, zip(*events, strict=True))]
+
+    tables = [table(step) for step in schedule]
 
     def mix(t, x, move, score, rng):
         check_workers(x.shape[1], schedule[:1])
@@ -250,23 +240,18 @@ def leader_mixer(schedule: list[GossipStep], leading: Leading) -> Mixer:
         event = np.zeros(len(x), dtype=int)
         if len(chances) > 1:
             event = np.searchsorted(chances[:-1], rng.random(len(x)), side="right")
-        if t % leading.period:
+        if t % leading.period or leading == CORE:
             return gossips[event] @ (x - move)
         largest = largest[event][:, :, None]
         best = largest  # where nobody follows the best, any will do
         if b or f:
             score = rng.random(x.shape[:2]) if score is None else score
-            best = np.where(closed[event], score[:, None, :], np.inf).argmin(axis=2)[:, :, None]
+            best = np.where(closed[event], score.reshape(len(x), -1, x.shape[1]), np.inf).argmin(axis=2)[:, :, None]
         if f or h:
             best_x, largest_x = np.take_along_axis(x, best, axis=1), np.take_along_axis(x, largest, axis=1)
             x = x - f * (x - best_x) - h * (x - largest_x)
         y = x - move
-        mixed = a * (gossips[event] @ y)
-        if b:
-            mixed += b * np.take_along_axis(y, best, axis=1)
-        if c:
-            mixed += c * np.take_along_axis(y, largest, axis=1)
-        return mixed
+        return a * (gossips[event] @ y) + b * np.take_along_axis(y, best, 1) + c * np.take_along_axis(y, largest, 1)
 
     return mix
 

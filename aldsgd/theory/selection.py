@@ -34,22 +34,22 @@ from scipy.optimize import minimize
 from scipy.special import expit, ndtr
 
 from aldsgd.theory.leaders import GossipStep, closed_neighbourhoods
-from aldsgd.theory.orders import Leading, final_weights, period_means
-from aldsgd.theory.quadratics import Mixer
+from aldsgd.theory.orders import Leading, perron_weights
+from aldsgd.theory.quadratics import Mixer, leader_mixer
 
 
 def selection_weights(schedule: Sequence[GossipStep], leading: Leading) -> dict[int, float]:
     """w_m of F_m in the mixture, by the number m of candidates (a worker alone: m = 1, F_1 = F)."""
-    means = period_means(schedule, leading)
+    period = perron_weights(schedule, leading)
     found: dict[int, float] = {}
-    for t, pi in enumerate(final_weights(means)):
+    for t, pi in enumerate(period):
         if t % leading.period:
             continue
         step = schedule[t % len(schedule)]
         for chance, active in step.events:
             sizes = closed_neighbourhoods(step.n, active).sum(axis=1)
             for size, weight in zip(sizes.tolist(), pi, strict=True):
-                found[size] = found.get(size, 0.0) + leading.weights[1] * chance * float(weight) / len(means)
+                found[size] = found.get(size, 0.0) + leading.weights[1] * chance * float(weight) / len(period)
     return dict(sorted(found.items()))
 
 
@@ -197,11 +197,10 @@ class RareClass:
         return found.x
 
 
-def agreeing(mixer: Mixer, weights: Sequence[np.ndarray]) -> Mixer:
-    """The same steps by workers that agree at once on pi_t^T of what they would hold: SGD on the mixture.
-
-    weights: pi_t (n,) of a period (``orders.perron_weights``). From a common start X keeps equal rows.
-    """
+def agreeing(schedule: list[GossipStep], leading: Leading) -> Mixer:
+    """The steps of ``leader_mixer`` by workers that agree at once on pi_t^T of what they would hold: SGD on the
+    mixture. From a common start X keeps equal rows."""
+    mixer, weights = leader_mixer(schedule, leading), perron_weights(schedule, leading)
 
     def mix(t, x, move, score, rng):
         agreed = np.einsum("i,rid->rd", weights[t % len(weights)], mixer(t, x, move, score, rng))

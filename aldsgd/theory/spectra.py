@@ -10,6 +10,7 @@ from functools import reduce
 from typing import Any
 
 import numpy as np
+from scipy.linalg import helmert
 
 from aldsgd.graphs import Topology
 from aldsgd.graphs.weights import square
@@ -40,15 +41,10 @@ def check_rows(matrix: np.ndarray) -> np.ndarray:
     return matrix
 
 
-def in_order(matrices: Any) -> list[np.ndarray]:
-    """One matrix, or several in the order of time, as a list."""
-    alone = getattr(matrices, "ndim", 0) == 2 or (isinstance(matrices, list) and matrices and np.ndim(matrices[0]) == 1)
-    return [matrices] if alone else [*matrices]
-
-
-def check_sequence(matrices: np.ndarray | Sequence[np.ndarray]) -> list[np.ndarray]:
+def check_sequence(matrices: Any) -> list[np.ndarray]:
     """The matrices of a period, or only one, checked each; ConfigError too where there is none or sizes differ."""
-    matrices = [check_rows(matrix) for matrix in in_order(matrices)]
+    alone = getattr(matrices, "ndim", 0) == 2 or (isinstance(matrices, list) and matrices and np.ndim(matrices[0]) == 1)
+    matrices = [check_rows(matrix) for matrix in ([matrices] if alone else matrices)]
     sizes = [len(matrix) for matrix in matrices]
     if not sizes or len(set(sizes)) > 1:
         raise ConfigError(f"the matrices of a period must have one size, not {sizes or 'none at all'}")
@@ -57,12 +53,7 @@ def check_sequence(matrices: np.ndarray | Sequence[np.ndarray]) -> list[np.ndarr
 
 def disagreement_basis(n: int) -> np.ndarray:
     """Orthonormal basis U (n, n-1) of the vectors that sum to zero (Helmert's, so no sign is left to a solver)."""
-    basis = np.zeros((n, n - 1))
-    for k in range(1, n):
-        basis[:k, k - 1] = 1
-        basis[k, k - 1] = -k
-        basis[:, k - 1] /= math.sqrt(k * (k + 1))
-    return basis
+    return np.ascontiguousarray(helmert(n).T)
 
 
 def disagreement_part(matrix: np.ndarray) -> np.ndarray:
@@ -103,11 +94,6 @@ def fastest_rho(eigenvalues: np.ndarray) -> float:
     return float(((high - low) / (high + low)) ** 2) if high > 0 else 1.0
 
 
-def period_product(matrices: np.ndarray | Sequence[np.ndarray]) -> np.ndarray:
-    """C_T ... C_2 C_1 (n, n) for the matrices in the order of time."""
-    return reduce(lambda product, matrix: matrix @ product, check_sequence(matrices))
-
-
 def period_contraction(matrices: np.ndarray | Sequence[np.ndarray]) -> dict:
     """How one matrix again and again, or a periodic sequence, shrinks disagreement; rows sum to one. Keys:
 
@@ -116,8 +102,8 @@ def period_contraction(matrices: np.ndarray | Sequence[np.ndarray]) -> dict:
     below one exactly where the workers agree. mean_shift: sqrt(n) ||(1/n) 1^T product - (1/n) 1^T||, zero exactly
     when the period keeps the mean.
     """
-    matrices = in_order(matrices)
-    product = period_product(matrices)
+    matrices = check_sequence(matrices)
+    product = reduce(lambda product, matrix: matrix @ product, matrices)
     n, steps = len(product), len(matrices)
     part = disagreement_part(product)
     norm = float(np.linalg.norm(part, 2) ** 2) if n > 1 else 0.0

@@ -21,14 +21,22 @@ from aldsgd.workers.optimizer import LocalRule
 
 def engine(
     kind: type[Events], method: Asynchronous, x: Any, clock: Clock, seed: int, latency: float = 0.0,
-    gradients: Callable | None = None, lr: float = 0.1,
+    draw: Callable = lambda x: (np.zeros(x.shape[:2]), np.zeros_like(x)),
 ) -> Any:  # fmt: skip
-    """An engine of workers and centres that start at x (n + c, P): plain steps at a rate, a unit a second."""
+    """An engine of workers and centres that start at x (n + c, P): plain steps at rate 0.1, a unit a second.
+
+    draw: models (1, n, P) -> (losses, gradients), as of the problems of ``quadratics``.
+    """
     n, state = method.n, started(method, torch.as_tensor(x, dtype=torch.float64).clone(), (len(x[0]),))
     movers = range(n, len(x)) if method.centre_moves else range(n)
-    rules = [LocalRule(state.x[i : i + 1], [0], Settings(lr=lr), 1) if i in movers else None for i in range(len(x))]
+    rules = [LocalRule(state.x[i : i + 1], [0], Settings(lr=0.1), 1) if i in movers else None for i in range(len(x))]
     workers: Any = SimpleNamespace(parameters=state.x[:n].clone(), gradients=torch.zeros_like(state.x[:n]))
-    compute = gradients(workers) if gradients else lambda which: [0.0] * len(which)
+
+    def compute(which: list[int]) -> list[float]:
+        (losses,), (gradients,) = draw(workers.parameters.numpy()[None])
+        workers.gradients[which] = torch.from_numpy(gradients[which])
+        return losses[which].tolist()
+
     times, link = ComputeTimes(clock, n, seed, 1, 1.0), Link(latency, 1e300)
     events = kind(method, state, rules, times, link, compute, workers)
     events.start()

@@ -4,8 +4,9 @@ from __future__ import annotations
 
 import math
 from collections import defaultdict
-from collections.abc import Iterable, Sequence
-from typing import TYPE_CHECKING, Any, NamedTuple
+from collections.abc import Callable, Iterable, Mapping
+from functools import partialmethod
+from typing import Any, NamedTuple
 
 import numpy as np
 
@@ -13,10 +14,7 @@ from aldsgd.graphs import paper_graph
 from aldsgd.support.statistics import Interval, mean_interval, paired_interval, position
 from aldsgd.theory.bounds import largest_step
 from aldsgd.theory.spectra import fastest_rho, spectrum
-
-if TYPE_CHECKING:
-    import pandas as pd
-
+from experiments.shared.theory_common import Frame, Series
 
 BELOW_ONE = 1 - 1e-9
 CONFIRMED, REFUTED, OPEN = "confirmed", "refuted", "no difference found"
@@ -26,8 +24,6 @@ MOST_WORDS = 20
 #: Gossip methods under leaders, as tables and figures call them.
 CORES = {"dpsgd": "D-PSGD", "matcha": "MATCHA", "dpsgd_released": "D-PSGD (released schedule)"}
 DIGITS = "MLP on the digits"
-#: The tables of one script by name.
-Frames = dict[str, "pd.DataFrame"]
 
 
 class Case(NamedTuple):
@@ -135,31 +131,60 @@ def few_enough(misses: int, tests: int) -> bool:
     return misses <= allowed
 
 
-def each(rows: pd.DataFrame, holds: pd.Series, values: pd.Series) -> list[Case]:
-    """A case for each row, by its ``name``: whether it holds, and its value."""
-    return [Case(*case) for case in zip(rows["name"], map(said, holds), values, strict=True)]
+def named(rows: Frame, name: str | Callable[[dict], str]) -> Frame:
+    """The rows with the name of their case for an index, "name", as all that follows takes them and their columns.
+
+    name: a pattern whose fields are columns, or a function of a row; ``name`` in either is what the row was called.
+    """
+    call = name if callable(name) else name.format_map
+    return rows.set_axis([call(row) for row in rows.assign(name=rows.index).to_dict("records")]).rename_axis("name")
 
 
-def intervals(rows: pd.DataFrame, by: str | list[str], column: str) -> dict[Any, Interval]:
-    """The mean of a column over the rows that have the same ``by``."""
-    return {key: mean_interval(own[column].to_numpy()) for key, own in rows.groupby(by, sort=False)}
+def each(values: Series, holds: Series, tested: Series | bool = True) -> list[Case]:
+    """A case for each value, and whether it holds; no verdict where it is not ``tested``."""
+    words = np.where(tested, np.where(holds, CONFIRMED, REFUTED), UNTESTED).tolist()
+    return [Case(*case) for case in zip(values.index, words, values, strict=True)]
 
 
-def gaps(rows: pd.DataFrame, by: str | list[str], column: str | int, other: str | int) -> dict[Any, Interval]:
+def at_most(values: Series, limit: float) -> list[Case]:
+    """A case for each name: whether the largest of its values keeps a limit."""
+    largest = values.groupby("name", sort=False).max()
+    return each(largest, largest <= limit)
+
+
+class Means(dict[Any, Interval]):
+    """Intervals by the name of their case. Its methods judge each against one limit, or against its own by name."""
+
+    def judged(self, word: Callable[[Interval, float], str], limit: float | Mapping | Series) -> list[Case]:
+        return [Case(name, word(one, limit if isinstance(limit, float | int) else limit[name]), one)
+                for name, one in self.items()]  # fmt: skip
+
+    below, above, at = partialmethod(judged, below), partialmethod(judged, above), partialmethod(judged, at)
+
+    def under(self, limits: Series) -> list[Case]:
+        """As ``below``, with the mean over its limit for a value."""
+        return [case._replace(value=middle(case.value) / limits[case.name]) for case in self.below(limits)]
+
+
+def intervals(values: Series) -> Means:
+    """The mean of the values of each name."""
+    return Means({name: mean_interval(own) for name, own in values.groupby("name", sort=False)})
+
+
+def gaps(rows: Frame, column: str | int, other: str | int) -> Means:
     """The same of a column less another, paired row by row."""
-    return {key: paired_interval(list(g[column]), list(g[other])) for key, g in rows.groupby(by, sort=False)}
+    return Means({name: paired_interval(own[column], own[other]) for name, own in rows.groupby("name", sort=False)})
 
 
-def by_chance(name: str, rows: pd.DataFrame) -> Case:
-    """The case of many 95 % intervals, from ``low`` to ``high``, of which some miss what they should hold, ``exact``;
-    its value is their share."""
-    if rows["low"].isna().any():  # as of one seed
-        return Case(name, UNTESTED)
-    outside = (rows["exact"] < rows["low"]) | (rows["exact"] > rows["high"])
-    return Case(name, said(few_enough(int(outside.sum()), len(outside))), float(outside.mean()))
+def by_chance(rows: Frame) -> list[Case]:
+    """A case for each name, of many 95 % intervals, from ``low`` to ``high``, of which some miss what they should
+    hold, ``exact``; its value is their share. One seed gives no interval."""
+    tested = rows["low"].notna().groupby("name", sort=False).all()
+    outside = ((rows["exact"] < rows["low"]) | (rows["exact"] > rows["high"])).groupby("name", sort=False)
+    return each(outside.mean().where(tested), outside.sum().combine(outside.size(), few_enough), tested)
 
 
-def label(row: pd.Series | dict) -> str:
+def label(row: Series | dict) -> str:
     """The graph or level of a row, how many in turn, and their order, and the core where there is one."""
     graphs = int(row["graphs"])
     name = row["graph"] if "graph" in row else f"{row['level']} %" if str(row["level"])[0].isdigit() else row["level"]
@@ -183,36 +208,31 @@ def allowed_step() -> float:
     return largest_step(1.0, fastest_rho(spectrum(paper_graph("53.8"))))
 
 
-def step_limits(settled: pd.DataFrame, kinds: Sequence[str] = ("n", "second_draw")) -> pd.DataFrame:
+def step_limits(settled: Frame, by: str | list[str] = "name") -> Means:
     """Squared gradient (over the floor, where one is predicted), continued linearly from the two smallest steps to
-    zero, with its interval, for each of ``kinds``; NaN with one step.
+    zero, of the rows that have the same ``by``; NaN with one step.
 
     The steps have streams of their own, so their half widths add in squares.
     """
-    import pandas as pd
-
-    rows = []
-    for key, own in settled.groupby(list(kinds), sort=False):
-        own = own.sort_values("eta")[:2]
-        floor = own["floor"] if "floor" in own else 1.0
-        mean, half = own["mean"] / floor, (own["high"] - own["mean"]) / floor
-        ratio = width = math.nan
+    found = Means()
+    for key, own in settled.groupby(by, sort=False):
+        own, found[key] = own.sort_values("eta")[:2], Interval(math.nan, math.nan, 0)
         if len(own) > 1:
-            small, large = own["eta"]
+            (small, large), floor = own["eta"], own.get("floor", 1.0)
             weights = np.array([large, -small]) / (large - small)
-            ratio, width = float(weights @ mean), float(np.linalg.norm(weights * half))
-        rows.append({**dict(zip(kinds, key, strict=True)), "ratio": ratio, "low": ratio - width, "high": ratio + width})
-    return pd.DataFrame(rows)
+            mean, half = own["mean"] / floor, (own["high"] - own["mean"]) / floor
+            found[key] = Interval(float(weights @ mean), float(np.linalg.norm(weights * half)), 0)
+    return found
 
 
-def between(mean: float, high: float) -> Interval:
-    """An interval as tables hold it."""
-    return Interval(mean, high - mean, 0)
-
-
-def slopes(rows: pd.DataFrame, along: str, of: str, value: str) -> Interval:
+def slope(rows: Frame, along: str, of: str, value: str) -> Interval:
     """Log-log slope of ``value`` against ``along``, interval over ``of``; NaN with one value of ``along``."""
     table = rows.pivot(index=along, columns=of, values=value)
     if len(table) < 2:
         return Interval(math.nan, math.nan, table.shape[1])
     return mean_interval(np.polyfit(np.log(table.index.to_numpy(float)), np.log(table.to_numpy()), 1)[0])
+
+
+def slopes(rows: Frame, along: str, of: str, value: str) -> Means:
+    """The ``slope`` of each name."""
+    return Means({name: slope(own, along, of, value) for name, own in rows.groupby("name", sort=False)})

@@ -15,15 +15,14 @@ from experiments.report.statements import (
     CONFIRMED,
     LED,
     SECOND,
-    Frames,
     allowed_step,
     at,
-    between,
     interval,
     number,
     spread,
     step_limits,
 )
+from experiments.shared.theory_common import Frames
 from experiments.theory_floor import statements as floor_statements
 
 #: Table that this page needs -> the script that makes it.
@@ -120,10 +119,7 @@ def render(frames: Mapping[str, Frames], more: Iterable[tuple[str, str]]) -> str
         script = next((SOURCES[name] for name in needed if name not in tables), None)
         return lacking(script) if script else make()
 
-    limits = {}
-    if "floor" in tables:
-        limits = {(r["problem"], r["method"]): between(r["ratio"], r["high"])
-                  for _, r in step_limits(tables["floor"], ("problem", "method")).iterrows()}  # fmt: skip
+    limits = step_limits(tables["floor"], ["problem", "method"]) if "floor" in tables else {}
 
     def answer() -> str:
         words = {one.verdict for one in floor_statements(frames["theory_floor"]) if one.text.startswith(f"{LED}: ")}

@@ -8,7 +8,7 @@ import json
 import shlex
 import sys
 import time
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Mapping
 from functools import cache
 from itertools import chain, count
 from pathlib import Path
@@ -26,6 +26,8 @@ if TYPE_CHECKING:
 #: A table of pandas, and a column of one, as types that do not load it.
 Frame: TypeAlias = "pd.DataFrame"
 Series: TypeAlias = "pd.Series"
+#: The tables of one script by name.
+Frames = dict[str, Frame]
 #: What a script computes: its tables by name, as lists of rows or as tables of pandas.
 Tables = Mapping[str, Any]
 PRESETS = ("smoke", "cpu")
@@ -33,9 +35,12 @@ PRESETS = ("smoke", "cpu")
 PLACES = ("preset", "results", "data")
 
 
-def parser(description: str, seeds: Sequence[int] = ()) -> Parser:
-    """The options of every theory script; --seeds only where ``seeds`` are given."""
-    p = Parser(description=description)
+def parser(study: Mapping[str, Any]) -> Parser:
+    """The options of the script with these ``globals()``.
+
+    ``SEEDS`` are its default ones, five unless it says, and without any it has no --seeds; its ``OPTIONS`` adds more.
+    """
+    p, seeds = Parser(description=study["__doc__"]), study.get("SEEDS", range(5))
     p.add_argument("--preset", choices=PRESETS, default="cpu",
                    help="smoke: seconds, to see that it runs; cpu: what THEORY.md shows (default: cpu)")  # fmt: skip
     if seeds:
@@ -43,6 +48,8 @@ def parser(description: str, seeds: Sequence[int] = ()) -> Parser:
                        help=f"independent runs (default: {' '.join(map(str, seeds))})")  # fmt: skip
     p.add_argument("--results", metavar="DIR", help="where theory/ is kept (default: results; for seeds or graphs of "
                    "your own: my_results; preset smoke: a cache folder)")  # fmt: skip
+    if "OPTIONS" in study:
+        study["OPTIONS"](p)
     return p
 
 
@@ -67,19 +74,12 @@ def script(study: Mapping[str, Any]) -> None:
 
 
 def main(study: Mapping[str, Any]) -> None:
-    """``SEEDS`` of a script are its default ones, five unless it says; its ``OPTIONS`` adds options to the parser."""
-    p = parser(study["__doc__"], study.get("SEEDS", range(5)))
-    if "OPTIONS" in study:
-        study["OPTIONS"](p)
-    run(Path(study["__file__"]).stem, p, study["tables"])
-
-
-def run(script: str, p: Parser, tables: Callable[[argparse.Namespace], Tables]) -> None:
     """Compute the tables of a script and write them.
 
     Tables of preset cpu are only ever replaced by those of the same options. Raises ConfigError before any work where
     they would be replaced by others, or cannot be written.
     """
+    script, p = Path(study["__file__"]).stem, parser(study)
     options = p.parse_args()
     seeds = getattr(options, "seeds", [])
     if not all(0 <= seed < 2**32 for seed in seeds):
@@ -99,7 +99,7 @@ def run(script: str, p: Parser, tables: Callable[[argparse.Namespace], Tables]) 
     import pandas as pd
 
     started, used = time.perf_counter(), time.process_time()
-    frames = {name: pd.DataFrame(rows) for name, rows in tables(options).items()}
+    frames = {name: pd.DataFrame(rows) for name, rows in study["tables"](options).items()}
     configuration["seconds"] = round(time.perf_counter() - started, 1)
     # Of one core: what the script costs on a machine that does nothing else.
     configuration["cpu_seconds"] = round(time.process_time() - used + getattr(options, "spent", 0.0), 1)

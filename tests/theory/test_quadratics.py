@@ -14,7 +14,6 @@ from aldsgd.theory.quadratics import (
     Logistic,
     Quadratics,
     exact_trajectory,
-    gossip_mixer,
     leader_mixer,
     simulate,
 )
@@ -116,7 +115,7 @@ def test_a_fixed_matrix_needs_no_moments():
     (step,) = CASES["dpsgd"][0]
     w = mean_matrix(step, (1, 0, 0))
     result = [simulate(PROBLEM, mixer, 0.1, 20, 3, START)["consensus"]
-              for mixer in (gossip_mixer([w]), leader_mixer([step], CORE))]  # fmt: skip
+              for mixer in (lambda t, x, move, *_: w @ (x - move), leader_mixer([step], CORE))]  # fmt: skip
     assert np.allclose(*result)
 
 

@@ -29,9 +29,9 @@ from aldsgd.theory import bounds, spectra
 from aldsgd.theory.leaders import (
     agreement_rate,
     combine,
-    covariance_operator,
     dpsgd_schedule,
     matcha_schedule,
+    operator,
     released_schedule,
     step_terms,
 )  # fmt: skip
@@ -161,7 +161,9 @@ def test_one_worker_and_no_links():
 def test_products_of_a_period_are_in_the_order_of_time():
     rng = np.random.default_rng(0)
     first, second = (m / m.sum(axis=1, keepdims=True) for m in rng.random((2, 4, 4)))
-    assert np.allclose(spectra.period_product([first, second]), second @ first)
+    norm = spectra.period_contraction([first, second])["norm"]
+    assert norm == pytest.approx(np.linalg.norm((np.eye(4) - 0.25) @ second @ first, 2) ** 2)
+    assert norm != pytest.approx(spectra.period_contraction([second, first])["norm"])
     shift = spectra.period_contraction([first])["mean_shift"]
     assert shift == pytest.approx(np.linalg.norm(first.sum(axis=0) / 4 - 0.25) * 2)
 
@@ -181,7 +183,7 @@ def test_effective_neighbours(decay):
     expected = 1 / ((1 - decay) * np.mean(values / (1 - decay * values)))
     assert spectra.effective_neighbours(np.kron(w, w), decay) == pytest.approx(expected)
     (step,) = dpsgd_schedule([complete(n)])
-    moment = covariance_operator(combine(step_terms(step), step.alpha, (1, 0, 0)))
+    moment = operator(combine(step_terms(step), step.alpha, (1, 0, 0))).T
     assert spectra.effective_neighbours(moment, decay) == pytest.approx(n)
 
 
@@ -240,9 +242,9 @@ def test_bad_input_is_named():
     with pytest.raises(ConfigError, match="square"):
         spectra.check_rows(np.ones((2, 3)) / 3)
     with pytest.raises(ConfigError, match=r"\[2, 3\]"):
-        spectra.period_product([np.eye(2), np.eye(3)])
+        spectra.period_contraction([np.eye(2), np.eye(3)])
     with pytest.raises(ConfigError, match="one size"):
-        spectra.period_product([])
+        spectra.period_contraction([])
     with pytest.raises(ConfigError, match="rho"):
         bounds.largest_step(1.0, 1.0)
     with pytest.raises(ConfigError, match="step"):

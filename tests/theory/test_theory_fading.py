@@ -26,7 +26,6 @@ from aldsgd.theory.leaders import (
     compress,
     degree_leaders,
     dpsgd_schedule,
-    leader_matrix,
     mean_square_radius,
     operator,
     pulls,
@@ -137,7 +136,7 @@ def test_norms_and_rate_by_all_orders_of_five_losses():
         for order in itertools.permutations(range(n)):
             best = best_leaders(closed, np.array([order], dtype=float))[0]
             R = (b * selection(best) + c * largest) / (1 - a)
-            C = leader_matrix(n, active, step.alpha, best, (a, b, c))
+            C = step.led(active, selection(best), (a, b, c))
             led, whole, count = led + R.T @ P @ R, whole + np.kron((P @ C).T, (P @ C).T), count + 1
         W = step.gossip(active)
         lam, kappa = step_norms(terms, step.alpha, (a, b, c))

@@ -9,7 +9,7 @@ import torch
 
 from aldsgd.al_dsgd import ALDSGD
 from aldsgd.graphs import Topology, complete, erdos_renyi, paper_graph, paper_set, ring, star
-from aldsgd.graphs.weights import equal_weight_alpha, metropolis_matrix
+from aldsgd.graphs.weights import metropolis_matrix
 from aldsgd.network.one_process import LocalNetwork
 from aldsgd.support.errors import ConfigError
 from aldsgd.theory import adversary, leaders, lies
@@ -34,26 +34,24 @@ def rows_of(algorithm, t, losses):
 
 def sampled(step, weights, rng, count):
     """So many C (count, n, n) under random loss ranks: what the exact moments are the moments of."""
-    a, b, c = weights
     events = rng.choice(len(step.events), count, p=[chance for chance, _ in step.events])
     drawn = np.empty((count, step.n, step.n))
     for event in np.unique(events):
         active, own = step.events[event][1], events == event
         best = leaders.best_leaders(leaders.closed_neighbourhoods(step.n, active), rng.random((own.sum(), step.n)))
-        rest = leaders.leader_matrix(step.n, active, step.alpha, best[0], (a, 0, c))
-        drawn[own] = rest + b * np.eye(step.n)[best]
+        drawn[own] = step.led(active, leaders.selection(best), weights)
     return drawn
 
 
 @pytest.mark.parametrize("level", [100, 53.8, 38.5])
 def test_leader_matrices_are_those_that_train(level):
     graph, rng = paper_graph(level), np.random.default_rng(0)
-    core = DPSGD(graph, allow_disconnected=True)
+    core, (step,) = DPSGD(graph, allow_disconnected=True), leaders.dpsgd_schedule(graph)
     for coefficients in (README, (0.3, 0.1, 0.1, 0.1), (0.0, 0.5, 0.0, 0.3)):
         losses = rng.random(8)
         closed = leaders.closed_neighbourhoods(8, graph.matchings)
         best = leaders.best_leaders(closed, losses[None])[0]
-        ours = leaders.leader_matrix(8, graph.matchings, core.alphas[0], best, leaders.pulls(*coefficients))
+        ours = step.led(graph.matchings, leaders.selection(best), leaders.pulls(*coefficients))
         assert np.allclose(ours, rows_of(ALDSGD(core, *coefficients), 0, losses))
 
 
@@ -63,7 +61,7 @@ def test_leaders_on_a_matrix_of_ones_own():
     (step,) = leaders.dpsgd_schedule(graph, matrix=w)
     best = leaders.best_leaders(leaders.closed_neighbourhoods(8, graph.matchings), losses[None])[0]
     trained = rows_of(ALDSGD(DPSGD(graph, matrix=w), *README), 0, losses)
-    assert np.allclose(step.led(graph.matchings, best, WEIGHTS), trained)
+    assert np.allclose(step.led(graph.matchings, leaders.selection(best), WEIGHTS), trained)
     mean = leaders.combine(leaders.step_terms(step), step.alpha, WEIGHTS).sum(axis=(2, 3)) / 8
     assert np.allclose(mean, leaders.mean_matrix(step, WEIGHTS))
 
@@ -206,7 +204,7 @@ def test_adversarial_bounds_enclose_what_adversaries_can_play():
     orders, exhaustive = adversary.loss_orders(8, 0)
     assert exhaustive and len(orders) == math.factorial(8)
     matrices = adversary.reachable_matrices(step, WEIGHTS, orders)
-    low = max(adversary.fixed_order_rate(matrices[:, None]), adversary.greedy_rate([matrices]))
+    low = max(adversary.fixed_order_rate(matrices), adversary.greedy_rate([matrices]))
     high = adversary.ellipsoid_rate([matrices])
     assert low <= high < 1 < adversary.worst_one_step(matrices)
     rng = np.random.default_rng(0)
@@ -222,7 +220,7 @@ def test_the_ellipsoid_bound_is_tight_for_one_matrix():
     matrix = np.array([[0.6, 0.4, 0.0], [0.0, 0.6, 0.4], [0.1, 0.1, 0.8]])
     radius = np.abs(np.linalg.eigvals(disagreement_part(matrix))).max() ** 2
     assert adversary.ellipsoid_rate([matrix[None]]) == pytest.approx(radius, abs=0.01)
-    assert adversary.fixed_order_rate(matrix[None, None]) == pytest.approx(radius)
+    assert adversary.fixed_order_rate(matrix[None]) == pytest.approx(radius)
 
 
 def test_an_adversary_of_a_period():
@@ -230,7 +228,7 @@ def test_an_adversary_of_a_period():
     orders, exhaustive = adversary.loss_orders(9, 50)
     assert not exhaustive and orders.shape == (50, 9)
     steps = [adversary.reachable_matrices(step, WEIGHTS, np.array([range(8), range(7, -1, -1)])) for step in schedule]
-    fixed = adversary.fixed_order_rate(np.stack([steps[0], steps[1]], axis=1))
+    fixed = math.sqrt(adversary.fixed_order_rate(steps[1] @ steps[0]))
     assert fixed <= adversary.ellipsoid_rate(steps) + 1e-9
     assert adversary.greedy_rate(steps) <= adversary.ellipsoid_rate(steps) + 1e-9
 
@@ -264,18 +262,22 @@ def test_a_lie_gains_what_the_closed_form_says():
     """kappa by counting selections over all orders of losses, n = 8, against the matrix and the factor."""
     weights, graph = WEIGHTS, paper_graph(84.6)
     closed, rng = leaders.closed_neighbourhoods(8, graph.matchings), np.random.default_rng(0)
-    alpha = equal_weight_alpha(graph.laplacian, "nonzero")
+    (step,) = leaders.dpsgd_schedule(graph)
     for attacker in (1, 4):
         losses = rng.random((20_000, 8)) + 0.1
         told = losses.copy()
         told[:, attacker] = 0
         for way, reported in (("AL-DSGD, truth", losses), ("AL-DSGD, lie", told)):
             best = leaders.best_leaders(closed, reported)
-            mean = np.mean([leaders.leader_matrix(8, graph.matchings, alpha, b, weights) for b in best[:4000]], axis=0)
+            mean = step.led(graph.matchings, leaders.selection(best[:4000]), weights).mean(axis=0)
             own = lies.mean_matrix(graph, attacker, way, weights)
             assert abs(lies.share(own, attacker) - lies.share(mean, attacker)) < (1e-12 if "lie" in way else 0.01)
         plain = lies.share(lies.mean_matrix(graph, attacker, "D-PSGD", weights), attacker)
         assert lies.share(own, attacker) / plain == pytest.approx(lies.factor(graph, attacker, weights), rel=1e-12)
+
+
+def test_hops_are_links_between_and_minus_one_where_there_are_none():
+    assert lies.hops(Topology.from_edges(5, [(0, 1), (1, 2), (3, 4)]), 0).tolist() == [0, 1, 2, -1, -1]
 
 
 def test_the_coefficients_of_the_readme_are_the_defaults_of_the_method():

@@ -14,9 +14,9 @@ from aldsgd.theory import leaders
 from aldsgd.theory.orders import (
     CORE,
     Leading,
+    described,
     leader_choices,
     led_rate,
-    noise_influence,
     period_moments,
     perron_weights,
     step_moments,
@@ -90,7 +90,7 @@ def test_the_released_order_is_the_printed_one_without_a_force(schedule):
         for closed, ours in zip(*pair, strict=True):
             np.testing.assert_allclose(closed, ours, atol=1e-11)
     operators = [leaders.operator(moment.noise) for moment in period_moments(schedule, leading)]
-    assert noise_influence(period_moments(schedule, leading)) == pytest.approx(leaders.influence(operators))
+    assert 1 / described(period_moments(schedule, leading))["averaged"] == pytest.approx(leaders.influence(operators))
 
 
 def test_a_period_is_the_joint_one_and_gossip_between():
@@ -120,7 +120,7 @@ def test_perron_weights_and_influence_against_products(leading):
     first = products[:, 0]
     through = np.einsum("ri,...rij->rj", first, entry)
     error = np.std(first, axis=0) / np.sqrt(runs)
-    assert (abs(np.mean(first, axis=0) - perron_weights(moments)[0]) < 5 * error + 1e-3).all()
+    assert (abs(np.mean(first, axis=0) - perron_weights(schedule, leading)[0]) < 5 * error + 1e-3).all()
     sizes = np.square(through).sum(axis=1)
     only = moments[0].noise
     # The period's influence is the mean over phases; this is its first phase.
@@ -130,7 +130,7 @@ def test_perron_weights_and_influence_against_products(leading):
 
 def test_on_the_complete_graph_every_worker_weighs_the_same():
     for leading in ORDERS:
-        weights = perron_weights(period_moments(leaders.dpsgd_schedule([complete(5)]), leading))
+        weights = perron_weights(leaders.dpsgd_schedule([complete(5)]), leading)
         np.testing.assert_allclose(weights[0], np.full(5, 0.2), atol=1e-12)
 
 

@@ -33,9 +33,13 @@ from experiments.report.statements import (
     Statement,
     above,
     at,
+    at_most,
     below,
+    each,
     few_enough,
     interval,
+    intervals,
+    named,
     number,
     spread,
     step_limits,
@@ -396,14 +400,24 @@ def test_what_is_not_shown_is_not_refuted():
     assert few_enough(3, 20) and not few_enough(6, 20) and not few_enough(0, 0)
 
 
+def test_rows_of_one_name_are_one_case_in_the_order_of_the_table():
+    rows = pd.DataFrame({"graph": ["star", "ring"] * 3, "eta": 0.5, "x": [1.0, 4.0, 1.1, 4.1, 1.2, 4.2]})
+    x, star, ring = named(rows, "{graph}, eta {eta:g}")["x"], "star, eta 0.5", "ring, eta 0.5"
+    assert at_most(x, 1.2) == [Case(star, CONFIRMED, 1.2), Case(ring, REFUTED, 4.2)]
+    assert [case.word for case in each(x[:3], x[:3] < 2, x[:3] > 1)] == [UNTESTED, REFUTED, CONFIRMED]
+    assert [case.word for case in intervals(x).above(2)] == [REFUTED, CONFIRMED]
+    own = intervals(x).under(pd.Series({ring: 8.2, star: 1.1}))
+    assert own == [Case(star, OPEN, pytest.approx(1)), Case(ring, CONFIRMED, pytest.approx(0.5))]
+
+
 def test_limits_of_small_steps():
     floors = pd.DataFrame({"n": 4, "second_draw": [False] * 3, "eta": [0.1, 0.01, 0.03], "mean": [9.0, 1.2, 1.6],
                            "high": [9.5, 1.4, 1.8], "floor": 2.0})  # fmt: skip
-    found = step_limits(floors)
-    assert found["ratio"].tolist() == pytest.approx([0.5])
+    found = step_limits(floors, "n")
+    assert [*found] == [4] and found[4].mean == pytest.approx(0.5)
     # Weights 3/2 and -1/2 of half widths 0.1.
-    assert (found["high"] - found["ratio"]).tolist() == pytest.approx([0.1 * math.sqrt(2.5)])
-    assert math.isnan(step_limits(floors[:1])["ratio"][0])
+    assert found[4].half_width == pytest.approx(0.1 * math.sqrt(2.5))
+    assert math.isnan(step_limits(floors[:1], "n")[4].mean)
 
 
 def test_json_and_tables_are_written_together(tmp_path):

@@ -8,8 +8,8 @@ import pytest
 from aldsgd.graphs import Topology, complete, paper_graph
 from aldsgd.support.errors import ConfigError
 from aldsgd.theory.leaders import dpsgd_schedule
-from aldsgd.theory.orders import CORE, Leading, period_moments, perron_weights
-from aldsgd.theory.quadratics import gossip_mixer, leader_mixer, simulate
+from aldsgd.theory.orders import CORE, Leading, perron_weights
+from aldsgd.theory.quadratics import leader_mixer, simulate
 from aldsgd.theory.selection import LeastSquares, RareClass, agreeing, largest_normal, selection_weights
 
 README = (0.3, 0.1, 0.2, 0.2)
@@ -99,10 +99,10 @@ def test_leaders_of_least_squares_only_shorten_the_step():
 
 def test_agreeing_at_once_on_a_kept_mean_is_sgd():
     schedule = dpsgd_schedule([paper_graph(53.8)])
-    weights = perron_weights(period_moments(schedule, CORE))
+    weights = perron_weights(schedule, CORE)
     np.testing.assert_allclose(weights[0], np.full(8, 1 / 8), atol=1e-12)
     problem = RareClass.random(8, samples=100)
-    mixers = agreeing(leader_mixer(schedule, CORE), weights), gossip_mixer([np.full((8, 8), 1 / 8)])
+    mixers = agreeing(schedule, CORE), lambda t, x, move, *_: np.full((8, 8), 1 / 8) @ (x - move)
     both = [simulate(problem, mixer, 0.3, 5, 2, np.zeros(3))["mean"] for mixer in mixers]
     np.testing.assert_allclose(*both, atol=1e-12)
 
