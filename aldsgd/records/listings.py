@@ -12,7 +12,7 @@ from aldsgd.records.runs import Run, as_written
 from aldsgd.records.store import LISTED, RunStore, check_folder, open_log
 from aldsgd.support.cache import replace_file
 from aldsgd.support.commands import call
-from aldsgd.support.errors import ConfigError
+from aldsgd.support.errors import ConfigError, writing
 
 
 class MissingRuns(ConfigError):
@@ -116,10 +116,8 @@ def write_list(root: Path, name: str, preset: str, runs: list[dict]) -> Path:
         if not path.exists() and _read(packed)["runs"] == [{"condition": None} | run for run in runs]:
             return packed
     text = json.dumps({"experiment": name, "preset": preset, "runs": runs}, indent=1) + "\n"
-    try:
+    with writing(path, ": choose another --results"):
         replace_file(path, lambda temporary: temporary.write_bytes(text.encode()))
-    except OSError as error:
-        raise ConfigError(f"{path} cannot be written ({error.strerror}): choose another --results") from None
     return path
 
 

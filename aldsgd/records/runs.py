@@ -2,7 +2,7 @@
 
 import json
 import math
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
 from functools import cached_property
 from pathlib import Path
@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING
 import numpy as np
 
 from aldsgd.support.cache import cache_dir, replace_file
-from aldsgd.support.errors import ConfigError, package
+from aldsgd.support.errors import ConfigError, package, writing
 
 if TYPE_CHECKING:
     import pandas as pd
@@ -30,10 +30,8 @@ def as_written(path: Path) -> str:
 def write(files: Mapping[Path, str]) -> None:
     """Write texts one after another, each as a whole. Raises ConfigError where one cannot be written."""
     for path, text in files.items():
-        try:
+        with writing(path, ": make room, or move it away"):
             replace_file(path, lambda temporary, text=text: temporary.write_bytes(text.encode()))
-        except OSError as error:
-            raise ConfigError(f"{path} cannot be written ({error.strerror}): make room, or move it away") from None
 
 
 @dataclass(frozen=True)
@@ -82,23 +80,23 @@ class Run:
         head, *lines = self.text.splitlines() or [""]
         return head.split(","), lines
 
-    def _numbers(self, lines: Iterable[str]) -> list[list[float]]:
-        """The cells of some lines, blanks as NaN. Raises ConfigError where they are not what a run writes."""
+    def _numbers(self, lines: Sequence[str]) -> np.ndarray:
+        """The cells (lines, columns) of some lines, blanks as NaN. Raises ConfigError for what no run writes."""
+        width = len(self._lines[0])
         try:
             # Python's own conversion is exact, and faster for so few lines than building a parser.
             numbers = [[float(cell or "nan") for cell in line.split(",")] for line in lines]
-            if {*map(len, numbers)} - {len(self._lines[0])}:
+            if {*map(len, numbers)} - {width}:
                 raise ValueError("a row has other cells than columns")
-            return numbers
         except ValueError as error:
             raise ConfigError(f"{self.file} cannot be read ({error}): {self.again}, and train it again") from None
+        return np.array(numbers).reshape(len(lines), width)
 
     @cached_property
-    def _workers(self) -> list[float]:
-        """The worker of each line, NaN for the network; comparisons with it are false."""
+    def _cells(self) -> dict[str, np.ndarray]:
+        """Each column by its name. The worker of the network's rows is NaN, with which comparisons are false."""
         names, lines = self._lines
-        place = names.index("worker")
-        return [float(line.split(",", place + 1)[place] or "nan") for line in lines]
+        return dict(zip(names, self._numbers(lines).T, strict=True))
 
     @cached_property
     def metrics(self) -> tuple[str, ...]:
@@ -116,13 +114,13 @@ class Run:
     @cached_property
     def rows(self) -> "pd.DataFrame":
         """Every row of the CSV, blanks as NaN; ``worker`` is a nullable integer."""
-        names, lines = self._lines
-        return frame_of(names, self._numbers(lines)).astype({"worker": "Int64"})
+        return self._frame(slice(None), lambda name: True).astype({"worker": "Int64"})
 
     @cached_property
     def network(self) -> "pd.DataFrame":
         """Rows of the whole network, one per epoch, without the columns that only workers have."""
-        return self._part(math.isnan, lambda name: name != "worker" and not name.startswith(self._tested))
+        rows = np.isnan(self._cells["worker"])
+        return self._frame(rows, lambda name: name != "worker" and not name.startswith(self._tested))
 
     @cached_property
     def curve(self) -> "pd.DataFrame":
@@ -142,43 +140,42 @@ class Run:
         last = next((line for line in reversed(lines) if not line.split(",", worker + 1)[worker]), None)
         if last is None:
             raise ConfigError(f"{self.file} holds no test of the network: {self.again}, and train it again")
-        return dict(zip(names, *self._numbers([last]), strict=True))
+        return dict(zip(names, self._numbers([last])[0].tolist(), strict=True))
 
     @property
     def workers(self) -> "pd.DataFrame":
         """Rows of the single workers, one per epoch and worker, without the columns of the network."""
-        return self._part(lambda worker: worker < self.config.get("workers", math.inf), self._of_workers)
+        return self._frame(self._cells["worker"] < self.config.get("workers", math.inf), self._of_workers)
 
     @cached_property
     def final_workers(self) -> "pd.DataFrame":
         """The rows of ``workers`` at the last epoch, one per worker."""
-        return frame_of(self._lines[0], self._last, self._of_workers)
+        return self._frame(self._last, self._of_workers)
 
     def ends(self, column: str) -> dict[int, float]:
         """Worker -> what ``final_workers`` has in a column."""
-        names, _ = self._lines
-        place, worker = names.index(column), names.index("worker")
-        return {int(row[worker]): row[place] for row in self._last}
+        workers, values = (self._cells[name][self._last].tolist() for name in ("worker", column))
+        return dict(zip(map(int, workers), values, strict=True))
 
     @cached_property
-    def _last(self) -> list[list[float]]:
-        """The rows of the single workers at the last epoch."""
-        names, lines = self._lines
-        place, most = names.index("epoch"), self.config.get("workers", math.inf)
-        own = [line for line, worker in zip(lines, self._workers, strict=True) if worker < most]
-        epochs = [line.split(",", place + 1)[place] for line in own]
-        return self._numbers(line for line, epoch in zip(own, epochs, strict=True) if epoch == epochs[-1])
+    def _last(self) -> np.ndarray:
+        """Which rows are of the single workers at the last epoch."""
+        own, epochs = self._cells["worker"] < self.config.get("workers", math.inf), self._cells["epoch"]
+        return own & (epochs == epochs[own].max(initial=0))
 
     @property
     def centres(self) -> "pd.DataFrame":
         """Rows like those of ``workers``, of models that have no data of their own (numbers from ``workers`` on)."""
-        return self._part(lambda worker: worker >= self.config.get("workers", math.inf), self._of_workers)
+        return self._frame(self._cells["worker"] >= self.config.get("workers", math.inf), self._of_workers)
 
-    def _part(self, rows: Callable[[float], bool], kept: Callable[[str], bool]) -> "pd.DataFrame":
-        """The lines whose worker fits, of which alone the cells are read, and the columns whose name does."""
-        names, lines = self._lines
-        cells = self._numbers(line for line, worker in zip(lines, self._workers, strict=True) if rows(worker))
-        return frame_of(names, cells, kept)
+    def _frame(self, rows: np.ndarray | slice, kept: Callable[[str], bool]) -> "pd.DataFrame":
+        """Some rows of the columns whose name is ``kept``; training needs no pandas."""
+        columns = {name: cells[rows] for name, cells in self._cells.items() if kept(name)}
+        # Much quicker than ``astype`` of a frame, and tables ask for hundreds.
+        for name in WHOLE:
+            if name in columns and not np.isnan(columns[name]).any():
+                columns[name] = columns[name].astype("int64")
+        return package("pandas", "reading the rows of a run").DataFrame(columns)
 
     @cached_property
     def _tested(self) -> tuple[str, ...]:
@@ -187,16 +184,3 @@ class Run:
 
     def _of_workers(self, name: str) -> bool:
         return name in (*WHOLE, "train_loss") or name.startswith(self._tested)
-
-
-def frame_of(
-    names: list[str], numbers: list[list[float]], kept: Callable[[str], bool] = lambda name: True
-) -> "pd.DataFrame":
-    """Rows of numbers as a frame of the columns whose name is ``kept``; training needs no pandas."""
-    cells = np.array(numbers, dtype=np.float64).reshape(len(numbers), len(names))
-    columns = {name: cells[:, place] for place, name in enumerate(names) if kept(name)}
-    # Much quicker than ``astype`` of a frame, and tables ask for hundreds.
-    for name in WHOLE:
-        if name in columns and not np.isnan(columns[name]).any():
-            columns[name] = columns[name].astype("int64")
-    return package("pandas", "reading the rows of a run").DataFrame(columns)

@@ -18,7 +18,7 @@ from aldsgd.records.keys import key, stem
 from aldsgd.records.packed import ALTERED, Log, is_recorded
 from aldsgd.records.runs import FORMAT, Run, as_written
 from aldsgd.records.writer import RunWriter, columns
-from aldsgd.support.errors import ConfigError, checked_format
+from aldsgd.support.errors import ConfigError, checked_format, writing
 
 #: Nanoseconds after which a file counts as settled: a younger one may change again without a newer time of change.
 SETTLED = 2_000_000_000
@@ -116,17 +116,16 @@ class RunStore:
         """key -> JSON files of that key."""
         return unchanged(runs_in, self.folder) or {}
 
-    def _logs(self) -> dict[str, Log]:
+    def _logs(self) -> dict[str, Path]:
         """Key -> the log of a packed experiment that has the run."""
         return unchanged(logs_in, self.lists) or {}
 
     def _packed(self, keys: Collection[str]) -> dict[str, Run]:
         """Key -> run, from the logs of experiments."""
         known = self._logs()
-        wanted = {run_key: known[run_key].path for run_key in keys if run_key in known}
-        logs = {path: open_log(path) for path in {*wanted.values()}}
-        runs = ((run_key, logs[path] and logs[path].run(run_key)) for run_key, path in wanted.items())
-        return {run_key: run for run_key, run in runs if run is not None}
+        wanted = {run_key: known[run_key] for run_key in keys if run_key in known}
+        logs = {path: log for path in {*wanted.values()} if (log := open_log(path))}
+        return {run_key: run for run_key, path in wanted.items() if path in logs and (run := logs[path].run(run_key))}
 
     def _read(self, path: Path) -> Run | None:
         return unchanged(read_run, path, path.with_suffix(".csv"))
@@ -147,7 +146,7 @@ def runs_in(folder: Path) -> dict[str, list[Path]]:
     return {run_key: [*paths] for run_key, paths in found.items()}
 
 
-def logs_in(folder: Path) -> dict[str, Log]:
+def logs_in(folder: Path) -> dict[str, Path]:
     """Key -> the log that has the run."""
     files = sorted(name for name in os.listdir(folder) if not name.startswith("."))
     if copies := [name for name in files if name.endswith((".json", ".jsonl")) and not LISTED.fullmatch(name)]:
@@ -159,11 +158,10 @@ def logs_in(folder: Path) -> dict[str, Log]:
             warnings.warn(told, stacklevel=2)
     names = [name for name in files if name.endswith(".jsonl") and name not in copies]
     logs = [log for log in (open_log(folder / name) for name in names) if log]
-    if gone := {entry["record"] for log in logs for entry in log.listed if "record" in entry} - {
-        log.path.stem for log in logs
-    }:
+    named = {entry["record"] for log in logs for entry in log.listed if "record" in entry}
+    if gone := named - {log.path.stem for log in logs}:
         warnings.warn(f"{folder / min(gone)}.jsonl is not there, which says what runs of other logs were", stacklevel=2)
-    return {run_key: log for log in logs for run_key in log.keys}
+    return {run_key: log.path for log in logs for run_key in log.keys}
 
 
 def open_log(path: Path) -> Log | None:
@@ -198,11 +196,7 @@ def check_folder(folder: Path, root: Path, name: str = "results") -> None:
     """Raise ConfigError unless files can be made in ``folder`` (which is created), a part of ``root``, which the option
     ``name`` gives."""
     probe = folder / f".probe.{os.getpid()}"
-    try:
+    with writing(f"the {name} folder {root}", f": choose another with --{name}"):
         folder.mkdir(parents=True, exist_ok=True)
         probe.touch()
         probe.unlink(missing_ok=True)
-    except OSError as error:
-        raise ConfigError(
-            f"the {name} folder {root} cannot be written ({error.strerror}): choose another with --{name}"
-        ) from None

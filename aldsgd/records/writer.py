@@ -10,10 +10,9 @@ import math
 import os
 import re
 import uuid
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from functools import partial
 from pathlib import Path
-from types import TracebackType
 from typing import Any, BinaryIO
 
 import numpy as np
@@ -21,7 +20,7 @@ import numpy as np
 from aldsgd.records.keys import canonical
 from aldsgd.records.runs import FORMAT, Run
 from aldsgd.support.cache import flush, replace_file
-from aldsgd.support.errors import ConfigError
+from aldsgd.support.errors import ConfigError, writing
 
 try:
     import fcntl
@@ -31,6 +30,7 @@ except ImportError:  # not on Windows
 #: Of runs in virtual time.
 VIRTUAL_COLUMNS = ("virtual_s", "gradients", "messages_lost", "staleness_mean", "staleness_max")
 CLOCK_COLUMNS = ("seconds_compute", "seconds_mixing", "seconds_evaluation")
+MAKE_ROOM = ": make room or move it away, then run the command again"
 
 
 class AlreadyComplete(ConfigError):
@@ -93,23 +93,22 @@ class RunWriter:
         self._locked = self._begun = False
 
     def __enter__(self) -> "RunWriter":
-        self._refuse_complete()
+        if run := self.store.load(self.config):
+            raise AlreadyComplete(run)
         self.store.check_writable()
         for path in (self.path, self.path.with_suffix(".json"), self.part):
             if path.is_dir():
                 raise ConfigError(f"{path} is a folder, where the run's file should be: move it away")
-        with self._faults(self.part):
+        with writing(self.part, MAKE_ROOM):
             self._file = open(self.part, "ab")
         try:
             self._locked = self._lock()
             if not self._locked:
                 self._apart()
-            try:
-                self._refuse_complete()
-            except AlreadyComplete:
+            if run := self.store.load(self.config):
                 self.part.unlink(missing_ok=True)
-                raise
-            with self._faults(self.part):
+                raise AlreadyComplete(run)
+            with writing(self.part, MAKE_ROOM):
                 self._file.truncate(0)
             self._hash = hashlib.sha256()
             self._write([",".join(self.columns)])
@@ -118,31 +117,12 @@ class RunWriter:
             raise
         return self
 
-    def __exit__(
-        self,
-        kind: type[BaseException] | None = None,
-        error: BaseException | None = None,
-        trace: TracebackType | None = None,
-    ) -> None:
+    def __exit__(self, kind: object = None, error: object = None, trace: object = None) -> None:
         if isinstance(error, ConfigError) and not self._begun:
             with contextlib.suppress(OSError):
                 self.part.unlink(missing_ok=True)
         with contextlib.suppress(OSError):  # a full disk has been reported; what is left is no complete run
             self._file.close()
-
-    def _refuse_complete(self) -> None:
-        if (run := self.store.load(self.config)) is not None:
-            raise AlreadyComplete(run)
-
-    @staticmethod
-    @contextlib.contextmanager
-    def _faults(path: Path) -> Iterator[None]:
-        try:
-            yield
-        except OSError as error:
-            raise ConfigError(
-                f"{path} cannot be written ({error.strerror}): make room or move it away, then run the command again"
-            ) from None
 
     def append(self, rows: list[dict]) -> None:
         """Add rows: dictionaries of column to number, blank where None. ValueError: no such column."""
@@ -165,17 +145,18 @@ class RunWriter:
             "csv_sha256": self._hash.hexdigest(),
         }
         text = json.dumps(meta, indent=1, allow_nan=False) + "\n"
-        if not self._locked and (run := self.store.load(self.config)) is not None:
-            self._drop()  # somebody else has completed it, whom no lock could keep out
+        if not self._locked and (run := self.store.load(self.config)):  # of somebody whom no lock could keep out
+            self._file.close()
+            self.part.unlink(missing_ok=True)
             return run
-        with self._faults(self.part):
+        with writing(self.part, MAKE_ROOM):
             os.fsync(self._file.fileno())  # some file systems only say now that the disk is full
             if fcntl is None:  # Windows renames no open file
                 self._file.close()
         json_path = self.path.with_suffix(".json")
-        with self._faults(json_path):
+        with writing(json_path, MAKE_ROOM):
             replace_file(json_path, partial(write_through, text.encode()))
-        with self._faults(self.path):
+        with writing(self.path, MAKE_ROOM):
             os.replace(self.part, self.path)
             flush(self.path.parent)  # what follows drops the checkpoints
         self._file.close()
@@ -187,7 +168,7 @@ class RunWriter:
     def _write(self, lines: list[str]) -> None:
         data = "".join(f"{line}\n" for line in lines).encode()
         self._hash.update(data)
-        with self._faults(self.part):
+        with writing(self.part, MAKE_ROOM):
             self._file.write(data)
             self._file.flush()
 
@@ -198,12 +179,8 @@ class RunWriter:
             if not os.path.getsize(self.part):
                 self.part.unlink()
         self.part = self.path.with_name(f"{self.path.stem}.{uuid.uuid4().hex[:12]}.csv.part")
-        with self._faults(self.part):
+        with writing(self.part, MAKE_ROOM):
             self._file = open(self.part, "ab")
-
-    def _drop(self) -> None:
-        self._file.close()
-        self.part.unlink(missing_ok=True)
 
     def _lock(self) -> bool:
         """Whether the part is locked now: not where the system, or the file system, has no locks."""

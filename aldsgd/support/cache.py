@@ -50,16 +50,9 @@ def flush(path: Path) -> None:
     Some file systems only say then that the disk is full, which raises OSError; not every system can flush a folder.
     """
     folder = path.is_dir()
-    try:
+    with contextlib.suppress(OSError) if folder else contextlib.nullcontext():
         number = os.open(path, os.O_RDONLY if folder else os.O_RDWR)
-    except OSError:
-        if folder:
-            return
-        raise
-    try:
-        os.fsync(number)
-    except OSError:
-        if not folder:
-            raise
-    finally:
-        os.close(number)
+        try:
+            os.fsync(number)
+        finally:
+            os.close(number)

@@ -3,7 +3,8 @@
 import math
 import operator
 import re
-from collections.abc import Iterable
+from collections.abc import Iterable, Iterator
+from contextlib import contextmanager
 from importlib import import_module
 from types import ModuleType
 
@@ -27,6 +28,15 @@ def package(name: str, purpose: str) -> ModuleType:
     except ImportError:
         missing = name.partition(".")[0]
         raise ConfigError(f"{purpose} needs {missing}: pip install {missing}") from None
+
+
+@contextmanager
+def writing(what: object, advice: str) -> Iterator[None]:
+    """Within, a file or a folder is written. Raises ConfigError where that fails; ``advice`` ends the sentence."""
+    try:
+        yield
+    except OSError as error:
+        raise ConfigError(f"{what} cannot be written ({error.strerror or error}){advice}") from None
 
 
 def whole(value, what: str) -> int:

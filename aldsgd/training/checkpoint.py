@@ -28,7 +28,7 @@ import torch
 from torch import Tensor
 
 from aldsgd.support.as_python import digest
-from aldsgd.support.errors import ConfigError, checked_format, difference
+from aldsgd.support.errors import ConfigError, checked_format, difference, writing
 
 FORMAT = 4
 KEPT = 2
@@ -145,26 +145,22 @@ class Checkpoints:
         target, partial = self.folder / f"epoch-{epoch:06d}", self.folder / ".partial"
         record = {"format": FORMAT, "identity": self.identity, "state": state, "tensors": {}, "files": {}}
         try:
-            with self._writing(target):
+            with writing(f"the checkpoint {target}", "; make room, or choose another --results"):
                 _drop(partial)
                 partial.mkdir(parents=True)
-            for worker, tensors in workers:
-                # Copies: a view would be saved with the models of all workers behind it.
-                tensors, buffer = {k: v.detach().cpu().clone() for k, v in tensors.items()}, io.BytesIO()
-                torch.save(tensors, buffer)
-                with self._writing(target):
+                for worker, tensors in workers:
+                    # Copies: a view would be saved with the models of all workers behind it.
+                    tensors, buffer = {k: v.detach().cpu().clone() for k, v in tensors.items()}, io.BytesIO()
+                    torch.save(tensors, buffer)
                     (partial / _name(worker)).write_bytes(buffer.getbuffer())
-                record["tensors"][str(worker)] = layout(tensors)
-                record["files"][_name(worker)] = hashlib.sha256(buffer.getbuffer()).hexdigest()
-            record = json.loads(json.dumps(record))
-            with self._writing(target):
-                text = json.dumps({**record, "sha256": _digest(record)})
-                (partial / "state.json").write_text(text, encoding="utf-8")
+                    record["tensors"][str(worker)] = layout(tensors)
+                    record["files"][_name(worker)] = hashlib.sha256(buffer.getbuffer()).hexdigest()
+                record = json.loads(json.dumps(record))
+                (partial / "state.json").write_text(json.dumps(record | {"sha256": _digest(record)}), encoding="utf-8")
                 _drop(target)
                 os.rename(partial, target)
-        except BaseException:
+        finally:
             _drop(partial)
-            raise
         paths = self._paths()
         kept = paths[paths.index(target) :][:KEPT]
         for other in paths:
@@ -238,15 +234,6 @@ class Checkpoints:
         except OSError as error:
             raise ConfigError(f"the checkpoints in {self.folder} cannot be read ({error.strerror})") from None
         return [self.folder / name for name in sorted(names, reverse=True) if name.startswith("epoch-")]
-
-    @contextlib.contextmanager
-    def _writing(self, target: Path):
-        try:
-            yield
-        except OSError as error:
-            raise ConfigError(
-                f"the checkpoint {target} cannot be written ({error.strerror}); make room, or choose another --results"
-            ) from None
 
 
 def _state_of_first_format(state: dict) -> dict:

@@ -6,7 +6,7 @@ from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from aldsgd.support.errors import ConfigError
+from aldsgd.support.errors import ConfigError, writing
 
 if TYPE_CHECKING:
     from tqdm import tqdm
@@ -123,11 +123,9 @@ class TensorBoard:
             from torch.utils.tensorboard import SummaryWriter
         except ImportError:
             raise ConfigError("TensorBoard is not installed; python -m pip install tensorboard") from None
-        try:
+        with writing(folder, "; name another folder"):
             # A run that goes on from a checkpoint tells its rows from the first: they replace those of before.
             self.writer = SummaryWriter(str(folder), purge_step=0)
-        except OSError as error:
-            raise ConfigError(f"{folder} cannot be written ({error.strerror}); name another folder") from None
 
     def __call__(self, rows: Sequence[Mapping]) -> None:
         for row in rows:

@@ -25,7 +25,7 @@ from aldsgd.data.shards import Standardised, normalise
 from aldsgd.data.tasks import Loss, ScaledLoss
 from aldsgd.files.images import pictures
 from aldsgd.support.cache import replace_file
-from aldsgd.support.errors import ConfigError, brief, checked_format, one_line, package
+from aldsgd.support.errors import ConfigError, brief, checked_format, one_line, package, writing
 from aldsgd.workers.flat_models import built, tested, unwrapped
 
 #: Format 1 lacks tables, names of classes and pixels.
@@ -117,15 +117,13 @@ def save_models(folder: str | Path, described: Mapping, states: Mapping[str | in
     Raises ConfigError where it cannot be written.
     """
     folder = Path(folder)
-    try:
+    with writing(folder, "; name another folder"):
         folder.mkdir(parents=True, exist_ok=True)
         for which, state in states.items():
             save_state(folder / file_of(which), state)
         if AVERAGED in states:
             text = json.dumps(described, indent=1) + "\n"
             replace_file(folder / "model.json", lambda path: path.write_text(text, encoding="utf-8"))
-    except OSError as error:
-        raise ConfigError(f"{folder} cannot be written ({error.strerror or error}); name another folder") from None
     return folder
 
 
