@@ -120,6 +120,13 @@ def same_columns(train: Any, test: Any) -> None:
         )
 
 
+def same_kind(what: str, train: Tensor, test: Tensor) -> None:
+    """Raise ConfigError where the two parts differ in the shape of a sample, or in their type."""
+    one, other = described(train), described(test)
+    if one != other:
+        raise ConfigError(f"train {what} are {one} but test {what} {other}: give both the same shape and type")
+
+
 def same_rows(what: str, inputs: Any, targets: Any) -> None:
     """Warn of a frame and targets whose rows have the same names in another order, as after sorting one of them."""
     if hasattr(inputs, "iloc") and hasattr(targets, "iloc") and not inputs.index.equals(targets.index):
@@ -231,17 +238,23 @@ def channel_statistics(images: Tensor) -> tuple[Tensor, Tensor]:
     return mean, torch.where(std > 0, std, torch.ones_like(std))
 
 
+def turns(classes: np.ndarray, draws: np.random.Generator) -> np.ndarray:
+    """The place (N,) of each sample among those of its class, in a random order."""
+    shuffled, turn = draws.permutation(len(classes)), np.empty(len(classes), dtype=np.int64)
+    for c in np.unique(classes):
+        members = shuffled[classes[shuffled] == c]
+        turn[members] = np.arange(len(members))
+    return turn
+
+
 TEST_SHARE = 0.2
 
 
 def held_out(classes: np.ndarray, place: str = "") -> np.ndarray:
     """Which samples (N,) bool are the test set: a fixed fifth of each class, one at least where a class has two. Raises
     ConfigError where none has."""
-    shuffled = rng("fixed choice", FIXED_SEED).permutation(len(classes))
-    test = np.zeros(len(classes), dtype=bool)
-    for c in np.unique(classes):
-        members = shuffled[classes[shuffled] == c]
-        test[members[: max(round(TEST_SHARE * len(members)), len(members) > 1)]] = True
+    _, own, counts = np.unique(classes, return_inverse=True, return_counts=True)
+    test = turns(classes, rng("fixed choice", FIXED_SEED)) < np.maximum((TEST_SHARE * counts).round(), counts > 1)[own]
     if not test.any():
         raise ConfigError(f"{place} has one sample of each class: too few to train and to test on; give two or more")
     return test

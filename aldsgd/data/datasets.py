@@ -24,14 +24,15 @@ from aldsgd.data.arrays import (
     channel_statistics,
     columns_of,
     count_classes,
-    described,
     other_rows,
     same_columns,
+    same_kind,
     same_rows,
     same_scale,
     samples_of,
     targets_of,
     tensor_of,
+    turns,
     unlike,
     white_of,
 )  # fmt: skip
@@ -114,21 +115,13 @@ class Data:
         same_rows("train", train_inputs, train_targets)
         same_rows("test", test_inputs, test_targets)
         inputs = [samples_of("train inputs", train_inputs), samples_of("test inputs", test_inputs)]
-        if inputs[0].shape[1:] != inputs[1].shape[1:] or inputs[0].dtype != inputs[1].dtype:
-            raise ConfigError(
-                f"train inputs are {described(inputs[0])} but test inputs {described(inputs[1])}: "
-                f"give both the same shape and type"
-            )
+        same_kind("inputs", *inputs)
         same_scale("test inputs", inputs[1], white_of(inputs[0]))
         targets = [
             targets_of("train targets", train_targets, inputs[0]),
             targets_of("test targets", test_targets, inputs[1]),
         ]
-        if targets[0].shape[1:] != targets[1].shape[1:] or targets[0].dtype != targets[1].dtype:
-            raise ConfigError(
-                f"train targets are {described(targets[0])} but test targets {described(targets[1])}: "
-                f"give both the same shape and type"
-            )
+        same_kind("targets", *targets)
         for said in unlike(inputs[0], targets[0], classes):
             warnings.warn(said, stacklevel=3)
         task, outputs = "classification", targets[0].shape[-1]
@@ -198,7 +191,7 @@ class Data:
                 raise ConfigError(f"a limit of {limit} {part} images leaves nothing: use 1 or more, or none")
             if limit is None or limit >= len(labels):
                 continue
-            keep = torch.from_numpy(_balanced(self._classes_of(labels), limit, seed)).to(labels.device)
+            keep = self._balanced(labels, limit, seed)
             chosen[f"{part}_inputs"] = getattr(self, f"{part}_inputs")[keep]
             chosen[f"{part}_targets"] = labels[keep]
         return replace(self, **chosen)
@@ -212,9 +205,7 @@ class Data:
         labels = self.train_targets
         if not 1 <= whole(count, "the number of samples held out") < len(labels):
             raise ConfigError(f"{count} of {len(labels)} training samples cannot be held out; use fewer, 1 or more")
-        held = torch.zeros(len(labels), dtype=torch.bool)
-        held[torch.from_numpy(_balanced(self._classes_of(labels), count))] = True
-        held = held.to(labels.device)
+        held = self._balanced(labels, count)
         return replace(
             self,
             train_inputs=self.train_inputs[~held],
@@ -223,20 +214,14 @@ class Data:
             test_targets=labels[held],
         )
 
-    def _classes_of(self, labels: Tensor) -> np.ndarray:
-        """The classes over which a choice of samples is spread: one for all where targets are none."""
-        return labels.cpu().numpy() if self.task == "classification" else np.zeros(len(labels), dtype=np.int64)
-
-
-def _balanced(labels: np.ndarray, limit: int, seed: int | None = None) -> np.ndarray:
-    """Sorted positions of ``limit`` samples: first one of each class, then a second of each, and so on."""
-    draws = rng("fixed choice", FIXED_SEED) if seed is None else rng("subset", seed)
-    shuffled = draws.permutation(len(labels))
-    turn = np.empty(len(labels), dtype=np.int64)
-    for c in np.unique(labels):
-        members = shuffled[labels[shuffled] == c]
-        turn[members] = np.arange(len(members))
-    return np.sort(np.lexsort((labels, turn))[:limit])
+    def _balanced(self, targets: Tensor, count: int, seed: int | None = None) -> Tensor:
+        """Which samples (N,) bool are among ``count``: first one of each class, then a second of each, and so on.
+        Where targets are no classes, all are of one."""
+        classes = targets.cpu().numpy() if self.task == "classification" else np.zeros(len(targets), dtype=np.int64)
+        turn = turns(classes, rng("fixed choice", FIXED_SEED) if seed is None else rng("subset", seed))
+        chosen = np.zeros(len(classes), dtype=bool)
+        chosen[np.lexsort((classes, turn))[:count]] = True
+        return torch.from_numpy(chosen).to(targets.device)
 
 
 #: Public sets by name; a new one joins here, and in ``aldsgd.support.choices``.

@@ -4,7 +4,6 @@ from collections.abc import Sequence
 from typing import TYPE_CHECKING, Any
 
 import torch
-from torch import Tensor
 
 if TYPE_CHECKING:
     from aldsgd.files.tables import Column
@@ -57,17 +56,8 @@ def targets_of(data: Any) -> list[str]:
     counts = torch.bincount(train.flatten(), minlength=data.outputs)
     most = int(counts.argmax())
     right = (test == most).double().mean().item()
-    guess = f"guessing {named(data, most)!r}, the most frequent, each time: accuracy {right:.4g}"
-    return [f"target{name}: {data.outputs:,} classes{classes_of(data, counts)} ({data.task})", guess]
-
-
-def named(data: Any, number: int) -> str:
-    """The name of a class, its number where it has none."""
-    return data.class_names[number] if data.class_names else str(number)
-
-
-def classes_of(data: Any, counts: Tensor) -> str:
-    """The names of few classes, each with its number of training samples."""
-    if data.task == "tokens" or len(counts) > SHOWN:
-        return ""
-    return ": " + ", ".join(f"{named(data, i)} ({count:,})" for i, count in enumerate(counts.tolist()))
+    names, each = data.class_names or [*map(str, range(len(counts)))], ""
+    if data.task != "tokens" and len(counts) <= SHOWN:
+        each = ": " + ", ".join(f"{names[i]} ({count:,})" for i, count in enumerate(counts.tolist()))
+    guess = f"guessing {names[most]!r}, the most frequent, each time: accuracy {right:.4g}"
+    return [f"target{name}: {data.outputs:,} classes{each} ({data.task})", guess]

@@ -7,6 +7,7 @@ import zlib
 from collections.abc import Iterator
 from contextlib import contextmanager, nullcontext
 from dataclasses import dataclass
+from functools import partial
 from pathlib import Path
 
 import numpy as np
@@ -24,21 +25,6 @@ class Source:
     classes: int
     mean: tuple[float, ...]
     std: tuple[float, ...]
-
-    @property
-    def by_split(self) -> bool:
-        """Whether torchvision has two files of it by name, rather than a training set and another."""
-        return self.torchvision_class == "SVHN"
-
-    @property
-    def inside(self) -> str:
-        """The folder of the data folder that torchvision takes as its own."""
-        return self.torchvision_folder if self.by_split else ""
-
-
-def parts_of(source: Source) -> tuple[dict, dict]:
-    """Arguments of torchvision's class for the training and the test part."""
-    return ({"split": "train"}, {"split": "test"}) if source.by_split else ({"train": True}, {"train": False})
 
 
 @contextmanager
@@ -64,35 +50,33 @@ def from_torchvision(source: Source, root: Path, download: bool) -> tuple[list[n
     from torchvision.datasets.utils import check_integrity
 
     dataset = getattr(datasets, source.torchvision_class)
-    folder = root / source.torchvision_folder
+    folder, svhn = root / source.torchvision_folder, source.torchvision_class == "SVHN"
+    if svhn:  # whose two files go by name, into the very folder that it is given
+        parts = [partial(dataset, folder, split=name) for name in ("train", "test")]
+    else:
+        parts = [partial(dataset, root, train=train) for train in (True, False)]
     if download:
         with fetching(source.torchvision_class, root):
-            # The files of other sets come all at once.
-            for part in parts_of(source)[: 1 + source.by_split]:
-                dataset(root / source.inside, **part, download=True)
+            for make in parts if svhn else parts[:1]:  # the files of other sets come all at once
+                make(download=True)
     again = "remove it and fetch it again with --download"
-    if source.by_split:
-        for _, file, md5 in (dataset.split_list[part["split"]] for part in parts_of(source)):
-            if not check_integrity(str(folder / file), md5):
-                raise ConfigError(f"{folder / file} is missing or damaged (MD5 sum is not {md5}): {again}")
+    if svhn:
+        files = [dataset.split_list[name][1:] for name in ("train", "test")]
     elif hasattr(dataset, "train_list"):
         files = [*dataset.train_list, *dataset.test_list, (dataset.meta["filename"], dataset.meta["md5"])]
-        for file, md5 in files:
-            if not check_integrity(str(folder / file), md5):
-                raise ConfigError(f"{folder / file} is missing or damaged (MD5 sum is not {md5}): {again}")
     else:
         return from_idx(folder, again), tuple(name.partition(" - ")[0] for name in dataset.classes)
+    for file, md5 in files:
+        if not check_integrity(str(folder / file), md5):
+            raise ConfigError(f"{folder / file} is missing or damaged (MD5 sum is not {md5}): {again}")
     arrays = []
-    for train in (True, False):
+    for make in parts:
         try:
-            part = dataset(root / source.inside, **parts_of(source)[not train])
+            part = make()
         except Exception as error:
             raise ConfigError(f"torchvision cannot read {folder} ({one_line(error)}): {again}") from error
-        labels = np.asarray(part.labels if source.by_split else part.targets, dtype=np.int64)
-        pixels = np.asarray(part.data)
-        if not source.by_split:
-            pixels = pixels[:, None] if pixels.ndim == 3 else pixels.transpose(0, 3, 1, 2)
-        arrays += [np.ascontiguousarray(pixels), labels]
+        pixels, labels = (part.data, part.labels) if svhn else (part.data.transpose(0, 3, 1, 2), part.targets)
+        arrays += [np.ascontiguousarray(pixels), np.asarray(labels, dtype=np.int64)]
     names = getattr(part, "classes", None)
     return arrays, names and tuple(names)
 
