@@ -289,10 +289,6 @@ class EpochPlan(NamedTuple):
     dx: Tensor | None = None
     flip: Tensor | None = None
 
-    def at(self, position: Tensor) -> list[Tensor | None]:
-        """Each part (w, b) at a ``position`` (1,) of the epoch."""
-        return [part if part is None else part.index_select(1, position).squeeze(1) for part in self]
-
     def each(self, change: Callable[[Tensor], Tensor]) -> "EpochPlan":
         """The plan with ``change`` applied to every tensor that there is."""
         return EpochPlan(*(part if part is None else change(part) for part in self))

@@ -67,8 +67,8 @@ class Passes:
 
     def fetch(self, plan: EpochPlan | None, position: Tensor) -> tuple[Tensor, Tensor]:
         """Inputs (w, b, ...) and targets (w, b, ...) at a ``position`` (1,) of a plan of the epoch."""
-        assert plan is not None
-        return batch_of(self.data, self.workers.dtype, *plan.at(position))
+        now = [part if part is None else part.index_select(1, position).squeeze(1) for part in plan]
+        return batch_of(self.data, self.workers.dtype, *now)
 
     def gradients(self, t: int, decay: float, acting: Sequence[int] | None = None) -> None:
         """Losses and gradients, with weight decay, of the next mini-batches; t: step of the run.

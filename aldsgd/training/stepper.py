@@ -306,23 +306,19 @@ class EventClock:
     """Seconds between pairs of marks on the device, read once an epoch, so that no step waits."""
 
     def __init__(self) -> None:
-        self.events: list[Any] = []
-        self.used, self.before = 0, 0.0
+        self.start(0.0)
 
     def start(self, before: float) -> None:
         """Begin an epoch at ``before`` seconds."""
-        self.used, self.before = 0, before
+        self.events, self.before = list[Any](), before
 
     def mark(self) -> None:
-        if self.used == len(self.events):
-            self.events.append(torch.cuda.Event(enable_timing=True))
-        self.events[self.used].record()
-        self.used += 1
+        self.events.append(torch.cuda.Event(enable_timing=True))
+        self.events[-1].record()
 
     def stop(self) -> float:
         """``before`` and the seconds between the first and second mark, the third and fourth, and so on."""
-        events = self.events[: self.used]
-        if events:
-            events[-1].synchronize()
-        pairs = zip(events[::2], events[1::2], strict=True)
+        if self.events:
+            self.events[-1].synchronize()
+        pairs = zip(self.events[::2], self.events[1::2], strict=True)
         return self.before + sum(start.elapsed_time(end) for start, end in pairs) / 1000

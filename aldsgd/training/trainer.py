@@ -336,11 +336,10 @@ class Trainer(Earlier):
             saved = completed(snapshot, i, self) if snapshot else tensors
             kept = dict(zip(tensors, self.network.hand_out(i, [saved[name] for name in tensors]), strict=True))
             if i in self.stepper.hosted:
-                optimizers.append(
-                    {k.partition(".")[2]: v.clone() for k, v in kept.items() if k.startswith("optimizer.")}
-                )
-                for name in (name for name in tensors if not name.startswith("optimizer.")):
-                    tensors[name].copy_(kept[name])
+                own = {name: kept.pop(name).clone() for name in tensors if name.startswith("optimizer.")}
+                optimizers.append({name.removeprefix("optimizer."): value for name, value in own.items()})
+                for name, value in kept.items():
+                    tensors[name].copy_(value)
         self.stepper.restore_rules(progress | {"step": epoch * self.steps}, optimizers)
         return epoch, progress.get("rows", [])
 

@@ -37,7 +37,7 @@ from aldsgd.support.choices import POLICIES
 from aldsgd.support.errors import ConfigError, checked_choice
 from aldsgd.support.streams import rng
 from aldsgd.workers.engines import Loop
-from aldsgd.workers.flat_models import lent, running_statistics, set_statistics, tested, untouched
+from aldsgd.workers.flat_models import lent, running_statistics, set_statistics, tested
 from aldsgd.workers.virtual_workers import Workers
 
 # Small enough that activations are not handed back to the system after each batch: on a CPU that costs more than the
@@ -74,7 +74,7 @@ class Evaluator:
         for each worker, each on its own."""
         with contextlib.ExitStack() as kept:
             for module in workers.modules:
-                kept.enter_context(untouched(module))
+                kept.enter_context(lent(module))
                 if self.policy == "averaged":
                     set_statistics(module, mean_statistics)
                 elif self.policy == "fresh":

@@ -172,23 +172,6 @@ def tested(answer: Callable[[], Any]) -> Any:
 
 
 @contextlib.contextmanager
-def untouched(module: nn.Module) -> Iterator[nn.Module]:
-    """Afterwards all that ``module`` holds besides what is trained is what it was: buffers, modes, attributes of its
-    own.
-
-    A copy would do as well, but not every module can be copied.
-    """
-    kept = [(part, dict(vars(part))) for part in module.modules()]
-    try:
-        with lent_out(module):
-            yield module
-    finally:
-        for part, attributes in kept:
-            vars(part).clear()
-            vars(part).update(attributes)
-
-
-@contextlib.contextmanager
 def lent_out(module: nn.Module) -> Iterator[nn.Module]:
     """Afterwards the buffers and modes of ``module`` are what they were, and what its user noted in it stays."""
     modes = [(part, part.training) for part in module.modules()]
@@ -215,13 +198,22 @@ def lent_out(module: nn.Module) -> Iterator[nn.Module]:
 
 
 @contextlib.contextmanager
-def lent(module: nn.Module, row: Tensor) -> Iterator[nn.Module]:
-    """``module`` with parameters ``row`` (P,), afterwards with those of its worker again, and ``untouched``."""
-    own = [(p, p.data) for p in trainable(module)]
+def lent(module: nn.Module, row: Tensor | None = None) -> Iterator[nn.Module]:
+    """``module``, with parameters ``row`` (P,) if given. Afterwards it has those of its worker again, and all else that
+    it holds is what it was: buffers, modes, attributes of its own.
+
+    A copy would do as well, but not every module can be copied.
+    """
+    own = [] if row is None else [(p, p.data) for p in trainable(module)]
+    kept = [(part, dict(vars(part))) for part in module.modules()]
     try:
-        with untouched(module):
-            nn.utils.vector_to_parameters(row, trainable(module))
+        with lent_out(module):
+            if row is not None:
+                nn.utils.vector_to_parameters(row, trainable(module))
             yield module
     finally:
+        for part, attributes in kept:
+            vars(part).clear()
+            vars(part).update(attributes)
         for p, data in own:
             p.data = data

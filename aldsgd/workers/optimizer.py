@@ -93,11 +93,18 @@ class LocalRule:
             asked = settings.weight_decay is not type(settings).weight_decay  # and not left at the default
             if users and own and (any(own) or not asked):
                 self.decay = 0.0  # it says by itself how much it decays
-            self.layout  # noqa: B018 - tries a step, on zeros
+            #: ``state_dict`` of an optimizer after its first steps: what there is to keep of each worker's.
+            self.kept = self._beside().optimizer.state_dict()
         except MemoryError:
             raise
         except Exception as error:
             raise ConfigError(f"the optimizer or schedule cannot be used ({one_line(error)})") from None
+        #: Name -> (P,) or number, all zero, of each tensor that an optimizer keeps for a row that is one parameter.
+        self.layout = {
+            name: torch.zeros_like(parameters[0] if value.ndim else value)
+            for name, value in self.kept["state"].get(0, {}).items()
+            if isinstance(value, Tensor)
+        }
 
     def _elementwise(self) -> bool:
         """Whether the optimizer of the user's is known to move each number by itself, whatever tensor it lies in."""
@@ -223,20 +230,6 @@ class LocalRule:
         for _ in range(2):
             own(torch.zeros_like(row))
         return own
-
-    @cached_property
-    def kept(self) -> dict:
-        """``state_dict`` of an optimizer after its first steps: what there is to keep of each worker's."""
-        return self._beside().optimizer.state_dict()
-
-    @cached_property
-    def layout(self) -> dict[str, Tensor]:
-        """Name -> (P,) or number, all zero, of each tensor that an optimizer keeps for a row that is one parameter."""
-        return {
-            name: torch.zeros_like(self.parameters[0] if value.ndim else value)
-            for name, value in self.kept["state"].get(0, {}).items()
-            if isinstance(value, Tensor)
-        }
 
     def saved(self, i: int) -> dict[str, Tensor]:
         """The optimizer's state of one hosted worker, in the same places before and after its first step: its tensors,
