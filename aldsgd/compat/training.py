@@ -1,7 +1,6 @@
 """Settings, data sets, optimizers and trainers as programs of earlier versions use them."""
 
 from collections.abc import Callable
-from contextlib import suppress
 from dataclasses import fields
 from functools import partial, wraps
 from itertools import takewhile
@@ -67,16 +66,6 @@ def formerly(names: dict[str, str]) -> Callable[[Any], Any]:
         setattr(owner, told(old, new, 3), value)
 
     return decorate
-
-
-def made_by(factory: Callable, parameters: Any, lr: float) -> Any:
-    """The optimizer that a function makes of parameters, or else of groups of them, as the second version gave."""
-    try:
-        return factory(parameters, lr=lr)
-    except (TypeError, IndexError, AttributeError, RuntimeError):
-        with suppress(Exception):  # else the first error tells what is wrong
-            return factory([{"params": list(parameters), "lr": lr}], lr=lr)
-        raise
 
 
 class Earlier:

@@ -10,13 +10,13 @@ part of the gradient, taken where the gradient is; AdamW's own is decoupled.
 import math
 import warnings
 from collections.abc import Callable, Hashable, Iterator, Mapping, Sequence
+from contextlib import suppress
 from functools import cached_property, partial
 from inspect import signature
 
 import torch
 from torch import Tensor, nn, optim
 
-from aldsgd.compat.training import made_by
 from aldsgd.support.choices import SCHEDULES
 from aldsgd.support.errors import ConfigError, checked_choice, one_line
 from aldsgd.workers.muon import Muon
@@ -268,6 +268,16 @@ class LocalRule:
 def options_of(optimizer: optim.Optimizer) -> tuple:
     """The numbers and switches of an optimizer's groups of parameters."""
     return tuple((name, value) for group in optimizer.param_groups for name, value in group.items() if name != "params")
+
+
+def made_by(factory: Callable, parameters: Sequence[Tensor], lr: float) -> optim.Optimizer:
+    """The optimizer that a function makes of parameters, or else of groups of them, as the second version gave."""
+    try:
+        return factory(parameters, lr=lr)
+    except (TypeError, IndexError, AttributeError, RuntimeError):
+        with suppress(Exception):  # else the first error tells what is wrong
+            return factory([{"params": list(parameters), "lr": lr}], lr=lr)
+        raise
 
 
 def at_rate(factory: Callable, asked: bool, parameters: Sequence[Tensor], lr: float) -> optim.Optimizer:
