@@ -127,7 +127,9 @@ def judged(path: Path, tolerance: float) -> tuple[str, bool]:
                 f"{path}: not as {name} from step {t} on (the first is 0): {quantity} of worker {worker}: "
                 f"{rows[worker, number]:.6g}, where {expected[worker, number]:.6g} is right"
             )
-            known = named(found["models"], names[name], tolerance)
+            # Known mistakes are told by the models, of which right ones would fit any that changes nothing.
+            moved = apart(found["models"], right["models"][: len(found["models"])], tolerance).any()
+            known = named(found["models"], names[name], tolerance) if moved else None
             return text + (f"\n    {known}" if known else ""), False
         gap = max(gap, abs(rows - expected).max())
     return f"{path}: as {name} in {len(found['models'])} steps, to {gap:.1g}", True

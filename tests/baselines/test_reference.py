@@ -140,6 +140,14 @@ def test_another_method_of_its_kind_is_no_mistake(name, code, other, tmp_path):
     assert not right and said.endswith(f"\n    it is {other}")
 
 
+def test_right_models_are_no_known_mistake_where_only_what_is_sent_differs(tmp_path):
+    file = check.read(FOLDER / "gt.json")
+    name = next(iter(file["sent"]))
+    file["sent"][name][2][0][0] += 1
+    said, right = check.judged(written(tmp_path, "gt", file["models"], sent=file["sent"]), 1e-4)
+    assert not right and f"sent {name} of worker 0: " in said and "\n" not in said
+
+
 def test_what_is_unknown_is_only_placed(tmp_path):
     steps = by_equation("diloco")
     steps[5][2, 3] += 1
