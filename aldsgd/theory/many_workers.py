@@ -115,7 +115,7 @@ def disagreement(x: Tensor) -> float:
 def one_run(algorithm: Algorithm, problem: Any, k_max: int) -> dict:
     """Iterations to the target (NaN if censored), consensus distance over the last fifth, final share of the excess."""
     x = problem.start.clone()
-    step = BareStepper(algorithm, x, Settings(lr=problem.eta))
+    step = BareStepper(algorithm, x, Settings(lr=problem.eta, weight_decay=0.0))
     first = problem.excess(x)
     reached, distances = math.nan, []
     for k in range(k_max):

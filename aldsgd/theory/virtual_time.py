@@ -23,8 +23,9 @@ def engine(
     kind: type[Events], method: Asynchronous, x: Any, clock: Clock, seed: int, latency: float = 0.0,
     draw: Callable = lambda x: (np.zeros(x.shape[:2]), np.zeros_like(x)),
 ) -> Any:  # fmt: skip
-    """An engine of workers and centres that start at x (n + c, P): plain steps at rate 0.1, a unit a second.
+    """An engine of workers and centres that start at x (n + c, P): steps at rate 0.1, a unit a second.
 
+    Steps have the default weight decay of ``Settings``.
     draw: models (1, n, P) -> (losses, gradients), as of the problems of ``quadratics``.
     """
     n, state = method.n, started(method, torch.as_tensor(x, dtype=torch.float64).clone(), (len(x[0]),))

@@ -5,6 +5,7 @@ import sys
 import numpy as np
 import pandas as pd
 import pytest
+import torch
 
 from aldsgd.al_dsgd import ALDSGD
 from aldsgd.graphs import paper_graph, ring
@@ -12,6 +13,7 @@ from aldsgd.graphs.schedules import hypercube
 from aldsgd.graphs.weights import gossip_matrix
 from aldsgd.theory import records
 from aldsgd.theory.gossip import Unlike, left, moved, products, rest
+from aldsgd.theory.many_workers import one_run
 from baselines.dpsgd import DPSGD
 from baselines.exact_diffusion import ExactDiffusion
 from experiments import theory_gossip
@@ -86,3 +88,18 @@ def test_a_run_that_still_moves_refutes_nothing():
         one.text.partition(":")[0]: one.verdict for one in theory_gossip.resting(frame.assign(mean=frame["worst"]))
     }
     assert words["D2"] == CONFIRMED and words["exact diffusion"] == UNTESTED and words["gradient tracking"] == REFUTED
+
+
+def test_many_workers_minimise_the_stated_objective_and_no_weight_decay():
+    """Workers that stand at the optimum of a problem without noise stay there."""
+
+    class Flat:
+        target, eta, start = 0.0, 0.1, torch.ones(4, 2)
+
+        def draw(self, x):
+            return torch.zeros(4), torch.zeros(4, 2)
+
+        def excess(self, x):
+            return float(x.mean())
+
+    assert one_run(DPSGD(ring(4)), Flat(), 50)["excess"] == pytest.approx(1, abs=1e-5)
