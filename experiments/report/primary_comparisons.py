@@ -36,7 +36,8 @@ Pair = tuple[Mapping[int, float], Mapping[int, float]]
 Source = Mapping[str, Runs]
 
 
-class Ends(NamedTuple):
+@dataclass(frozen=True)
+class Ends:
     """A column at the end of the runs of two methods of an experiment, at own rates or another choice of them."""
 
     experiment: str
@@ -74,7 +75,9 @@ class Primary:
 
     def beside(self, source: Source) -> Interval | None:
         """What all-reduce gains over the same reference, where ends are compared."""
-        return paired_by_seed(*self.pair._replace(ours="all-reduce")(source)) if isinstance(self.pair, Ends) else None
+        if not isinstance(self.pair, Ends):
+            return None
+        return paired_by_seed(*replace(self.pair, ours="all-reduce")(source))
 
     def at_one_rate(self, source: Source) -> Interval | None:
         """The difference with all at D-PSGD's rate."""
