@@ -10,8 +10,8 @@ What:     the schedule that the released code runs as D-PSGD uses the first two 
           is preset long of ``final_accuracy``.
 Release:  when the gain was first claimed, in November 2022, the public code ran both methods on graph A alone. A later
           one has graphs A and B in turn, for both. None pairs AL-DSGD on two graphs with D-PSGD on one: that is a
-          conjecture, which fits what was claimed of the worst worker, and misses what was claimed of the output model,
-          whether that is the mean worker or the averaged one.
+          conjecture, which over 20 epochs fits what was claimed of the worst worker, and misses what was claimed of the
+          output model, whether that is the mean worker or the averaged one.
 Alone:    one worker with all the images reaches 79.8 % (mid; ``alone``).
 Command:  python -m experiments.published --preset mid --data DIR
 Hardware: one CPU core; 20 runs of about 13 s each. mid: 20 runs of 8 to 16 minutes.
@@ -142,7 +142,8 @@ def second_graph(runs: Runs) -> str:
     apart, others, *_ = (mean_interval([*found.values()]).mean for found in ends(alone, cut_off(runs)).values())
     gain = differences(runs).get(ROTATION, {}).get(WORST)
     found = "" if gain is None else "small" if gain.mean < HALF else "large"
-    return SECOND[found].format(second=points(gain), behind=f"{100 * (others - apart):.1f}")
+    share = f"{100 * gain.mean / (2 * HALF):.0f}" if gain else ""
+    return SECOND[found].format(second=points(gain), share=share, behind=f"{100 * (others - apart):.1f}")
 
 
 def at_length(runs: Runs) -> str:

@@ -1,5 +1,6 @@
 """Why the paper saw a gain: differences and verdict worked out again from the CSVs, and the rule at its bounds."""
 
+import json
 import math
 import re
 import runpy
@@ -198,6 +199,20 @@ def test_the_rule_on_a_second_graph_at_that_length(tmp_path, second, words):
         expected = f" {ends.loc[PLAIN_2, 'worst'] - ends.loc[PLAIN_1, 'worst']:+.2f} points"
     for said in (paper_tables.table("published", root).caption, published.reason(root)):
         assert words in said and expected in said
+
+
+def test_what_is_said_of_the_recorded_second_graph_follows_from_the_last_rows():
+    """docs/found/paper.md says in words: above the rule's bar, below what was announced, and the other six gain."""
+    ends = {}
+    for path in (ROOT / "results" / "runs").glob("cifar10-dpsgd_released-*.json"):
+        config, rows = json.loads(path.read_text())["config"], pd.read_csv(path.with_suffix(".csv"))
+        if config["epochs"] == 200:
+            ends[config["graphs"]] = rows.query("epoch == 200 and worker >= 0").set_index("worker")["test_accuracy"]
+    gain = 100 * (ends[2].min() - ends[1].min())
+    assert 2.4 < gain < 4.8 and (ends[2] > ends[1]).all()
+    assert f"still adds {gain:+.2f} points (one run), {gain / 4.8:.0%}".replace("%", " %") in published.reason(
+        ROOT / "results"
+    )
 
 
 def test_without_long_runs_nothing_is_said_of_them(tmp_path):
