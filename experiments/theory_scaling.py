@@ -38,6 +38,7 @@ from experiments.shared.theory_common import Frame, Frames, script
 
 __getattr__ = lost(__name__)
 
+SEEDS = range(3)
 WORKERS = {"smoke": (8, 32), "cpu": (8, 32, 128, 512, 1024, 4096)}
 K_MAX = {"smoke": 60, "cpu": 300}
 REPEATS = {"smoke": 5, "cpu": 50}

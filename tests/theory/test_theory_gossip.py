@@ -1,6 +1,8 @@
 """Schedules and drift correctors where the answer is known, against plain matrices, and how they are judged."""
 
 import sys
+from importlib import import_module
+from pathlib import Path
 
 import numpy as np
 import pandas as pd
@@ -20,6 +22,8 @@ from experiments import theory_gossip
 from experiments.report.statements import CONFIRMED, REFUTED, UNTESTED
 from experiments.shared import theory_common
 from experiments.theory_gossip import statements as gossip_statements
+
+ROOT = Path(__file__).parents[2]
 
 
 def test_products_are_those_of_the_matrices():
@@ -103,3 +107,10 @@ def test_many_workers_minimise_the_stated_objective_and_no_weight_decay():
             return float(x.mean())
 
     assert one_run(DPSGD(ring(4)), Flat(), 50)["excess"] == pytest.approx(1, abs=1e-5)
+
+
+@pytest.mark.parametrize("record", sorted((ROOT / "results" / "theory").glob("*.json")), ids=lambda path: path.stem)
+def test_the_bare_command_of_a_script_makes_its_committed_tables_again(record):
+    """With other default options than the recorded ones it would refuse to replace them."""
+    p = theory_common.parser(vars(import_module(f"experiments.{record.stem}")))
+    assert theory_common.unlike(ROOT / "results", record.stem, p.parse_args([]), p) == ""
