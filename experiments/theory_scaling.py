@@ -7,7 +7,7 @@ What:     D-PSGD and AL-DSGD (the library's own algorithms and exchange) with n 
           noisy quadratics, and a tenth on logistic regression; each censored at K_max, and marked. Consensus distance.
           Seconds per exchange against n and edges.
 Command:  python -m experiments.theory_scaling
-Hardware: two CPU cores. Time: about three minutes.
+Hardware: two CPU cores. Time: three to ten minutes, by the processor.
 Expect:   seconds per exchange in proportion to edges; iterations to agree hardly depend on n on exponential graphs and
           grow beyond K_max on rings; AL-DSGD needs more iterations where noise must be averaged.
 """
