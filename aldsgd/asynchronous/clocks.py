@@ -12,10 +12,11 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass, replace
 from functools import lru_cache
 
+from aldsgd.asynchronous.lost_messages import LostMessages
 from aldsgd.graphs.links import AllReduce, Broadcast, Link, ServerReduce
 from aldsgd.method.step import FORWARD, Step, costs
 from aldsgd.support.errors import ConfigError, brief, checked_counts, checked_numbers
-from aldsgd.support.streams import Draws, rng, uniform
+from aldsgd.support.streams import Draws, rng
 
 TIMES = ("constant", "exponential", "lognormal", "pareto")
 #: Shape of a distribution where none is given: sigma of the logarithm, and the exponent of the tail.
@@ -107,7 +108,8 @@ class ComputeTimes:
             seconds in a unit.
 
     Attributes:
-        unit: its seconds. factors: (n,), how many times slower a worker is. faults: of each worker, in units.
+        unit: its seconds. lost: whether a message is. factors: (n,), how many times slower a worker is. faults: of each
+            worker, in units.
 
     Raises:
         ConfigError: more stragglers than workers, a fault of none of them, or a trace that cannot be used.
@@ -130,7 +132,7 @@ class ComputeTimes:
         for faults in self.faults:
             faults.sort(key=lambda fault: fault.start)
         self.draw = self._drawn(clock, n, seed, compute_seconds)
-        self.unit, self.message_loss, self.coin = compute_seconds, clock.message_loss, uniform("lost messages", seed)
+        self.unit, self.lost = compute_seconds, LostMessages(clock.message_loss, seed)
 
     @staticmethod
     def _drawn(clock: Clock, n: int, seed: int, compute_seconds: float) -> Callable[[int, int], float]:
@@ -157,11 +159,6 @@ class ComputeTimes:
     def __call__(self, worker: int, k: int) -> float:
         """How long the k-th gradient of a worker takes where nothing befalls it."""
         return self.factors[worker] * self.draw(worker, k)
-
-    def lost(self, sender: int, k: int) -> bool:
-        """Whether the k-th message of a sender is lost: each by a coin of its own. A synchronous method sends it again
-        until it arrives; an asynchronous one goes on without it, unless it asked for another try."""
-        return self.message_loss > 0 and self.coin(sender, k) < self.message_loss
 
     def end(self, worker: int, k: int, start: float, only: str | None = None) -> float:
         """When a gradient that begins at ``start`` ends; infinity where the worker leaves before.
@@ -274,7 +271,7 @@ class SynchronousClock:
         message = sent / max(1, hops * sum(map(len, groups)))
         for group in groups:
             rounds = hops
-            if self.times.message_loss:
+            if self.times.lost.probability:
                 rounds = sum(max(self._tries(found, worker, message) for worker in group) for _ in range(hops))
             last = max(found.ready[worker] for worker in group) + max(units[i] for i in group) * rounds / hops
             for worker in group:

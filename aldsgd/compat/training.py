@@ -1,4 +1,4 @@
-"""Settings, data sets, optimizers and trainers as programs of earlier versions use them."""
+"""Settings, data sets and trainers as programs of earlier versions use them."""
 
 from collections.abc import Callable
 from dataclasses import fields
