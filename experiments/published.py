@@ -6,8 +6,8 @@ What:     the schedule that the released code runs as D-PSGD uses the first two 
           workers are connected. Four rows: {D-PSGD, AL-DSGD on it} x {A, A and B}, at the paper's rate for all, from
           different initial models, as released.
           mid: all of CIFAR-10, an eight-layer ResNet, 20 epochs. cpu: 6,000 images, 8 epochs. paper: 200 epochs.
-          long: 200 epochs of mid, seed 0: both methods on graph A, and D-PSGD on A and B. The headline at that length
-          is preset long of ``final_accuracy``.
+          long: 200 epochs of mid, seed 0: both methods on graph A, and D-PSGD on A and B. Seeds 1 and 2 were planned
+          too, and given up for the headline at that length, which is preset long of ``final_accuracy``.
 Release:  when the gain was first claimed, in November 2022, the public code ran both methods on graph A alone. A later
           one has graphs A and B in turn, for both. None pairs AL-DSGD on two graphs with D-PSGD on one: that is a
           conjecture, which over 20 epochs fits what was claimed of the worst worker, and misses what was claimed of the
@@ -142,8 +142,7 @@ def second_graph(runs: Runs) -> str:
     apart, others, *_ = (mean_interval([*found.values()]).mean for found in ends(alone, cut_off(runs)).values())
     gain = differences(runs).get(ROTATION, {}).get(WORST)
     found = "" if gain is None else "small" if gain.mean < HALF else "large"
-    share = f"{100 * gain.mean / (2 * HALF):.0f}" if gain else ""
-    return SECOND[found].format(second=points(gain), share=share, behind=f"{100 * (others - apart):.1f}")
+    return SECOND[found].format(second=points(gain), behind=f"{100 * (others - apart):.1f}")
 
 
 def at_length(runs: Runs) -> str:

@@ -187,7 +187,9 @@ def test_the_rule_at_the_length_of_the_paper(tmp_path, alone, seeds, words):
         assert (low > 1.5, high < 1.5) == ("refuted" in words, "cannot" in words)
 
 
-@pytest.mark.parametrize(("second", "words"), [(0.0219, "does not give"), (0.0221, "still adds"), (None, "too little")])
+@pytest.mark.parametrize(
+    ("second", "words"), [(0.0219, "does not give"), (0.0221, "without leaders"), (None, "too little")]
+)
 def test_the_rule_on_a_second_graph_at_that_length(tmp_path, second, words):
     """Below 2.4 points it is no reason for the published gain, and the README's sentence says so."""
     root = made_up(tmp_path, preset="long", seeds=1, second=second or 0)
@@ -202,17 +204,16 @@ def test_the_rule_on_a_second_graph_at_that_length(tmp_path, second, words):
 
 
 def test_what_is_said_of_the_recorded_second_graph_follows_from_the_last_rows():
-    """docs/found/paper.md says in words: above the rule's bar, below what was announced, and the other six gain."""
+    """docs/found/paper.md says in words: above the rule's bar, but not with the cost of leaders; all workers gain."""
     ends = {}
-    for path in (ROOT / "results" / "runs").glob("cifar10-dpsgd_released-*.json"):
+    for path in (ROOT / "results" / "runs").glob("cifar10-*.json"):
         config, rows = json.loads(path.read_text())["config"], pd.read_csv(path.with_suffix(".csv"))
-        if config["epochs"] == 200:
-            ends[config["graphs"]] = rows.query("epoch == 200 and worker >= 0").set_index("worker")["test_accuracy"]
-    gain = 100 * (ends[2].min() - ends[1].min())
-    assert 2.4 < gain < 4.8 and (ends[2] > ends[1]).all()
-    assert f"still adds {gain:+.2f} points (one run), {gain / 4.8:.0%}".replace("%", " %") in published.reason(
-        ROOT / "results"
-    )
+        if config["epochs"] == 200 and config["graph"] == "paper:100":
+            last = rows.query("epoch == 200 and worker >= 0").set_index("worker")
+            ends[config["method"] == "aldsgd", config["graphs"]] = 100 * last["test_accuracy"]
+    gain, cost = ends[False, 2].min() - ends[False, 1].min(), ends[False, 1].min() - ends[True, 1].min()
+    assert gain - cost < 2.4 < gain and (ends[False, 2] > ends[False, 1]).all()
+    assert f"adds {gain:+.2f} points (one run, without leaders)" in published.reason(ROOT / "results")
 
 
 def test_without_long_runs_nothing_is_said_of_them(tmp_path):
