@@ -297,8 +297,10 @@ class Workers:
         answers = []
         with forked(), self.arithmetic.flags():
             for module in self.modules[:2]:
-                with lent(module, self.parameters[0].clone()) as model:
-                    answers.append(self.output(model, inputs))
+                self.reseed("test")
+                # With gradients, as in training: a model in that mode may count on them.
+                with lent(module, self.parameters[0].clone()) as model, self.arithmetic.forward():
+                    answers.append(model(inputs.clone(memory_format=self.layout)).detach())
         return torch.allclose(answers[0], answers[-1], rtol=0.01, atol=1e-3, equal_nan=True)
 
     @contextmanager
