@@ -275,12 +275,16 @@ def test_long_runs_never_take_the_place_of_those_that_the_pages_show(tmp_path):
 
 def test_preset_long_is_printed_without_data_and_trained_only_when_asked(tmp_path, monkeypatch, capsys):
     monkeypatch.chdir(tmp_path)
-    shutil.copytree(ROOT / "results" / "runs", tmp_path / "results" / "runs")
+    (runs := tmp_path / "results" / "runs").mkdir(parents=True)
+    for key in ("75452e44d18c", "1a2b3d44b9f7"):  # the first two that were recorded, which keep their keys
+        for path in (ROOT / "results" / "runs").glob(f"*-{key}.*"):
+            shutil.copy(path, runs)
     for name in ("published", "final_accuracy"):
         monkeypatch.setattr(sys, "argv", [name, "--preset", "long"])
         runpy.run_path(str(ROOT / "experiments" / f"{name}.py"), run_name="__main__")
         said = capsys.readouterr().out
         assert "--preset long --data DIR trains them" in said
+        assert ("what leaders add, graph A" in said) == (name == "published")
     assert "D-PSGD, seed 0; AL-DSGD, three graphs, seed 0; D-PSGD, seed 1;" in said
 
 
