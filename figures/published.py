@@ -47,7 +47,7 @@ def draw(results: Path, out: Path, width: float = style.PAGE_WIDTH) -> list[Path
         style.key(fig, handles, note="; ".join(filter(None, told)))
         written = style.save(fig, out / runs.name)
     long = experiment(results, "published.long")
-    return written + (at_length(long, out, width) if isinstance(long, Experiment) else [])
+    return written + (at_length(long, out, width) if long else [])
 
 
 def at_length(runs: Experiment, out: Path, width: float) -> list[Path]:
