@@ -4,10 +4,8 @@ Their records name no version of this package, and a commit only where they were
 known by what the record itself holds.
 """
 
-import math
 import warnings
 from collections.abc import Iterable
-from fractions import Fraction
 
 from aldsgd.graphs.links import Link
 from aldsgd.method.step import Meter
@@ -45,17 +43,15 @@ def outdated(run: Run) -> str | None:
 def sent_plainly(run: Run) -> bool:
     """Whether the bytes of a run are those of its steps with each message sent once, and with a model as one block,
     which it is to a method that has not begun."""
+    from aldsgd.method.iteration import widths  # only now, since tables load no torch
+
     extra = run.meta["extra"]
     try:
         method = from_record(run.config).algorithm(extra["steps_per_epoch"])
     except ConfigError:  # the file of its graph or of its method is gone
         return False
     row, size = extra["parameters"], 8 if run.config["precision"] == "float64" else 4
-    widths = {"x": row}
-    for name, shape in method.state.items():
-        counted = {"row": row, "number": 1, "tensors": 1}[shape] if isinstance(shape, str) else shape
-        widths[name] = math.ceil(counted * row) if isinstance(counted, Fraction) else counted
-    meter = Meter({name: (width, size) for name, width in widths.items()}, method.n, Link())
+    meter = Meter({name: (width, size) for name, width in widths(method, row).items()}, method.n, Link())
     for t in range(int(run.final["step"])):
         meter.count(method.step(t))
     return meter.bytes == run.final["logical_bytes"]
