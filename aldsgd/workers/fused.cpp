@@ -34,12 +34,79 @@ static INLINE void transpose(const Unaligned* from, int from_step, Unaligned* to
     UNROLL for (int i = 0; i < 16; i++) to[i * to_step] = a[i];
 }
 
+// Winograd's F(4, 3) along one axis (Lavin and Gray 2016): y = A'[(G w) * (B' x)], and the transposes for gradients.
+struct Bt {
+    static constexpr int FROM = 6, TO = 6;
+    static INLINE void of(const V* d, V* r) {
+        V a = d[4] - 4 * d[2], b = d[3] - 4 * d[1], c = d[4] - d[2], e = d[3] - d[1];
+        r[0] = 4 * d[0] + (d[4] - 5 * d[2]), r[1] = a + b, r[2] = a - b;
+        r[3] = c + 2 * e, r[4] = c - 2 * e, r[5] = 4 * d[1] + (d[5] - 5 * d[3]);
+    }
+};
+struct BtBack {
+    static constexpr int FROM = 6, TO = 6;
+    static INLINE void of(const V* r, V* d) {
+        V a = r[1] + r[2], b = r[1] - r[2], c = r[3] + r[4], e = r[3] - r[4];
+        d[0] = 4 * r[0], d[1] = 4 * (r[5] - b) - 2 * e, d[2] = -(c + 4 * a) - 5 * r[0];
+        d[3] = (b + 2 * e) - 5 * r[5], d[4] = r[0] + a + c, d[5] = r[5];
+    }
+};
+struct At {
+    static constexpr int FROM = 6, TO = 4;
+    static INLINE void of(const V* m, V* y) {
+        V a = m[1] + m[2], b = m[1] - m[2], c = m[3] + m[4], e = m[3] - m[4];
+        y[0] = m[0] + a + c, y[1] = b + 2 * e, y[2] = a + 4 * c, y[3] = (b + 8 * e) + m[5];
+    }
+};
+struct AtBack {
+    static constexpr int FROM = 4, TO = 6;
+    static INLINE void of(const V* y, V* m) {
+        V a = y[0] + y[2], b = y[1] + y[3], c = y[0] + 4 * y[2], e = y[1] + 4 * y[3];
+        m[0] = y[0], m[1] = a + b, m[2] = a - b, m[3] = c + 2 * e, m[4] = c - 2 * e, m[5] = y[3];
+    }
+};
+struct G {
+    static constexpr int FROM = 3, TO = 6;
+    static INLINE void of(const V* w, V* u) {
+        V a = (w[0] + w[2]) * (-1.f / 6), c = w[0] * (1.f / 24) + w[2] * (1.f / 6);
+        u[0] = w[0] * .25f, u[1] = a - w[1] * (1.f / 6), u[2] = a + w[1] * (1.f / 6);
+        u[3] = c + w[1] * (1.f / 12), u[4] = c - w[1] * (1.f / 12), u[5] = w[2];
+    }
+};
+struct GBack {
+    static constexpr int FROM = 6, TO = 3;
+    static INLINE void of(const V* u, V* w) {
+        V a = (u[1] + u[2]) * (-1.f / 6), c = u[3] + u[4];
+        w[0] = (a + u[0] * .25f) + c * (1.f / 24), w[1] = (u[2] - u[1]) * (1.f / 6) + (u[3] - u[4]) * (1.f / 12);
+        w[2] = (a + u[5]) + c * (1.f / 6);
+    }
+};
+
+// The transform T along both axes of what ``get(row, column)`` gives.
+template <class T, class Get, class Put>
+static INLINE void both(Get get, Put put) {
+    V half[T::TO][T::FROM], in[T::FROM], out[T::TO];
+    UNROLL for (int j = 0; j < T::FROM; j++) {
+        UNROLL for (int i = 0; i < T::FROM; i++) in[i] = get(i, j);
+        T::of(in, out);
+        UNROLL for (int i = 0; i < T::TO; i++) half[i][j] = out[i];
+    }
+    UNROLL for (int i = 0; i < T::TO; i++) {
+        T::of(half[i], out);
+        UNROLL for (int j = 0; j < T::TO; j++) put(i, j, out[j]);
+    }
+}
+#define LAMBDA __attribute__((always_inline))
+
+// What one layer needs for a moment, shared so that it stays in the cache.
+static V tile_in[36 * 65], tile_out[36 * 65], across[9 * 64 * 4], wide[36 * (64 * 4 + 1)], zeros[64], ignored[64];
+
 // A K x K convolution of stride S from CI channels of W x W to CO channels, and its BatchNorm.
 template <int CI, int CO, int W, int K, int S>
 struct Layer {
     static constexpr int O = W / S, PAD = K / 2, PIXELS = O * O, WEIGHTS = CO * CI * K * K;
     V z[PIXELS * CO];  // after the convolution; in the backward pass replaced by its gradient
-    float mean[CO], inverse[CO], scale[CO], shift[CO];
+    float mean[CO], inverse[CO], scale[CO], shift[CO], level[CO], slope[CO];
     const float* w;  // then BatchNorm's weight and bias
     long at;
 
@@ -70,17 +137,72 @@ struct Layer {
     template <bool LEFT, bool RIGHT>
     static constexpr bool inside(int j) { return !(LEFT && j < PAD) && !(RIGHT && j - PAD >= 4 * S); }
 
+    static constexpr int GROUPS = CO / 16, TAPS = CI * K * K;
+    static constexpr bool TILED = K == 3 && S == 1;
+    V u[TILED ? 36 : 1][CI * GROUPS + 1];  // G w G', with 16 output channels in a vector
+
+    // Where the 6 x 6 pixels around a tile lie; the padding is ``outside``.
+    template <class P>
+    static INLINE void around(P* x, int oy, int ox, P* outside, P* places[36]) {
+        for (int i = 0; i < 6; i++)
+            for (int j = 0; j < 6; j++) {
+                int iy = oy + i - 1, ix = ox + j - 1;
+                places[i * 6 + j] = iy < 0 || iy >= W || ix < 0 || ix >= W ? outside : x + (iy * W + ix) * CI;
+            }
+    }
+
+    static void spread(const V* x, int oy, int ox) {
+        const V* places[36];
+        around<const V>(x, oy, ox, zeros, places);
+        for (int c = 0; c < CI; c++)
+            both<Bt>([&](int i, int j) LAMBDA { return places[i * 6 + j][c]; },
+                     [&](int i, int j, V v) LAMBDA { tile_in[(i * 6 + j) * (CI + 1) + c] = v; });
+    }
+
+    // to[a] = sum over b of from[b] * k[a * A + b * STEP]
+    template <int A, int STEP>
+    static INLINE void product(const V* from, const float* k, V* to) {
+        for (int a = 0; a < CO; a += 16) {
+            V sum[16] = {};
+            _Pragma("GCC unroll 2") for (int b = 0; b < CO; b++)
+                UNROLL for (int i = 0; i < 16; i++) sum[i] += from[b] * k[(a + i) * A + b * STEP];
+            UNROLL for (int i = 0; i < 16; i++) to[a + i] = sum[i];
+        }
+    }
+
+    void forward_tiles(const V* x) {
+        for (int o = 0; o < GROUPS; o++) {
+            for (int t = 0; t < TAPS; t += 16)
+                transpose((const Unaligned*)(w + o * 16 * TAPS + t), TAPS / 16, across + t, 1);
+            for (int ci = 0; ci < CI; ci++)
+                both<G>([&](int i, int j) LAMBDA { return across[ci * 9 + i * 3 + j]; },
+                        [&](int i, int j, V v) LAMBDA { u[i * 6 + j][ci * GROUPS + o] = v; });
+        }
+        for (int oy = 0; oy < O; oy += 4)
+            for (int ox = 0; ox < O; ox += 4) {
+                spread(x, oy, ox);
+                for (int e = 0; e < 36; e++)
+                    product<1, CO>(tile_in + e * (CI + 1), (const float*)u[e], tile_out + e * (CO + 1));
+                V* out = z + (oy * O + ox) * CO;
+                for (int c = 0; c < CO; c++)
+                    both<At>([&](int i, int j) LAMBDA { return tile_out[(i * 6 + j) * (CO + 1) + c]; },
+                             [&](int i, int j, V v) LAMBDA { out[(i * O + j) * CO + c] = v; });
+            }
+    }
+
     // z, and the scale and shift that normalise it. ``statistics``: running mean and variance of each layer in turn.
     void forward(const V* x, const float* parameters, long& offset, float**& statistics, bool training) {
         w = parameters + (at = offset);
         offset += WEIGHTS + 2 * CO;
-        for (int oy = 0; oy < O; oy++)
-            for (int ox = 0; ox < O; ox += 4) {
-                if constexpr (O == 4) pixels<true, true>(x, oy, ox);
-                else if (ox == 0) pixels<true, false>(x, oy, ox);
-                else if (ox == O - 4) pixels<false, true>(x, oy, ox);
-                else pixels<false, false>(x, oy, ox);
-            }
+        if constexpr (TILED) forward_tiles(x);
+        else
+            for (int oy = 0; oy < O; oy++)
+                for (int ox = 0; ox < O; ox += 4) {
+                    if constexpr (O == 4) pixels<true, true>(x, oy, ox);
+                    else if (ox == 0) pixels<true, false>(x, oy, ox);
+                    else if (ox == O - 4) pixels<false, true>(x, oy, ox);
+                    else pixels<false, false>(x, oy, ox);
+                }
         float *running_mean = *statistics++, *running_var = *statistics++, var[CO];
         constexpr float N = PIXELS * B;
         if (training)
@@ -106,59 +228,127 @@ struct Layer {
 
     INLINE V normalised(int p, int c) const { return (z[p * CO + c] - mean[c]) * scale[c] + shift[c]; }
 
-    // From the gradient g after BatchNorm: that of z, and of all this layer's parameters.
-    void backward(const V* x, const V* g, float* gradients) {
-        float *dw = gradients + at, level[CO], slope[CO];
+    INLINE V dz(const V* g, int p, int c) const {
+        return (g[p * CO + c] - level[c] - (z[p * CO + c] - mean[c]) * slope[c]) * scale[c];
+    }
+
+    // From the gradient g of y = relu(normalised + ...): that of this layer's parameters, and of x, which is added to
+    // dx or replaces it. g becomes the gradient before the ReLU; without y it is that already.
+    template <bool ADD>
+    void backward(const V* x, const V* y, V* g, V* dx, float* gradients) {
+        float* dw = gradients + at;
         constexpr float N = PIXELS * B;
-        for (int co = 0; co < CO; co += 8) {
-            V sum[8] = {}, product[8] = {};
-            for (int p = 0; p < PIXELS; p++) UNROLL for (int c = 0; c < 8; c++) {
-                sum[c] += g[p * CO + co + c];
-                product[c] += g[p * CO + co + c] * (z[p * CO + co + c] - mean[co + c]);
+        V sum[CO] = {}, product[CO] = {};
+        for (int row = 0; row < PIXELS; row += O)
+            for (int c = 0; c < CO; c += 8) {
+                V s[8] = {}, t[8] = {};
+                for (int p = row; p < row + O; p++) UNROLL for (int i = 0; i < 8; i++) {
+                    V v = g[p * CO + c + i];
+                    if (y) g[p * CO + c + i] = v = y[p * CO + c + i] <= 0 ? V{} : v;
+                    s[i] += v, t[i] += v * (z[p * CO + c + i] - mean[c + i]);
+                }
+                UNROLL for (int i = 0; i < 8; i++) sum[c + i] += s[i], product[c + i] += t[i];
             }
-            UNROLL for (int c = 0; c < 8; c++) {
-                dw[WEIGHTS + co + c] = total(product[c]) * inverse[co + c];
-                dw[WEIGHTS + CO + co + c] = total(sum[c]);
+        for (int c = 0; c < CO; c++) {
+            dw[WEIGHTS + c] = total(product[c]) * inverse[c], dw[WEIGHTS + CO + c] = total(sum[c]);
+            level[c] = dw[WEIGHTS + CO + c] / N, slope[c] = dw[WEIGHTS + c] * inverse[c] / N;
+        }
+        if constexpr (TILED) backward_tiles<ADD>(x, g, dx);
+        else {
+            backward_weights(x, g);
+            if constexpr (CI >= 16) backward_inputs<ADD>(dx);
+        }
+        // ``across`` holds the weights' gradient, with 16 output channels in a vector.
+        for (int o = 0; o < GROUPS; o++)
+            if constexpr (TAPS % 16 == 0)
+                for (int t = 0; t < TAPS; t += 16)
+                    transpose(across + t * GROUPS + o, GROUPS, (Unaligned*)(dw + o * 16 * TAPS + t), TAPS / 16);
+            else
+                for (int c = 0; c < 16; c++)
+                    for (int t = 0; t < TAPS; t++) dw[(o * 16 + c) * TAPS + t] = across[t * GROUPS + o][c];
+    }
+
+    template <bool ADD>
+    void backward_tiles(const V* x, const V* g, V* dx) {
+        constexpr int OUT = GROUPS > 1 ? 2 : 1, IN = 16 / OUT, STEP = CI * GROUPS + 1;
+        for (int oy = 0; oy < O; oy += 4) {
+            if (!ADD)
+                for (int i = (oy ? oy + 1 : 0) * W * CI; i < (oy + 4 < W ? oy + 5 : W) * W * CI; i++) dx[i] = V{};
+            for (int ox = 0; ox < O; ox += 4) {
+                spread(x, oy, ox);
+                for (int c = 0; c < CO; c++)
+                    both<AtBack>([&](int i, int j) LAMBDA { return dz(g, (oy + i) * O + ox + j, c); },
+                                 [&](int i, int j, V v) LAMBDA { tile_out[(i * 6 + j) * (CO + 1) + c] = v; });
+                for (int e = 0; e < 36; e++) {
+                    V row[GROUPS][B], *in = tile_in + e * (CI + 1), *out = tile_out + e * (CO + 1);
+                    for (int o = 0; o < GROUPS; o++) transpose(out + 16 * o, 1, row[o], 1);
+                    for (int ci = 0; ci < CI; ci += IN)
+                        for (int o = 0; o < GROUPS; o += OUT) {
+                            V sum[IN][OUT] = {}, *du = wide + e * STEP + ci * GROUPS + o;
+                            if (oy || ox)
+                                UNROLL for (int i = 0; i < IN; i++) UNROLL for (int j = 0; j < OUT; j++)
+                                    sum[i][j] = du[i * GROUPS + j];
+                            _Pragma("GCC unroll 2") for (int b = 0; b < B; b++)
+                                UNROLL for (int i = 0; i < IN; i++) UNROLL for (int j = 0; j < OUT; j++)
+                                    sum[i][j] += row[o + j][b] * ((const float*)in)[(ci + i) * B + b];
+                            UNROLL for (int i = 0; i < IN; i++) UNROLL for (int j = 0; j < OUT; j++)
+                                du[i * GROUPS + j] = sum[i][j];
+                        }
+                    product<CO, 1>(out, (const float*)u[e], in);
+                }
+                V* places[36];
+                around<V>(dx, oy, ox, ignored, places);
+                for (int c = 0; c < CI; c++)
+                    both<BtBack>([&](int i, int j) LAMBDA { return tile_in[(i * 6 + j) * (CI + 1) + c]; },
+                                 [&](int i, int j, V v) LAMBDA { places[i * 6 + j][c] += v; });
             }
         }
-        for (int c = 0; c < CO; c++) level[c] = dw[WEIGHTS + CO + c] / N, slope[c] = dw[WEIGHTS + c] * inverse[c] / N;
+        for (int ci = 0; ci < CI; ci++)
+            for (int o = 0; o < GROUPS; o++)
+                both<GBack>([&](int i, int j) LAMBDA { return wide[(i * 6 + j) * STEP + ci * GROUPS + o]; },
+                            [&](int i, int j, V v) LAMBDA { across[(ci * 9 + i * 3 + j) * GROUPS + o] = v; });
+    }
 
-        // The weights' gradient sums over the images, so here a vector holds 16 channels of one image.
-        constexpr int GROUPS = CO / 16, OUT = GROUPS > 1 ? 2 : 1, IN = CI < 16 ? CI : 16 / OUT;
-        static V sums[K * K][CI][GROUPS], row[O][GROUPS][B];
-        std::memset(sums, 0, sizeof sums);
+    // The weights' gradient sums over the images, so here a vector holds 16 channels of one image.
+    void backward_weights(const V* x, const V* g) {
+        constexpr int OUT = GROUPS > 1 ? 2 : 1, IN = CI < 16 ? CI : 16 / OUT;
+        constexpr int SIDE = CI < 16 ? K : 1;  // three channels alone would leave the processor waiting for sums
+        V row[O][GROUPS][B];
+        std::memset(across, 0, sizeof(V) * TAPS * GROUPS);
         for (int oy = 0; oy < O; oy++) {
             for (int ox = 0; ox < O; ox++) {
                 int p = oy * O + ox;
-                for (int c = 0; c < CO; c++)
-                    z[p * CO + c] = (g[p * CO + c] - level[c] - (z[p * CO + c] - mean[c]) * slope[c]) * scale[c];
-                for (int o = 0; o < GROUPS; o++) transpose(z + p * CO + 16 * o, 1, row[ox][o], 1);
+                V own[CO];
+                for (int c = 0; c < CO; c++) own[c] = dz(g, p, c);
+                if (CI >= 16) for (int c = 0; c < CO; c++) z[p * CO + c] = own[c];
+                for (int o = 0; o < GROUPS; o++) transpose(own + 16 * o, 1, row[ox][o], 1);
             }
             for (int o = 0; o < GROUPS; o += OUT)
                 for (int ky = 0; ky < K; ky++) {
                     int iy = oy * S + ky - PAD;
                     if (iy < 0 || iy >= W) continue;
                     for (int ci = 0; ci < CI; ci += IN)
-                        for (int kx = 0; kx < K; kx++) {
-                            V sum[IN][OUT] = {};
-                            for (int ox = kx < PAD; ox < O && ox * S + kx - PAD < W; ox++) {
+                        for (int kx = 0; kx < K; kx += SIDE) {
+                            V sum[SIDE][IN][OUT] = {};
+                            auto add = [&](int ox, int first) LAMBDA {
                                 const float* in = (const float*)(x + (iy * W + ox * S + kx - PAD) * CI + ci);
                                 _Pragma("GCC unroll 2") for (int b = 0; b < B; b++)
-                                    UNROLL for (int i = 0; i < IN; i++) UNROLL for (int j = 0; j < OUT; j++)
-                                        sum[i][j] += row[ox][o + j][b] * in[i * B + b];
-                            }
-                            UNROLL for (int i = 0; i < IN; i++) UNROLL for (int j = 0; j < OUT; j++)
-                                sums[ky * K + kx][ci + i][o + j] += sum[i][j];
+                                    UNROLL for (int s = first; s < SIDE; s++) UNROLL for (int i = 0; i < IN; i++)
+                                        UNROLL for (int j = 0; j < OUT; j++)
+                                            sum[s][i][j] += row[ox][o + j][b] * in[(s * CI + i) * B + b];
+                            };
+                            if (SIDE > 1) add(0, PAD);
+                            for (int ox = kx < PAD; ox < O && ox * S + kx - PAD < W; ox++) add(ox, 0);
+                            UNROLL for (int s = 0; s < SIDE; s++) UNROLL for (int i = 0; i < IN; i++)
+                                UNROLL for (int j = 0; j < OUT; j++)
+                                    across[(((ci + i) * K + ky) * K + kx + s) * GROUPS + o + j] += sum[s][i][j];
                         }
                 }
         }
-        for (int ci = 0; ci < CI; ci++)
-            for (int co = 0; co < CO; co++)
-                UNROLL for (int k = 0; k < K * K; k++) dw[(co * CI + ci) * K * K + k] = ((float*)sums[k][ci])[co];
     }
 
-    // The gradient of the 4 S pixels of row iy that begin at column S ox, added to dx.
-    template <bool LEFT, bool RIGHT>
+    // The gradient of the 4 S pixels of row iy that begin at column S ox, added to dx or put there.
+    template <bool ADD, bool LEFT, bool RIGHT>
     INLINE void back_pixels(V* dx, int iy, int ox) const {
         constexpr int P = 4 * S, C = K == 1 ? 4 : 4 / S;
         for (int ci = 0; ci < CI; ci += C) {
@@ -175,26 +365,26 @@ struct Layer {
                             if (p >= 0 && p < P) sum[p][c] += out[j * CO] * k[c * K * K + kx];
                         }
             }
-            UNROLL for (int p = 0; p < P; p += K == 1 ? S : 1) UNROLL for (int c = 0; c < C; c++)
-                dx[(iy * W + ox * S + p) * CI + ci + c] += sum[p][c];
+            UNROLL for (int p = 0; p < P; p += K == 1 ? S : 1) UNROLL for (int c = 0; c < C; c++) {
+                V& place = dx[(iy * W + ox * S + p) * CI + ci + c];
+                place = ADD ? place + sum[p][c] : sum[p][c];
+            }
         }
     }
 
-    void add_input_gradient(V* dx) const {
+    template <bool ADD>
+    void backward_inputs(V* dx) const {
         for (int iy = 0; iy < W; iy += K == 1 ? S : 1)
             for (int ox = 0; ox < O; ox += 4) {
-                if constexpr (O == 4) back_pixels<true, true>(dx, iy, ox);
-                else if (ox == 0) back_pixels<true, false>(dx, iy, ox);
-                else if (ox == O - 4) back_pixels<false, true>(dx, iy, ox);
-                else back_pixels<false, false>(dx, iy, ox);
+                if constexpr (O == 4) back_pixels<ADD, true, true>(dx, iy, ox);
+                else if (ox == 0) back_pixels<ADD, true, false>(dx, iy, ox);
+                else if (ox == O - 4) back_pixels<ADD, false, true>(dx, iy, ox);
+                else back_pixels<ADD, false, false>(dx, iy, ox);
             }
     }
 };
 
 static INLINE V relu(V v) { return v < 0 ? V{} : v; }  // keeps NaN, as torch's does
-static void relu_backward(V* g, const V* y, int count) {
-    for (int i = 0; i < count; i++) g[i] = y[i] <= 0 ? V{} : g[i];
-}
 
 template <int CI, int CO, int W, int S>
 struct Block {
@@ -217,19 +407,10 @@ struct Block {
 
     // g: the gradient of y, which is overwritten; dx, which is g where S is 1, becomes that of x.
     void backward(const V* x, V* g, V* dx, float* gradients) {
-        relu_backward(g, y, SIZE);
-        second.backward(hidden, g, gradients);
-        V* inner = y;  // no longer needed
-        std::memset(inner, 0, sizeof y);
-        second.add_input_gradient(inner);
-        relu_backward(inner, hidden, SIZE);
-        first.backward(x, inner, gradients);
-        if (S == 2) {
-            shortcut.backward(x, g, gradients);
-            std::memset(dx, 0, sizeof(V) * W * W * CI);
-            shortcut.add_input_gradient(dx);
-        }
-        first.add_input_gradient(dx);
+        V* inner = y;  // no longer needed once it has masked g
+        second.template backward<false>(hidden, y, g, inner, gradients);
+        first.template backward<S == 1>(x, hidden, inner, dx, gradients);
+        if constexpr (S == 2) shortcut.template backward<true>(x, nullptr, g, dx, gradients);
     }
 };
 
@@ -242,9 +423,8 @@ struct Network {
     long head;
 
     void forward(const float* parameters, float** statistics, const float* inputs, bool training) {
-        for (int c = 0; c < 3; c++)
-            for (int p = 0; p < 1024; p += 16)
-                transpose((const Unaligned*)(inputs + c * 1024 + p), 3 * 1024 / 16, images + p * 3 + c, 3);
+        for (int i = 0; i < 3 * 1024; i += 16)  // they lie with the channels last
+            transpose((const Unaligned*)(inputs + i), 3 * 1024 / 16, images + i, 1);
         head = 0;
         stem.forward(images, parameters, head, statistics, training);
         for (int p = 0; p < 256; p++)
@@ -285,8 +465,7 @@ struct Network {
         three.backward(two.y, g[0], g[1], gradients);
         two.backward(one.y, g[1], g[0], gradients);
         one.backward(start, g[0], g[0], gradients);
-        relu_backward(g[0], start, 16 * 16 * 16);
-        stem.backward(images, g[0], gradients);
+        stem.backward<false>(images, start, g[0], nullptr, gradients);
         return total(losses) / B;
     }
 };

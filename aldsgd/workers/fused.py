@@ -55,7 +55,8 @@ class Passes:
     def gradients(self, inputs: Tensor, targets: Tensor) -> Tensor:
         if inputs.shape[1:] != (BATCH, *IMAGE) or self.workers.loss is not F.cross_entropy:
             raise ConfigError("the fused engine takes batches of 16 images of 3 x 32 x 32, and the cross entropy")
-        batches = zip(inputs.contiguous(), targets.long().contiguous(), self.workers.gradients, strict=True)
+        images = inputs.movedim(2, -1).contiguous()
+        batches = zip(images, targets.long().contiguous(), self.workers.gradients, strict=True)
         losses = [library().train(*self.model(i), *(t.data_ptr() for t in own)) for i, own in enumerate(batches)]
         torch._foreach_add_([norm.num_batches_tracked for own in self.norms for norm in own], 1)  # type: ignore[misc]
         return torch.tensor(losses)
@@ -63,8 +64,9 @@ class Passes:
     def outputs(self, inputs: Tensor) -> Tensor:
         """With the running statistics."""
         batches = -(-len(inputs) // BATCH)
-        padded, scores = torch.zeros(batches * BATCH, *IMAGE), torch.empty(len(self.norms), batches * BATCH, CLASSES)
-        padded[: len(inputs)] = inputs
+        padded = torch.zeros(batches * BATCH, *IMAGE[1:], IMAGE[0])
+        padded[: len(inputs)] = inputs.movedim(1, -1)
+        scores = torch.empty(len(self.norms), len(padded), CLASSES)
         for i, own in enumerate(scores):
             library().test(*self.model(i), padded.data_ptr(), batches, own.data_ptr())
         return scores[:, : len(inputs)]
