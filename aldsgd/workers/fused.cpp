@@ -3,7 +3,9 @@
 // A vector holds one activation of all 16 images, and activations lie as [row][column][channel]. A whole worker then
 // stays in the core's cache, which the layers of a library, each called for all workers, do not.
 #include <cmath>
+#include <cstdlib>
 #include <cstring>
+#include <sys/mman.h>
 
 #define UNROLL _Pragma("GCC unroll 16")
 #define INLINE inline __attribute__((always_inline))
@@ -99,7 +101,16 @@ static INLINE void both(Get get, Put put) {
 #define LAMBDA __attribute__((always_inline))
 
 // What one layer needs for a moment, shared so that it stays in the cache.
-static V tile_in[36 * 65], tile_out[36 * 65], across[9 * 64 * 4], wide[36 * (64 * 4 + 1)], zeros[64], ignored[64];
+template <class T>
+static T* in_huge_pages(size_t count) {
+    constexpr size_t PAGE = 2 << 20;
+    size_t bytes = (count * sizeof(T) + PAGE - 1) / PAGE * PAGE;
+    void* place = std::aligned_alloc(PAGE, bytes);
+    madvise(place, bytes, MADV_HUGEPAGE);
+    return (T*)std::memset(place, 0, bytes);
+}
+static V *const tile_in = in_huge_pages<V>(1 << 15), *const tile_out = tile_in + 36 * 65;
+static V *const across = tile_out + 36 * 65, *const wide = across + 9 * 64 * 4, zeros[64], ignored[64];
 
 // A K x K convolution of stride S from CI channels of W x W to CO channels, and its BatchNorm.
 template <int CI, int CO, int W, int K, int S>
@@ -138,7 +149,7 @@ struct Layer {
     static constexpr bool inside(int j) { return !(LEFT && j < PAD) && !(RIGHT && j - PAD >= 4 * S); }
 
     static constexpr int GROUPS = CO / 16, TAPS = CI * K * K;
-    static constexpr bool TILED = K == 3 && S == 1;
+    static constexpr bool TILED = K == 3 && S == 1 && CI < 64;
     V u[TILED ? 36 : 1][CI * GROUPS + 1];  // G w G', with 16 output channels in a vector
 
     // Where the 6 x 6 pixels around a tile lie; the padding is ``outside``.
@@ -470,7 +481,7 @@ struct Network {
     }
 };
 
-static Network network;
+static Network& network = *in_huge_pages<Network>(1);
 
 extern "C" float train(const float* parameters, float** statistics, const float* inputs, const long* targets,
                        float* gradients) {
