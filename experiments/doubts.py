@@ -1,0 +1,41 @@
+"""Claim under test: that no gain is seen after 20 epochs hangs neither on five seeds nor on one choice of ours.
+
+Topic:    What the gain hangs on: and with more seeds, or AL-DSGD set otherwise?
+What:     the headline pair of ``final_accuracy``, each at its own rate, with five more seeds; and AL-DSGD on three graphs
+          at 0.8, between its two recorded rates, where D-PSGD on the same graphs has its own.
+          mid: all of CIFAR-10, an eight-layer ResNet, 20 epochs, 8 workers on the paper's 53.8 % graph.
+Command:  python -m experiments.doubts --preset mid --data DIR
+Hardware: one CPU core; mid: 30 runs of 9 to 20 minutes, of which 15 are those of ``final_accuracy``.
+Expect:   written before the runs, on the worst worker's accuracy, 95 % intervals paired by seed, without correction for
+          several looks, which favours a finding. Where the interval of a row of AL-DSGD less D-PSGD on one graph lies
+          above zero, the README names that gain. That leaders end lower on the same graphs is said only of the rows
+          whose interval lies below zero. The primary comparisons keep their five seeds.
+"""
+
+from experiments.report.columns import AVERAGED, RATE, WORST, Column, by_label
+from experiments.report.primary_comparisons import THREE
+from experiments.running.script import script
+from experiments.shared.rates import OWN_RATES, at_own_rates
+from experiments.shared.scales import MID, SMOKE, Entry, method
+
+SEEDS = {"smoke": (0, 1), "mid": tuple(range(10))}
+PLAIN, CONTROL = "D-PSGD", "D-PSGD, three graphs"
+
+
+def configurations(preset: str, seed: int) -> list[Entry]:
+    """The headline pair; with the first five seeds also the others."""
+    base = (MID if preset == "mid" else SMOKE).but(seed=seed)
+    pair, control = (at_own_rates("resnet_small", base, labels) for labels in ((PLAIN, THREE), (CONTROL,)))
+    others: list[Entry] = [(f"{THREE}, rate 0.8", method(base.but(lr=0.8), THREE), OWN_RATES)]
+    return pair + (control + others) * (seed < 5)
+
+
+table = by_label([
+    RATE, WORST, AVERAGED,
+    Column.less("worst, less D-PSGD's", lambda row: row.runs.of(PLAIN), "worst", name="worst gain"),
+    Column.less("worst, less D-PSGD's on three graphs", lambda row: row.runs.of(CONTROL), "worst", name="on the same"),
+])  # fmt: skip
+
+
+if __name__ == "__main__":
+    script(__file__, __doc__, configurations, SEEDS, table=table)
