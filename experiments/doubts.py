@@ -1,8 +1,8 @@
 """Claim under test: that no gain is seen after 20 epochs hangs neither on five seeds nor on one choice of ours.
 
 Topic:    What the gain hangs on: and with more seeds, or AL-DSGD set otherwise?
-What:     the headline pair of ``final_accuracy``, each at its own rate, with five more seeds; and AL-DSGD on three graphs
-          at 0.8, between its two recorded rates, where D-PSGD on the same graphs has its own.
+What:     the headline pair of ``final_accuracy``, each at its own rate, with five more seeds; and AL-DSGD on three
+          graphs at 0.8, between its two recorded rates, where D-PSGD on the same graphs has its own.
           mid: all of CIFAR-10, an eight-layer ResNet, 20 epochs, 8 workers on the paper's 53.8 % graph.
 Command:  python -m experiments.doubts --preset mid --data DIR
 Hardware: one CPU core; mid: 30 runs of 9 to 20 minutes, of which 15 are those of ``final_accuracy``.
