@@ -62,7 +62,11 @@ def statements(frames: Frames) -> list[Statement]:
 
 
 #: Problems of ``experiments.theory_floor``, in words.
-IN_WORDS = {"quadratics": "quadratics with additive noise", "logistic": "non-convex logistic regression"}
+IN_WORDS = {
+    "quadratics": "quadratics with additive noise",
+    "quadratics, zeta = 0": "such quadratics, equal for all workers",
+    "logistic": "non-convex logistic regression",
+}
 
 
 @dataclass(frozen=True)
