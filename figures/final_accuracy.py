@@ -11,7 +11,7 @@ from experiments.report.cells import Unit
 from experiments.report.runs import REFERENCE, Experiment, Runs, experiment
 from experiments.shared.rates import OWN_RATES
 from figures import style
-from figures.common import Figure, curves, ends, ends_of, figure, finish, script, strips, tested_on, told_apart
+from figures.common import Figure, curves, ends, ends_of, figure, finish, script, strips, tested_on, title
 
 #: Beside the full marker of the worst worker.
 AVERAGED: dict[str, Any] = {"marker": "o", "markerfacecolor": "white", "markersize": 4, "linestyle": "none"}
@@ -25,14 +25,19 @@ def draw(results: Path, out: Path, width: float = style.PAGE_WIDTH) -> list[Path
 
 @figure("final_accuracy_long", lambda results, _: Experiment(results, "final_accuracy.long"))
 def over_epochs(runs: Experiment) -> Figure:
-    """The mean worker of every method."""
-    fig, ((axes,),) = style.grid(1, 1, 3.0, 2.2)
-    methods = {label: [entry.run for entry in runs.of(label)] for label in runs.labels}
-    names = told_apart(axes, methods, methods, lambda own: curves(own, "mean_accuracy").index)
-    style.epoch_axis(axes)
-    axes.set_ylabel("mean worker's accuracy (%)")
-    style.name_ends(axes, names)
-    return finish(fig, runs, note=tested_on(entry.run for entry in runs))
+    """The worst worker of every seed; on the right from the first drop of the rate on, where the lines lie close."""
+    fig, (panels,) = style.grid(1, 2, 2.8, 1.8)
+    looks, (drop, _) = style.looks(runs.labels), runs[0].run.config["lr_drops"][0]
+    for axes, after, named in zip(panels, (0, drop), ("all epochs", "after the rate's first drop"), strict=True):
+        for label, own in runs.by_label.items():
+            worst = 100 * curves((entry.run for entry in own), "worst_accuracy").loc[after + 1 :]
+            axes.plot(worst, color=looks[label].color, linewidth=0.9)
+        style.epoch_axis(axes)
+        axes.set(title=named, ylabel=f"worst worker's accuracy (%){', enlarged' * bool(after)}")
+    style.heading(fig, title(runs, "a line a seed"))
+    handles = [Line2D([], [], color=look.color, label=label) for label, look in looks.items()]
+    style.key(fig, handles, note=tested_on(entry.run for entry in runs))
+    return fig
 
 
 @figure("final_accuracy")
@@ -59,8 +64,8 @@ def last_epoch(runs: Experiment) -> Figure:
                 axes.plot(mean, place, color="0.45", markeredgecolor="0.45", **AVERAGED)
         if REFERENCE in methods:
             axes.axvline(100 * methods[REFERENCE].interval("worst").mean, color="0.4", linewidth=0.6, zorder=0)
-        title = SPOKEN.get(condition[0].run.config[apart], condition[0].run.config[apart])
-        axes.set(xlabel="test accuracy (%)", title=style.verbatim(title) if len(shown) > 1 else "")
+        named = SPOKEN.get(condition[0].run.config[apart], condition[0].run.config[apart])
+        axes.set(xlabel="test accuracy (%)", title=style.verbatim(named) if len(shown) > 1 else "")
     handles = [
         Line2D([], [], color=style.INK, marker="o", markersize=4, linestyle="none", label="worst worker"),
         Line2D([], [], color="0.45", markeredgecolor="0.45", **AVERAGED, label="averaged model"),

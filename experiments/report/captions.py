@@ -69,19 +69,21 @@ def spoken(name: str) -> str:
     return ", ".join(map(part, name.split(", ")))
 
 
-def brief(groups: Iterable[Runs]) -> str:
-    """On what runs were made, in words: "CIFAR-10, small ResNet, 8 workers, 20 epochs, 5 seeds"; one group a label."""
-    groups = list(groups)
-    runs = Runs(entry for group in groups for entry in group)
+def trained_on(runs: Runs) -> str:
+    """ "CIFAR-10, small ResNet, 8 workers"."""
     data, models = ([SPOKEN.get(value, value) for value in runs.field(name)] for name in ("dataset", "model"))
     limits = runs.field("train_images")
     counts = [f"{number:,}" for number in sorted(filter(None, limits))] + ["all"] * (None in limits)
     size = f" ({listed(counts)} {samples(runs)})" if any(limits) else ""
-    workers, seeds = listed(sorted(runs.field("workers"))), span(map(len, groups))
-    return ", ".join([
-        listed(data) + size, listed(models), f"{workers} worker{'s' * (workers != '1')}",
-        f"{span(runs.field('epochs'))} epochs", f"{seeds} seed{'s' * (seeds != '1')}",
-    ])  # fmt: skip
+    workers = listed(sorted(runs.field("workers")))
+    return f"{listed(data)}{size}, {listed(models)}, {workers} worker{'s' * (workers != '1')}"
+
+
+def brief(groups: Iterable[Runs]) -> str:
+    """The same with "20 epochs, 5 seeds"; one group a label."""
+    groups = list(groups)
+    runs, seeds = Runs(entry for group in groups for entry in group), span(map(len, groups))
+    return f"{trained_on(runs)}, {span(runs.field('epochs'))} epochs, {seeds} seed{'s' * (seeds != '1')}"
 
 
 def samples(runs: Runs) -> str:

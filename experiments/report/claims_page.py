@@ -12,10 +12,10 @@ from typing import Any
 
 from aldsgd.support.commands import call
 from aldsgd.support.statistics import MIN_PAIRS, Interval, verdict
-from experiments.final_accuracy import gained, headline, parts
+from experiments.final_accuracy import CONTROL, gained, headline, parts
 from experiments.published import against_margin
-from experiments.report.captions import brief
-from experiments.report.cells import Estimate, Table, Unit, markdown, plus_minus, scaled
+from experiments.report.captions import brief, trained_on
+from experiments.report.cells import Cell, Estimate, Table, Unit, markdown, plus_minus, scaled
 from experiments.report.claims import Claim, Measure, judge
 from experiments.report.discovery import studies
 from experiments.report.pages import ANSWERS, filled, template
@@ -162,7 +162,7 @@ def render(root: Path | str = "results") -> str:
 #: What the first table of the README compares -> the two methods.
 COMPARED = {
     "AL-DSGD on three graphs, plain gossip on one": (THREE, REFERENCE),
-    "both on the same three graphs": (THREE, f"{REFERENCE}, three graphs"),
+    "both on the same three graphs": (THREE, CONTROL),
 }
 #: Column -> what is measured, and the claim that gives its published points.
 COLUMNS = {"worst worker": ("worst", "C2"), "averaged model": ("averaged", "C1")}
@@ -180,35 +180,33 @@ def published_points(runs: Mapping) -> dict[str, str]:
 
 
 def gain(root: Path) -> Table:
-    """What AL-DSGD gains over D-PSGD, beside what is published; runs of the paper's length as they are recorded."""
+    """What AL-DSGD gains over D-PSGD, beside what is published; runs of the paper's length first, where recorded."""
     source, long = experiment(root, "final_accuracy"), experiment(root, "final_accuracy.long")
     published, unit, head = published_points(needed(root)), Unit.of(source), "gain over plain gossip (points)"
-    (_, runs, _), *_ = parts(source, (0, 0))
-    rows: list[dict] = [{head: "published"} | {column: published[claim] for column, (_, claim) in COLUMNS.items()}]
+    (_, short, _), *_ = parts(source, (0, 0))
+    rows: list[dict] = [{head: "published", "epochs": "", "seeds": ""}]
+    rows[0] |= {column: published[claim] for column, (_, claim) in COLUMNS.items()}
     apart, same = COMPARED
-    for own, text, length in ((runs, apart, ""), (runs, same, ""), (long, apart, ", 200 epochs")):
-        ours, theirs = (own.select(variant=method) for method in COMPARED[text])
-        if ours and theirs:
+    for runs, text in ((long, apart), (short, apart), (short, same)):
+        ours, theirs = (runs.select(variant=method) for method in COMPARED[text])
+        if worst := ours.less(theirs, "worst"):
             gains = {title: unit.gain(ours.less(theirs, column)) for title, (column, _) in COLUMNS.items()}
-            rows.append({head: text + length} | gains)
-    on = f"{brief([runs.select(variant=REFERENCE)])}, each method at its own learning rate" if runs else "Not measured"
-    return Table.of(f"{on}; 95 % intervals.", rows)
+            rows.append({head: text, "epochs": Cell(ours.field("epochs")[0]), "seeds": Cell(worst.n)} | gains)
+    on = f"{trained_on(short)}; each method at its own learning rate" if short else "Not measured"
+    return Table.of(on + ", over 200 epochs both at plain gossip's" * bool(long) + "; 95 % intervals.", rows)
 
 
 def answer(root: Path) -> str:
     """Whether AL-DSGD beats plain gossip, as the README says it."""
     short, long = (experiment(root, f"final_accuracy.{preset}") for preset in ("mid", "long"))
     runs = short.under(OWN_RATES)
-    apart, same = (
-        runs.select(variant=ours).less(runs.select(variant=theirs), "worst") for ours, theirs in COMPARED.values()
-    )
-    if apart is None:
+    same = runs.select(variant=THREE).less(runs.select(variant=CONTROL), "worst")
+    if same is None:
         return "That is not measured yet."
-    seen = "Here it does, over 200 epochs." if against_margin(gained(long)) == "above" else "No gain is seen here."
     return (
-        f"{seen} After 20 epochs of CIFAR-10, its worst worker's accuracy differs from plain gossip's by "
-        f"{points(apart)} points; the paper reports {published_points(needed(root))['C2']}. Where both use the same "
-        f"three graphs, {ANSWERS['same'][verdict(same)]}: {points(same)}. {headline(long)}"
+        f"{ANSWERS['beats'][against_margin(gained(long))]} The paper reports {published_points(needed(root))['C2']} "
+        f"points of accuracy for the worst worker on CIFAR-10. {headline(long)} Where both use the same three graphs, "
+        f"after 20 epochs {ANSWERS['same'][verdict(same)]}: {points(same)}."
     )
 
 

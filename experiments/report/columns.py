@@ -108,7 +108,7 @@ def core(row: Row) -> Runs:
     return row.counterpart(name, graphs=row.config.get("graphs")) if name else Runs(())
 
 
-LESS_RELEASED = tuple(Column.less(f"{value}, less released schedule's", released, value)
+LESS_RELEASED = tuple(Column.less(f"{value}, less released schedule's", released, value, optional=True)
                       for value in ("worst", "averaged"))  # fmt: skip
 
 

@@ -262,14 +262,33 @@ def test_the_headline_follows_its_rule(tmp_path, gain, seeds, word, words):
     assert said in paper_tables.table("final_accuracy", root).caption
 
 
+def test_the_recorded_headline_and_what_is_said_of_it_follow_from_the_rows_of_the_workers():
+    ends, apart = {}, {}
+    for path in (ROOT / "results" / "runs").glob("cifar10-*.json"):
+        config, rows = json.loads(path.read_text())["config"], pd.read_csv(path.with_suffix(".csv"))
+        if config["epochs"] == 200 and config["graph"] == "paper:53.8":
+            assert config["lr"] == 0.4 and config["lr_drops"] == [[100, 0.1], [150, 0.1]]
+            run = config["method"], config["graphs"], config["seed"]
+            ends[run] = 100 * rows.query("epoch == 200 and worker >= 0")["test_accuracy"]
+            apart[run] = rows["consensus_distance"].dropna().to_numpy()
+    ours, theirs = ([(*method, seed) for seed in range(3)] for method in (("aldsgd", 3), ("dpsgd", 1)))
+    low, high = stats.ttest_rel(*([ends[run].min() for run in side] for side in (ours, theirs))).confidence_interval()
+    assert low < 0 < high < 1.5
+    said = claims_page.answer(ROOT / "results")
+    assert f"no such gain is seen with our small network: {(low + high) / 2:+.2f} ± {(high - low) / 2:.2f} " in said
+    assert all((apart[led] < apart[plain]).all() for led, plain in zip(ours, theirs, strict=True))
+    assert all(ends[run].max() - ends[run].min() < 1 for run in theirs)
+
+
 def test_long_runs_never_take_the_place_of_those_that_the_pages_show(tmp_path):
     """A list of preset long beside the packed ones of preset mid."""
     shutil.copytree(ROOT / "results" / "experiments", tmp_path / "experiments")
+    (tmp_path / "experiments" / "final_accuracy.json").unlink()
     before = paper_tables.table("gain", tmp_path).text
     headline_runs(tmp_path, 0.05, 3)
     assert [*lists(tmp_path, "final_accuracy")] == ["cpu", "long", "mid"]
-    *same, last = paper_tables.table("gain", tmp_path).text
-    assert same == before and last[0].endswith("200 epochs") and last[1].startswith("+5.00 ± ")
+    head, claimed, long, *short = paper_tables.table("gain", tmp_path).text
+    assert [head, claimed, *short] == before and [*long[1:3]] == ["200", "3"] and long[3].startswith("+5.00 ± ")
     assert "Here it does, over 200 epochs." in claims_page.answer(tmp_path)
 
 
@@ -327,6 +346,7 @@ def test_before_there_are_runs_the_table_names_the_command(tmp_path):
 def test_the_first_table_of_the_readme_is_of_paired_runs():
     """Each gain worked out again from the recorded ends of the main comparison, each method at its own rate."""
     rows = paper_tables.table("gain", ROOT / "results").rows.set_index("gain over plain gossip (points)")
+    rows = rows[rows.pop("epochs").map(str) != "200"].drop(columns="seeds")
     ends = Experiment(ROOT / "results", "final_accuracy").under(OWN_RATES).frame.pivot(index="seed", columns="variant")
     for text, (ours, theirs) in claims_page.COMPARED.items():
         for title, (column, _) in claims_page.COLUMNS.items():
