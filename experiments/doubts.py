@@ -4,6 +4,7 @@ Topic:    What the gain hangs on: and with more seeds, or AL-DSGD set otherwise?
 What:     the headline pair of ``final_accuracy``, each at its own rate, with five more seeds; and AL-DSGD on three
           graphs at 0.8, between its two recorded rates, where D-PSGD on the same graphs has its own.
           mid: all of CIFAR-10, an eight-layer ResNet, 20 epochs, 8 workers on the paper's 53.8 % graph.
+Alone:    one worker with all the images reaches 79.8 % (``alone``).
 Command:  python -m experiments.doubts --preset mid --data DIR
 Hardware: one CPU core; mid: 30 runs of 9 to 20 minutes, of which 15 are those of ``final_accuracy``.
 Expect:   written before the runs, on the worst worker's accuracy, 95 % intervals paired by seed, without correction for
@@ -32,8 +33,8 @@ def configurations(preset: str, seed: int) -> list[Entry]:
 
 table = by_label([
     RATE, WORST, AVERAGED,
-    Column.less("worst, less D-PSGD's", lambda row: row.runs.of(PLAIN), "worst", name="worst gain"),
-    Column.less("worst, less D-PSGD's on three graphs", lambda row: row.runs.of(CONTROL), "worst", name="on the same"),
+    Column.less("worst, less D-PSGD's", lambda row: row.beside(PLAIN), "worst", name="worst gain"),
+    Column.less("worst, less D-PSGD's on three graphs", lambda row: row.beside(CONTROL), "worst", name="on the same"),
 ])  # fmt: skip
 
 

@@ -124,7 +124,7 @@ def changed(runs: Runs, column: str, less: str | None) -> Interval | None:
 def same_graphs(root: Path) -> Table:
     """What leaders add where both methods use the same graphs, at every pair of learning rates that was run."""
     found: dict[tuple, Runs] = {}
-    for name in ("final_accuracy.mid", "half_rates.mid"):
+    for name in ("doubts.mid", "final_accuracy.mid", "half_rates.mid"):  # the later have the same five seeds for all
         runs = experiment(root, name)
         for entry in runs.select(model="resnet_small"):
             found[entry.variant, entry.run.config["lr"]] = runs.of(entry.label)

@@ -140,7 +140,7 @@ def test_rates_come_from_the_theory_with_their_problem(tmp_path):
     word = "confirmed" if limit - width <= 0 else "refuted"
     row = next(line for line in section.splitlines() if line.startswith("| AL-DSGD on D-PSGD, non-convex logistic"))
     assert f"{own['mean'][small]:.2g} at {small:g}; limit {limit:.2g} ± {width:.1g} | {word} on this problem |" in row
-    assert "`python -m experiments.theory_floor`" in section and section.count("squared gradient 0") == 6
+    assert "`python -m experiments.theory_floor`" in section and section.count("squared gradient 0") == 9
 
 
 def test_the_word_confirmed_needs_the_paper_preset_and_five_seeds(tmp_path):

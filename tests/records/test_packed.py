@@ -296,7 +296,7 @@ def test_the_results_page_works_out_the_differences_of_the_readme(monkeypatch):
     scope = {}
     exec("\n".join([*first.splitlines()[:1], *second.splitlines()[:1], *lines, f"found = {last}"]), scope)
     mean, half = scope["found"].loc["AL-DSGD, three graphs, own rate"]
-    assert f"{mean:+.2f} ± {half:.2f} points" in Path("README.md").read_text()
+    assert f"{mean:+.2f} ± {half:.2f} |" in Path("README.md").read_text()
 
 
 def test_the_committed_logs_are_what_packing_writes():
