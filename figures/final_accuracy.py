@@ -33,7 +33,8 @@ def over_epochs(runs: Experiment) -> Figure:
             worst = 100 * curves((entry.run for entry in own), "worst_accuracy").loc[after + 1 :]
             axes.plot(worst, color=looks[label].color, linewidth=0.9)
         style.epoch_axis(axes)
-        axes.set(title=named, ylabel=f"worst worker's accuracy (%){', enlarged' * bool(after)}")
+        enlarged = ", enlarged" * bool(after)
+        axes.set(title=named, xlabel=f"epoch{enlarged}", ylabel=f"worst worker (%){enlarged}")
     style.heading(fig, title(runs, "a line a seed"))
     handles = [Line2D([], [], color=look.color, label=label) for label, look in looks.items()]
     style.key(fig, handles, note=tested_on(entry.run for entry in runs))

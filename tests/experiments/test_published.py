@@ -263,7 +263,7 @@ def test_the_headline_follows_its_rule(tmp_path, gain, seeds, word, words):
 
 
 def test_the_recorded_headline_and_what_is_said_of_it_follow_from_the_rows_of_the_workers():
-    ends, apart = {}, {}
+    ends, apart, early = {}, {}, {}
     for path in (ROOT / "results" / "runs").glob("cifar10-*.json"):
         config, rows = json.loads(path.read_text())["config"], pd.read_csv(path.with_suffix(".csv"))
         if config["epochs"] == 200 and config["graph"] == "paper:53.8":
@@ -271,13 +271,15 @@ def test_the_recorded_headline_and_what_is_said_of_it_follow_from_the_rows_of_th
             run = config["method"], config["graphs"], config["seed"]
             ends[run] = 100 * rows.query("epoch == 200 and worker >= 0")["test_accuracy"]
             apart[run] = rows["consensus_distance"].dropna().to_numpy()
+            early[run] = rows.query("epoch <= 100")[["worst_accuracy", "averaged_accuracy"]].mean()
     ours, theirs = ([(*method, seed) for seed in range(3)] for method in (("aldsgd", 3), ("dpsgd", 1)))
     low, high = stats.ttest_rel(*([ends[run].min() for run in side] for side in (ours, theirs))).confidence_interval()
     assert low < 0 < high < 1.5
     said = claims_page.answer(ROOT / "results")
     assert f"no such gain is seen with our small network: {(low + high) / 2:+.2f} ± {(high - low) / 2:.2f} " in said
-    assert all((apart[led] < apart[plain]).all() for led, plain in zip(ours, theirs, strict=True))
-    assert all(ends[run].max() - ends[run].min() < 1 for run in theirs)
+    for led, plain in zip(ours, theirs, strict=True):
+        assert apart[led][-1] < apart[plain][-1] and (early[led] > early[plain]).tolist() == [True, False]
+    assert all(ends[run].max() - ends[run].min() < 0.6 for run in (*ours, *theirs))
 
 
 def test_long_runs_never_take_the_place_of_those_that_the_pages_show(tmp_path):
