@@ -13,28 +13,30 @@ Expect:   written before the runs, on the worst worker's accuracy, 95 % interval
           whose interval lies below zero. The primary comparisons keep their five seeds.
 """
 
+from experiments.final_accuracy import CONTROL, HEADLINE
 from experiments.report.columns import AVERAGED, RATE, WORST, Column, by_label
 from experiments.report.primary_comparisons import THREE
+from experiments.report.runs import REFERENCE
 from experiments.running.script import script
 from experiments.shared.rates import OWN_RATES, at_own_rates
 from experiments.shared.scales import MID, SMOKE, Entry, method
 
 SEEDS = {"smoke": (0, 1), "mid": tuple(range(10))}
-PLAIN, CONTROL = "D-PSGD", "D-PSGD, three graphs"
 
 
 def configurations(preset: str, seed: int) -> list[Entry]:
     """The headline pair; with the first five seeds also the others."""
     base = (MID if preset == "mid" else SMOKE).but(seed=seed)
-    pair, control = (at_own_rates("resnet_small", base, labels) for labels in ((PLAIN, THREE), (CONTROL,)))
-    others: list[Entry] = [(f"{THREE}, rate 0.8", method(base.but(lr=0.8), THREE), OWN_RATES)]
-    return pair + (control + others) * (seed < 5)
+    if seed >= 5:
+        return at_own_rates("resnet_small", base, HEADLINE)
+    between = f"{THREE}, rate 0.8", method(base.but(lr=0.8), THREE), OWN_RATES
+    return [*at_own_rates("resnet_small", base, (*HEADLINE, CONTROL)), between]
 
 
 table = by_label([
     RATE, WORST, AVERAGED,
-    Column.less("worst, less D-PSGD's", lambda row: row.beside(PLAIN), "worst", name="worst gain"),
-    Column.less("worst, less D-PSGD's on three graphs", lambda row: row.beside(CONTROL), "worst", name="on the same"),
+    Column.less("worst, less D-PSGD's", lambda row: row.beside(REFERENCE), "worst"),
+    Column.less("worst, less D-PSGD's on three graphs", lambda row: row.beside(CONTROL), "worst"),
 ])  # fmt: skip
 
 
