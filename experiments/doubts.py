@@ -2,7 +2,9 @@
 
 Topic:    What the gain hangs on: and with more seeds, or AL-DSGD set otherwise?
 What:     the headline pair of ``final_accuracy``, each at its own rate, with five more seeds; and AL-DSGD on three
-          graphs at 0.8, between its two recorded rates, where D-PSGD on the same graphs has its own.
+          graphs at 0.8, between its two recorded rates, where D-PSGD on the same graphs has its own. On three
+          graphs also, each at the rate that ``own_rates`` chooses for it: the order that the paper prints, with the
+          force times the rate; and leaders as weak as the released defaults (forces of 0.1, at every 40th batch).
           mid: all of CIFAR-10, an eight-layer ResNet, 20 epochs, 8 workers on the paper's 53.8 % graph.
 Alone:    one worker with all the images reaches 79.8 % (``alone``).
 Command:  python -m experiments.doubts --preset mid --data DIR
@@ -10,7 +12,9 @@ Hardware: one CPU core; mid: 30 runs of 9 to 20 minutes, of which 15 are those o
 Expect:   written before the runs, on the worst worker's accuracy, 95 % intervals paired by seed, without correction for
           several looks, which favours a finding. Where the interval of a row of AL-DSGD less D-PSGD on one graph lies
           above zero, the README names that gain. That leaders end lower on the same graphs is said only of the rows
-          whose interval lies below zero. The primary comparisons keep their five seeds.
+          whose interval lies below zero. The primary comparisons keep their five seeds. Weak leaders are
+          plain gossip at 39 steps of 40, so we expect them near D-PSGD on three graphs: a gain over D-PSGD on one graph
+          is put down to leaders only where the interval against D-PSGD on three lies above zero, too.
 """
 
 from experiments.final_accuracy import CONTROL, HEADLINE

@@ -11,7 +11,7 @@ What:     every method in every setting that preset mid compares, over a grid of
           D-PSGD's rate serves every method, as in the paper; each one's own is in ``experiments.shared.rates``.
 Alone:    one worker with all the images reaches 79.8 % (ResNet, 20 epochs) and 63.3 % (three convolutions, 12).
 Command:  python -m experiments.own_rates --preset mid --data DIR
-Hardware: one CPU core; 622 runs: 378 of about 3 s on Fashion-MNIST, the rest on CIFAR-10, of half a minute
+Hardware: one CPU core; 636 runs: 378 of about 3 s on Fashion-MNIST, the rest on CIFAR-10, of half a minute
           to 16 minutes.
 Expect:   each best rate lies inside its grid; a test compares it with the one that is used.
 """
@@ -31,6 +31,7 @@ from experiments.shared.scales import (
     MID_CNN,
     MID_FASHION,
     MOMENTUM,
+    OTHERWISE,
     SMOKE,
     TUNING_SEED,
     Entry,
@@ -41,6 +42,7 @@ from experiments.tuning import table
 SEEDS = dict.fromkeys(("smoke", "mid"), (TUNING_SEED,))
 #: How far below the best a rate still comes near it (share of accuracy).
 FINALISTS = 0.01
+WIDE = (0.05, 0.1, 0.2, 0.4, 0.8, 1.6, 3.2)
 GOSSIP = ("D-PSGD", "D-PSGD, three graphs", "AL-DSGD on D-PSGD", "AL-DSGD, three graphs")
 #: First word of a condition of ``heterogeneous`` -> rates below those of all conditions. Rates spread over two decades
 #: reach to ten times the one that is named.
@@ -70,13 +72,17 @@ SETTINGS: dict[str, Setting] = {
         on(MID),
         ("D-PSGD", "all-reduce", "AL-DSGD, three graphs", "AL-DSGD on D-PSGD", "D-PSGD, three graphs", "MATCHA",
          "AL-DSGD on MATCHA", "no exchange", "D-PSGD (released schedule)"),
-        (0.05, 0.1, 0.2, 0.4, 0.8, 1.6, 3.2),
+        WIDE,
         finals={"D-PSGD": (0.1, 0.4, 0.8, 1.6), "all-reduce": (0.8, 1.6), "AL-DSGD, three graphs": (0.2, 0.4, 1.6),
                 "AL-DSGD on D-PSGD": (0.05, 0.1, 0.4, 0.8), "D-PSGD, three graphs": (0.8, 1.6),
                 # Two of these were within a point before the grid was extended to 0.05.
                 "MATCHA": (0.05, 0.1, 0.2, 0.4, 0.8, 1.6), "AL-DSGD on MATCHA": (0.05, 0.2, 0.4),
                 "no exchange": (0.1, 0.2, 0.4), "D-PSGD (released schedule)": (0.05, 0.1, 0.2, 0.4)},
     ),
+    **{
+        name: Setting(on(OTHERWISE[name]), ("AL-DSGD, three graphs",), WIDE, {"AL-DSGD, three graphs": near})
+        for name, near in (("printed order", ()), ("weak leaders", ()))
+    },
     **{
         f"fashionmnist, {name}": Setting(
             lambda lr, name=name: conditions(MID_FASHION.but(lr=lr))[name], heterogeneous.MID_COMPARED,
@@ -98,7 +104,7 @@ SETTINGS: dict[str, Setting] = {
     "GroupNorm": Setting(
         on(GROUPS),
         ("D-PSGD", "AL-DSGD, three graphs", "all-reduce"),
-        (0.05, 0.1, 0.2, 0.4, 0.8, 1.6, 3.2),
+        WIDE,
         {"D-PSGD": (0.1, 0.2, 0.4, 0.8), "all-reduce": (0.1, 0.2, 0.4)},
     ),
     "momentum": Setting(
