@@ -9,25 +9,15 @@ Expect:   both methods learn: mean accuracy above 30 %, every worker above chanc
           nothing.
 """
 
-from experiments.running.configuration import RunConfig
 from experiments.running.script import script
-from experiments.shared.scales import PLAIN, Entry, method
+from experiments.shared.scales import PAPER_CIFAR10, PLAIN, Entry, method
 
 SEEDS = dict.fromkeys(("smoke", "cpu", "paper"), (0,))
 #: Not one of ``experiments.all``.
 APART = True
 EPOCHS = {"smoke": 1, "cpu": 3, "paper": 200}
 EVAL_EVERY = {"smoke": 1, "cpu": 3, "paper": 1}
-PAPER = RunConfig(
-    dataset="cifar10",
-    model="resnet50_narrow",
-    augment=True,
-    graph="paper:100",
-    batch=16,
-    lr=0.4,
-    lr_drops=((100, 0.1), (150, 0.1)),
-    **PLAIN,
-)
+PAPER = PAPER_CIFAR10.but(graph="paper:100", **PLAIN)
 
 
 def configurations(preset: str, seed: int) -> list[Entry]:

@@ -24,6 +24,7 @@ Expect:   written before the searches and the runs. It is the test loss of the a
 """
 
 import math
+from functools import partial
 from pathlib import Path
 from typing import NamedTuple
 
@@ -31,15 +32,15 @@ import numpy as np
 
 from aldsgd.graphs.links import COUNTED, Link
 from aldsgd.records.runs import Run
-from aldsgd.support.commands import call
 from aldsgd.support.statistics import Interval, mean_interval, paired_by_seed, position
+from experiments import language
 from experiments.report.captions import caption
 from experiments.report.cells import Cell, Estimate, Table, mean_only
 from experiments.report.links import seconds_on, where_first_ends
 from experiments.report.runs import Experiment, Runs
 from experiments.running.configuration import RunConfig
 from experiments.running.script import script
-from experiments.shared.rates import NoRate, found_by
+from experiments.shared.rates import chosen
 from experiments.shared.scales import Entry, method
 
 SEEDS = {"smoke": (0, 1), "cpu": (0, 1, 2)}
@@ -71,22 +72,19 @@ def compared(base: RunConfig) -> dict[str, RunConfig]:
 
 def configurations(preset: str, seed: int) -> list[Entry]:
     """Every method on each model at its own rates, labelled "DiLoCo, fine-tuned". Raises NoRate without these."""
-    chosen = {(found.setting, found.method): found.chosen for found in found_by("gossip_diloco_rates")}
-    entries: list[Entry] = []
-    for model, base in MODELS[preset].items():
-        for label, config in compared(base.but(seed=seed)).items():
-            if preset != "smoke" and (model, label) not in chosen:
-                raise NoRate(f"no rate has been chosen for {label}, {model}; run {call('gossip_diloco_rates')}")
-            entries.append(
-                (f"{label}, {model}", config if preset == "smoke" else config.but(**chosen[model, label]), model)
-            )
-    return entries
+    return [
+        (
+            f"{label}, {model}",
+            config if preset == "smoke" else config.but(**chosen("gossip_diloco_rates", model, label)),
+            model,
+        )
+        for model, base in MODELS[preset].items()
+        for label, config in compared(base.but(seed=seed)).items()
+    ]
 
 
-def losses(run: Run, averaged: bool = True) -> np.ndarray:
-    """Test loss by each tested epoch, of the averaged model or the mean worker."""
-    found = run.network["averaged_loss"] if averaged else run.workers.groupby("epoch")["test_loss"].mean()
-    return found.to_numpy(dtype=float)
+#: Test loss by each tested epoch; here it is the averaged model that decides.
+losses = partial(language.losses, averaged=True)
 
 
 class Claim(NamedTuple):
@@ -103,7 +101,7 @@ class Claim(NamedTuple):
         """Of the runs of one model, paired by seed."""
 
         def curve(run: Run) -> tuple[np.ndarray, np.ndarray]:
-            return seconds_on(run, self.link) if self.link else run.network["step"], losses(run, averaged)
+            return seconds_on(run, self.link) if self.link else run.network["step"], losses(run, averaged=averaged)
 
         ours, theirs = (runs.select(variant=name) for name in (self.method, self.other))
         return paired_by_seed(*where_first_ends(ours, theirs, curve))

@@ -13,11 +13,10 @@ Expect:   written before the runs. Identical workers: if leaders lose by the win
           they know, the mini-batch is better than chance; if by their matrix alone, it is not.
 """
 
-from collections.abc import Callable
+from functools import partial
 
 from experiments.heterogeneous import at_rate, conditions
 from experiments.report.columns import Column, Row, beside_dpsgd
-from experiments.report.runs import Runs
 from experiments.running.script import script
 from experiments.shared.scales import SMOKE, Entry, method
 
@@ -38,13 +37,8 @@ def configurations(preset: str, seed: int) -> list[Entry]:
     ]
 
 
-def told_by(variant: str) -> Callable[[Row], Runs]:
-    """AL-DSGD whose leaders are told in another way, under the same condition."""
-    return lambda row: row.beside(variant)
-
-
 table = beside_dpsgd(*(
-    Column.less(f"{value}, less {who}'s", told_by(variant), value)
+    Column.less(f"{value}, less {who}'s", partial(Row.beside, variant=variant), value)
     for value in ("worst", "mean")
     for who, variant in (("second draw", "AL-DSGD, second draw"), ("chance", "AL-DSGD, random leader"))
 ))  # fmt: skip

@@ -36,16 +36,16 @@ import numpy as np
 
 from aldsgd.graphs.links import Link
 from aldsgd.records.runs import Run
-from aldsgd.support.commands import call
-from aldsgd.support.statistics import mean_interval, paired_by_seed
+from aldsgd.support.statistics import over_seeds, paired_by_seed
 from experiments.plan import waiting_clock
 from experiments.report.captions import caption
 from experiments.report.cells import Cell, Table, Unit, mean_only
+from experiments.report.columns import RATE, Column, Row, filled
 from experiments.report.links import model_bytes
 from experiments.report.runs import REFERENCE, Experiment, Runs
 from experiments.running.configuration import RunConfig, from_record
 from experiments.running.script import script
-from experiments.shared.rates import LANGUAGE, NoRate
+from experiments.shared.rates import chosen
 from experiments.shared.scales import GRAPH, Entry, method
 
 if TYPE_CHECKING:
@@ -90,14 +90,8 @@ def configurations(preset: str, seed: int) -> list[Entry]:
     runs = compared(preset, BASES[preset].but(seed=seed))
     if preset == "smoke":
         return list(runs.items())
-    rates = LANGUAGE.get(preset, {})
-    if missing := runs.keys() - rates.keys():
-        raise NoRate(
-            f"no rate has been chosen for {min(missing)} on language; run {call('language_rates')} "
-            f"--preset {preset}, and add it to experiments/shared/rates.csv"
-        )
-    control = method(BASES[preset].but(seed=seed), CONTROL).but(lr=rates["D-PSGD"])
-    return [*((label, config.but(lr=rates[label])) for label, config in runs.items()), (CONTROL, control)]
+    found = {label: config.but(**chosen("language_rates", preset, label)) for label, config in runs.items()}
+    return [*found.items(), (CONTROL, method(found["D-PSGD"], CONTROL))]
 
 
 NATS = Unit("loss", higher_is_better=False)
@@ -144,14 +138,15 @@ SPENT: dict[str, Callable[[Run], np.ndarray]] = {
 }
 
 
-def nats(run: Run) -> np.ndarray:
-    """Test loss by each tested epoch, mean over the workers."""
-    return run.workers.groupby("epoch")["test_loss"].mean().to_numpy()
+def losses(run: Run, averaged: bool = False) -> np.ndarray:
+    """Test loss by each tested epoch, of the mean worker or of the averaged model."""
+    found = run.network["averaged_loss"] if averaged else run.workers.groupby("epoch")["test_loss"].mean()
+    return found.to_numpy(dtype=float)
 
 
-def ends(own: Runs, losses: Callable[[Run], float] = lambda run: nats(run)[-1]) -> dict[int, float]:
-    """seed -> the mean worker's last loss."""
-    return {entry.seed: losses(entry.run) for entry in own}
+def ends(own: Runs, averaged: bool = False) -> dict[int, float]:
+    """seed -> the last loss of the mean worker, or of the averaged model."""
+    return {entry.seed: losses(entry.run, averaged)[-1] for entry in own}
 
 
 def target_of(runs: Experiment) -> float:
@@ -165,45 +160,44 @@ def paid(own: Runs, target: float, what: str) -> dict[int, float]:
     that came to it."""
     found = {}
     for entry in own:
-        losses, spent = nats(entry.run), SPENT[what](entry.run)
-        if np.any(losses <= target):
-            at = int(np.argmax(losses <= target))
+        nats, spent = losses(entry.run), SPENT[what](entry.run)
+        if np.any(nats <= target):
+            at = int(np.argmax(nats <= target))
             since = slice(max(at - 1, 0), at + 1)
-            found[entry.seed] = float(np.interp(-target, -losses[since], spent[since]))
+            found[entry.seed] = float(np.interp(-target, -nats[since], spent[since]))
     return found
 
 
 def table(root: Path, name: str) -> Table:
     """One row a method."""
     runs = Experiment(root, name)
-    target, rows = target_of(runs), []
-    plain, diloco = runs.select(variant=REFERENCE), runs.select(method="diloco")
-    for label, own in runs.by_label.items():
-        costs = {what: paid(own, target, what) for what in SPENT}
-        whole = len(costs["steps"]) == len(own)
-        averaged = ends(own, lambda run: run.final["averaged_loss"])
-        gap = None if own[0].variant == REFERENCE else paired_by_seed(ends(own), ends(plain))
-        later = (
-            None
-            if own[0].run.config["method"] == "diloco"
-            else paired_by_seed(costs["unequal links"], paid(diloco, target, "unequal links"))
-        )
-        rows.append({
-            name: label,
-            "seeds": Cell(len(own)),
-            "nats a character": NATS.show(mean_interval(list(ends(own).values()))),
-            "averaged model": NATS.show(mean_interval(list(averaged.values()))),
-            f"less {REFERENCE}'s": NATS.gain(gap),
-            "learning rate": Cell(own[0].run.config["lr"], "{:g}".format),
-            "MB in all": mean_only(own.interval("megabytes")),
-            **{
-                f"{what} to the target" if what in ("steps", "MB") else f"s, {what}": mean_only(
-                    mean_interval(list(spent.values())) if whole else None
-                )
-                for what, spent in costs.items()
-            },
-            "unequal links, less DiLoCo's s": SECONDS.gain(later if whole else None),
-        })  # fmt: skip
+    target, plain, diloco = target_of(runs), runs.select(variant=REFERENCE), runs.select(method="diloco")
+
+    def by_all(row: Row, what: str) -> dict[int, float]:
+        """What was paid, where every seed came to the target."""
+        return found if len(found := paid(row.own, target, what)) == len(row.own) else {}
+
+    def until(title: str, what: str, name: str = "") -> Column:
+        return Column(title, lambda row: mean_only(over_seeds(by_all(row, what))), name=name)
+
+    def gap(row: Row) -> Cell:
+        return NATS.gain(paired_by_seed(ends(row.own), ends(plain)) if row.variant != REFERENCE else None)
+
+    def later(row: Row) -> Cell:
+        theirs = paid(diloco, target, "unequal links") if row.config["method"] != "diloco" else {}
+        return SECONDS.gain(paired_by_seed(by_all(row, "unequal links"), theirs))
+
+    columns = [
+        Column("nats a character", lambda row: NATS.show(over_seeds(ends(row.own))), name="nats"),
+        Column("averaged model", lambda row: NATS.show(over_seeds(ends(row.own, averaged=True)))),
+        Column(f"less {REFERENCE}'s", gap),
+        RATE,
+        Column.mean("MB in all", "megabytes"),
+        until("steps to the target", "steps"),
+        until("MB to the target", "MB", "megabytes"),
+        *(until(f"s, {links}", links, links) for links in LINKS),
+        Column("unequal links, less DiLoCo's s", later),
+    ]
     note = (
         "Test loss at the last epoch: the mean worker's, and that of the averaged model. Then what was spent until the "
         f"mean worker came to {target:.3f} nats, 5 % above the end of all-reduce, on the line between two tests; blank "
@@ -211,8 +205,7 @@ def table(root: Path, name: str) -> Table:
         "10 ms of computation a step. Mean ± half-width of the 95 % Student-t interval over seeds; differences are "
         "paired by seed."
     )
-    titles = {"nats": "nats a character", "megabytes": "MB to the target"}
-    return Table.of(caption(runs, note), rows, titles | {name: f"s, {name}" for name in LINKS})
+    return filled(caption(runs, note), runs, name, columns)
 
 
 if __name__ == "__main__":

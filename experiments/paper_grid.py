@@ -32,13 +32,10 @@ from baselines.discovery import VARIANTS
 from experiments.running.command import Session, command
 from experiments.running.configuration import RunConfig, linked
 from experiments.running.options import execution, parser
-from experiments.shared.scales import SCHEDULED
+from experiments.shared.scales import PAPER_CIFAR10, SCHEDULED
 
 #: The released code's setting, with a test of every worker after every epoch.
-CIFAR10 = RunConfig(
-    dataset="cifar10", model="resnet50_narrow", augment=True, graph="paper:53.8",
-    lr=0.4, lr_drops=((100, 0.1), (150, 0.1)), epochs=200,
-)  # fmt: skip
+CIFAR10 = PAPER_CIFAR10.but(eval_every=1)
 SMOKE = RunConfig(
     dataset="digits", model="resnet_small", train_images=128, test_images=50, bn_images=64, batch=8,
     lr=0.1, epochs=2, graph="paper:53.8",

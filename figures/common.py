@@ -132,7 +132,7 @@ def band(values: pd.DataFrame) -> tuple[np.ndarray, np.ndarray, np.ndarray]:
     return mean, mean - half, mean + half
 
 
-def by_condition(runs: Experiment) -> dict[str, list[Runs]]:
+def by_condition(runs: Runs) -> dict[str, list[Runs]]:
     """method -> its runs under each condition."""
     return {
         variant: [runs.select(variant=variant, condition=number) for number in runs.conditions]
@@ -140,15 +140,22 @@ def by_condition(runs: Experiment) -> dict[str, list[Runs]]:
     }
 
 
-def worst_and_averaged(panels: Iterable[Axes], runs: Experiment, names: Sequence[str], flat: bool = False) -> None:
-    """Two panels: the worst worker and the averaged model of each method under each condition, called ``names``."""
-    panels, cells = list(panels), by_condition(runs)
-    for axes, column, name in zip(panels, ("worst", "averaged"), ("worst worker", "averaged model"), strict=True):
+def under_conditions(
+    panels: Sequence[Axes],
+    runs: Runs,
+    names: Sequence[str],
+    columns: Sequence[str] = ("worst", "averaged"),
+    **how: bool,
+) -> None:
+    """A panel for each of two ``ENDS``: every method under each condition, called ``names``. how: of ``categories``."""
+    cells, unit = by_condition(runs), Unit.of(runs)
+    for axes, column in zip(panels, columns, strict=True):
         values = {variant: [cell.interval(column) for cell in own] for variant, own in cells.items()}
-        categories(axes, names, values, "test accuracy (%)", flat=flat)
-        axes.set_title(name)
-    for axes in panels:  # only now: limits that are set are not widened for what another panel shows on the same axis
-        within_percent(axes, "x" if flat else "y")
+        categories(axes, names, values, measured(unit), **how)
+        axes.set_title(ENDS[column])
+    # Only now: limits that are set are not widened for what another panel shows on the same axis.
+    for axes in panels if unit.scale == 100 else ():
+        within_percent(axes, "x" if how.get("flat") else "y")
 
 
 def ends(intervals: Sequence[Interval | None], scale: float = 100) -> tuple[np.ndarray, np.ndarray]:
@@ -185,9 +192,9 @@ def categories(
         (axes.axhline if flat else axes.axvline)(edge - 0.5, color="0.9", linewidth=0.5, zorder=0)
 
 
-def dots(axes: Axes, names: Sequence[str], intervals: Sequence[Interval | None]) -> None:
+def dots(axes: Axes, names: Sequence[str], intervals: Sequence[Interval | None], scale: float = 100) -> None:
     """One row per name from the top, marker and horizontal interval."""
-    mean, half = ends(intervals)
+    mean, half = ends(intervals, scale)
     axes.errorbar(mean, np.arange(len(names)), xerr=half, color=style.INK, marker="o", markersize=4.5, linestyle="none",
                   elinewidth=1.2)  # fmt: skip
     axes.set_yticks(range(len(names)), list(map(style.verbatim, names)))

@@ -1,6 +1,6 @@
 """Nats a character against steps, bytes, and time on slow and on unequal links. python -m figures.language"""
 
-from experiments.language import SPENT, nats, target_of
+from experiments.language import SPENT, losses, target_of
 from experiments.report.runs import Experiment
 from figures import style
 from figures.common import Figure, along_spent, figure, finish, script
@@ -16,7 +16,7 @@ def draw(runs: Experiment) -> Figure:
     fig, panels = style.grid(2, 2, 5.2, 2.2, sharey="all")
     for axes, (what, shown) in zip(panels.flat, AXES.items(), strict=True):
         for label in runs.labels:
-            along_spent(axes, label, runs.of(label), SPENT[what], nats)
+            along_spent(axes, label, runs.of(label), SPENT[what], losses)
         axes.axhline(target_of(runs), color="0.4", linewidth=0.6)
         axes.set(xlabel=shown, ylabel="nats a character", xscale="linear" if what == "steps" else "log")
     return finish(fig, runs, runs.labels, note="mean worker; line: 5 % above the end of all-reduce")

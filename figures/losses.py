@@ -2,10 +2,9 @@
 
 from collections.abc import Callable, Mapping
 
-from experiments.report.cells import Unit
 from experiments.report.runs import Experiment
 from figures import style
-from figures.common import Figure, by_condition, categories, figure, finish, measured, script, within_percent
+from figures.common import Figure, figure, finish, script, under_conditions
 
 
 def lost(config: Mapping) -> str:
@@ -16,15 +15,11 @@ def lost(config: Mapping) -> str:
 @figure("losses")
 def draw(runs: Experiment, value: Callable[[Mapping], str] = lost, label: str = "messages lost (%)") -> Figure:
     """Every method over the ``value`` of a configuration, called ``label``."""
-    names, cells, unit = [value(config) for config in runs.conditions.values()], by_condition(runs), Unit.of(runs)
     fig, (panels,) = style.grid(1, 2, 2.9, 1.8)
-    for axes, column in zip(panels, ("mean", "worst"), strict=True):
-        shown = {v: [cell.interval(column) for cell in own] for v, own in cells.items()}
-        categories(axes, names, shown, measured(unit), joined=True)
-        axes.set(title=f"{column} worker", xlabel=label)
-        if unit.scale == 100:
-            within_percent(axes)
-    return finish(fig, runs, list(cells))
+    under_conditions(panels, runs, list(map(value, runs.conditions.values())), ("mean", "worst"), joined=True)
+    for axes in panels:
+        axes.set_xlabel(label)
+    return finish(fig, runs, runs.variants)
 
 
 if __name__ == "__main__":

@@ -1,6 +1,5 @@
 """Every worker on the released schedule, with leaders and without, and what decides. python -m figures.published"""
 
-import sys
 from pathlib import Path
 
 from matplotlib.axes import Axes
@@ -97,4 +96,4 @@ def public_log(axes: Axes) -> None:
 
 
 if __name__ == "__main__":
-    sys.exit(script("published", draw))
+    raise SystemExit(script("published", draw))

@@ -1,10 +1,8 @@
 """What a step takes between hosts over real links, and by the model. python -m figures.real_links"""
 
-import sys
-
 from experiments.real_links import SHOWN, Timed, timed
 from figures import style
-from figures.common import Figure, ends, figure, script
+from figures.common import Figure, dots, figure, script
 
 
 @figure("real_links", timed)
@@ -12,20 +10,9 @@ def draw(found: list[Timed]) -> Figure:
     fig, (panels,) = style.grid(1, len(SHOWN), 2.6, 2.0, sharey="all")
     for axes, links in zip(panels, SHOWN, strict=True):
         own = [each for each in found if each.links == links]
-        seconds, half = ends([each.measured for each in own], 1)
-        axes.errorbar(
-            seconds, range(len(own)), xerr=half, color=style.INK, marker="o", markersize=4.5, linestyle="none"
-        )
-        axes.plot(
-            [each.modelled for each in own],
-            range(len(own)),
-            "|",
-            markeredgecolor=style.ALERT,
-            markeredgewidth=1.5,
-            markersize=11,
-        )
-        axes.set_yticks(range(len(own)), [each.method for each in own])
-        axes.set_ylim(len(own) - 0.5, -0.5)
+        dots(axes, [each.method for each in own], [each.measured for each in own], scale=1)
+        line = {"markeredgecolor": style.ALERT, "markeredgewidth": 1.5, "markersize": 11}
+        axes.plot([each.modelled for each in own], range(len(own)), "|", **line)
         axes.locator_params(axis="x", nbins=4)
         axes.set(title=links, xlabel="seconds a step", xlim=(0, None))
     style.heading(
@@ -35,4 +22,4 @@ def draw(found: list[Timed]) -> Figure:
 
 
 if __name__ == "__main__":
-    sys.exit(script("real_links", draw))
+    raise SystemExit(script("real_links", draw))

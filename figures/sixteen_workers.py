@@ -3,7 +3,7 @@
 from aldsgd.graphs import parse
 from experiments.report.runs import Experiment
 from figures import style
-from figures.common import Figure, figure, finish, script, worst_and_averaged
+from figures.common import Figure, figure, finish, script, under_conditions
 
 
 @figure("sixteen_workers")
@@ -11,7 +11,7 @@ def draw(runs: Experiment) -> Figure:
     graphs = [config["graph"] for config in runs.conditions.values()]
     names = [f"graph {g.removeprefix('matcha:')}\n{len(parse(g, 16).edges)} edges" for g in graphs]
     fig, panels = style.grid(1, 2, 2.9, 1.8, sharex="all", sharey="all")
-    worst_and_averaged(panels[0], runs, names)
+    under_conditions(panels[0], runs, names)
     return finish(fig, runs, runs.variants)
 
 

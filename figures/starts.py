@@ -2,7 +2,7 @@
 
 from experiments.report.runs import Experiment
 from figures import style
-from figures.common import Figure, figure, finish, script, worst_and_averaged
+from figures.common import Figure, figure, finish, script, under_conditions
 
 
 @figure("starts")
@@ -11,7 +11,7 @@ def draw(runs: Experiment) -> Figure:
     scaled = [f"{gap}scaled" * c.get("start_scaled", False) for c in runs.conditions.values()]
     names = [f"{c['start']}{s}\n{c['batchnorm']}" for c, s in zip(runs.conditions.values(), scaled, strict=True)]
     fig, panels = style.grid(2, 1, 4.2, 3.4, turned=True, sharex="all", sharey="all")
-    worst_and_averaged(panels[:, 0], runs, names, flat=style.narrow())
+    under_conditions(panels[:, 0], runs, names, flat=style.narrow())
     for axes in panels.flat:
         what = "start, and BatchNorm statistics of the tested models"
         axes.set(**{"ylabel" if style.narrow() else "xlabel": what})

@@ -17,7 +17,7 @@ from experiments import published, tuning_debt
 from experiments.report import claims_page, gains, inventory
 from experiments.report import paper_numbers as typed
 from experiments.report import primary_comparisons as primary
-from experiments.report.cells import Table, plus_minus, scaled
+from experiments.report.cells import UNKNOWN, Table
 from experiments.report.claims import Measure
 from experiments.report.columns import methods
 from experiments.report.discovery import studies
@@ -26,6 +26,14 @@ from experiments.report.pages import ANSWERS
 
 #: A number in a text: its name, and what stands there.
 NUMBER = re.compile(r"<!-- = ((?:(?!-->).)+?) -->((?:(?!<!--).)*)<!-- / -->", re.DOTALL)
+#: Sentences and numbers that are no cell of a table: name -> what gives the text of a folder of results.
+NUMBERS: dict[str, Callable[[Path], str]] = {
+    "does AL-DSGD beat plain gossip": claims_page.answer,
+    "why the paper saw a gain": published.reason,
+    "gains by how much the baseline was tuned": tuning_debt.in_short,
+    "baselines that gain on themselves": tuning_debt.on_themselves,
+    **gains.NUMBERS,
+}
 
 
 def others() -> dict[str, Callable[[Path], Table]]:
@@ -78,34 +86,22 @@ class Numbers:
         """The text of a number. Raises ConfigError for an unknown one, or without its records."""
         if name.count(" | ") == 2:
             return str(self.cell(*name.split(" | ")))
-        if made := self.named.get(name) or self.claimed.get(name):
-            return made()
+        if name in NUMBERS:
+            return NUMBERS[name](self.root)
+        if measure := self.claimed.get(name):
+            return measure.shown or (str(claims_page.cell_of(measure, measure.real)) if measure.real else UNKNOWN)
         if gains.COMPARED.fullmatch(name):
             return gains.gap(self.root, name)
-        every = ", ".join((*self.named, *self.claimed))
+        every = ", ".join((*NUMBERS, *self.claimed))
         raise ConfigError(f"unknown number '{name}'; choose TABLE | ROW | COLUMN or one of: {every}")
 
     @cached_property
-    def named(self) -> dict[str, Callable[[], str]]:
-        """name -> what gives the text."""
-        return {
-            "does AL-DSGD beat plain gossip": partial(claims_page.answer, self.root),
-            "why the paper saw a gain": partial(published.reason, self.root),
-            "gains by how much the baseline was tuned": partial(tuning_debt.in_short, self.root),
-            "baselines that gain on themselves": partial(tuning_debt.on_themselves, self.root),
-            **{name: partial(number, self.root) for name, number in gains.NUMBERS.items()},
-        }
-
-    @cached_property
-    def claimed(self) -> dict[str, Callable[[], str]]:
-        """name -> what gives the text: "C7", or "C7: MEASURE" for another measure than the leading one."""
-        found: dict[str, Callable[[], str]] = {}
-        runs = claims_page.needed(self.root)
+    def claimed(self) -> dict[str, Measure | None]:
+        """name -> what is measured: "C7", or "C7: MEASURE" for another measure than the leading one."""
+        found, runs = {}, claims_page.needed(self.root)
         for claim in claims_page.claims():
-            measures = claim.measure(runs)
-            named = {claim.name: claims_page.leading(measures)} | {f"{claim.name}: {m.what}": m for m in measures}
-            for name, measure in named.items() if measures else ():
-                found[name] = partial(measured, measure)
+            if measures := claim.measure(runs):
+                found |= {claim.name: claims_page.leading(measures)} | {f"{claim.name}: {m.what}": m for m in measures}
         return found
 
     def cell(self, name: str, row: str, column: str) -> Any:
@@ -115,10 +111,3 @@ class Numbers:
             count = (table.rows.iloc[:, 0].astype(str) == row).sum()
             raise ConfigError(f"the table {name} has {count} rows {row!r}, and columns: {', '.join(table.rows)}")
         return found
-
-
-def measured(measure: Measure) -> str:
-    """ "+1.22 ± 1.80 points"."""
-    if measure.real is None or measure.shown:
-        return measure.shown or "not measured"
-    return f"{plus_minus(scaled(measure.real, 100), '+')} {measure.unit}"

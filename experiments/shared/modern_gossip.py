@@ -8,14 +8,12 @@ have the paper's rate, and a tenth of it where momentum multiplies steps by ten.
 from collections.abc import Callable, Iterable
 from typing import Any, NamedTuple
 
-from aldsgd.support.commands import call
-from aldsgd.support.errors import ConfigError
 from experiments.report import columns
 from experiments.report.cells import Cell
 from experiments.report.columns import Column
 from experiments.report.runs import Runs
 from experiments.running.configuration import RunConfig
-from experiments.shared.rates import CHOSEN
+from experiments.shared.rates import chosen
 from experiments.shared.scales import GRAPH, PAPER_CIFAR10, PLAIN, SMOKE, Entry
 
 COSINE: dict[str, Any] = {"schedule": "cosine", "lr_drops": ()}
@@ -45,16 +43,6 @@ def heavy(config: RunConfig) -> bool:
     return config.momentum > 0 or config.method in HEAVY
 
 
-def chosen(search: str) -> dict[str, float]:
-    """Field -> value that a search chose. Raises ConfigError where it has not been made."""
-    if search not in CHOSEN:
-        raise ConfigError(
-            f"no rate has been chosen for {search}; run {call('field_rates')}, and add it to "
-            "experiments/shared/rates.csv"
-        )
-    return CHOSEN[search]
-
-
 def at_rates(
     rows: Callable[[RunConfig], Iterable[Row]], preset: str, seed: int, smoke: Callable[[Row], bool]
 ) -> list[Entry]:
@@ -62,7 +50,8 @@ def at_rates(
     base = BASES[preset].but(seed=seed)
 
     def rates(row: Row) -> dict[str, float]:
-        return chosen(row.search) if preset == "cpu" else {"lr": base.lr * (0.1 if heavy(row.config) else 1)}
+        usual = {"lr": base.lr * (0.1 if heavy(row.config) else 1)}
+        return chosen("field_rates", row.search) if preset == "cpu" else usual
 
     taken = [row for row in rows(base) if preset != "smoke" or smoke(row)]
     return [(row.label, row.config.but(**rates(row)), row.condition) for row in taken]

@@ -6,8 +6,8 @@ uses; tests compare them with those runs.
 
 import csv
 from collections.abc import Iterable
+from functools import cache
 from pathlib import Path
-from typing import NamedTuple
 
 from aldsgd.support.commands import call
 from aldsgd.support.errors import ConfigError
@@ -18,58 +18,51 @@ from experiments.shared.scales import Entry, method
 LONGER = ", all epochs"
 #: Conditions: all methods have D-PSGD's rate; each has its own.
 SHARED, OWN_RATES = "D-PSGD's rate", "own rates"
-#: Columns of ``rates.csv``: the fields of a run that searches choose.
+#: Columns of ``rates.csv``: the fields of a run that searches choose; gamma: of what compresses; nu, mu: of an outer
+#: step.
 SEARCHED = ("lr", "gamma", "nu", "mu")
-
-
-class Found(NamedTuple):
-    """One line of ``rates.csv``: what a search chose. gamma: of what compresses; nu, mu: of an outer step."""
-
-    setting: str
-    method: str
-    chosen: dict[str, float]
-
-
-def found_by(search: str) -> list[Found]:
-    """What the experiment ``search`` chose, in the order of its runs."""
-    with open(Path(__file__).with_name("rates.csv"), encoding="utf-8", newline="") as file:
-        return [
-            Found(line["setting"], line["method"], {name: float(line[name]) for name in SEARCHED if line[name]})
-            for line in csv.DictReader(file)
-            if line["found_by"] == search
-        ]
-
-
-def by_setting(search: str) -> dict[str, dict[str, float]]:
-    """Setting -> method -> rate."""
-    rates: dict[str, dict[str, float]] = {}
-    for setting, method_, chosen in found_by(search):
-        rates.setdefault(setting, {})[method_] = chosen["lr"]
-    return rates
-
-
-#: Setting of ``experiments.own_rates`` -> method -> rate.
-OWN = by_setting("own_rates")
-#: Condition of ``experiments.leader_rates`` -> method -> rate; "cifar10" serves all of ``experiments.leaders_cifar10``.
-LEADERS = by_setting("leader_rates")
-#: Preset of ``experiments.language`` whose setting was searched -> method -> rate.
-LANGUAGE = by_setting("language_rates")
-#: Search of ``experiments.field_rates`` -> field -> value.
-CHOSEN = {found.setting: found.chosen for found in found_by("field_rates")}
 
 
 class NoRate(ConfigError):
     """No rate has been chosen yet."""
 
 
-def own_rate(setting: str, label: str) -> float:
-    """The rate of a method. Raises NoRate where none has been chosen."""
-    try:
-        return OWN[setting][label]
-    except KeyError:
+@cache
+def found_by(search: str) -> dict[tuple[str, str], dict[str, float]]:
+    """(setting, method) -> field -> what the experiment ``search`` chose, in the order of its runs."""
+    with open(Path(__file__).with_name("rates.csv"), encoding="utf-8", newline="") as file:
+        return {
+            (line["setting"], line["method"]): {name: float(line[name]) for name in SEARCHED if line[name]}
+            for line in csv.DictReader(file)
+            if line["found_by"] == search
+        }
+
+
+def chosen(search: str, setting: str, label: str = "") -> dict[str, float]:
+    """What a search chose for a method; without a label, for all of a setting. Raises NoRate before it is made."""
+    if (setting, label) not in found_by(search):
         raise NoRate(
-            f"no rate has been chosen for {label} in {setting}; run {call('own_rates')} --preset mid"
-        ) from None
+            f"no rate has been chosen for {label and f'{label} in '}{setting}; run {call(search)}, and add what it "
+            "chooses to experiments/shared/rates.csv"
+        )
+    return found_by(search)[setting, label]
+
+
+def by_setting(search: str) -> dict[str, dict[str, float]]:
+    """Setting -> method -> rate."""
+    rates: dict[str, dict[str, float]] = {}
+    for (setting, label), fields in found_by(search).items():
+        rates.setdefault(setting, {})[label] = fields["lr"]
+    return rates
+
+
+#: Condition of ``experiments.leader_rates`` -> method -> rate; "cifar10" serves all of ``experiments.leaders_cifar10``.
+LEADERS = by_setting("leader_rates")
+
+
+def own_rate(setting: str, label: str) -> float:
+    """The rate of a method in a setting of ``experiments.own_rates``. Raises NoRate where none has been chosen."""
+    return chosen("own_rates", setting, label)["lr"]
 
 
 def at_own_rates(setting: str, base: RunConfig, labels: Iterable[str]) -> list[Entry]:

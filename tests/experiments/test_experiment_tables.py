@@ -31,7 +31,7 @@ from experiments.running import one_run
 from experiments.running.configuration import RunConfig
 from experiments.running.one_run import prepare, train_run
 from experiments.running.options import Execution
-from experiments.shared.rates import LEADERS, LONGER, OWN
+from experiments.shared.rates import LEADERS, LONGER, by_setting, own_rate
 from experiments.shared.scales import (
     CIFAR10,
     CIFAR100,
@@ -266,7 +266,7 @@ def best_rates(runs):
 def test_own_rates_are_the_best_of_their_grids_and_lie_inside_them():
     runs = Experiment(ROOT / "results", "own_rates")
     best = best_rates(runs)
-    for setting, rates in OWN.items():
+    for setting, rates in by_setting("own_rates").items():
         grids = {}
         for label, rate in rates.items():
             ends = {rate_of(entry.run): entry.run.final["mean_accuracy"]
@@ -284,7 +284,7 @@ def test_own_rates_are_the_best_of_their_grids_and_lie_inside_them():
         assert len(set(grids.values())) == 1, setting
     assert runs.field("seed") == [TUNING_SEED] and set(runs.field("validation")) == {5000}
     assert all(TUNING_SEED not in seeds for seeds in MID_SEEDS.values())
-    assert MID.lr == OWN["resnet_small"]["D-PSGD"] and MID_FASHION.lr == best["fashionmnist, identical"]["D-PSGD"]
+    assert MID.lr == own_rate("resnet_small", "D-PSGD") and MID_FASHION.lr == best["fashionmnist, identical"]["D-PSGD"]
 
 
 def test_rates_of_leaders_are_the_best_of_their_grids_and_lie_inside_them():

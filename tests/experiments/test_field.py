@@ -23,12 +23,13 @@ from experiments.running.configuration import RunConfig
 from experiments.running.one_run import prepare
 from experiments.running.options import Execution
 from experiments.schedules import comparisons
-from experiments.shared.modern_gossip import BASES, CPU_TODAY, chosen
-from experiments.shared.rates import CHOSEN
+from experiments.shared.modern_gossip import BASES, CPU_TODAY
+from experiments.shared.rates import chosen, found_by
 from experiments.shared.scales import TUNING_SEED, method
 from experiments.tuning import chosen as best_of
 
 ROOT = Path(__file__).parents[2]
+CHOSEN = {search: values for (search, _), values in found_by("field_rates").items()}
 RESULTS = ROOT / "results"
 
 
@@ -97,7 +98,7 @@ def test_rates_are_the_best_of_their_grids_and_lie_inside_them():
     with pytest.raises(
         ConfigError, match=r"no rate has been chosen for nobody; run python -m experiments\.field_rates"
     ):
-        chosen("nobody")
+        chosen("field_rates", "nobody")
 
 
 def test_who_reaches_most_on_each_link_is_what_the_runs_say():

@@ -15,7 +15,7 @@ from experiments.report.runs import experiment, rate_of
 from experiments.running.configuration import RunConfig
 from experiments.running.one_run import prepare
 from experiments.running.options import Execution
-from experiments.shared.rates import LANGUAGE
+from experiments.shared.rates import by_setting
 from experiments.shared.scales import method
 from experiments.tuning import chosen
 
@@ -58,4 +58,4 @@ def test_rates_are_the_best_that_were_found():
     for preset in lists(RESULTS, "language_rates"):
         runs = experiment(RESULTS, f"language_rates.{preset}")
         best = {variant: rate_of(runs.of(label)[0].run) for (_, variant), label in chosen(runs).items()}
-        assert best == LANGUAGE.get(preset, {})
+        assert best == by_setting("language_rates").get(preset, {})

@@ -272,7 +272,7 @@ def test_what_would_train_nothing_or_all_twice_is_refused_before(monkeypatch, tm
 
 
 def test_an_experiment_without_chosen_rates_is_left_out(monkeypatch, capsys):
-    monkeypatch.delitem(rates.OWN, "momentum")
+    monkeypatch.delitem(rates.found_by("own_rates"), ("momentum", "D-PSGD"))
     planned = all_experiments.plan(["sparsity", "momentum"], Namespace(preset="mid", seeds=[0], link=None))
     assert list(planned) == ["sparsity"] and len(planned["sparsity"]) == 8
     assert capsys.readouterr().out.startswith(
