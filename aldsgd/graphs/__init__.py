@@ -107,7 +107,7 @@ def erdos_renyi(n: int, p: float, seed: int = 0) -> Topology:
     if not (isinstance(p, numbers.Real) and 0 <= p <= 1):
         raise ConfigError(f"the edge probability of erdos_renyi must be between 0 and 1, not {brief(p)}")
     rows = (i + 1 + np.flatnonzero(rng.random(n - 1 - i) < p) for i in range(n))
-    return Topology.from_edges(n, _pairs(rows), f"erdos_renyi:{p:g}{_suffix(seed)}")
+    return _drawn(n, rows, f"erdos_renyi:{p:g}", seed)
 
 
 def geometric(n: int, radius: float, seed: int = 0) -> Topology:
@@ -117,24 +117,20 @@ def geometric(n: int, radius: float, seed: int = 0) -> Topology:
         raise ConfigError(f"the radius of a geometric graph must be positive and finite, not {brief(radius)}")
     points = rng.random((n, 2))
     rows = (i + 1 + np.flatnonzero(np.hypot(*(points[i] - points[i + 1 :]).T) <= radius) for i in range(n))
-    return Topology.from_edges(n, _pairs(rows), f"geometric:{radius:g}{_suffix(seed)}")
+    return _drawn(n, rows, f"geometric:{radius:g}", seed)
 
 
 def _graph_stream(seed: int) -> np.random.Generator:
     return streams.rng("graph" if whole(seed, "the seed of a graph") else "graph of seed 0", seed)
 
 
-def _suffix(seed: int) -> str:
-    return f":{seed}" if seed else ""
-
-
-def _pairs(rows: Iterable[np.ndarray]) -> list[Edge]:
-    """Edges (i, j) for every j of the i-th row; ConfigError as soon as they are too many."""
+def _drawn(n: int, rows: Iterable[np.ndarray], name: str, seed: int) -> Topology:
+    """A random graph with the edges (i, j) for every j of the i-th row; ConfigError as soon as they are too many."""
     pairs: list[Edge] = []
     for i, row in enumerate(rows):
         pairs += ((i, j) for j in row.tolist())
         edge_count(len(pairs))
-    return pairs
+    return Topology.from_edges(n, pairs, f"{name}:{seed}" if seed else name)
 
 
 def _simple(pairs: Iterable[Edge]) -> list[Edge]:
@@ -262,7 +258,6 @@ def as_graphs(graphs: Topology | Sequence[Topology], allow_disconnected: bool = 
             f"a graph is given as {type(graphs).__name__}, not as a Topology or several of them; "
             "make one with Topology.from_networkx or Topology.from_edges"
         )
-    graphs = tuple(graphs)
     if not graphs:
         raise ConfigError("no communication graph given; pass a Topology or a sequence of them")
     if len({graph.n for graph in graphs}) > 1:

@@ -2,9 +2,8 @@
 
 import itertools
 import operator
+from collections import Counter
 from collections.abc import Iterable
-
-import numpy as np
 
 from aldsgd.support.errors import ConfigError, brief, whole
 
@@ -22,10 +21,8 @@ def matchings_of(n: int, edges: Iterable[Edge]) -> tuple[Matching, ...]:
     ConfigError for edges that do not make a simple graph on workers 0..n-1.
     """
     edges = sorted(checked_edges(worker_count(n), edges))
-    if not edges:
-        return ()
     bipartite = components(n, edges)[1]
-    palette = int(np.bincount(np.array(edges).ravel()).max()) + 1
+    palette = max(Counter(itertools.chain.from_iterable(edges)).values(), default=0) + 1
     mate: list[dict[int, int]] = [{} for _ in range(n)]  # mate[v][colour]: the neighbour of v over that colour
 
     def free(v: int) -> int:
@@ -38,11 +35,7 @@ def matchings_of(n: int, edges: Iterable[Edge]) -> tuple[Matching, ...]:
             _swap_path(mate, u, c, d)
         # After the swap d is free at u, and a prefix of the fan still is one whose last member has d free.
         colour_at_u = {w: colour for colour, w in mate[u].items()}
-        end = 0
-        while d in mate[fan[end]]:
-            if end + 1 == len(fan) or colour_at_u[fan[end + 1]] in mate[fan[end]]:
-                raise AssertionError("edge colouring lost its fan")
-            end += 1
+        end = next(place for place, w in enumerate(fan) if d not in mate[w])
         shifted = [colour_at_u[w] for w in fan[1 : end + 1]] + [d]
         for w in fan[1 : end + 1]:
             del mate[u][colour_at_u[w]], mate[w][colour_at_u[w]]
@@ -81,25 +74,19 @@ def components(n: int, edges: Iterable[Edge]) -> tuple[list[list[int]], bool]:
 def _maximal_fan(mate: list[dict[int, int]], u: int, v: int) -> list[int]:
     """Neighbours of u, first v: the colour between u and each next one is free at the one before."""
     fan, rest = [v], dict(sorted(mate[u].items()))
-    while True:
-        colour = next((colour for colour in rest if colour not in mate[fan[-1]]), None)
-        if colour is None:
-            return fan
+    while (colour := next((colour for colour in rest if colour not in mate[fan[-1]]), None)) is not None:
         fan.append(rest.pop(colour))
+    return fan
 
 
 def _swap_path(mate: list[dict[int, int]], u: int, c: int, d: int) -> None:
     """Exchange colours c and d along the path of these two colours that begins at u, where c is free."""
-    path, colour = [u], d
+    path, colour, other = [u], d, {c: d, d: c}
     while colour in mate[path[-1]]:
         path.append(mate[path[-1]][colour])
-        colour = c if colour == d else d
+        colour = other[colour]
     for v in path:
-        at_c, at_d = mate[v].pop(c, None), mate[v].pop(d, None)
-        if at_d is not None:
-            mate[v][c] = at_d
-        if at_c is not None:
-            mate[v][d] = at_c
+        mate[v] |= {other[colour]: mate[v].pop(colour) for colour in other if colour in mate[v]}
 
 
 def worker_count(n: int) -> int:

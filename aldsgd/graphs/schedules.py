@@ -8,7 +8,7 @@ import math
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from functools import cache
-from itertools import zip_longest
+from itertools import combinations, zip_longest
 
 from aldsgd.graphs.links import Arcs, Pairs
 from aldsgd.graphs.matchings import Edge, Matching, is_number, matchings_of, worker_count
@@ -81,14 +81,14 @@ def weighted(n: int, edges: Weighted) -> Exchange:
 def base_steps(n: int, K: int) -> list[Weighted]:
     """A period of the Base-K graph: `hyper_hypercube` where it can be, else the shorter of `simple_base`, and of that
     on equal parts, then across them."""
-    smooth, rest = n, 1  # n without, and with, the primes above K
-    for p in range(2, n + 1):
-        while p > K and smooth % p == 0 and all(p % q for q in range(2, p)):
-            smooth, rest = smooth // p, rest * p
+    rest = n  # of which the prime factors above K are left
+    for p in range(2, min(K, n) + 1):
+        while rest % p == 0:
+            rest //= p
     if rest == 1:
         return hyper_hypercube(range(n), K)
     whole = simple_base(range(n), K)
-    parts = side_by_side([simple_base(range(i * rest, (i + 1) * rest), K) for i in range(smooth)])
+    parts = side_by_side([simple_base(range(i, i + rest), K) for i in range(0, n, rest)])
     across = side_by_side([hyper_hypercube(range(j, n, rest), K) for j in range(rest)])
     return min(whole, parts + across, key=len)
 
@@ -124,8 +124,7 @@ def hyper_hypercube(nodes: Sequence[int], K: int) -> list[Weighted]:
     steps, stride = [], 1
     for f in factors(len(nodes), K):
         groups = [range(i, i + f * stride, stride) for i in range(len(nodes)) if i // stride % f == 0]
-        pairs = [(nodes[a], nodes[b]) for group in groups for a in group for b in group if a < b]
-        steps.append({ordered(a, b): 1 / f for a, b in pairs})
+        steps.append({ordered(nodes[a], nodes[b]): 1 / f for group in groups for a, b in combinations(group, 2)})
         stride *= f
     return steps
 

@@ -139,14 +139,13 @@ class Topology:
                 f"graph file:{plain(str(path))} has {brief(found)} workers, not the {workers} asked for{where}: "
                 "make them agree"
             )
-        used = len(set(itertools.chain.from_iterable(edges.values())))
-        if n is None and workers is None and found > 2 * used + 16:
+        if n is None and workers is None and found > 2 * len(ids) + 16:
             raise ConfigError(
-                f"line {place} of {plain(str(path))} names worker {largest}, but {found - used} numbers below it have "
-                "no edge: renumber the workers from 0, or start the file with 'n COUNT'"
+                f"line {place} of {plain(str(path))} names worker {largest}, but {found - len(ids)} numbers below it "
+                "have no edge: renumber the workers from 0, or start the file with 'n COUNT'"
             )
         graph = cls.from_edges(found, edges.values(), f"file:{path}", names)
-        if n is None and found > used:
+        if n is None and found > len(ids):
             lonely = brief([worker for worker, links in enumerate(graph.degrees) if not links])
             warnings.warn(
                 f"{path}: workers {lonely} have no link; 'n {found}' above says that this is meant", stacklevel=2
@@ -173,9 +172,8 @@ class Topology:
     def laplacian(self) -> np.ndarray:
         """Degrees minus adjacency, float64 (n, n), read-only."""
         laplacian = np.diag(self.degrees.astype(float))
-        if self.edges:
-            i, j = np.array(self.edges).T
-            laplacian[i, j] = laplacian[j, i] = -1
+        i, j = np.array(self.edges, dtype=np.int64).reshape(-1, 2).T
+        laplacian[i, j] = laplacian[j, i] = -1
         return _frozen(laplacian)
 
     def to_networkx(self) -> "nx.Graph":

@@ -206,14 +206,10 @@ def _moments(topology: Topology, p: Sequence[float]) -> tuple[np.ndarray, np.nda
 
 def _solve(topology: Topology, budget: float, rule: str) -> tuple[list[float], float]:
     """Rounded probabilities and alpha."""
-    count = len(topology.matchings)
-    if budget == 1:
-        return [1.0] * count, equal_weight_alpha(topology.laplacian, rule)
-    if not topology.is_connected:
-        p = [budget] * count
-        if rule == "released":
-            return p, equal_weight_alpha(topology.laplacian, rule)
-    else:
+    p = [budget] * len(topology.matchings)
+    if budget == 1 or (rule == "released" and not topology.is_connected):
+        return p, equal_weight_alpha(topology.laplacian, rule)
+    if topology.is_connected:
         p = _rounded(_probabilities(topology, budget), budget)
         used = tuple(matching for matching, share in zip(topology.matchings, p, strict=True) if share > 0)
         if not Topology(topology.n, used).is_connected:
