@@ -59,8 +59,7 @@ def own_folder(folder: Path, side: int | None, few: bool = False) -> tuple[list[
     parts: tuple[str, ...] = ("",)
     taken = {*listed(folder)}
     if "train" in labelled:
-        tested = next((labelled[part] for part in ("test", "validation") if part in labelled), None)
-        paths = (labelled["train"], *([tested] if tested else []))
+        paths = [labelled[part] for part in ("train", "test", "validation") if part in labelled][:2]
         parts = tuple(str(path.relative_to(folder)) for path in paths)
         taken = {path.relative_to(folder).parts[0] for path in paths}
     notes = [f"{name} left out" for name in names if name not in taken]

@@ -53,17 +53,16 @@ def alone(name: str, own: Callable[..., Any] | None = None) -> Any:
     models, which then stay as they are."""
     shared = getattr(OneWorkerNetwork, name)
 
-    def answer(self: Any, given: Any = None, *how: Any) -> Any:
-        arguments = () if given is None else (given, *how)
+    def answer(self: Any, *arguments: Any) -> Any:
         if not self.world.lost:
-            before = given.clone() if own is None else None
+            before = arguments[0].clone() if own is None else None
             self.world.waiting = self.step, time.monotonic()
             try:
                 return shared(self, *arguments)
             except PeerError:
                 self.world.lost = True
                 if own is None:
-                    given.copy_(before)
+                    arguments[0].copy_(before)
             finally:
                 self.world.waiting = None
         return None if own is None else own(self, *arguments)

@@ -90,21 +90,16 @@ def ellipsoid_rate(steps: Sequence[np.ndarray], tolerance: float = 0.005) -> flo
     used = [set(np.argsort(-size)[:15].tolist()) for size in sizes]
     while best - low > tolerance:
         middle = (low + best) / 2
-        while True:
-            shapes = _ellipsoids(parts, used, middle)
-            if shapes is None:
-                low = middle
-                break
+        while shapes := _ellipsoids(parts, used, middle):
             sizes = _ellipsoid_sizes(parts, shapes)
             best = min(best, _geometric_mean(sizes))
             fresh = [set(np.argsort(-size)[:15].tolist()) - own for size, own in zip(sizes, used, strict=True)]
             fresh = [{k for k in new if size[k] > middle} for size, new in zip(sizes, fresh, strict=True)]
-            if best <= middle * (1 + 1e-3):
-                break
-            if not any(fresh):  # the solver is at the end of its accuracy
-                low = middle
+            if best <= middle * (1 + 1e-3) or not any(fresh):  # reached, or the solver is at the end of its accuracy
                 break
             used = [own | new for own, new in zip(used, fresh, strict=True)]
+        if not shapes or best > middle * (1 + 1e-3):
+            low = middle
     return best
 
 

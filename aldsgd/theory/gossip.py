@@ -120,7 +120,6 @@ def rest(algorithm: Algorithm, problem: Unlike, eta: float, most: int) -> Rest:
     steps."""
     minimum = problem.minimum
     x = before = np.repeat(minimum[None] + 2, len(problem.centres), axis=0)
-    rested, t = False, 0
     for t, x in enumerate(states(algorithm, before, eta, problem.pull), 1):
         if t % LOOK == 0:
             gone = np.abs(x - before).max()

@@ -105,8 +105,6 @@ def elastic(x, centre, gradient, values, eta, strength):
 
 
 METHODS = {"no exchange": alone, "LGD": led, "EASGD": elastic}
-#: Methods whose centre moves.
-CENTRED = ("EASGD",)
 
 
 @dataclass(frozen=True)
@@ -146,4 +144,4 @@ def descend(
         x, centre, rested = moved, drawn, speed < tolerance
         if rested.all():
             break
-    return Path(x, centre if method in CENTRED else np.full_like(centre, np.nan), rested, reached)
+    return Path(x, centre if step is elastic else np.full_like(centre, np.nan), rested, reached)

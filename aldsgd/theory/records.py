@@ -16,7 +16,7 @@ from aldsgd.records.provenance import environment
 from aldsgd.records.runs import as_written
 from aldsgd.support.cache import replace_file
 from aldsgd.support.commands import call
-from aldsgd.support.errors import ConfigError
+from aldsgd.support.errors import ConfigError, writing
 
 if TYPE_CHECKING:
     import pandas as pd
@@ -31,12 +31,10 @@ KINDS = {"preset": str, "configuration": dict, "csv_sha256": dict}
 def check_writable(results) -> None:
     """Raise ConfigError unless files can be made in ``results/theory`` (which is created), with room for tables."""
     folder = Path(results, FOLDER)
-    try:
+    with writing(folder, ": choose another --results"):
         replace_file(folder / ".probe", lambda path: path.write_bytes(bytes(ROOM)))
         (folder / ".probe").unlink()
         taken = [path for path in folder.iterdir() if path.suffix in (".csv", ".json") and path.is_dir()]
-    except OSError as error:
-        raise ConfigError(f"{folder} cannot be written ({error.strerror}): choose another --results") from None
     if taken:
         raise ConfigError(f"{taken[0]} is a folder where a table belongs: move it away, or choose another --results")
 

@@ -42,13 +42,11 @@ def selection_weights(schedule: Sequence[GossipStep], leading: Leading) -> dict[
     """w_m of F_m in the mixture, by the number m of candidates (a worker alone: m = 1, F_1 = F)."""
     period = perron_weights(schedule, leading)
     found: dict[int, float] = {}
-    for t, pi in enumerate(period):
-        if t % leading.period:
-            continue
+    for t in range(0, len(period), leading.period):
         step = schedule[t % len(schedule)]
         for chance, active in step.events:
             sizes = closed_neighbourhoods(step.n, active).sum(axis=1)
-            for size, weight in zip(sizes.tolist(), pi, strict=True):
+            for size, weight in zip(sizes.tolist(), period[t], strict=True):
                 found[size] = found.get(size, 0.0) + leading.weights[1] * chance * float(weight) / len(period)
     return dict(sorted(found.items()))
 
