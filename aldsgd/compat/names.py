@@ -78,8 +78,8 @@ def found(module: str, name: str) -> Any:
         kept = getattr(import_module(f"{__package__}.functions"), kept_by[name])
         told(old, f"for old programs; write {kept.__doc__}")
         return kept
-    if name == "__all__":
-        return [public for home in homes for public in vars(import_module(home)) if public[0] != "_"]
+    if name == "__all__" and homes:
+        return [public for home in (module, *homes) for public in vars(import_module(home)) if public[0] != "_"]
     if name[:2] != "__":
         for home in map(import_module, homes):
             if name in vars(home):  # hasattr would ask a home that gives names away in turn, which may ask this module

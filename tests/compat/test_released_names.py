@@ -52,6 +52,22 @@ def test_a_name_that_no_release_had_is_not_there(module):
     assert not hasattr(import_module(module), "no_such_name")
 
 
+@pytest.mark.filterwarnings("ignore::DeprecationWarning")
+@pytest.mark.parametrize(
+    "module, names",
+    [
+        ("baselines.choco", "CHOCO"),
+        ("aldsgd.asynchronous", "Asynchronous"),
+        ("aldsgd.al_dsgd_variants", "JUDGES ORDERS"),
+        ("aldsgd.step", "Step Stepper"),
+    ],
+)
+def test_a_star_imports_what_a_module_holds_and_what_it_gave_away(module, names):
+    found = {}
+    exec(f"from {module} import *", found)
+    assert {*names.split()} <= found.keys()
+
+
 def test_tables_may_be_the_first_import_unless_that_is_pytables(tmp_path):
     def printed(code):
         env = os.environ | {"PYTHONPATH": f"{NAMES.parents[2]}{os.pathsep}{tmp_path}"}
