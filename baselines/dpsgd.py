@@ -18,7 +18,7 @@ from aldsgd.graphs.weights import check_gossip_matrix, equal_weight_alpha, rho
 from aldsgd.method.algorithm import Algorithm, warn_of_negative
 from aldsgd.method.catalogue import Look, Method, Option, Options, Setting, Variant, option
 from aldsgd.method.step import Exchange, Given, Gossip, Metropolis, Step
-from aldsgd.support.errors import ConfigError
+from aldsgd.support.errors import ConfigError, checked_choice
 
 FORMS = ("adapt_then_combine", "combine_while_adapt")
 WEIGHTS = ("equal", "metropolis")
@@ -54,9 +54,8 @@ class DPSGD(Algorithm):
         allow_disconnected=False,
         matrix=None,
     ):
-        for name, value, known in (("form", form, FORMS), ("weights", weights, WEIGHTS)):
-            if value not in known:
-                raise ConfigError(f"unknown {name} '{value}'; choose one of: {', '.join(known)}")
+        checked_choice("form", form, FORMS)
+        checked_choice("weights", weights, WEIGHTS)
         self.first, self.alphas, self.schedule = form == "combine_while_adapt", [], None
         if isinstance(graphs, Schedule):
             if weights != "equal" or matrix is not None or rotation is not None:

@@ -77,10 +77,8 @@ class AsynchronousGossip(Asynchronous):
         """(whom each worker hears, itself first; with which weights; who hears it, in the order of the rounds), n lists
         each."""
         step = self.core.step(t)
-        if step is self._last[0]:  # found without hashing its links, which takes longer than all the rest
-            return self._last[1]
-        exchange = self.exchange(step)
-        self._last[:] = step, self._tables(exchange)
+        if step is not self._last[0]:  # else found without hashing its links, which takes longer than all the rest
+            self._last[:] = step, self._tables(self.exchange(step))
         return self._last[1]
 
     def _written_out(self, exchange: Exchange) -> tuple[list, list, list]:

@@ -118,10 +118,8 @@ class ComputeTimes:
     def __init__(self, clock: Clock, n: int, seed: int, steps: int, compute_seconds: float):
         if clock.stragglers > n:
             raise ConfigError(f"{clock.stragglers} stragglers among {n} workers; give at most as many")
-        chosen = rng("stragglers", seed).permutation(n)
-        self.factors = [1.0] * n
-        for worker in chosen[: clock.stragglers].tolist():
-            self.factors[worker] = float(clock.slowdown)
+        slow = set(rng("stragglers", seed).permutation(n)[: clock.stragglers].tolist())
+        self.factors = [float(clock.slowdown) if worker in slow else 1.0 for worker in range(n)]
         self.faults: list[list[Outage]] = [[] for _ in range(n)]
         for place, fault in enumerate(clock.parsed):
             worker = int(rng("faults", seed, place).integers(n)) if fault.worker is None else fault.worker

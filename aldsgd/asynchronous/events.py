@@ -78,8 +78,7 @@ class Events:
             for fault in faults:
                 if fault.kind != "pause":
                     self._at(fault.start, LEAVE, i)
-                    if fault.stop < math.inf:
-                        self._at(fault.stop, BACK, i)
+                    self._at(fault.stop, BACK, i)
         for i in range(self.n):
             self.method.start(i, self)
 

@@ -29,14 +29,13 @@ class Versions:
     A place is free again when nobody holds it, so that memory grows with the rows that differ, not with messages.
 
     Attributes:
-        table: (capacity, P), of which the first ``used`` rows have been in use. most: rows held at once, at most.
+        table: (capacity, P), of which the first ``used`` rows have been in use: the most that were held at once.
     """
 
     def __init__(self, like: Tensor, capacity: int):
         self.table = like.new_zeros(max(1, capacity), like.shape[-1])
         self.holders: list[int] = []
         self.free: list[int] = []
-        self.most = 0
 
     @property
     def used(self) -> int:
@@ -54,7 +53,6 @@ class Versions:
                 grown = self.table.new_zeros(place + place // 2 + 1, self.table.shape[1])
                 grown[:place] = self.table
                 self.table = grown
-            self.most = self.used
         self.table[place].copy_(row)
         return place
 
@@ -76,10 +74,10 @@ class Versions:
 
     def state(self) -> dict:
         """The rest of it (JSON-able)."""
-        return {"holders": self.holders, "free": self.free, "most": self.most}
+        return {"holders": self.holders, "free": self.free, "most": self.used}
 
     def restore(self, state: dict) -> None:
         """Go back to ``state``, with room for its rows."""
-        self.holders, self.free, self.most = list(state["holders"]), list(state["free"]), state["most"]
+        self.holders, self.free = list(state["holders"]), list(state["free"])
         if self.used > len(self.table):
             self.table = torch.zeros(self.used, self.table.shape[1], dtype=self.table.dtype, device=self.table.device)

@@ -58,7 +58,9 @@ class Listener:
             if self.error is not None:
                 raise self.error
             self._send(row, ROW, rank, QUESTION)
-            return self._received(rank)
+            message = self.like.new_empty(len(self.like) + 1)
+            dist.recv(message, rank, tag=ANSWER)
+        return message[:-1] if message[-1] == ROW else None
 
     def finish(self) -> None:
         """There are no more questions from here; wait until there are none from anywhere."""
@@ -96,11 +98,6 @@ class Listener:
         message = torch.cat([row, row.new_tensor([kind])])
         self.bytes += message.numel() * message.element_size()
         dist.send(message, rank, tag=tag)
-
-    def _received(self, rank: int) -> Tensor | None:
-        message = self.like.new_empty(len(self.like) + 1)
-        dist.recv(message, rank, tag=ANSWER)
-        return message[:-1] if message[-1] == ROW else None
 
 
 class PeerStepper(Steps):

@@ -233,13 +233,8 @@ class Step:
     @property
     def judged_where_heard(self) -> bool:
         """Whether models come over links to those who hear them, so that they can judge them."""
-        first = self.exchanges[0] if self.losses == "links" and self.exchanges else None
-        return (
-            first is not None
-            and isinstance(first.links, Arcs | Pairs)
-            and first.payload == ("x",)
-            and first.codec is None
-        )
+        over_links = self.losses == "links" and isinstance(self.links, Arcs | Pairs)
+        return over_links and self.exchanges[0].payload == ("x",) and self.exchanges[0].codec is None
 
     def passes(self, shared: float) -> float:
         """Forward passes of a mini-batch that the busiest worker takes beside its first gradient, to judge and for

@@ -44,7 +44,7 @@ class FaultyNetwork:
         self.led = torch.zeros(len(hosted), 3, dtype=torch.float64)
         self.who = torch.full((len(network.hosted),), -1, dtype=torch.int64, device=network.device)
         self.run = torch.zeros_like(self.who)
-        self._seen, self._barred = -1, None
+        self._seen, self._before = -1, None
         self._workers = torch.tensor(workers, dtype=torch.int64, device=network.device)
 
     def __getattr__(self, name):
@@ -81,14 +81,12 @@ class FaultyNetwork:
             group = [k for worker in self.network.workers for k, g in enumerate(hood.links.groups) if worker in g]
             self._count(root[group], torch.ones(len(group), dtype=torch.bool))
         elif candidates and losses is not None:
-            first = self._seen != self.network.step
-            if self.defence.cap and first:
-                self._barred = self.who.clone(), self.run.clone()
+            if first := self._seen != self.network.step:
+                self._seen, self._before = self.network.step, (self.who, self.run)
             if self.defence.cap:
-                losses = barred(losses, hood, *self._barred, self.defence.cap)
+                losses = barred(losses, hood, *self._before, self.defence.cap)
             leader = hood.col[best_worker(hood, losses, candidates)]
             if first:
-                self._seen = self.network.step
                 self.run = torch.where(leader == self.who, self.run + 1, 1)
                 self.who = leader
                 near = torch.zeros(len(leader), dtype=torch.bool, device=leader.device)

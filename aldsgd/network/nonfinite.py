@@ -41,14 +41,6 @@ def to_itself(rows: Tensor, table, heard: Tensor) -> Tensor:
     return (rows - lost).index_add_(0, table.pointer[:-1], own)
 
 
-def mean_of_finite(models: Tensor, sound: Tensor, average) -> None:
-    """``average`` (w, P) -> None, which sets every row to the mean of all, over the ``sound`` (w,) rows alone."""
-    models.masked_fill_(~sound[:, None], 0.0)
-    average(models)
-    models.mul_(len(models) / sound.sum().clamp(min=1).to(models.dtype))
-    models.masked_fill_(~sound[:, None], torch.nan)
-
-
 def name_unsound(network, workers: int, known: dict[int, int], epoch: int) -> None:
     """Add to ``known``, worker -> epoch, who has sent values that are not finite, and warn of each once.
 

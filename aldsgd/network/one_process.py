@@ -18,7 +18,7 @@ from aldsgd.graphs.links import Links
 from aldsgd.method.neighbourhood import Neighbourhood
 from aldsgd.method.step import Codec, Exchange
 from aldsgd.network import nonfinite
-from aldsgd.network.nonfinite import finite_rows, mean_of_finite, to_itself
+from aldsgd.network.nonfinite import finite_rows, to_itself
 from aldsgd.support.errors import ConfigError
 
 # Elements that one block of columns may hold: a block and its product stay in a core's cache, so that mixing
@@ -142,10 +142,12 @@ class LocalNetwork:
         """Every worker with data gets the mean of all n; rows of centres stay."""
         models = models[: len(self.workers)]
         sound = self.sound(models)
-        if nonfinite.waits(models) or not sound.all():
-            mean_of_finite(models, sound, average_rows)
-        else:
+        if not nonfinite.waits(models) and sound.all():
             average_rows(models)
+            return
+        average_rows(models.masked_fill_(~sound[:, None], 0.0))  # the mean of the finite rows alone
+        models.mul_(len(models) / sound.sum().clamp(min=1).to(models.dtype))
+        models.masked_fill_(~sound[:, None], torch.nan)
 
     def mean_row(self, models: Tensor) -> Tensor:
         """Mean (P,) of all n models, in float64: exact where all are equal in float32."""

@@ -191,13 +191,10 @@ class World:
             raise PeerError(f"{when} rank {self.rank} {how}; {self.ending}") from error
 
     def _beat(self) -> None:
-        beats = 0
-        while not self._left.wait(BEAT):
-            beats += 1
-            try:
-                self._store.set(f"beat/{self.rank}", f"{beats} {self.steps}")
-            except RuntimeError:
-                return
+        beats = count(1)
+        with suppress(RuntimeError):
+            while not self._left.wait(BEAT):
+                self._store.set(f"beat/{self.rank}", f"{next(beats)} {self.steps}")
 
     def silent(self) -> str:
         """The ranks that give no sign of life, in words; ALL where all do, as when one is only slow."""

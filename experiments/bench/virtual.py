@@ -116,7 +116,7 @@ def lines(rounds: int) -> Iterator[dict]:
     for part, share in shares(many, 3).items():
         yield row(f"mlp, 512 workers: {part}", share, unit="of the CPU time")
     for run, n in ((runs[0], 8), (many, 512)):
-        yield row(f"rows of messages, {n} workers", run.stepper.events.versions.most, n, 4.0, "rows")
+        yield row(f"rows of messages, {n} workers", run.stepper.events.versions.used, n, 4.0, "rows")
 
 
 def main(session: Session) -> None:

@@ -362,7 +362,7 @@ def test_a_message_that_takes_longer_than_the_run_is_told():
 def test_rows_stand_once_however_many_hold_them():
     run = trainer(method="adsgd", graph="complete", workers=10, times="exponential", message_loss=0.3)
     run.run()
-    assert run.stepper.events.messages > 500 and run.stepper.events.versions.most < 4 * 10
+    assert run.stepper.events.messages > 500 and run.stepper.events.versions.used < 4 * 10
     held = Counter(m.row for box in run.stepper.events.box for m in box.values())
     held.update(event[4].row for event in run.stepper.events.heap if event[1] == 3)
     assert {row: count for row, count in enumerate(run.stepper.events.versions.holders) if count} == dict(held)
