@@ -17,6 +17,48 @@ from aldsgd.support.streams import FIXED_SEED, rng
 LARGEST = 10**6
 
 
+def checked_arrays(
+    train_inputs: Any, train_targets: Any, test_inputs: Any, test_targets: Any, classes: int | None, mean: Any, std: Any
+) -> tuple:
+    """The fields of a ``Data`` from its inputs to its vocabulary, of what ``Data.from_arrays`` is given."""
+    same_columns(train_inputs, test_inputs)
+    other_rows(train_inputs, test_inputs)
+    same_rows("train", train_inputs, train_targets)
+    same_rows("test", test_inputs, test_targets)
+    inputs = [samples_of("train inputs", train_inputs), samples_of("test inputs", test_inputs)]
+    same_kind("inputs", *inputs)
+    same_scale("test inputs", inputs[1], white_of(inputs[0]))
+    targets = [
+        targets_of("train targets", train_targets, inputs[0]),
+        targets_of("test targets", test_targets, inputs[1]),
+    ]
+    same_kind("targets", *targets)
+    for said in unlike(inputs[0], targets[0], classes):
+        warnings.warn(said, stacklevel=4)
+    task, outputs = "classification", targets[0].shape[-1]
+    if targets[0].is_floating_point():
+        task = "regression"
+        if classes is not None:
+            raise ConfigError(f"{classes} classes, but the targets are floating-point numbers: give integers")
+    else:
+        task, outputs = ("tokens" if targets[0].ndim == 2 else task), count_classes(targets, classes)
+    tokens = inputs[0].dtype == torch.int64
+    vocabulary = int(max(x.max() for x in inputs)) + 1 if tokens else None
+    if tokens and vocabulary > LARGEST:
+        raise ConfigError(f"tokens up to {vocabulary - 1:,} would be as many rows of an embedding: number them from 0")
+    if (mean is None) != (std is None):
+        raise ConfigError("mean and std belong together: give both or neither")
+    if mean is None and inputs[0].dtype == torch.uint8:
+        mean, std = channel_statistics(inputs[0])
+    if mean is not None:
+        mean, std = (tensor_of(what, v).float().flatten() for what, v in (("mean", mean), ("std", std)))
+        if inputs[0].ndim != 4 or not (len(mean) == len(std) == inputs[0].shape[1]):
+            raise ConfigError("mean and std are per channel: give C numbers each with (N, C, H, W)")
+        if not bool(torch.isfinite(mean).all() and (std > 0).all() and torch.isfinite(std).all()):
+            raise ConfigError("mean and std must be finite, and std above zero: check the numbers")
+    return inputs[0], targets[0], inputs[1], targets[1], outputs, mean, std, task, vocabulary
+
+
 def described(x: Tensor) -> str:
     """Type and shape, as "float32 (N, 3, 32, 32)"."""
     return f"{str(x.dtype).removeprefix('torch.')} ({', '.join(('N', *map(str, x.shape[1:])))})"
@@ -132,7 +174,7 @@ def same_rows(what: str, inputs: Any, targets: Any) -> None:
     if hasattr(inputs, "iloc") and hasattr(targets, "iloc") and not inputs.index.equals(targets.index):
         if len(inputs) == len(targets) and {*inputs.index} == {*targets.index}:
             told = f"{what} inputs and targets have one index in two orders, and are taken as they stand"
-            warnings.warn(f"{told}: look whether their rows belong together", stacklevel=4)
+            warnings.warn(f"{told}: look whether their rows belong together", stacklevel=5)
 
 
 def other_rows(train: Any, test: Any) -> None:
@@ -142,7 +184,7 @@ def other_rows(train: Any, test: Any) -> None:
         # Rows of two files are numbered alike, and differ in the first one: all of them need not be copied.
         if len(both) and all(train.loc[some].equals(test.loc[some]) for some in (both[:1], both)):
             told = f"{len(both)} of {len(test)} rows of the test inputs are in the train inputs, too"
-            warnings.warn(f"{told}, so that the test says little of new ones: leave them out of one", stacklevel=4)
+            warnings.warn(f"{told}, so that the test says little of new ones: leave them out of one", stacklevel=5)
 
 
 def white_of(x: Tensor) -> int | None:

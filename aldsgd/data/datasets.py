@@ -7,7 +7,7 @@ Whole sets are held as uint8; ``aldsgd.data.shards`` normalises and augments a b
 import hashlib
 import os
 import warnings
-from collections.abc import Callable, Sequence
+from collections.abc import Sequence
 from dataclasses import dataclass, replace
 from functools import cache
 from pathlib import Path
@@ -19,23 +19,7 @@ from torch import Tensor
 
 from aldsgd.compat.training import IMAGES, formerly
 from aldsgd.data import shakespeare
-from aldsgd.data.arrays import (
-    LARGEST,
-    channel_statistics,
-    columns_of,
-    count_classes,
-    other_rows,
-    same_columns,
-    same_kind,
-    same_rows,
-    same_scale,
-    samples_of,
-    targets_of,
-    tensor_of,
-    turns,
-    unlike,
-    white_of,
-)  # fmt: skip
+from aldsgd.data.arrays import checked_arrays, columns_of, turns
 from aldsgd.data.shards import Standardised
 from aldsgd.data.summary import summary
 from aldsgd.data.torch_datasets import numbers_of, read, shared
@@ -110,45 +94,8 @@ class Data:
         default to those of the training images. Raises ConfigError for shapes, types or values that do not fit
         together.
         """
-        same_columns(train_inputs, test_inputs)
-        other_rows(train_inputs, test_inputs)
-        same_rows("train", train_inputs, train_targets)
-        same_rows("test", test_inputs, test_targets)
-        inputs = [samples_of("train inputs", train_inputs), samples_of("test inputs", test_inputs)]
-        same_kind("inputs", *inputs)
-        same_scale("test inputs", inputs[1], white_of(inputs[0]))
-        targets = [
-            targets_of("train targets", train_targets, inputs[0]),
-            targets_of("test targets", test_targets, inputs[1]),
-        ]
-        same_kind("targets", *targets)
-        for said in unlike(inputs[0], targets[0], classes):
-            warnings.warn(said, stacklevel=3)
-        task, outputs = "classification", targets[0].shape[-1]
-        if targets[0].is_floating_point():
-            task = "regression"
-            if classes is not None:
-                raise ConfigError(f"{classes} classes, but the targets are floating-point numbers: give integers")
-        else:
-            task, outputs = ("tokens" if targets[0].ndim == 2 else task), count_classes(targets, classes)
-        tokens = inputs[0].dtype == torch.int64
-        vocabulary = int(max(x.max() for x in inputs)) + 1 if tokens else None
-        if tokens and vocabulary > LARGEST:
-            raise ConfigError(
-                f"tokens up to {vocabulary - 1:,} would be as many rows of an embedding: number them from 0"
-            )
-        if (mean is None) != (std is None):
-            raise ConfigError("mean and std belong together: give both or neither")
-        if mean is None and inputs[0].dtype == torch.uint8:
-            mean, std = channel_statistics(inputs[0])
-        if mean is not None:
-            mean, std = (tensor_of(what, v).float().flatten() for what, v in (("mean", mean), ("std", std)))
-            if inputs[0].ndim != 4 or not (len(mean) == len(std) == inputs[0].shape[1]):
-                raise ConfigError("mean and std are per channel: give C numbers each with (N, C, H, W)")
-            if not bool(torch.isfinite(mean).all() and (std > 0).all() and torch.isfinite(std).all()):
-                raise ConfigError("mean and std must be finite, and std above zero: check the numbers")
-        parts, columns = (inputs[0], targets[0], inputs[1], targets[1]), columns_of(train_inputs)
-        return cls(name, *parts, outputs, mean, std, task, vocabulary, columns=columns)
+        parts = checked_arrays(train_inputs, train_targets, test_inputs, test_targets, classes, mean, std)
+        return cls(name, *parts, columns=columns_of(train_inputs))
 
     @classmethod
     def from_dataset(cls, train, test, **options) -> "Data":
@@ -290,7 +237,7 @@ def load(
         said = "classes: name all of them by classes=..." if table.scale is None else "numbers: leave classes=... out"
         raise ConfigError(f"the values of {brief(table.target)} are {said}")
     if name == "digits":
-        return _digits()
+        return Data.from_arrays(*map(np.copy, _digits()), 10, name="digits")
     root = Path(root or os.environ.get("ALDSGD_DATA") or "data").absolute()
     if own_data(name) or name == shakespeare.NAME:
         place = name if own_data(name) else f"text:{shakespeare.text(root, download)}"
@@ -336,23 +283,19 @@ def load(
     return replace(data, class_names=class_names)
 
 
-def _digits() -> Data:
-    """1,797 handwritten digits 8x8 (scikit-learn), split 80/20 within each class, always the same way."""
+@cache
+def _digits() -> tuple[np.ndarray, ...]:
+    """1,797 handwritten digits 8x8 (scikit-learn), split 80/20 within each class, always the same way. Once a process:
+    many short runs follow each other."""
     try:
         from sklearn.datasets import load_digits
     except ImportError:
         raise ConfigError("the digits come with scikit-learn: pip install scikit-learn") from None
 
-    pixels, labels = _parsed(load_digits)
+    pixels, labels = load_digits(return_X_y=True)
     images = np.rint(pixels.reshape(-1, 1, 8, 8) * (255 / 16)).astype(np.uint8)
     test = own_files.held_out(labels)
-    return Data.from_arrays(images[~test], labels[~test], images[test], labels[test], 10, name="digits")
-
-
-@cache
-def _parsed(load_digits: Callable[..., tuple[np.ndarray, np.ndarray]]) -> tuple[np.ndarray, np.ndarray]:
-    """Once a process: many short runs follow each other."""
-    return load_digits(return_X_y=True)
+    return images[~test], labels[~test], images[test], labels[test]
 
 
 def content_hash(data: Data) -> str:
