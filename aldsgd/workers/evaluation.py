@@ -37,7 +37,7 @@ from aldsgd.support.choices import POLICIES
 from aldsgd.support.errors import ConfigError, checked_choice
 from aldsgd.support.streams import rng
 from aldsgd.workers.engines import Loop
-from aldsgd.workers.flat_models import lent, running_statistics, set_statistics, tested
+from aldsgd.workers.flat_models import lent, running_statistics, same_modes, set_statistics, tested
 from aldsgd.workers.virtual_workers import Workers
 
 # Small enough that activations are not handed back to the system after each batch: on a CPU that costs more than the
@@ -282,22 +282,10 @@ class Evaluation(NamedTuple):
         return min(self.workers) if higher_is_better else max(self.workers)
 
 
-@contextlib.contextmanager
-def in_evaluation(model: nn.Module) -> Iterator[None]:
-    """Within, the model is in evaluation mode; afterwards each module is in its own again."""
-    modes = [(module, module.training) for module in model.modules()]
-    model.eval()
-    try:
-        yield
-    finally:
-        model.train(modes[0][1])  # as a loop would: a model may do more than note its mode
-        for module, mode in modes:
-            module.training = mode
-
-
 def said(function: Callable[[nn.Module], float], model: nn.Module) -> float:
     """``function(model)`` in evaluation mode. Raises ConfigError where it gives something other than one number."""
-    with in_evaluation(model):
+    with same_modes(model):
+        model.eval()
         found = tested(lambda: function(model))
     try:
         return float(found)
@@ -324,7 +312,8 @@ def calibrate(model: nn.Module, batches: Iterable, network: Any) -> None:
         layer.running_var.copy_((squares / number - mean.square()) / (1 - 1 / (number * network.n)).clamp(min=0.5))
 
     with contextlib.ExitStack() as kept:
-        kept.enter_context(in_evaluation(model))
+        kept.enter_context(same_modes(model))
+        model.eval()
         kept.enter_context(torch.random.fork_rng([device] if device.type == "cuda" else []))  # a loader may draw
         for layer in seen:
             kept.enter_context(layer.register_forward_pre_hook(pool))

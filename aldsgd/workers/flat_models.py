@@ -172,9 +172,21 @@ def tested(answer: Callable[[], Any]) -> Any:
 
 
 @contextlib.contextmanager
+def same_modes(module: nn.Module) -> Iterator[None]:
+    """Afterwards each part of ``module`` is in training or in evaluation mode, as it was."""
+    modes = [(part, part.training) for part in module.modules()]
+    try:
+        yield
+    finally:
+        if any(part.training != mode for part, mode in modes):
+            module.train(modes[0][1])  # a model may do more than note its mode: LoRA's layers merge their weights
+        for part, mode in modes:
+            part.training = mode  # which a scripted module does not hold among its attributes
+
+
+@contextlib.contextmanager
 def lent_out(module: nn.Module) -> Iterator[nn.Module]:
     """Afterwards the buffers and modes of ``module`` are what they were, and what its user noted in it stays."""
-    modes = [(part, part.training) for part in module.modules()]
     moving = [(p, p.detach().clone()) for p in remembered(module) if isinstance(p, nn.Parameter)]
     buffers = [
         (part._buffers, name, buffer, None if buffer is None else buffer.clone())
@@ -182,12 +194,9 @@ def lent_out(module: nn.Module) -> Iterator[nn.Module]:
         for name, buffer in part._buffers.items()
     ]
     try:
-        yield module
+        with same_modes(module):
+            yield module
     finally:
-        if module.training != modes[0][1]:
-            module.train(modes[0][1])  # a model may do more than note its mode: LoRA's layers merge their weights
-        for part, mode in modes:
-            part.training = mode  # which a scripted module does not hold among its attributes
         with torch.no_grad():
             for p, value in moving:
                 assign(p, value)

@@ -7,16 +7,13 @@ Every weight is drawn from PyTorch's global generator, with PyTorch's default in
 import math
 from collections.abc import Callable
 from functools import partial
-from typing import TYPE_CHECKING
 
 import torch
 import torch.nn.functional as F
 from torch import Tensor, nn
 
+from aldsgd.data.datasets import Data
 from aldsgd.support.errors import ConfigError
-
-if TYPE_CHECKING:
-    from aldsgd.data.datasets import Data
 
 
 def _conv(inputs: int, outputs: int, kernel: int, stride: int = 1, bias: bool = True) -> nn.Conv2d:
@@ -261,7 +258,7 @@ TOKEN_MODELS = ("gru", "gpt")
 NAMES = (*_IMAGE_MODELS, *_FLAT_MODELS, *TOKEN_MODELS)
 
 
-def for_data(name: str, data: "Data") -> Callable[[], nn.Module]:
+def for_data(name: str, data: Data) -> Callable[[], nn.Module]:
     """What makes the model ``name`` for a data set, as ``build`` does."""
     return partial(build, name, data.outputs, data.shape, data.task, data.vocabulary)
 

@@ -125,8 +125,7 @@ class LocalRule:
         """That of one worker's row (P,), or of all rows (w, P)."""
         tensors = self._tensors(rows) if self.whole else [nn.Parameter(rows)]
         optimizer = self.factory(tensors, lr=rate)
-        with warnings.catch_warnings():
-            warnings.simplefilter("ignore")
+        with warnings.catch_warnings(action="ignore"):
             return OwnOptimizer(optimizer, tensors, self.scheduler(optimizer))
 
     def _build(self, apart: bool) -> None:

@@ -11,7 +11,6 @@ import ctypes
 import os
 import sys
 from collections.abc import Iterator
-from typing import Any
 
 import torch
 
@@ -51,20 +50,16 @@ class Arithmetic:
         ConfigError: an unknown name, a device that is not there, or "tf32" on a CPU.
     """
 
-    #: Context of the whole pass, forward and backward, and of the forward pass alone.
-    flags: Any = staticmethod(contextlib.nullcontext)
-    forward: Any = staticmethod(contextlib.nullcontext)
-
     def __init__(self, precision: str, device):
         self.device = device_of(device)
         checked_choice("precision", precision, PRECISIONS)
         if precision == "tf32" and self.device.type != "cuda":
             raise ConfigError("precision tf32 is a mode of GPUs, not of a CPU; use float32, or --device cuda")
         self.precision, self.dtype = precision, PRECISIONS[precision]
-        if self.device.type == "cuda":
-            self.flags = self._switched
-        if precision == "bf16":
-            self.forward = self._autocast
+
+    def flags(self) -> contextlib.AbstractContextManager:
+        """Context of the whole pass, forward and backward."""
+        return self._switched() if self.device.type == "cuda" else contextlib.nullcontext()
 
     @contextlib.contextmanager
     def _switched(self) -> Iterator[None]:
@@ -80,7 +75,10 @@ class Arithmetic:
             for switch, value in zip(switches, before, strict=True):
                 setattr(switch, name, value)
 
-    def _autocast(self) -> torch.autocast:
+    def forward(self) -> contextlib.AbstractContextManager:
+        """Context of the forward pass alone."""
+        if self.precision != "bf16":
+            return contextlib.nullcontext()
         # Each weight is used once in a pass, and a cached copy would outlive the graph that a capture makes.
         return torch.autocast(self.device.type, torch.bfloat16, cache_enabled=False)
 

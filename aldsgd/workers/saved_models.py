@@ -182,10 +182,8 @@ class Saved:
         if bool(outputs.isnan().any()):
             raise ConfigError("the model has no number for a class of some sample: look for inputs that are not finite")
         names = self.about.get("class_names")
-        found = outputs.argmax(dim=-1)
-        if found.ndim == 1:
-            return [names[i] if names else i for i in found.tolist()]
-        return [[names[i] if names else i for i in row] for row in found.tolist()]
+        found = outputs.argmax(dim=-1).cpu().numpy()
+        return (np.array(names, dtype=object)[found] if names else found).tolist()
 
     def _inputs(self, given, asked: Mapping) -> Tensor:
         """Inputs as training had them before it normalised them."""

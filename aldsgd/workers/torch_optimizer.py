@@ -49,8 +49,7 @@ class OwnOptimizer:
             return
         # A schedule is a function of the number of its steps; torch warns where no optimizer's step comes between, as
         # where a run goes on, and at a worker that is away before its first.
-        with warnings.catch_warnings():
-            warnings.simplefilter("ignore")
+        with warnings.catch_warnings(action="ignore"):
             self.schedule.step()
 
     def saved(self, like: dict) -> dict[str, Tensor]:
