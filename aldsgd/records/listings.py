@@ -8,11 +8,10 @@ from pathlib import Path
 
 from aldsgd.records.keys import key
 from aldsgd.records.packed import instead
-from aldsgd.records.runs import Run, as_written
+from aldsgd.records.runs import Run, as_written, write
 from aldsgd.records.store import LISTED, RunStore, check_folder, open_log
-from aldsgd.support.cache import replace_file
 from aldsgd.support.commands import call
-from aldsgd.support.errors import ConfigError, writing
+from aldsgd.support.errors import ConfigError
 
 
 class MissingRuns(ConfigError):
@@ -116,8 +115,7 @@ def write_list(root: Path, name: str, preset: str, runs: list[dict]) -> Path:
         if not path.exists() and _read(packed)["runs"] == [{"condition": None} | run for run in runs]:
             return packed
     text = json.dumps({"experiment": name, "preset": preset, "runs": runs}, indent=1) + "\n"
-    with writing(path, ": choose another --results"):
-        replace_file(path, lambda temporary: temporary.write_bytes(text.encode()))
+    write({path: text}, ": choose another --results")
     return path
 
 

@@ -27,10 +27,10 @@ def as_written(path: Path) -> str:
     return path.read_text(encoding="utf-8-sig", errors="replace").rstrip("\n") + "\n"
 
 
-def write(files: Mapping[Path, str]) -> None:
+def write(files: Mapping[Path, str], advice: str = ": make room, or move it away") -> None:
     """Write texts one after another, each as a whole. Raises ConfigError where one cannot be written."""
     for path, text in files.items():
-        with writing(path, ": make room, or move it away"):
+        with writing(path, advice):
             replace_file(path, lambda temporary, text=text: temporary.write_bytes(text.encode()))
 
 

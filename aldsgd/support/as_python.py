@@ -28,11 +28,12 @@ def python(value: Any) -> Any:
     array = np.asarray(value)
     if array.dtype.kind == "f" and array.dtype.itemsize < 8:
         array = array.astype(str).astype(np.float64)
-    return _tuples(array.tolist())
+    return tuples(array.tolist())
 
 
-def _tuples(value: Any) -> Any:
-    return tuple(map(_tuples, value)) if isinstance(value, list) else value
+def tuples(value: Any) -> Any:
+    """Lists as tuples, also inside each other."""
+    return tuple(map(tuples, value)) if isinstance(value, list) else value
 
 
 def scalar(value: Any) -> Any:

@@ -59,12 +59,9 @@ def mean_interval(values: Sequence[float] | np.ndarray, level: float = 0.95) -> 
     if not 0 < level < 1:
         raise ValueError(f"the level of an interval lies strictly between 0 and 1, not at {level}")
     n = sample.size
-    if not np.isfinite(sample).all():
+    if n == 1 or not np.isfinite(sample).all():
         return Interval(float(sample.sum()), math.nan, n, level)
-    mean = float(sample.mean())
-    if n == 1:
-        return Interval(mean, math.nan, 1, level)
-    return Interval(mean, _quantile(n - 1, level) * float(sample.std(ddof=1)) / math.sqrt(n), n, level)
+    return Interval(float(sample.mean()), _quantile(n - 1, level) * float(sample.std(ddof=1)) / math.sqrt(n), n, level)
 
 
 @lru_cache(maxsize=256)

@@ -95,8 +95,7 @@ def first_steps(algorithm: Algorithm, settings: Settings, steps: int) -> list[fl
     def losses(models: Tensor, who: Any = slice(None)) -> Tensor:
         return (slope[who] * models.square()).sum(dim=1) + 1
 
-    with warnings.catch_warnings(), drawing("method", 0), suppress(Exception):
-        warnings.simplefilter("ignore")
+    with warnings.catch_warnings(action="ignore"), drawing("method", 0), suppress(Exception):
         algorithm, network = deepcopy(algorithm), LocalNetwork(n, centres=algorithm.centres)
         state = started(algorithm, x, shapes, State(x=x, second=losses(x[:n]), receiver=lambda who, x: losses(x, who)))
         local = LocalRule(x[:n], range(n), settings, steps, shapes, again=gradients)

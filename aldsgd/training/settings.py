@@ -11,7 +11,7 @@ from aldsgd.network.defences import Defence
 from aldsgd.network.faults import fault_of
 from aldsgd.support.as_python import python
 from aldsgd.support.choices import ENGINES, POLICIES, PRECISIONS, STARTS
-from aldsgd.support.errors import ConfigError, checked_choice, whole
+from aldsgd.support.errors import ConfigError, checked_choice, checked_numbers, whole
 from aldsgd.training.options import TrainingOptions, described
 from aldsgd.workers.optimizer import OPTIMIZERS, check_local
 
@@ -61,20 +61,15 @@ class Settings(TrainingOptions):
             if name not in POLICIES or self.also.count(name) > 1 or name == self.batchnorm:
                 others = ", ".join(policy for policy in POLICIES if policy != self.batchnorm)
                 raise ConfigError(f"also = {', '.join(map(str, self.also))} must be different ones of: {others}")
-        for name in ("seed", "split_seed"):
+        for name in ("seed",) if self.split_seed is None else ("seed", "split_seed"):
             value = getattr(self, name)
-            if name == "split_seed" and value is None:
-                continue
             if isinstance(value, bool) or not isinstance(value, int) or not 0 <= value < 2**32:
                 raise ConfigError(f"{name} = {value} must be a whole number, not negative and below 2^32")
         object.__setattr__(self, "lr", tuple(self.lr) if several(self.lr) else self.lr)
         for rate in self.lr if several(self.lr) else (self.lr,):
             if isinstance(rate, bool) or not isinstance(rate, int | float) or not (math.isfinite(rate) and rate >= 0):
                 raise ConfigError(f"lr = {self.lr} must be finite and not negative: one number, or one per worker")
-        for name in ("weight_decay", "compute_seconds", "momentum", "warmup"):
-            value = getattr(self, name)
-            if not isinstance(value, int | float) or not (math.isfinite(value) and value >= 0):
-                raise ConfigError(f"{name} = {value} must be a finite number, zero or more")
+        checked_numbers({key: getattr(self, key) for key in ("weight_decay", "compute_seconds", "momentum", "warmup")})
         for drop in self.lr_drops:
             epoch, share = drop if several(drop) and len(drop) == 2 else (-1, math.nan)
             # An array holds epochs as fractions, like the factors.

@@ -17,7 +17,8 @@ from aldsgd.graphs.schedules import KINDS
 from aldsgd.method.catalogue import Method, Options, Setting, option
 from aldsgd.records.store import key
 from aldsgd.support import choices
-from aldsgd.support.errors import ConfigError
+from aldsgd.support.as_python import digest, tuples
+from aldsgd.support.errors import ConfigError, checked_choice
 from aldsgd.training.options import TrainingOptions
 from baselines import discovery as registry
 
@@ -141,10 +142,9 @@ class RunConfig(TrainingOptions):
             found.append((entry, chosen))
             entry = None
             for name, known in (("inner", registry.INNER), ("core", registry.CORES)):
-                wrapped = getattr(chosen, name, None)
-                if wrapped is not None and wrapped not in known:
-                    raise ConfigError(f"unknown {name} '{wrapped}'; choose one of: {', '.join(known)}")
-                entry = entry if wrapped is None else registry.method(wrapped)
+                if (wrapped := getattr(chosen, name, None)) is not None:
+                    checked_choice(name, wrapped, known)
+                    entry = registry.method(wrapped)
         return found
 
     @property
@@ -162,11 +162,6 @@ class RunConfig(TrainingOptions):
         """Names of the workers, where these say who has which value of a column."""
         named = self.split.startswith(choices.BY_COLUMN) and self.uses_graph and self.graph.startswith("file:")
         return edges_of(self.graph, self.workers)[1] if named else ()
-
-    @property
-    def shards_seed(self) -> int:
-        """The seed that deals the samples to the workers."""
-        return self.seed if self.split_seed is None else self.split_seed
 
     @property
     def unused(self) -> dict[str, str]:
@@ -239,7 +234,7 @@ class RunConfig(TrainingOptions):
             found["graph_content"], _ = edges_of(self.graph, self.workers)
             # Runs recorded before sites found their workers by name had them in this order.
             if [*self.names] != sorted(self.names):
-                found["names_content"] = hashlib.sha256(repr(self.names).encode()).hexdigest()[:16]
+                found["names_content"] = digest(repr(self.names))
         if content := self.data_content:
             found["data_content"] = content
         if self.in_virtual_time and self.times.startswith("trace:"):
@@ -281,12 +276,11 @@ class RunConfig(TrainingOptions):
         if not (self.label_noise and self.noisy_workers):
             return data
         from aldsgd.data.heterogeneity import label_noise
-        from aldsgd.data.shards import split
+        from aldsgd.data.shards import shards_of
 
         if self.split not in ("iid", "unequal"):
             raise ConfigError(f"label noise would change the {self.split} split itself: use iid or unequal shards")
-        shards = split(data.train_targets, self.workers, self.split, self.shards_seed, None, self.min_shard)
-        return label_noise(data, shards, self.noisy_workers, self.label_noise, self.seed)
+        return label_noise(data, shards_of(data, self.workers, self), self.noisy_workers, self.label_noise, self.seed)
 
     def settings(self, device: str = "cpu", engine: str = "auto"):
         """What the trainer needs of it. Raises ConfigError for a value that makes no sense."""
@@ -359,10 +353,7 @@ def option_names(method: str) -> frozenset[str]:
 
 def from_record(record: Mapping) -> RunConfig:
     """The configuration that a record describes; fields that had no effect have their defaults."""
-    known = {name: value for name, value in record.items() if name in NAMES and value is not None}
-    for name in ("lr", "lr_drops", "betas", "also", "freeze", "faulty", "faults"):
-        if isinstance(known.get(name), list):
-            known[name] = tuple(tuple(v) if isinstance(v, list) else v for v in known[name])
+    known = {name: tuples(value) for name, value in record.items() if name in NAMES and value is not None}
     names = option_names(record["method"])
     return RunConfig(**known, options={n: v for n, v in record.items() if n in names and v is not None})
 
@@ -395,4 +386,4 @@ def edges_of(graph: str, workers: int) -> tuple[str, tuple[str, ...]]:
 @lru_cache(maxsize=256)
 def _edges_of(graph: str, workers: int, _state) -> tuple[str, tuple[str, ...]]:
     found = parse(graph, workers)
-    return hashlib.sha256(repr(found.matchings).encode()).hexdigest()[:16], found.workers
+    return digest(repr(found.matchings)), found.workers

@@ -1,7 +1,6 @@
 """One configuration from its options to its record: checked, made, trained."""
 
 import contextlib
-import json
 import time
 import warnings
 from collections.abc import Callable
@@ -55,9 +54,7 @@ def check(config: RunConfig, execution: Execution) -> None:
     """Raise ConfigError for what ``prepare`` would, without building models; a user's own builder is called once."""
     settings = config.settings(engine=execution.engine)
     samples_of(config, execution)
-    with warnings.catch_warnings():
-        # Made again where the run is trained, the method warns then.
-        warnings.simplefilter("ignore")
+    with warnings.catch_warnings(action="ignore"):  # made again where the run is trained, the method warns then
         build, data, algorithm = parts(config, execution)
     own = ":" in config.model
     with (
@@ -103,27 +100,25 @@ def train_run(
     these.
     """
     world, record = world or World(execution.device), config.record()
-    complete = store.load(record) if world.size == 1 else None
-    if complete is not None:
+    if world.size == 1 and (complete := store.load(record)):
         return complete
     trainer = world.together(lambda: prepare(config, execution, world))
     device = torch.cuda.get_device_name(world.device) if world.device.startswith("cuda") else None
     made = environment(device, torch.get_num_threads())
     limit = None if execution.time_limit is None or started is None else started + execution.time_limit
     with contextlib.ExitStack() as stack:
-        writers = []
+        writer = None
 
         def opened() -> str:
+            nonlocal writer
             # Another process may have completed the run since the store was asked.
             with contextlib.suppress(AlreadyComplete):
                 shown = tuple(trainer.task.metrics), config.also, config.in_virtual_time
-                writer = store.writer(record, made, *shown)
-                writers.append(stack.enter_context(writer))
-            return json.dumps(bool(writers))
+                writer = stack.enter_context(store.writer(record, made, *shown))
+            return "opened" if writer else ""
 
-        if not json.loads(world.first(opened)):
+        if not world.first(opened):
             return store.load(record)
-        writer = writers[0] if writers else None
         watchers: list[Callable | None] = [writer.append if writer else None]
         if not (bars or execution.quiet):
             watchers.append(Lines(config.epochs, lambda: trainer.begun, apart=apart))
@@ -188,5 +183,4 @@ def save(result: Result, folder: Path, world: World, run: Run | None) -> None:
 
 def checkpoints_of(store: RunStore, config: RunConfig) -> Checkpoints:
     """Where a run that is not complete is kept."""
-    record = config.record()
-    return Checkpoints(store.root / "checkpoints" / store.stem(record), record)
+    return Checkpoints(store.root / "checkpoints" / store.stem(config.record()))

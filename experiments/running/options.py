@@ -17,7 +17,7 @@ from aldsgd.method.catalogue import choices_of, option
 from aldsgd.support.cache import cache_dir
 from aldsgd.support.choices import ENGINES
 from aldsgd.support.commands import call
-from aldsgd.support.errors import ConfigError
+from aldsgd.support.errors import ConfigError, checked_choice
 
 TIMEOUT = 300.0
 #: Where runs of one's own are kept, beside the committed ones.
@@ -270,10 +270,9 @@ def read_fields(options: argparse.Namespace, described: type) -> dict:
         if given is None or "help" not in f.metadata:
             continue
         value = given if isinstance(given, bool) else value_of(f, hints[f.name], given)
-        choices = choices_of(f.metadata)
-        for one in value if choices and isinstance(value, tuple) else (value,):
-            if choices and not f.metadata["more"] and one is not None and one not in choices:
-                raise ConfigError(f"unknown {f.name} '{one}'; choose one of: {', '.join(choices)}")
+        if (choices := choices_of(f.metadata)) and not f.metadata["more"] and value is not None:
+            for one in value if isinstance(value, tuple) else (value,):
+                checked_choice(f.name, one, choices)
         found[f.name] = value
     return found
 

@@ -24,10 +24,9 @@ class Pool:
         """Hand out ``tasks``, in order; yields (task, seconds, error or None) as each ends."""
         waiting = list(reversed(tasks))
         busy: dict = {}
-        idle = list(range(len(self.workers)))
         while waiting or busy:
-            while waiting and idle:
-                place = idle.pop(0)
+            idle = [place for place in range(len(self.workers)) if place not in busy]
+            for place in idle[: len(waiting)]:
                 busy[place] = waiting.pop()
                 try:
                     self.workers[place][0].send(busy[place])
@@ -44,7 +43,6 @@ class Pool:
                     process.join()
                     seconds, error = 0.0, f"its process ended with exit code {process.exitcode}"
                     self.workers[place] = self._start()
-                idle.append(place)
                 yield task, seconds, error
 
     def close(self, patience: float) -> None:

@@ -15,11 +15,10 @@ def quantity(text: str, suffixes: Mapping[str, float], what: str) -> float:
     """A number with a suffix, or a whole one with commas between thousands, as this command prints it. Raises
     ConfigError for anything else."""
     text = text.replace(",", "") if re.fullmatch(r"\s*\d{1,3}(,\d{3})+\s*", text) and suffixes is SIZES else text
-    found = re.fullmatch(r"\s*([\d.]+(?:e[-+]?\d+)?)\s*([a-zA-Z]*)\s*", text.replace("_", ""))
-    number = float(found[1]) if found and re.fullmatch(r"\d*\.?\d+(e[-+]?\d+)?|\d+\.", found[1]) else math.nan
-    if not found or found[2] not in suffixes or not 0 < number < math.inf:
+    found = re.fullmatch(r"\s*(\d*\.?\d+(?:e[-+]?\d+)?|\d+\.)\s*([a-zA-Z]*)\s*", text.replace("_", ""))
+    if not found or found[2] not in suffixes or not 0 < float(found[1]) < math.inf:
         raise ConfigError(f"{what} {text!r} cannot be read; write a number above zero, such as {EXAMPLES[what]}")
-    return number * suffixes[found[2]]
+    return float(found[1]) * suffixes[found[2]]
 
 
 #: Option -> how its value is written.

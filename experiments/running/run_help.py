@@ -4,13 +4,11 @@ import argparse
 from collections.abc import Mapping, Sequence
 from dataclasses import fields
 from importlib import import_module
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from aldsgd.method.catalogue import Method
 from baselines import discovery as registry
-
-if TYPE_CHECKING:
-    from experiments.running.options import Parser
+from experiments.running.options import Parser
 
 #: What ``--help`` shows, by topic.
 USUAL = {
@@ -32,7 +30,7 @@ class Help(argparse.Action):
         parser.exit()
 
 
-def shown(parser: "Parser", method: str | None) -> str:
+def shown(parser: Parser, method: str | None) -> str:
     """The usual options, or those of one method. Raises ConfigError where there is none of that name."""
     if method is None:
         about, sections, more = parser.description, USUAL, (
@@ -60,7 +58,7 @@ def explained(entry: Method) -> str:
     return " ".join(text.partition("\n\n")[0].split())
 
 
-def formatted(parser: "Parser", about: str | None, sections: Mapping[str, Sequence[str]], more: str) -> str:
+def formatted(parser: Parser, about: str | None, sections: Mapping[str, Sequence[str]], more: str) -> str:
     """The help of some options under their headings."""
     text = parser.formatter_class(prog=parser.prog)
     text.add_usage("%(prog)s [OPTION ...]", [], [])

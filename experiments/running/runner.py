@@ -7,6 +7,7 @@ import sys
 import time
 import warnings
 from collections.abc import Mapping
+from contextlib import suppress
 from dataclasses import replace
 from pathlib import Path
 from textwrap import shorten
@@ -222,21 +223,16 @@ def work(connection, execution: Execution) -> None:
     torch.set_num_threads(execution.threads or 1)
     prepare_device(execution.device, execution.deterministic)
     execution, store = replace(execution, quiet=True), RunStore(execution.results)
-    while True:
-        try:
-            task = connection.recv()
-        except EOFError:
-            return
-        if task is None:
-            return
-        started, error, (*_, config, samples) = time.perf_counter(), None, task
-        try:
-            if samples is not None and content(config, execution) != samples:
-                raise ConfigError(f"{config.dataset} gives other samples in each process; seed what its module draws")
-            train_run(store, config, execution, apart=60.0)
-        except Exception as caught:
-            error = f"{type(caught).__name__}: {str(caught).splitlines()[0] if str(caught) else ''}".strip()
-        connection.send((time.perf_counter() - started, error))
+    with suppress(EOFError):  # the runner is gone
+        for *_, config, samples in iter(connection.recv, None):
+            started, error, name = time.perf_counter(), None, config.dataset
+            try:
+                if samples is not None and content(config, execution) != samples:
+                    raise ConfigError(f"{name} gives other samples in each process; seed what its module draws")
+                train_run(store, config, execution, apart=60.0)
+            except Exception as caught:
+                error = f"{type(caught).__name__}: {str(caught).splitlines()[0] if str(caught) else ''}".strip()
+            connection.send((time.perf_counter() - started, error))
 
 
 def prepare_process(execution: Execution, world: World) -> None:

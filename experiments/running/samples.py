@@ -71,7 +71,7 @@ def dataset(
 def content(config: RunConfig, execution: Execution) -> str | None:
     """Hash of the samples that a run trains on now, None where they are not at hand."""
     # All that wrong labels follow from, so that a data set without them is read and hashed once.
-    shards = config.workers, config.split, config.dirichlet_alpha, config.min_shard, config.seed, config.shards_seed
+    shards = config.workers, config.split, config.dirichlet_alpha, config.min_shard, config.seed, config.split_seed
     noise = *shards, config.noisy_workers, config.label_noise
     flipped = *shards, config.names, config.fault == "flipped" and config.faulty
     place = (samples_key(config, execution), all(noise[-2:]) and noise, flipped[-1] and flipped)
