@@ -124,10 +124,11 @@ def changed(runs: Runs, column: str, less: str | None) -> Interval | None:
 def same_graphs(root: Path) -> Table:
     """What leaders add where both methods use the same graphs, at every pair of learning rates that was run."""
     found: dict[tuple, Runs] = {}
-    for name in ("doubts.mid", "final_accuracy.mid", "half_rates.mid"):  # the later have the same five seeds for all
-        runs = experiment(root, name)
-        for entry in runs.select(model="resnet_small"):
-            found[entry.variant, entry.run.config["lr"]] = runs.of(entry.label)
+    for name in ("doubts.mid", "final_accuracy.mid", "half_rates.mid"):
+        runs = experiment(root, name).select(model="resnet_small")
+        usual = (*runs.select(method="dpsgd"), *runs.select(order="released", period=1))
+        for own in Runs(entry for entry in usual if entry.seed in SEEDS["mid"]).by_label.values():
+            found[own[0].variant, own[0].run.config["lr"]] = own
     rows = []
     for graphs, ours, theirs in (("three in turn", THREE, CONTROL), ("one", ONE, "D-PSGD")):
         for (_, lr), led in sorted(one for one in found.items() if one[0][0] == ours):

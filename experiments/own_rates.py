@@ -80,7 +80,7 @@ SETTINGS: dict[str, Setting] = {
                 "no exchange": (0.1, 0.2, 0.4), "D-PSGD (released schedule)": (0.05, 0.1, 0.2, 0.4)},
     ),
     **{
-        name: Setting(on(OTHERWISE[name]), ("AL-DSGD, three graphs",), WIDE, {"AL-DSGD, three graphs": near})
+        name: Setting(on(MID.but(**OTHERWISE[name])), ("AL-DSGD, three graphs",), WIDE, {"AL-DSGD, three graphs": near})
         for name, near in (("printed order", ()), ("weak leaders", ()))
     },
     **{

@@ -65,9 +65,9 @@ GROUPS = MID_BREADTH.but(model="resnet_small_gn", also=())
 #: Today's practice.
 MOMENTUM = MID_BREADTH.but(momentum=0.9, nesterov=True, schedule="cosine", lr=0.08, lr_drops=())
 #: AL-DSGD as the paper prints it, and with leaders as weak as the defaults of the released code.
-OTHERWISE = {
-    "printed order": MID.but(order="printed", force_scale="lr"),
-    "weak leaders": MID.but(p1=0.1, p2=0.1, period=40),
+OTHERWISE: dict[str, dict[str, Any]] = {
+    "printed order": {"order": "printed", "force_scale": "lr"},
+    "weak leaders": {"p1": 0.1, "p2": 0.1, "period": 40},
 }
 #: One worker with all the images, on both networks.
 ALONE = {
