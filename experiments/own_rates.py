@@ -11,7 +11,7 @@ What:     every method in every setting that preset mid compares, over a grid of
           D-PSGD's rate serves every method, as in the paper; each one's own is in ``experiments.shared.rates``.
 Alone:    one worker with all the images reaches 79.8 % (ResNet, 20 epochs) and 63.3 % (three convolutions, 12).
 Command:  python -m experiments.own_rates --preset mid --data DIR
-Hardware: one CPU core; 636 runs: 378 of about 3 s on Fashion-MNIST, the rest on CIFAR-10, of half a minute
+Hardware: one CPU core; 641 runs: 378 of about 3 s on Fashion-MNIST, the rest on CIFAR-10, of half a minute
           to 16 minutes.
 Expect:   each best rate lies inside its grid; a test compares it with the one that is used.
 """
@@ -81,7 +81,7 @@ SETTINGS: dict[str, Setting] = {
     ),
     **{
         name: Setting(on(MID.but(**OTHERWISE[name])), ("AL-DSGD, three graphs",), WIDE, {"AL-DSGD, three graphs": near})
-        for name, near in (("printed order", ()), ("weak leaders", ()))
+        for name, near in (("printed order", (0.1, 0.2, 0.8)), ("weak leaders", (0.8, 1.6)))
     },
     **{
         f"fashionmnist, {name}": Setting(
