@@ -8,7 +8,7 @@ What:     the headline pair of ``final_accuracy``, each at its own rate, with fi
           mid: all of CIFAR-10, an eight-layer ResNet, 20 epochs, 8 workers on the paper's 53.8 % graph.
 Alone:    one worker with all the images reaches 79.8 % (``alone``).
 Command:  python -m experiments.doubts --preset mid --data DIR
-Hardware: one CPU core; mid: 30 runs of 9 to 20 minutes, of which 15 are those of ``final_accuracy``.
+Hardware: one CPU core; mid: 40 runs of 9 to 20 minutes, of which 15 are those of ``final_accuracy``.
 Expect:   written before the runs, on the worst worker's accuracy, 95 % intervals paired by seed, without correction for
           several looks, which favours a finding. Where the interval of a row of AL-DSGD less D-PSGD on one graph lies
           above zero, the README names that gain. That leaders end lower on the same graphs is said only of the rows
@@ -22,8 +22,8 @@ from experiments.report.columns import AVERAGED, RATE, WORST, Column, by_label
 from experiments.report.primary_comparisons import THREE
 from experiments.report.runs import REFERENCE
 from experiments.running.script import script
-from experiments.shared.rates import OWN_RATES, at_own_rates
-from experiments.shared.scales import MID, SMOKE, Entry, method
+from experiments.shared.rates import OWN_RATES, at_own_rates, own_rate
+from experiments.shared.scales import MID, OTHERWISE, SMOKE, Entry, method
 
 SEEDS = {"smoke": (0, 1), "mid": tuple(range(10))}
 
@@ -34,7 +34,11 @@ def configurations(preset: str, seed: int) -> list[Entry]:
     if seed >= 5:
         return at_own_rates("resnet_small", base, HEADLINE)
     between = f"{THREE}, rate 0.8", method(base.but(lr=0.8), THREE), OWN_RATES
-    return [*at_own_rates("resnet_small", base, (*HEADLINE, CONTROL)), between]
+    otherwise: list[Entry] = [
+        (f"{THREE}, {name}", method(base.but(lr=own_rate(name, THREE), **changes), THREE), OWN_RATES)
+        for name, changes in OTHERWISE.items()
+    ]
+    return [*at_own_rates("resnet_small", base, (*HEADLINE, CONTROL)), between, *otherwise]
 
 
 table = by_label([
