@@ -4,7 +4,6 @@
 - "vmap": plain feed-forward networks, stacked by ``torch.func``.
 - "stacked": one network of worker-stacked layers (``aldsgd.workers.stacked``).
 - "compiled": "vmap" where it can be, else "stacked", compiled by ``torch.compile`` at the first step.
-- "fused": ``resnet_small`` alone, by a function in C++ (``aldsgd.workers.fused``).
 - "streams": worker after worker, each on a CUDA stream of its own, so that small kernels of different workers run side
   by side once the step is captured.
 """
@@ -22,7 +21,6 @@ from torch.func import functional_call, grad_and_value, vmap
 
 from aldsgd.data.tasks import Loss
 from aldsgd.support.errors import ConfigError, checked_choice
-from aldsgd.workers import fused
 from aldsgd.workers.flat_models import trainable
 from aldsgd.workers.stacked import ChannelsLast, Stack, hooked, obstacle
 
@@ -222,22 +220,6 @@ class CompiledStack(Stacked):
         self.stack.run = lambda inputs: (compiled if torch.is_grad_enabled() else plain)(inputs)
 
 
-class Fused(Loop):
-    """Worker after worker, each in one call."""
-
-    obstacle = staticmethod(fused.obstacle)
-
-    def __init__(self, workers):
-        super().__init__(workers)
-        self.passes = fused.Passes(self.workers)
-
-    def gradients(self, inputs, targets, step):
-        return self.passes.gradients(inputs, targets)
-
-    def outputs(self, inputs):
-        return super().outputs(inputs) if self.workers.modules[0].training else self.passes.outputs(inputs)
-
-
 class Streams(Loop):
     """Worker after worker, each on a CUDA stream of its own; on a CPU one after another."""
 
@@ -280,7 +262,6 @@ def worker_losses(loss: Loss, scores: Tensor, targets: Tensor) -> Tensor:
 
 
 BY_NAME = {"loop": Loop, "vmap": Vmap, "stacked": Stacked, "compiled": CompiledStack, "streams": Streams}
-BY_NAME["fused"] = Fused
 ENGINES = ("auto", *BY_NAME)
 
 
