@@ -12,7 +12,7 @@ import nbclient
 import nbformat
 import pytest
 
-from aldsgd.records.listings import names, write_experiment
+from aldsgd.records.listings import names, read_experiment, write_experiment
 from aldsgd.records.store import RunStore
 from aldsgd.support.errors import ConfigError
 from experiments import run
@@ -106,7 +106,7 @@ def test_it_is_committed_with_what_the_committed_runs_show():
     assert NOTEBOOK.stat().st_size < 400_000
     root = ROOT / "results"
     for name in names(root):
-        count = len(Experiment(root, name))
+        count = len(read_experiment(root, name)["runs"])
         assert re.search(rf"^\d+ +{name} +{count} ", said, re.MULTILINE), f"{name} has other runs now: make figures"
 
 
