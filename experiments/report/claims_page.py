@@ -22,8 +22,9 @@ from experiments.report.pages import ANSWERS, filled, template
 from experiments.report.paper_numbers import from_tables
 from experiments.report.primary_comparisons import LEVEL, NO_DIFFERENCE, NO_GAIN, THREE, points, primary
 from experiments.report.primary_comparisons import needed as primary_needs
-from experiments.report.runs import REFERENCE, experiment
+from experiments.report.runs import REFERENCE, Runs, experiment
 from experiments.shared.rates import OWN_RATES
+from experiments.shared.scales import OTHERWISE
 from experiments.theory_floor import Theory
 
 
@@ -192,7 +193,7 @@ def gain(root: Path) -> Table:
         if worst := ours.less(theirs, "worst"):
             gains = {title: unit.gain(ours.less(theirs, column)) for title, (column, _) in COLUMNS.items()}
             rows.append({head: text, "epochs": Cell(ours.field("epochs")[0]), "seeds": Cell(worst.n)} | gains)
-    on = f"{trained_on(short)}; each method at its own learning rate" if short else "Not measured"
+    on = f"{trained_on(short)}, strong leaders; each method at its own learning rate" if short else "Not measured"
     return Table.of(on + ", over 200 epochs both at plain gossip's" * bool(long) + "; 95 % intervals.", rows)
 
 
@@ -205,9 +206,16 @@ def answer(root: Path) -> str:
         return "That is not measured yet."
     return (
         f"{ANSWERS['beats'][against_margin(gained(long))]} The paper reports {published_points(needed(root))['C2']} "
-        f"points of accuracy for the worst worker on CIFAR-10. {headline(long)} Where both use the same three graphs, "
-        f"after 20 epochs {ANSWERS['same'][verdict(same)]}: {points(same)}."
-    )
+        f"points of accuracy for the worst worker on CIFAR-10. {headline(long)} On the same three graphs, "
+        f"after 20 epochs {ANSWERS['same'][verdict(same)]}. {gentle(experiment(root, 'doubts.mid'))}"
+    ).strip()
+
+
+def gentle(runs: Runs) -> str:
+    """What AL-DSGD gains over plain gossip where it is set otherwise; nothing where it gains in no such setting."""
+    gains = {name: runs.of(f"{THREE}, {name}").less(runs.of(REFERENCE), "worst") for name in OTHERWISE}
+    told = [f"{ANSWERS['gentle'][name]} {points(gain)}" for name, gain in gains.items() if verdict(gain) == "better"]
+    return ANSWERS["gentle"]["sentence"].format(gains=", ".join(told)) if told else ""
 
 
 #: Further tables by name.
