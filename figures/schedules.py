@@ -3,7 +3,7 @@
 from experiments.report.captions import spoken
 from experiments.report.runs import Experiment
 from figures import style
-from figures.common import Figure, figure, finish, script, under_conditions
+from figures.common import Figure, categories, figure, finish, script
 
 
 @figure("schedules")
@@ -15,9 +15,13 @@ def draw(runs: Experiment) -> Figure:
         names = [
             spoken((runs.named(number) or str(number)).replace(f", n = {workers}", "")) for number in own.conditions
         ]
-        under_conditions(row, own, names, ("mean", "averaged"), flat=True)
-        for axes in row:
-            axes.set_title(f"{axes.get_title('left')}, {workers} workers")
+        for axes, column in zip(row, ("mean", "averaged"), strict=True):
+            cells = {
+                variant: [own.select(variant=variant, condition=number).interval(column) for number in own.conditions]
+                for variant in runs.variants
+            }
+            categories(axes, names, cells, "test accuracy (%)", flat=True)
+            axes.set_title(f"{'mean worker' if column == 'mean' else 'averaged model'}, {workers} workers")
     return finish(fig, runs, runs.variants)
 
 

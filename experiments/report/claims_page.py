@@ -193,7 +193,7 @@ def gain(root: Path) -> Table:
         if worst := ours.less(theirs, "worst"):
             gains = {title: unit.gain(ours.less(theirs, column)) for title, (column, _) in COLUMNS.items()}
             rows.append({head: text, "epochs": Cell(ours.field("epochs")[0]), "seeds": Cell(worst.n)} | gains)
-    on = f"{trained_on(short)}, strong leaders; each method at its own learning rate" if short else "Not measured"
+    on = f"{trained_on(short)}; each method at its own learning rate" if short else "Not measured"
     return Table.of(on + ", over 200 epochs both at plain gossip's" * bool(long) + "; 95 % intervals.", rows)
 
 
@@ -207,15 +207,15 @@ def answer(root: Path) -> str:
     return (
         f"{ANSWERS['beats'][against_margin(gained(long))]} The paper reports {published_points(needed(root))['C2']} "
         f"points of accuracy for the worst worker on CIFAR-10. {headline(long)} On the same three graphs, "
-        f"after 20 epochs {ANSWERS['same'][verdict(same)]}. {gentle(experiment(root, 'doubts.mid'))}"
+        f"after 20 epochs {ANSWERS['same'][verdict(same)]}. {otherwise(experiment(root, 'doubts.mid'))}"
     ).strip()
 
 
-def gentle(runs: Runs) -> str:
+def otherwise(runs: Runs) -> str:
     """What AL-DSGD gains over plain gossip where it is set otherwise; nothing where it gains in no such setting."""
     gains = {name: runs.of(f"{THREE}, {name}").less(runs.of(REFERENCE), "worst") for name in OTHERWISE}
-    told = [f"{ANSWERS['gentle'][name]} {points(gain)}" for name, gain in gains.items() if verdict(gain) == "better"]
-    return ANSWERS["gentle"]["sentence"].format(gains=", ".join(told)) if told else ""
+    told = [f"{ANSWERS['otherwise'][name]} {points(gain)}" for name, gain in gains.items() if verdict(gain) == "better"]
+    return ANSWERS["otherwise"]["sentence"].format(gains=", ".join(told)) if told else ""
 
 
 #: Further tables by name.

@@ -366,3 +366,24 @@ def test_the_public_log_has_its_source():
     log = published.log()
     assert log["last_epoch"].tolist() == [100, 150, 200, 200]
     assert (log["workers_0_and_4"] < log["other_six"]).all()
+
+
+def test_what_is_said_of_leaders_set_otherwise_follows_from_the_rows_of_the_workers():
+    """By the rule in the head of ``experiments.doubts``, and what weakens it: another rate, and Holm's correction."""
+    runs = read(ROOT / "results", "doubts").query("seed < 5")
+    last = runs["log"].map(lambda log: 100 * log.query("epoch == 20 and worker >= 0")["test_accuracy"].min())
+    runs = runs.assign(worst=last).sort_values("seed")
+
+    def gain(ours: str, graphs: int, lr: float):
+        theirs = f"method == 'dpsgd' and graphs == {graphs} and lr == {lr}"
+        return stats.ttest_rel(*(runs.query(side)["worst"] for side in (ours, theirs)))
+
+    said, p = claims_page.answer(ROOT / "results"), []
+    for name, ours in (("weak leaders", "period == 40"), ("printed order", "order == 'printed'")):
+        one, three, lucky_one, lucky_three = (gain(ours, *plain) for plain in ((1, 0.4), (3, 0.8), (1, 1.6), (3, 1.6)))
+        low, high = one.confidence_interval()
+        assert 0 < low < high < 5.5 and f"{name} {(low + high) / 2:+.2f} ± {(high - low) / 2:.2f}" in said
+        assert three.confidence_interval().low > 0 > lucky_three.confidence_interval().low
+        assert (lucky_one.confidence_interval().low > 0) == (name == "weak leaders")
+        p += sorted([one.pvalue, three.pvalue])
+    assert p == sorted(p) and max(4 * p[0], 3 * p[1]) < 0.05 < 2 * p[2]
