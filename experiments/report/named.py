@@ -80,7 +80,8 @@ class Numbers:
 
     def filled(self, text: str) -> str:
         """A text with what is named between its braces, without the verdicts, for which it has words."""
-        return re.sub(r"{(.+?)}", lambda place: re.split(" better| worse", self.text(place[1]))[0], text)
+        verdict = r" (better|worse)( \(n = \d+\))?$"
+        return re.sub(r"{(.+?)}", lambda place: re.sub(verdict, "", self.text(place[1])), text)
 
     def text(self, name: str) -> str:
         """The text of a number. Raises ConfigError for an unknown one, or without its records."""

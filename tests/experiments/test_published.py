@@ -379,7 +379,7 @@ def test_what_is_said_of_leaders_set_otherwise_follows_from_the_rows_of_the_work
         return stats.ttest_rel(*(runs.query(side)["worst"] for side in (ours, theirs)))
 
     said, p = claims_page.answer(ROOT / "results"), []
-    for name, ours in (("weak leaders", "period == 40"), ("printed order", "order == 'printed'")):
+    for name, ours in (("weak leaders", "period == 40"), ("as printed", "order == 'printed'")):
         one, three, lucky_one, lucky_three = (gain(ours, *plain) for plain in ((1, 0.4), (3, 0.8), (1, 1.6), (3, 1.6)))
         low, high = one.confidence_interval()
         assert 0 < low < high < 5.5 and f"{name} {(low + high) / 2:+.2f} ± {(high - low) / 2:.2f}" in said
