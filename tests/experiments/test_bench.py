@@ -40,7 +40,7 @@ def measured(monkeypatch, tmp_path):
     for part in ("training", "compression", "parts_of_topk"):
         monkeypatch.setattr(methods, part, lambda _: began.append("methods") or [])
     monkeypatch.setattr(methods, "wire", lambda: began.append("methods") or [ROW])
-    run = SimpleNamespace(stepper=SimpleNamespace(events=SimpleNamespace(versions=SimpleNamespace(most=1))))
+    run = SimpleNamespace(stepper=SimpleNamespace(events=SimpleNamespace(versions=SimpleNamespace(used=1))))
     monkeypatch.setattr(virtual, "trainer", lambda _: began.append("virtual") or run)
     monkeypatch.setattr(virtual, "per_gradient", lambda *_: 1.0)
     monkeypatch.setattr(virtual, "shares", lambda *_: {})
