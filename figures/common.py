@@ -141,7 +141,7 @@ def by_condition(runs: Runs) -> dict[str, list[Runs]]:
 
 
 def under_conditions(
-    panels: Sequence[Axes],
+    panels: Collection[Axes],
     runs: Runs,
     names: Sequence[str],
     columns: Sequence[str] = ("worst", "averaged"),

@@ -99,7 +99,8 @@ class Numbers:
     @cached_property
     def claimed(self) -> dict[str, Measure | None]:
         """name -> what is measured: "C7", or "C7: MEASURE" for another measure than the leading one."""
-        found, runs = {}, claims_page.needed(self.root)
+        found: dict[str, Measure | None] = {}
+        runs = claims_page.needed(self.root)
         for claim in claims_page.claims():
             if measures := claim.measure(runs):
                 found |= {claim.name: claims_page.leading(measures)} | {f"{claim.name}: {m.what}": m for m in measures}
