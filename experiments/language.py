@@ -90,7 +90,7 @@ def configurations(preset: str, seed: int) -> list[Entry]:
     runs = compared(preset, BASES[preset].but(seed=seed))
     if preset == "smoke":
         return list(runs.items())
-    found = {label: config.but(**chosen("language_rates", preset, label)) for label, config in runs.items()}
+    found = {label: config.but(**chosen("language_rates", preset, label, preset)) for label, config in runs.items()}
     return [*found.items(), (CONTROL, method(found["D-PSGD"], CONTROL))]
 
 

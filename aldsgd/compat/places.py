@@ -125,6 +125,7 @@ RENAMED = {
     "baselines.annealed.AnnealedConsensus": "baselines.dsgd_ac.AdaptiveConsensus",
     "baselines.dsgd_ac.AnnealedConsensus": "baselines.dsgd_ac.AdaptiveConsensus",
     "baselines.quasi_global.Momentum": "baselines.decentlam.METHOD.options",
+    "figures.common.worst_and_averaged": "figures.common.under_conditions",
     "tables.base.table": "experiments.report.cells.Table.of",
     "aldsgd.theory_mixing_statements.leader_statements": "experiments.theory_leader_mixing.statements",
     "aldsgd.theory_mixing_statements.spectrum_statements": "experiments.theory_spectrum.statements",

@@ -38,12 +38,13 @@ def found_by(search: str) -> dict[tuple[str, str], dict[str, float]]:
         }
 
 
-def chosen(search: str, setting: str, label: str = "") -> dict[str, float]:
-    """What a search chose for a method; without a label, for all of a setting. Raises NoRate before it is made."""
+def chosen(search: str, setting: str, label: str = "", preset: str = "cpu") -> dict[str, float]:
+    """What a search chose for a method; without a label, for all of a setting. Raises NoRate before it is made, in that
+    preset."""
     if (setting, label) not in found_by(search):
         raise NoRate(
-            f"no rate has been chosen for {label and f'{label} in '}{setting}; run {call(search)}, and add what it "
-            "chooses to experiments/shared/rates.csv"
+            f"no rate has been chosen for {label and f'{label} in '}{setting}; run {call(search, '--preset', preset)}, "
+            "and add what it chooses to experiments/shared/rates.csv"
         )
     return found_by(search)[setting, label]
 
@@ -62,7 +63,7 @@ LEADERS = by_setting("leader_rates")
 
 def own_rate(setting: str, label: str) -> float:
     """The rate of a method in a setting of ``experiments.own_rates``. Raises NoRate where none has been chosen."""
-    return chosen("own_rates", setting, label)["lr"]
+    return chosen("own_rates", setting, label, "mid")["lr"]
 
 
 def at_own_rates(setting: str, base: RunConfig, labels: Iterable[str]) -> list[Entry]:

@@ -64,7 +64,7 @@ MID_CNN = MID_BREADTH.but(model="cnn")
 GROUPS = MID_BREADTH.but(model="resnet_small_gn", also=())
 #: Today's practice.
 MOMENTUM = MID_BREADTH.but(momentum=0.9, nesterov=True, schedule="cosine", lr=0.08, lr_drops=())
-#: AL-DSGD as the paper prints it, and with leaders as weak as the defaults of the released code.
+#: AL-DSGD in the printed order, and with leaders as weak as the defaults of the released code.
 OTHERWISE: dict[str, dict[str, Any]] = {
     "printed order": {"order": "printed", "force_scale": "lr"},
     "weak leaders": {"p1": 0.1, "p2": 0.1, "period": 40},

@@ -252,6 +252,12 @@ def test_a_figure_that_was_a_module_of_its_own_draws_itself_alone():
     assert isinstance(equal_time.draw, partial) and equal_time.draw.keywords["name"] == "equal_time"
 
 
+def test_the_panels_of_the_worst_worker_and_the_averaged_model_keep_their_name():
+    with pytest.warns(DeprecationWarning, match="under_conditions"):
+        from figures.common import under_conditions, worst_and_averaged
+    assert worst_and_averaged is under_conditions
+
+
 def test_stages_of_the_grid_keep_their_numbers():
     first = paper_grid.grid("paper", stages=[1])
     assert [config.graph for _, _, config in first] == ["paper:53.8"] * 4 and "D-PSGD" in first[0][1]

@@ -15,7 +15,7 @@ from experiments.report.runs import experiment, rate_of
 from experiments.running.configuration import RunConfig
 from experiments.running.one_run import prepare
 from experiments.running.options import Execution
-from experiments.shared.rates import by_setting
+from experiments.shared.rates import NoRate, by_setting
 from experiments.shared.scales import method
 from experiments.tuning import chosen
 
@@ -59,3 +59,8 @@ def test_rates_are_the_best_that_were_found():
         runs = experiment(RESULTS, f"language_rates.{preset}")
         best = {variant: rate_of(runs.of(label)[0].run) for (_, variant), label in chosen(runs).items()}
         assert best == by_setting("language_rates").get(preset, {})
+
+
+def test_a_preset_without_rates_names_the_search_that_chooses_them():
+    with pytest.raises(NoRate, match=r"experiments\.language_rates --preset mid,"):
+        language.configurations("mid", 0)
