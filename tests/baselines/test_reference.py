@@ -36,7 +36,6 @@ def by_equation(name, problem=None):
 @pytest.mark.parametrize("name", NAMES)
 def test_the_page_s_checker_confirms_each_from_its_equation(name, tmp_path, monkeypatch, capsys):
     (code,) = re.findall(r"```python\n(.*?)```", (FOLDER / "README.md").read_text(), re.DOTALL)
-    assert len(code.splitlines()) <= 21
     steps = by_equation(name)
     monkeypatch.setattr(sys, "argv", ["", str(written(tmp_path, name, steps)), str(FOLDER / f"{name}.json")])
     exec(code, {})

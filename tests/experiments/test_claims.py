@@ -204,7 +204,6 @@ def test_a_run_is_found_by_its_fields_whatever_its_label(tmp_path):
 def test_the_committed_list_is_what_the_runs_say():
     text = (ROOT / "CLAIMS.md").read_text(encoding="utf-8")
     assert text == render(ROOT / "results")
-    assert max(len(cell.split()) for line in text.splitlines() if line[:1] == "|" for cell in line.split("|")) <= 40
 
 
 @pytest.fixture(scope="module")

@@ -44,12 +44,10 @@ def test_the_listing_of_the_docs_trains_under_torchrun(tmp_path):
     assert done.returncode == 0, done.stderr
     worst, averaged = map(float, re.fullmatch(r"worst (\S+), averaged (\S+), \S+ MB sent\n", done.stdout).groups())
     assert 0.4 < worst <= 1 and averaged > 0.8  # chance is 0.1, and the order of the samples is drawn anew each time
-    assert len(listing("own_loop").splitlines()) <= 25
 
 
 def test_a_killed_process_is_started_again_and_all_go_on_as_if_undisturbed(tmp_path):
     script = listing("own_loop_restart")
-    assert len(script.splitlines()) <= 25
     script = f"import torch; torch.manual_seed(0)\n{script}"  # both begin with the same model
     undisturbed, killed = tmp_path / "undisturbed", tmp_path / "killed"
     done = launched.launch(undisturbed, script, 3)

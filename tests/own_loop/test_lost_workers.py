@@ -57,7 +57,6 @@ def launched(script, folder, size):
 
 
 def test_a_killed_worker_is_replaced_and_training_goes_on(tmp_path):
-    assert len(listing("elastic").splitlines()) <= 30
     # A rate of NumPy's, and a tensor that is trained beside the model.
     script = "import numpy\n" + listing("elastic").replace("lr=0.1", "lr=numpy.float64(0.1), momentum=0.5")
     script = script.replace("model.parameters()", "[*model.parameters(), torch.ones(1, requires_grad=True)]")

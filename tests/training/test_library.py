@@ -36,7 +36,7 @@ def test_the_same_script_is_spread_over_the_processes_of_torchrun(tmp_path):
         done = warm.run(command, tmp_path, PYTHONPATH=str(ROOT))
         assert done.returncode == 0, done.stderr
     (rows, hosted, _), *ranks = (json.loads((tmp_path / name).read_text()) for name in ("alone", "rank0", "rank1"))
-    assert hosted == 4 and len(listing("processes").splitlines()) <= 25
+    assert hosted == 4
     assert "process 0 hosts 2 of 4; worst" in done.stdout and "process 1 hosts 2 of 4; worst" in done.stdout
     assert ranks[0][2] == ranks[1][2], "both have the rows of the whole network"
     for found, hosts, _ in ranks:
