@@ -1,5 +1,8 @@
 """Old name -> where that is now: modules, classes and functions of released versions. ``aldsgd.compat.names`` asks."""
 
+#: Module or package that was moved as a whole -> its name today. Both names give the same module object, and
+#: ``python -m OLD_NAME`` runs the new one. The submodules of a package move with it.
+RELOCATED: dict[str, str] = {}
 #: Package of today -> modules that it has taken in, by what they were called within theirs, and are called now.
 ROOMS = {
     "aldsgd": "selections:al_dsgd",
