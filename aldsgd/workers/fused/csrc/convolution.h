@@ -1,0 +1,258 @@
+// A convolution as matrix products  (rows, depth) x (depth, out_channels).
+//
+// - A 1 x 1 convolution of stride 1 is one product, with a row for each pixel.
+// - A 3 x 3 convolution of stride 1 is 36 products, the "planes" of winograd.h, with a row for each 4 x 4 tile.
+// - Any other convolution is one product, with a row for the patch of each output pixel (im2col).
+#pragma once
+
+#include <algorithm>
+
+#include "matmul.h"
+#include "transpose.h"
+#include "unit.h"
+#include "winograd.h"
+
+// The gradient products take this many rows at a time, so that the second product finds them in the L1 cache.
+constexpr int ROW_BLOCK = 64;
+
+class Convolution {
+public:
+    explicit Convolution(const Unit& unit)
+        : unit(unit),
+          is_pointwise(unit.kernel_size == 1 && unit.stride == 1),
+          uses_winograd(unit.kernel_size == 3 && unit.stride == 1 && unit.in_height % 4 == 0 &&
+                        unit.in_width % 4 == 0 && unit.in_channels % 16 == 0),
+          planes(uses_winograd ? WINOGRAD_PLANES : 1),
+          depth(uses_winograd ? unit.in_channels : unit.taps() * unit.in_channels),
+          weight_plane(long(depth) * unit.out_channels + CACHE_LINE_FLOATS) {}
+
+    // How many images to process together: few enough for the cache, and enough rows for the products.
+    int images_per_chunk() const { return std::max<long>(1, (uses_winograd ? 768 : 64) / unit.out_pixels()); }
+
+    long packed_floats() const { return planes * weight_plane; }
+
+    // Converts torch's weights (out_channels, in_channels, taps) to (planes, depth, out_channels).
+    void pack_weights(const float* weight, float* packed) const {
+        float* by_tap = uses_winograd ? tap_scratch.reserve(weight_floats()) : packed;
+        order_by_tap(weight, by_tap);
+        if (uses_winograd) transform_weights(by_tap, packed);
+    }
+
+    // Converts torch's weights to (planes, out_channels, depth), for the gradient of x.
+    void pack_transposed_weights(const float* weight, float* packed) const {
+        if (unit.kernel_size == 1) {
+            std::copy_n(weight, weight_floats(), packed);
+            return;
+        }
+        float* by_tap = tap_scratch.reserve(2 * weight_floats());
+        order_by_tap(weight, by_tap);
+        if (!uses_winograd) {
+            transpose_dense(depth, unit.out_channels, by_tap, packed);
+            return;
+        }
+        float* transposed = by_tap + weight_floats();
+        for (long tap = 0; tap < weight_floats(); tap += tap_floats())
+            transpose_dense(unit.in_channels, unit.out_channels, by_tap + tap, transposed + tap);
+        transform_weights(transposed, packed);
+    }
+
+    // Converts the gradient of the packed weights to torch's layout.
+    void unpack_weight_gradient(const float* packed, float* gradient) const {
+        const float* by_tap = packed;
+        if (uses_winograd) {
+            float* taps = tap_scratch.reserve(weight_floats());
+            const long tap_size = tap_floats(), plane = weight_plane;
+            for (long e = 0; e < tap_size; e += LANES)
+                transform_tile<WeightGradientTransform>(
+                    [&](int i, int j) INLINE_LAMBDA { return vec(packed + (i * 6 + j) * plane + e); },
+                    [&](int i, int j, Vec v) INLINE_LAMBDA { vec(taps + (i * 3 + j) * tap_size + e) = v; });
+            by_tap = taps;
+        }
+        const std::vector<long> offsets = tap_row_offsets();
+        const long filter_size = offsets.size();
+        transpose(
+            filter_size, unit.out_channels, [&](int i) { return by_tap + offsets[i]; },
+            [&](int channel) { return gradient + channel * filter_size; });
+    }
+
+    // z = conv(x) for a chunk of images.
+    void forward(const float* packed, const float* x, float* z, int images) const {
+        const float* patches = gather_patches(x, images);
+        const long in_plane = plane_floats(images, depth), out_plane = plane_floats(images, unit.out_channels);
+        const int width = unit.in_width, channels = unit.out_channels;
+        float* products = uses_winograd ? product_scratch.reserve(planes * out_plane) : z;
+        for (int p = 0; p < planes; p++)
+            matmul(rows(images), channels, depth, patches + p * in_plane, packed + p * weight_plane,
+                   products + p * out_plane);
+        if (!uses_winograd) return;
+        for_each_tile(images, unit.in_height, width, [&](long tile, long pixel, auto) INLINE_LAMBDA {
+            for (int c = 0; c < channels; c += LANES) {
+                const float* source = products + tile * channels + c;
+                float* target = z + pixel * channels + c;
+                transform_tile<OutputTransform>(
+                    [&](int i, int j) INLINE_LAMBDA { return vec(source + (i * 6 + j) * out_plane); },
+                    [&](int i, int j, Vec v) INLINE_LAMBDA { vec(target + (i * width + j) * channels) = v; });
+            }
+        });
+    }
+
+    // For a chunk of images, adds to the gradient of the packed weights and computes dx, unless dx is null.
+    void backward(const float* transposed_weights, const float* x, const float* dz, float* packed_gradient, float* dx,
+                  int images) const {
+        const float* patches = gather_patches(x, images);
+        const long in_plane = plane_floats(images, depth), out_plane = plane_floats(images, unit.out_channels);
+        const int channels = unit.out_channels;
+        const float* dproducts = uses_winograd ? transform_output_gradient(dz, images) : dz;
+        // The gradient of a block of patches replaces that block, which is not needed again.
+        float* dpatches = is_pointwise ? dx : patch_scratch.reserve(planes * in_plane);
+        for (int p = 0; p < planes; p++)
+            for (long row = 0; row < rows(images); row += ROW_BLOCK) {
+                const int block = std::min<long>(ROW_BLOCK, rows(images) - row);
+                const long offset = p * in_plane + row * depth;
+                const float* gradient = dproducts + p * out_plane + row * channels;
+                add_transposed_matmul(depth, channels, block, patches + offset, gradient,
+                                      packed_gradient + p * weight_plane);
+                if (dx)
+                    matmul(block, depth, channels, gradient, transposed_weights + p * weight_plane, dpatches + offset,
+                           is_pointwise && unit.accumulates_dx);
+            }
+        if (dx && !is_pointwise) scatter_patches(dpatches, dx, images);
+    }
+
+private:
+    const Unit& unit;
+    const bool is_pointwise, uses_winograd;
+    const int planes, depth;
+    const long weight_plane;
+    static inline thread_local Scratch tap_scratch, patch_scratch, product_scratch;
+
+    long tap_floats() const { return long(unit.in_channels) * unit.out_channels; }
+    long weight_floats() const { return unit.taps() * tap_floats(); }
+    long rows(int images) const { return images * unit.out_pixels() / (uses_winograd ? 16 : 1); }
+
+    // Planes are padded by a cache line, so that they do not all compete for the same cache sets.
+    long plane_floats(int images, int columns) const { return rows(images) * columns + CACHE_LINE_FLOATS; }
+
+    // For each (input channel, tap) of a filter, where its row starts in the layout (taps, in_channels, out_channels).
+    std::vector<long> tap_row_offsets() const {
+        std::vector<long> offsets;
+        offsets.reserve(unit.in_channels * unit.taps());
+        for (long channel = 0; channel < unit.in_channels; channel++)
+            for (int tap = 0; tap < unit.taps(); tap++)
+                offsets.push_back(tap * tap_floats() + channel * unit.out_channels);
+        return offsets;
+    }
+
+    // Converts (out_channels, in_channels, taps) to (taps, in_channels, out_channels).
+    void order_by_tap(const float* weight, float* by_tap) const {
+        const std::vector<long> offsets = tap_row_offsets();
+        const long filter_size = offsets.size();
+        transpose(
+            unit.out_channels, filter_size, [&](int channel) { return weight + channel * filter_size; },
+            [&](int i) { return by_tap + offsets[i]; });
+    }
+
+    void transform_weights(const float* by_tap, float* packed) const {
+        const long tap_size = tap_floats(), plane = weight_plane;
+        for (long e = 0; e < tap_size; e += LANES)
+            transform_tile<WeightTransform>(
+                [&](int i, int j) INLINE_LAMBDA { return vec(by_tap + (i * 3 + j) * tap_size + e); },
+                [&](int i, int j, Vec v) INLINE_LAMBDA { vec(packed + (i * 6 + j) * plane + e) = v; });
+    }
+
+    const float* transform_output_gradient(const float* dz, int images) const {
+        const int width = unit.in_width, channels = unit.out_channels;
+        const long plane = plane_floats(images, channels);
+        float* dproducts = product_scratch.reserve(planes * plane);
+        for_each_tile(images, unit.in_height, width, [&](long tile, long pixel, auto) INLINE_LAMBDA {
+            for (int c = 0; c < channels; c += LANES) {
+                const float* source = dz + pixel * channels + c;
+                float* target = dproducts + tile * channels + c;
+                transform_tile<OutputGradientTransform>(
+                    [&](int i, int j) INLINE_LAMBDA { return vec(source + (i * width + j) * channels); },
+                    [&](int i, int j, Vec v) INLINE_LAMBDA { vec(target + (i * 6 + j) * plane) = v; });
+            }
+        });
+        return dproducts;
+    }
+
+    // Calls visit(patch_offset, image_offset, floats) for runs of floats that are contiguous both in the matrix of
+    // patches and in the images, in the order of the patches. image_offset is -1 for a run in the padding.
+    template <class Visit>
+    INLINE void for_each_run(int images, Visit visit) const {
+        const int kernel = unit.kernel_size, channels = unit.in_channels, stride = unit.stride;
+        const int height = unit.in_height, width = unit.in_width;
+        const int out_height = unit.out_height, out_width = unit.out_width;
+        long offset = 0;
+        for (long image = 0; image < images; image++)
+            for (int out_y = 0; out_y < out_height; out_y++)
+                for (int out_x = 0; out_x < out_width; out_x++) {
+                    const int top = out_y * stride - kernel / 2, left = out_x * stride - kernel / 2;
+                    const int before = std::max(0, -left), after = std::max(0, left + kernel - width);
+                    for (int y = top; y < top + kernel; y++, offset += kernel * channels) {
+                        if (y < 0 || y >= height) {
+                            visit(offset, -1, kernel * channels);
+                            continue;
+                        }
+                        if (before) visit(offset, -1, before * channels);
+                        visit(offset + before * channels, ((image * height + y) * width + left + before) * channels,
+                              (kernel - before - after) * channels);
+                        if (after) visit(offset + (kernel - after) * channels, -1, after * channels);
+                    }
+                }
+    }
+
+    // The left factors of the products.
+    const float* gather_patches(const float* x, int images) const {
+        if (is_pointwise) return x;
+        const int width = unit.in_width, channels = unit.in_channels;
+        const long plane = plane_floats(images, depth);
+        float* patches = patch_scratch.reserve(planes * plane);
+        if (!uses_winograd) {
+            // A run of an image with 1 or 3 channels is copied in whole vectors too. What is written past its end is
+            // overwritten by the next run, and every activation is followed by padding that may be read (memory.py).
+            for_each_run(images, [&](long target, long source, int floats) INLINE_LAMBDA {
+                for (int i = 0; i < floats; i += LANES)
+                    vec(patches + target + i) = source < 0 ? Vec{} : vec(x + source + i);
+            });
+            return patches;
+        }
+        for_each_tile(images, unit.in_height, width, [&](long tile, long pixel, auto inside) INLINE_LAMBDA {
+            for (int c = 0; c < channels; c += LANES) {
+                const float* source = x + pixel * channels + c;
+                float* target = patches + tile * channels + c;
+                transform_tile<InputTransform>(
+                    [&](int i, int j) INLINE_LAMBDA {
+                        return inside(i, j) ? vec(source + ((i - 1) * width + j - 1) * channels) : Vec{};
+                    },
+                    [&](int i, int j, Vec v) INLINE_LAMBDA { vec(target + (i * 6 + j) * plane) = v; });
+            }
+        });
+        return patches;
+    }
+
+    // The transpose of gather_patches: sums the gradients of the overlapping patches into dx.
+    void scatter_patches(const float* dpatches, float* dx, int images) const {
+        const int width = unit.in_width, channels = unit.in_channels;
+        const long plane = plane_floats(images, depth);
+        if (!unit.accumulates_dx) std::fill_n(dx, images * unit.in_floats(), 0.f);
+        if (!uses_winograd) {
+            for_each_run(images, [&](long source, long target, int floats) INLINE_LAMBDA {
+                if (target < 0) return;
+                for (int i = 0; i < floats; i += LANES) vec(dx + target + i) += vec(dpatches + source + i);
+            });
+            return;
+        }
+        for_each_tile(images, unit.in_height, width, [&](long tile, long pixel, auto inside) INLINE_LAMBDA {
+            for (int c = 0; c < channels; c += LANES) {
+                const float* source = dpatches + tile * channels + c;
+                float* target = dx + pixel * channels + c;
+                transform_tile<InputGradientTransform>(
+                    [&](int i, int j) INLINE_LAMBDA { return vec(source + (i * 6 + j) * plane); },
+                    [&](int i, int j, Vec v) INLINE_LAMBDA {
+                        if (inside(i, j)) vec(target + ((i - 1) * width + j - 1) * channels) += v;
+                    });
+            }
+        });
+    }
+};

@@ -1,0 +1,99 @@
+// Training of any unit: z = conv(x) is stored, and BatchNorm works on z.
+#pragma once
+
+#include "batch_norm.h"
+#include "convolution.h"
+#include "layer.h"
+
+class GeneralLayer final : public Layer {
+public:
+    GeneralLayer(const Unit& unit, const Parameters& parameters, int batch, Workspace& workspace)
+        : unit(unit),
+          parameters(parameters),
+          workspace(workspace),
+          convolution(unit),
+          norm(unit, parameters, batch),
+          count(batch * unit.out_pixels()),
+          sums(unit.out_channels),
+          weights(workspace.weights.reserve(convolution.packed_floats())) {}
+
+    int images_per_chunk() const override { return convolution.images_per_chunk(); }
+
+    void start_forward() override { convolution.pack_weights(parameters.weight, weights); }
+
+    void collect_statistics(int begin, int end) override {
+        convolution.forward(weights, unit.x + begin * unit.in_floats(), unit.z + begin * unit.out_floats(),
+                            end - begin);
+        const float* z = unit.z;
+        sums.add(begin * unit.out_pixels(), end * unit.out_pixels(),
+                 [&](long offset, int, Vec& sum_z, Vec& sum_squares) INLINE_LAMBDA {
+                     sum_z += vec(z + offset);
+                     sum_squares += vec(z + offset) * vec(z + offset);
+                 });
+    }
+
+    void finish_statistics() override {
+        for (int c = 0; c < unit.out_channels; c++) {
+            const double mean = sums.first[c] / count;
+            norm.set_statistics(c, mean, sums.second[c] / count - mean * mean);
+        }
+    }
+
+    void compute_output(int begin, int end) override {
+        activate(unit, unit.z, norm.scale, norm.shift, begin * unit.out_pixels(), end * unit.out_pixels());
+    }
+
+    void start_backward() override {}
+
+    void collect_gradient_sums(int begin, int end) override {
+        const float *mean = norm.mean, *z = unit.z, *y = unit.y;
+        float* dy = unit.dy;
+        const bool has_relu = unit.has_relu;
+        sums.add(begin * unit.out_pixels(), end * unit.out_pixels(),
+                 [&](long offset, int c, Vec& sum_g, Vec& sum_g_centred_z) INLINE_LAMBDA {
+                     const Vec g = relu_backward(has_relu, y + offset, dy + offset);
+                     sum_g += g;
+                     sum_g_centred_z += g * (vec(z + offset) - vec(mean + c));
+                 });
+    }
+
+    void finish_gradient_sums() override {
+        const int channels = unit.out_channels;
+        slope = workspace.other.reserve(2 * channels + images_per_chunk() * unit.out_floats());
+        constant = slope + channels;
+        dz = constant + channels;
+        for (int c = 0; c < channels; c++) norm.backward(c, sums.first[c], sums.second[c], slope[c], constant[c]);
+        if (unit.dx) convolution.pack_transposed_weights(parameters.weight, weights);
+        weight_gradient = workspace.weight_gradient.reserve(convolution.packed_floats());
+        std::fill_n(weight_gradient, convolution.packed_floats(), 0.f);
+    }
+
+    void compute_input_gradient(int begin, int end) override {
+        compute_dz(unit.out_channels, (end - begin) * unit.out_floats(), unit.dy + begin * unit.out_floats(),
+                   unit.z + begin * unit.out_floats(), norm.scale, slope, constant, dz);
+        const long offset = begin * unit.in_floats();
+        convolution.backward(weights, unit.x + offset, dz, weight_gradient, unit.dx ? unit.dx + offset : nullptr,
+                             end - begin);
+    }
+
+    void finish_backward() override { convolution.unpack_weight_gradient(weight_gradient, parameters.weight_gradient); }
+
+private:
+    const Unit& unit;
+    const Parameters& parameters;
+    Workspace& workspace;
+    const Convolution convolution;
+    const BatchNorm norm;
+    const long count;
+    ChannelSums sums;
+    float* const weights;
+    float *weight_gradient = nullptr, *slope = nullptr, *constant = nullptr, *dz = nullptr;
+
+    static void compute_dz(int channels, long floats, const float* g, const float* z, const float* scale,
+                           const float* slope, const float* constant, float* dz) {
+        for (long offset = 0; offset < floats; offset += channels)
+            for (int c = 0; c < channels; c += LANES)
+                vec(dz + offset + c) =
+                    vec(scale + c) * vec(g + offset + c) + (vec(slope + c) * vec(z + offset + c) + vec(constant + c));
+    }
+};

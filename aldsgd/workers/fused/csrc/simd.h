@@ -1,0 +1,58 @@
+// The vector type that all kernels use, and the memory that they work in.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <vector>
+
+// The number of floats in a vector. The tests set FUSED_LANES to build every width on any processor.
+#if defined(FUSED_LANES)
+constexpr int LANES = FUSED_LANES;
+#elif defined(__AVX512F__)
+constexpr int LANES = 16;
+#elif defined(__AVX__)
+constexpr int LANES = 8;
+#else
+constexpr int LANES = 4;
+#endif
+
+typedef float Vec __attribute__((vector_size(4 * LANES), aligned(4)));
+
+// The kernels keep small arrays of vectors in registers, which needs their loops unrolled and their callbacks inlined.
+#define UNROLL _Pragma("GCC unroll 16")
+#define INLINE inline __attribute__((always_inline))
+#define INLINE_LAMBDA __attribute__((always_inline))
+
+// The LANES floats that start at an address.
+static INLINE Vec& vec(float* address) { return *reinterpret_cast<Vec*>(address); }
+static INLINE const Vec& vec(const float* address) { return *reinterpret_cast<const Vec*>(address); }
+
+constexpr int CACHE_LINE_FLOATS = 16;
+
+// Temporary memory that grows on demand and is reused. It starts at a cache line, and one more vector may be written
+// after its end.
+class Scratch {
+public:
+    float* reserve(size_t floats) {
+        if (memory.size() < floats + 2 * CACHE_LINE_FLOATS) memory.resize(floats + 2 * CACHE_LINE_FLOATS);
+        const uintptr_t line = CACHE_LINE_FLOATS * sizeof(float);
+        return reinterpret_cast<float*>((reinterpret_cast<uintptr_t>(memory.data()) + line - 1) / line * line);
+    }
+
+private:
+    std::vector<float> memory;
+};
+
+// While this object lives, denormal numbers count as zero. Weight decay drives unused channels toward zero, and
+// arithmetic on denormal numbers is slow on many x86 processors.
+class FlushDenormals {
+#if defined(__SSE__)
+public:
+    FlushDenormals() { __builtin_ia32_ldmxcsr(saved_control | FLUSH_TO_ZERO | DENORMALS_ARE_ZERO); }
+    ~FlushDenormals() { __builtin_ia32_ldmxcsr(saved_control); }
+
+private:
+    static constexpr unsigned FLUSH_TO_ZERO = 0x8000, DENORMALS_ARE_ZERO = 0x0040;
+    const unsigned saved_control = __builtin_ia32_stmxcsr();
+#endif
+};

@@ -1,0 +1,106 @@
+// The functions that Python calls: the passes through a list of units followed by global average pooling, on one core.
+//
+// In training, the second half of one unit (layer.h) runs together with the first half of the next, a few images at a
+// time, while these images are in the cache. The first unit reads the images, and the last one is pooled.
+#include <memory>
+
+#include "general_layer.h"
+#include "inference_layer.h"
+#include "widening_layer.h"
+
+static std::unique_ptr<Layer> make_layer(const Unit* units, const Parameters* parameters, int index, int batch) {
+    static thread_local Workspace workspaces[2];
+    Workspace& workspace = workspaces[index % 2];
+    if (units[index].z) return std::make_unique<GeneralLayer>(units[index], parameters[index], batch, workspace);
+    return std::make_unique<WideningLayer>(units[index], parameters[index], batch, workspace);
+}
+
+template <class Visit>
+static void for_each_chunk(int images, int chunk, Visit visit) {
+    for (int begin = 0; begin < images; begin += chunk) visit(begin, std::min(begin + chunk, images));
+}
+
+// features[image] = the mean of y over the pixels, for the images [begin, end).
+static void pool(const Unit& unit, int begin, int end, float* features) {
+    const int channels = unit.out_channels;
+    for (long image = begin; image < end; image++)
+        for (int c = 0; c < channels; c += LANES) {
+            Vec sum = {};
+            for (long offset = 0; offset < unit.out_floats(); offset += channels)
+                sum += vec(unit.y + image * unit.out_floats() + offset + c);
+            vec(features + image * channels + c) = sum / float(unit.out_pixels());
+        }
+}
+
+static void pool_backward(const Unit& unit, int begin, int end, const float* feature_gradient) {
+    const int channels = unit.out_channels;
+    for (long image = begin; image < end; image++)
+        for (int c = 0; c < channels; c += LANES) {
+            const Vec gradient = vec(feature_gradient + image * channels + c) / float(unit.out_pixels());
+            for (long offset = 0; offset < unit.out_floats(); offset += channels)
+                vec(unit.dy + image * unit.out_floats() + offset + c) = gradient;
+        }
+}
+
+extern "C" int vector_lanes() { return LANES; }
+
+// The forward pass of training. The images are in units[0].x.
+extern "C" void train_forward(const Unit* units, const Parameters* parameters, int count, int batch, float* features) {
+    [[maybe_unused]] const FlushDenormals flush;
+    std::unique_ptr<Layer> previous;
+    for (int index = 0; index < count; index++) {
+        std::unique_ptr<Layer> layer = make_layer(units, parameters, index, batch);
+        layer->start_forward();
+        for_each_chunk(batch, layer->images_per_chunk(), [&](int begin, int end) {
+            if (previous) previous->compute_output(begin, end);
+            layer->collect_statistics(begin, end);
+        });
+        layer->finish_statistics();
+        previous = std::move(layer);
+    }
+    for_each_chunk(batch, previous->images_per_chunk(), [&](int begin, int end) {
+        previous->compute_output(begin, end);
+        pool(units[count - 1], begin, end, features);
+    });
+}
+
+// The backward pass that belongs to the last train_forward on these units. It overwrites the parameters' gradients.
+extern "C" void train_backward(const Unit* units, const Parameters* parameters, int count, int batch,
+                               const float* feature_gradient) {
+    [[maybe_unused]] const FlushDenormals flush;
+    std::unique_ptr<Layer> layer = make_layer(units, parameters, count - 1, batch);
+    layer->start_backward();
+    for_each_chunk(batch, layer->images_per_chunk(), [&](int begin, int end) {
+        pool_backward(units[count - 1], begin, end, feature_gradient);
+        layer->collect_gradient_sums(begin, end);
+    });
+    for (int index = count - 1; index >= 0; index--) {
+        layer->finish_gradient_sums();
+        std::unique_ptr<Layer> previous = index > 0 ? make_layer(units, parameters, index - 1, batch) : nullptr;
+        if (previous) previous->start_backward();
+        for_each_chunk(batch, layer->images_per_chunk(), [&](int begin, int end) {
+            layer->compute_input_gradient(begin, end);
+            if (previous) previous->collect_gradient_sums(begin, end);
+        });
+        layer->finish_backward();
+        layer = std::move(previous);
+    }
+}
+
+// The features of any number of channels-last images in evaluation mode. `chunk` images at a time are copied to
+// `input`, which is units[0].x, and go through all units.
+extern "C" void infer(const Unit* units, const Parameters* parameters, int count, int chunk, float* input,
+                      const float* images, int image_count, float* features) {
+    [[maybe_unused]] const FlushDenormals flush;
+    static thread_local std::vector<Scratch> memory;
+    if (int(memory.size()) < count) memory.resize(count);
+    std::vector<InferenceLayer> layers;
+    layers.reserve(count);
+    for (int index = 0; index < count; index++) layers.emplace_back(units[index], parameters[index], memory[index]);
+    const Unit &first = units[0], &last = units[count - 1];
+    for_each_chunk(image_count, chunk, [&](long begin, long end) {
+        std::copy(images + begin * first.in_floats(), images + end * first.in_floats(), input);
+        for (const InferenceLayer& layer : layers) layer.compute_output(end - begin);
+        pool(last, 0, end - begin, features + begin * last.out_channels);
+    });
+}

@@ -1,0 +1,321 @@
+"""The fused CPU engine: its kernels against float64, what it rejects, its check of the first step, and its cache."""
+
+import copy
+import pickle
+import random
+import shutil
+
+import pytest
+import torch
+import torch.nn.functional as F
+from torch import nn
+
+from aldsgd import DPSGD, ConfigError, Data, train
+from aldsgd.graphs import ring
+from aldsgd.workers import models
+from aldsgd.workers.fused import compiler, runner
+from aldsgd.workers.fused.runner import FusedRunner
+from aldsgd.workers.fused.trunk import TrainingTrunk
+from aldsgd.workers.virtual_workers import Workers
+
+needs_compiler = pytest.mark.skipif(
+    not any(map(shutil.which, ("c++", "g++", "clang++"))), reason="the fused engine needs a C++ compiler"
+)
+#: None is the processor's own width. The others are compiled in addition, which takes several seconds each.
+LANES = [None, *(pytest.param(lanes, marks=pytest.mark.long) for lanes in (4, 8, 16))]
+
+
+def unit(inputs, outputs, kernel=3, stride=1, **options):
+    options = {"padding": kernel // 2} | options
+    return nn.Sequential(nn.Conv2d(inputs, outputs, kernel, stride, **options), nn.BatchNorm2d(outputs), nn.ReLU())
+
+
+def network(*trunk, width=16):
+    return nn.Sequential(*trunk, nn.AdaptiveAvgPool2d(1), nn.Flatten(), nn.Linear(width, 10))
+
+
+class Residual(nn.Module):
+    """A skip connection around a single convolution, whose input gradient shares memory with its output gradient."""
+
+    def __init__(self, width, kernel):
+        super().__init__()
+        self.conv, self.norm = nn.Conv2d(width, width, kernel, padding="same"), nn.BatchNorm2d(width)
+
+    def forward(self, x):
+        return F.relu(x + self.norm(self.conv(x)))
+
+
+def random_network(seed):
+    """Return a model and a batch shape that reach the odd sizes of every kind of convolution."""
+    draw = random.Random(seed)
+    channels, width = draw.choice([1, 3, 16]), draw.choice([16, 32])
+    layers = [unit(channels, width, draw.choice([1, 3, 5]), draw.choice([1, 2]), bias=draw.random() < 0.5)]
+    for _ in range(draw.randint(1, 3)):
+        outputs, stride = draw.choice([16, 32, 48]), draw.choice([1, 1, 2])
+        kind = draw.choice(["bottleneck", "basic", "residual", "plain"])
+        if kind == "bottleneck":
+            layers.append(models.Bottleneck(width, outputs, stride))
+            width = 4 * outputs
+        elif kind == "residual":
+            layers.append(Residual(width, draw.choice([1, 3])))
+        else:
+            block = models.BasicBlock(width, outputs, stride) if kind == "basic" else unit(width, outputs, 3, stride)
+            layers.append(block)
+            width = outputs
+    shape = (draw.choice([5, 7, 16]), channels, draw.choice([8, 12, 13, 16]), draw.choice([8, 11, 16]))
+    return network(*layers, width=width), shape
+
+
+def prepare(model):
+    """Give BatchNorm other values than its initial ones, and every parameter a gradient."""
+    with torch.no_grad():
+        for norm in (module for module in model.modules() if isinstance(module, nn.BatchNorm2d)):
+            for tensor in (norm.weight, norm.running_var):
+                tensor.uniform_(0.5, 1.5)
+            for tensor in (norm.bias, norm.running_mean):
+                tensor.normal_(0, 0.3)
+    for parameter in model.parameters():
+        parameter.grad = torch.zeros_like(parameter)
+    return model
+
+
+def distance(actual, expected):
+    actual, expected = (torch.cat([t.detach().double().flatten() for t in side]) for side in (actual, expected))
+    return float((actual - expected).norm() / expected.norm())
+
+
+def assert_matches_float64(model, shape, lanes):
+    images, targets = torch.randn(shape), torch.randint(10, shape[:1])
+    exact = copy.deepcopy(prepare(model)).double()
+    fused = FusedRunner([model], lanes=lanes)
+    assert lanes in (None, fused.library.vector_lanes())
+
+    loss = fused.compute_gradients(0, images, targets, F.cross_entropy)
+    exact_loss = F.cross_entropy(exact(images.double()), targets)
+    exact_loss.backward()
+    assert loss.item() == pytest.approx(exact_loss.item(), rel=1e-4)
+    assert distance(model.buffers(), exact.buffers()) < 1e-5
+    # With the same choices of the ReLUs, every gradient and activation agrees closely.
+    assert sum("gradient" in quantity for quantity in fused.errors) == len([*model.parameters()]) - 2
+    assert max(fused.errors.values()) < 3e-4
+    # Without them, the difference is that of any float32 implementation.
+    assert distance((p.grad for p in model.parameters()), (p.grad for p in exact.parameters())) < 0.15
+
+    test_images = torch.randn(11, *shape[1:])
+    with torch.no_grad():
+        expected = exact.eval()(test_images.double())
+        model.eval()
+        assert distance([fused.compute_outputs(0, test_images)], [expected]) < 1e-4
+
+
+@needs_compiler
+@pytest.mark.parametrize("lanes", LANES)
+@pytest.mark.parametrize("name", ["cnn", "resnet_small", "resnet50_narrow"])
+def test_the_project_s_networks_match_float64(name, lanes):
+    torch.manual_seed(0)
+    assert_matches_float64(getattr(models, name)(10), (4, 3, 32, 32), lanes)
+
+
+@needs_compiler
+@pytest.mark.parametrize("lanes", LANES)
+def test_random_networks_match_float64(lanes):
+    for seed in range(30):
+        torch.manual_seed(seed)
+        assert_matches_float64(*random_network(seed), lanes)
+
+
+class CustomNetwork(nn.Module):
+    """Written like torchvision's ResNet, with dropout and an unused layer in its head."""
+
+    def __init__(self):
+        super().__init__()
+        self.stem, self.block = unit(3, 16), models.Bottleneck(16, 16, 1)
+        self.dropout, self.fc, self.unused = nn.Dropout(0.5), nn.Linear(64, 10), nn.Linear(2, 2)
+
+    def forward(self, x):
+        features = F.adaptive_avg_pool2d(self.block(self.stem(x)), (1, 1))
+        return self.fc(self.dropout(torch.flatten(features, 1)))
+
+
+def custom_loss(scores, targets):
+    return (scores.softmax(-1) - F.one_hot(targets, 10)).square().sum(-1).mean()
+
+
+@needs_compiler
+def test_a_custom_head_and_loss_give_the_step_of_the_loop():
+    torch.manual_seed(0)
+    images, targets = torch.randn(3, 8, 3, 8, 8), torch.randint(10, (3, 8))
+    loop, fused = (Workers(CustomNetwork, range(3), 3, loss=custom_loss, engine=name) for name in ("loop", "fused"))
+    # All workers, then some of them with a smaller batch, as the asynchronous methods ask for.
+    for arguments in ((images, targets, 0), (images[:2, :5], targets[:2, :5], 1, [0, 2])):
+        torch.testing.assert_close(fused.compute_gradients(*arguments), loop.compute_gradients(*arguments))
+        assert distance([fused.gradients], [loop.gradients]) < 0.02
+    assert [len(fused.unused[worker]) for worker in range(3)] == [2, 2, 2]
+
+    for workers in (loop, fused):
+        workers.train(False)
+        for norm in (module for module in workers.modules[1].modules() if isinstance(module, nn.BatchNorm2d)):
+            norm.running_mean = norm.running_mean + 1  # a new tensor, as an evaluation may put there
+    torch.testing.assert_close(fused.outputs(images[0]), loop.outputs(images[0]), rtol=1e-4, atol=1e-5)
+
+
+@needs_compiler
+def test_training_follows_the_loop_and_its_result_can_be_pickled():
+    torch.manual_seed(0)
+    images, labels = torch.randn(160, 3, 8, 8), torch.randint(10, (160,))
+    data = Data.from_arrays(images[:128], labels[:128], images[128:], labels[128:])
+    loop, fused = (train(DPSGD(ring(4)), "cnn", data, epochs=2, lr=0.01, engine=name) for name in ("loop", "fused"))
+    assert fused.workers.engine == "fused"
+    assert fused.final["averaged_loss"] == pytest.approx(loop.final["averaged_loss"], rel=1e-2)
+    restored = pickle.loads(pickle.dumps(fused.workers))
+    for workers in (fused.workers, restored):
+        workers.train(False)
+    assert torch.equal(restored.outputs(images[:4]), fused.workers.outputs(images[:4]))
+
+
+@needs_compiler
+@pytest.mark.parametrize(("method", "quantity"), [("forward", "activations"), ("backward", "gradient")])
+def test_a_step_that_differs_from_torch_stops_the_run(monkeypatch, method, quantity):
+    correct = getattr(TrainingTrunk, method)
+    monkeypatch.setattr(TrainingTrunk, method, lambda self, packed, tensor: correct(self, packed, tensor.flip(0)))
+    workers = Workers(lambda: models.cnn(10), range(2), 2, engine="fused")
+    with pytest.raises(ConfigError, match=f"the fused engine differs from torch in the {quantity}"):
+        workers.compute_gradients(torch.randn(2, 8, 3, 16, 16), torch.arange(16).view(2, 8) % 10, 0)
+
+
+@needs_compiler
+def test_the_check_runs_once_and_leaves_no_trace(monkeypatch):
+    images, targets = torch.randn(2, 8, 3, 8, 8), torch.randint(10, (2, 8))
+    checked, unchecked = (Workers(CustomNetwork, range(2), 2, engine="fused") for _ in range(2))
+    checked.compute_gradients(images, targets, 0)
+    calls = []
+    monkeypatch.setattr(runner, "measure_errors", lambda *arguments, **options: calls.append(1) or {})
+    unchecked.compute_gradients(images, targets, 0)
+    assert len(calls) == 1
+    assert torch.equal(checked.gradients, unchecked.gradients)
+    assert all(map(torch.equal, checked.modules[0].buffers(), unchecked.modules[0].buffers()))
+
+
+@needs_compiler
+def test_a_diverged_model_gives_nan_like_torch():
+    workers = Workers(lambda: models.cnn(10), range(2), 2, engine="fused")
+    workers.parameters[0, 0] = torch.nan
+    losses = workers.compute_gradients(torch.randn(2, 8, 3, 16, 16), torch.randint(10, (2, 8)), 0)
+    assert losses.isnan().tolist() == [True, False]
+
+
+@needs_compiler
+def test_denormal_numbers_work_again_after_a_step():
+    workers = Workers(lambda: models.cnn(10), range(1), 1, engine="fused")
+    workers.compute_gradients(torch.randn(1, 8, 3, 16, 16), torch.randint(10, (1, 8)), 0)
+    assert (torch.tensor(1e-30) * 1e-10).item() > 0
+
+
+def changed(change):
+    def build():
+        model = network(unit(3, 16), unit(16, 16))
+        change(model)
+        return model
+
+    return build
+
+
+class ReusesTheSkip(nn.Module):
+    def __init__(self):
+        super().__init__()
+        self.first, self.second = Residual(16, 3), unit(16, 16)[:2]
+
+    def forward(self, x):
+        return self.first(x) + self.second(x)
+
+
+class UsesTheConvolutionTwice(Residual):
+    def forward(self, x):
+        z = self.conv(x)
+        return self.norm(z) + z
+
+
+class FunctionalDropout(nn.Module):
+    def forward(self, x):
+        return F.dropout(x, 0.5, self.training)
+
+
+class Branches(nn.Module):
+    def forward(self, x):
+        return x if x.sum() > 0 else -x
+
+
+UNSUPPORTED = {
+    "24 output channels": lambda: network(unit(3, 24), width=24),
+    "groups": lambda: network(unit(3, 16), unit(16, 16, groups=2)),
+    "dilation": lambda: network(unit(3, 16, dilation=2, padding=2)),
+    "padding other than": lambda: network(unit(3, 16, padding=0)),
+    "kernel_size // 2 zeros": lambda: network(unit(3, 16, padding_mode="reflect")),
+    "not square and odd": lambda: network(unit(3, 16, 2)),
+    "two different strides": lambda: network(unit(3, 16, 3, (1, 2))),
+    "frozen parameters": changed(lambda model: model[0].requires_grad_(False)),
+    "hooks": changed(lambda model: model[0][0].register_forward_hook(lambda *arguments: None)),
+    "momentum=None": changed(lambda model: setattr(model[0][1], "momentum", None)),
+    "used twice": changed(lambda model: model.insert(1, model[1])),
+    "without BatchNorm": lambda: network(nn.Conv2d(3, 16, 1), unit(16, 16)),
+    "the order must be": lambda: network(nn.Conv2d(3, 16, 1), nn.ReLU(), nn.BatchNorm2d(16)),
+    "a GroupNorm": lambda: models.resnet_small_gn(10),
+    "a MaxPool2d": lambda: network(unit(3, 16), nn.MaxPool2d(2)),
+    "a Flatten": lambda: models.mlp(10),
+    "without global average pooling": lambda: unit(3, 16),
+    "used again later": lambda: network(unit(3, 16), ReusesTheSkip()),
+    "a second use of": lambda: network(unit(3, 16), UsesTheConvolutionTwice(16, 3)),
+    "self.training": changed(lambda model: model.append(FunctionalDropout())),
+    "cannot trace": changed(lambda model: model.append(Branches())),
+}
+
+
+@pytest.mark.parametrize("cause", UNSUPPORTED)
+def test_an_unsupported_model_gets_one_line_that_names_the_cause(cause):
+    with pytest.raises(ConfigError, match="^the fused engine cannot run .*; use engine='loop'$") as raised:
+        Workers(UNSUPPORTED[cause], range(1), 1, engine="fused")
+    assert cause in str(raised.value)
+
+
+def test_float64_is_rejected():
+    with pytest.raises(ConfigError, match="only in float32 on a CPU"):
+        Workers(lambda: models.cnn(10), range(1), 1, engine="fused", precision="float64")
+
+
+@pytest.fixture
+def load_uncached(monkeypatch, tmp_path):
+    """The loader as a new process would see it, with an empty cache folder."""
+    monkeypatch.setenv("ALDSGD_CACHE", str(tmp_path / "cache"))
+    monkeypatch.delenv("CXX", raising=False)
+    return compiler.load_library.__wrapped__
+
+
+def test_a_missing_compiler_gets_one_line(load_uncached, monkeypatch, tmp_path):
+    monkeypatch.setenv("PATH", str(tmp_path))
+    with pytest.raises(ConfigError, match=r"^the fused engine needs a C\+\+ compiler, and none was found; install"):
+        load_uncached()
+    monkeypatch.setenv("CXX", "my-compiler -m64")
+    with pytest.raises(ConfigError, match="CXX names 'my-compiler', which was not found"):
+        load_uncached()
+
+
+@needs_compiler
+def test_the_library_is_compiled_once_for_each_processor_and_source(load_uncached, monkeypatch, tmp_path):
+    source = tmp_path / "trunk.cpp"
+    source.write_text('extern "C" int vector_lanes() { return 7; }')
+    monkeypatch.setattr(compiler, "SOURCES", tmp_path)
+    damaged = tmp_path / "cache" / "fused" / compiler.library_name(compiler.FLAGS)
+    damaged.parent.mkdir(parents=True)
+    damaged.write_text("not a library")
+    assert load_uncached().vector_lanes() == 7
+
+    with monkeypatch.context() as without_compiler:
+        without_compiler.setenv("CXX", "no-such-compiler")
+        assert load_uncached().vector_lanes() == 7
+        without_compiler.setattr(compiler, "describe_processor", lambda: "another processor")
+        with pytest.raises(ConfigError, match="needs a C"):
+            load_uncached()
+
+    source.write_text("this is not C++")
+    with pytest.raises(ConfigError, match="^[^\n]*could not compile the fused engine [^\n]*error[^\n]*$"):
+        load_uncached()
