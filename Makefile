@@ -10,7 +10,7 @@ DATA   ?= $(or $(ALDSGD_DATA),data)
 RESULTS ?= results
 OUT    ?= $(if $(filter results,$(RESULTS)),figures,$(RESULTS))
 
-THEORY := $(filter-out theory_observed,$(basename $(notdir $(wildcard experiments/theory_*.py))))
+THEORY := $(filter-out __init__,$(basename $(notdir $(wildcard experiments/theory/*.py))))
 DRAWN  := $(filter-out theory_common,$(basename $(notdir $(wildcard figures/theory_*.py))))
 
 .PHONY: quickstart experiments theory figures tables test test-all lint format clean
@@ -26,7 +26,7 @@ experiments: $(VENV)/installed
 		$(if $(ONLY),--only $(ONLY))
 
 theory: $(VENV)/installed
-	set -e; for script in $(THEORY); do ALDSGD_DATA=$(DATA) $(BIN)/python -m experiments.$$script; done
+	set -e; for script in $(THEORY); do ALDSGD_DATA=$(DATA) $(BIN)/python -m experiments.theory.$$script; done
 	set -e; for script in $(DRAWN); do $(BIN)/python -m figures.$$script; done
 	$(BIN)/python theory_report.py
 

@@ -1,6 +1,5 @@
 """Every table of this repository, built from the store of runs alone (torch is never imported).
 
-Topic:    Train and compare: print the tables of recorded runs
     python paper_tables.py                                      every table whose experiment has been run
     python paper_tables.py --table quickstart --format latex --out quickstart.tex
     python paper_tables.py --claims                             writes CLAIMS.md

@@ -4,7 +4,7 @@
     python theory_report.py --check    fail unless they are exactly what the tables say (the check of CI)
     python theory_report.py --only theory_floor --results my_results    print what the tables of one script say
 
-Verdicts are computed by ``statements`` of each script, experiments/theory_*.py, nowhere else; torch is never imported.
+Verdicts are computed by ``statements`` of each script, experiments/theory/*.py, nowhere else; torch is never imported.
 The text of the pages is in experiments/report/pages.
 """
 

@@ -1,6 +1,5 @@
 """Every experiment, or some of them, with one command: trains what the store lacks and says what is left.
 
-Topic:    Train and compare: every experiment of a preset, going on where it was stopped
 What:     the runs of all experiments of a preset, each once however many experiments share it, in several processes.
           Ctrl-C, a crash or a power cut lose only the runs that were in work; the same command goes on with the rest. A
           run that fails is reported at the end and does not stop the others.

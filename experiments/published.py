@@ -36,12 +36,12 @@ from typing import TYPE_CHECKING
 from aldsgd.support.commands import call
 from aldsgd.support.statistics import MIN_PAIRS, Interval, mean_interval, paired_by_seed, position
 from experiments.baseline_audit import islands
-from experiments.faults import ends as of_all_but
 from experiments.report.captions import caption, words
 from experiments.report.cells import Cell, Table, Unit, mean_only
 from experiments.report.pages import ANSWERS
 from experiments.report.primary_comparisons import points
 from experiments.report.runs import Experiment, Runs, experiment
+from experiments.report.tables.faults import ends as of_all_but
 from experiments.running.script import script
 from experiments.shared.scales import CIFAR10, IN_TURN, MID_SEEDS, SCHEDULED, Entry, method
 

@@ -1,6 +1,5 @@
 """Claim: on the bundled digits, in under two minutes, eight methods side by side.
 
-Topic:    Train and compare: eight methods on digits, a minute
 What:     no exchange, released-schedule D-PSGD, D-PSGD, MATCHA, all-reduce, AL-DSGD on each core, and AL-DSGD with
           three rotating graphs; 8 workers on the paper's 53.8 % graph, five seeds.
 Command:  python -m experiments.quickstart

@@ -1,6 +1,5 @@
 """One configuration of your own, for one or several seeds; runs are kept in my_results, apart from those in results.
 
-Topic:    Train and compare: one configuration of your own
 Command:  python -m experiments.run --method aldsgd --graph ring --workers 12 --epochs 20 --seeds 0 1 2
 Prints:   the metrics of the worst, the mean and the averaged model at the last epoch, with intervals over the seeds,
           and the command that compares them with what else was trained on these data.

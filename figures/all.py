@@ -1,6 +1,5 @@
 """Draw every figure whose experiments have complete runs. python -m figures.all --results results --out figures
 
-Topic:    Train and compare: draw the figures of recorded runs
 Those of single experiments: python -m figures.all --only who_leads equal_time
 """
 

@@ -18,8 +18,8 @@ from aldsgd.support.statistics import Interval, mean_interval
 from experiments.report.captions import brief, spoken
 from experiments.report.cells import Unit
 from experiments.report.runs import Experiment, Runs
+from experiments.report.tables.searches import chosen
 from experiments.running.command import plain_warnings
-from experiments.tuning import chosen
 from figures import style
 from figures.options import parser
 

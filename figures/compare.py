@@ -1,4 +1,4 @@
-"""Curves of any recorded runs against epochs, bytes or modelled time; drawn by ``experiments.compare``."""
+"""Curves of any recorded runs against epochs, bytes or modelled time; drawn by ``compare``."""
 
 from collections.abc import Sequence
 from pathlib import Path

@@ -18,11 +18,11 @@ from aldsgd.records.runs import Run
 from aldsgd.records.store import RunStore
 from aldsgd.support.commands import call
 from aldsgd.support.errors import ConfigError
-from experiments.degree_effect import by_degree
 from experiments.report import comparison
 from experiments.report.captions import brief
 from experiments.report.cells import Unit
 from experiments.report.runs import Entry, Runs, condition_of, experiment, own_fields
+from experiments.report.tables.degree_effect import by_degree
 from experiments.running.configuration import graph_of
 from figures import style
 from figures.common import REST, curves, diverged, ends_of, measured, strips, tested_on, told_apart

@@ -1,8 +1,8 @@
 """What one faulty worker costs the honest ones, by method and by defence. python -m figures.faults"""
 
 from aldsgd.support.statistics import over_seeds
-from experiments.faults import cells, losses
 from experiments.report.runs import LED, REFERENCE, Experiment
+from experiments.report.tables.faults import cells, losses
 from figures import style
 from figures.common import Figure, categories, figure, finish, script
 

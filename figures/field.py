@@ -2,8 +2,8 @@
 
 import numpy as np
 
-from experiments.field import LINKS, at_budget, reference
 from experiments.report.runs import REFERENCE, Experiment
+from experiments.report.tables.field import LINKS, at_budget, reference
 from figures import style
 from figures.common import Figure, figure, finish, script, strips
 

@@ -3,9 +3,9 @@
 from collections.abc import Callable
 from functools import partial
 
-from experiments.gossip_diloco import LINKS, losses
 from experiments.report.links import seconds_on
 from experiments.report.runs import Experiment
+from experiments.report.tables.gossip_diloco import LINKS, losses
 from figures import style
 from figures.common import Figure, along_spent, figure, script
 

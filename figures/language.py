@@ -1,7 +1,7 @@
 """Nats a character against steps, bytes, and time on slow and on unequal links. python -m figures.language"""
 
-from experiments.language import SPENT, losses, target_of
 from experiments.report.runs import Experiment
+from experiments.report.tables.language import SPENT, losses, target_of
 from figures import style
 from figures.common import Figure, along_spent, figure, finish, script
 

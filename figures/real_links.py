@@ -1,6 +1,6 @@
 """What a step takes between hosts over real links, and by the model. python -m figures.real_links"""
 
-from experiments.real_links import SHOWN, Timed, timed
+from experiments.report.tables.real_links import SHOWN, Timed, timed
 from figures import style
 from figures.common import Figure, dots, figure, script
 

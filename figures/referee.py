@@ -21,7 +21,9 @@ LOWEST = -8
 def draw(results: Path) -> Figure:
     runs, larger = looks(results, "referee")
     if not runs:
-        raise MissingRuns("no run of the referee is complete: make them with python -m experiments.referee")
+        raise MissingRuns(
+            "no run of the referee is complete: make them with python -m experiments.studies.other_methods.referee"
+        )
     every = verdicts(runs, larger, claims_of(runs), repeated(results))
     found = [(one, there) for one, there in every if one.claim.judged and one.difference is not None]
     found.sort(key=lambda pair: pair[0].difference.mean, reverse=True)

@@ -5,8 +5,8 @@ import seaborn as sns
 
 from experiments.report.cells import Unit
 from experiments.report.runs import Experiment
+from experiments.report.tables.stragglers import factor_of
 from experiments.shared.scales import FORMS
-from experiments.stragglers import factor_of
 from figures import style
 from figures.common import Figure, figure, measured, script, title
 

@@ -7,8 +7,8 @@ from matplotlib.lines import Line2D
 
 from aldsgd.records.listings import MissingRuns
 from experiments.report.runs import Runs
+from experiments.report.tables.tuning_debt import WITHIN, every, itself, reaching
 from experiments.shared.claimed import MARGIN, claims_of, looks
-from experiments.tuning_debt import WITHIN, every, itself, reaching
 from figures import style
 from figures.common import Figure, figure, script
 
@@ -20,7 +20,9 @@ SHOWN = (-6, 24)
 def draw(runs: Runs) -> Figure:
     found = every(runs, claims_of(runs)) if runs else {}
     if not found:
-        raise MissingRuns("no search of the referee is complete: make them with python -m experiments.referee")
+        raise MissingRuns(
+            "no search of the referee is complete: make them with python -m experiments.studies.other_methods.referee"
+        )
     most = max(map(len, found.values()))
     tried = np.arange(1, most + 1)
     fig, ((curves, counts),) = style.grid(1, 2, 3.0, 2.2)

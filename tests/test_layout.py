@@ -4,10 +4,14 @@ import ast
 import re
 import subprocess
 import sys
+from functools import cache
+from importlib import import_module
 from pathlib import Path
 
 import networkx as nx
+import pytest
 
+from aldsgd.support.commands import registry
 from experiments.report.discovery import studies
 
 ROOT = Path(__file__).resolve().parents[1]
@@ -16,6 +20,7 @@ FOLDERS = ("aldsgd", "baselines", "experiments", "figures")
 ROOMS = ("records", "data", "network", "workers", "training")
 
 
+@cache
 def imports() -> nx.DiGraph:
     """Module -> module that it imports, also for type checking alone."""
     files = [*(path for folder in FOLDERS for path in (ROOT / folder).rglob("*.py")), *ROOT.glob("*.py")]
@@ -38,7 +43,6 @@ def imports() -> nx.DiGraph:
     for module, path in known.items():
         visit(module, ast.parse(path.read_text(encoding="utf-8")))
     finder = studies.__module__  # which leaves out what asks it
-    graph.remove_edges_from([(finder, other) for other in graph[finder] if other.startswith("experiments.")])
     graph.add_edges_from((finder, study.__name__) for study in studies().values())
     return graph
 
@@ -81,3 +85,32 @@ def test_the_library_imports_no_experiment():
 def test_any_room_can_be_the_first_that_is_imported():
     for room in ("files.graph_file", "graphs.topology", "method.step", "support.console"):
         subprocess.run([sys.executable, "-c", f"import aldsgd.{room}"], check=True, cwd=ROOT)
+
+
+def runnable_modules(folder: str) -> set[str]:
+    """The modules under a folder that ``python -m`` can run."""
+    return {
+        ".".join(path.relative_to(ROOT).with_suffix("").parts).removesuffix(".__main__")
+        for path in (ROOT / folder).rglob("*.py")
+        if re.search(r'(?m)^if __name__ == "__main__":', path.read_text(encoding="utf-8"))
+    }
+
+
+def test_the_registry_lists_every_script_with_its_tables_and_figures():
+    scripts = [script for script in registry().values() if script.registered]
+    parts_of_bench = {module for module in runnable_modules("experiments") if ".bench." in module}
+    one_file_studies = {script.module for script in registry().values() if not script.registered}
+    runnable = runnable_modules("experiments") - parts_of_bench - one_file_studies
+    assert {script.module for script in scripts} == runnable | {"paper_tables", "figures.all"}
+    for script in scripts:
+        assert list(script.tables) == list(vars(import_module(script.report)).get("TABLES", ())), script.name
+    drawing = {module for script in registry().values() for module in script.figures}
+    assert drawing == runnable_modules("figures") - {"figures.all"}
+
+
+def test_old_names_of_moved_scripts_give_the_same_module_and_all_that_it_held():
+    from experiments.report.tables.field import at_budget
+
+    assert import_module("experiments.field") is import_module("experiments.studies.other_methods.field")
+    with pytest.warns(DeprecationWarning, match="experiments.report.tables.field.at_budget"):
+        assert import_module("experiments.field").at_budget is at_budget

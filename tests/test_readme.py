@@ -22,12 +22,13 @@ from aldsgd.graphs.paper import PAPER
 from aldsgd.support.errors import ConfigError
 from aldsgd.training.start_run import train
 from baselines.dpsgd import DPSGD
-from experiments import faults
-from experiments.leaders import FAMILIES
 from experiments.report.named import NUMBER, Numbers
 from experiments.report.runs import Experiment
+from experiments.report.tables import faults as faults_tables
 from experiments.running.options import TIMEOUT
 from experiments.shared.scales import PROPOSED
+from experiments.shared.setups.leader_studies import FAMILIES
+from experiments.studies.heterogeneity import faults
 from tests.helpers.quadratics import Quadratics, gossip, random_graph, walk
 
 ROOT = Path(__file__).parents[1]
@@ -216,7 +217,10 @@ def test_every_option_that_a_page_names_exists():
                 named = {word.partition("=")[0].rstrip(".,;)") for word in words.split() if word.startswith("--")}
                 assert named <= options_of(script), (path, script, named - options_of(script))
                 called, asked = called | {script}, asked + len(named)
-    assert called >= {"experiments.bench", "experiments.paper_grid", "figures.all", "paper_tables.py"} and asked > 100
+    assert (
+        called >= {"experiments.tools.bench", "experiments.paper_grid", "figures.all", "paper_tables.py"}
+        and asked > 100
+    )
 
 
 def test_what_the_pages_say_in_words_is_what_the_records_say():
@@ -231,12 +235,12 @@ def test_what_the_pages_say_in_words_is_what_the_records_say():
     assert own[0] == "LSGD, skew 0.1" and cells[own[0]] < sum(map(cells.get, own)) / 2  # most of the mean loss
     rows = paper_tables.table("equal_time", results).rows.set_index("equal_time")
     assert str(rows.at[f"{PROPOSED}, identical", gain]).endswith("worse")
-    known = faults.cells(Experiment(results, "faults"))
-    found = {lie: faults.extra(known, lie) for lie in faults.LIES}
-    assert {lie: faults.verdict_of(interval) for lie, interval in found.items()} == {
+    known = faults_tables.cells(Experiment(results, "faults"))
+    found = {lie: faults_tables.extra(known, lie) for lie in faults.LIES}
+    assert {lie: faults_tables.verdict_of(interval) for lie, interval in found.items()} == {
         "random": "refuted", "scaled": "open", "flipped": "confirmed",
     }  # fmt: skip
-    assert faults.verdict(found) == "open" and found["random"].high < 0
+    assert faults_tables.verdict(found) == "open" and found["random"].high < 0
     for name in ("stragglers", "staleness"):
         rows = paper_tables.table(name, results).rows
         any_age = rows[rows[name].str.startswith("asynchronous AL-DSGD, any age")]

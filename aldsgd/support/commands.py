@@ -1,51 +1,99 @@
-"""Every command by topic, with the question that it answers: what ``aldsgd --help`` and docs/rerun.md list.
+"""The registry of commands: which scripts exist, where they are, and what one types to run them.
 
-Scripts are found by looking, and say it themselves, in a line of their heads: "Topic:    Theory: what does AL-DSGD
-minimise?"
+``experiments/registry.toml`` lists the scripts of this repository. Reading it imports none of them.
 """
 
 import re
 import shlex
+import tomllib
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import dataclass
 from functools import cache
 from pathlib import Path
 from textwrap import shorten
 
 from aldsgd.support.installation import INSTALLED, folder
 
-#: In this order; others come behind them.
-TOPICS = (
-    "Train and compare", "What the paper claims", "What the gain hangs on", "Who should lead", "Workers that differ",
-    "Other methods", "Without waiting", "Learning rates", "Theory", "The code",
-)  # fmt: skip
-#: Commands that are no scripts of experiments/, and where they are.
-ELSEWHERE = {"tables": "paper_tables", "figures": "figures.all"}
+#: The optional line in the docstring of a user's one-file study: "Topic:    Learning rates: is a larger one better?"
+TOPIC_LINE = re.compile(r"^Topic: +(.+?): (.+)$", re.MULTILINE)
 
 
-def call(name: str, *options: object, results: Path | str = "results") -> str:
-    """What one types here to run a script with these options, paths with blanks too, in this folder of results: a
-    module of a checkout, a command where the package is installed."""
-    options += ("--results", results) if str(results) != "results" else ()
-    module = ELSEWHERE.get(name, f"experiments.{name}")
-    if INSTALLED.is_dir():
-        script = ["aldsgd", name]
-    else:
-        script = ["python", "-m", module] if "." in module else ["python", f"{module}.py"]
-    return shlex.join([*script, *map(str, options)])
+@dataclass(frozen=True)
+class Script:
+    """An entry of the registry. ``experiments/registry.toml`` explains the fields."""
 
-
-LINE = re.compile(r"^Topic: +(.+?): (.+)$", re.MULTILINE)
+    name: str
+    topic: str
+    module: str
+    about: str
+    report: str
+    listed_as: str
+    tables: Sequence[str] = ()
+    figures: Sequence[str] = ()
+    #: False for a user's one-file study, which has no entry in the file.
+    registered: bool = True
 
 
 @cache
+def registry() -> dict[str, Script]:
+    """Return every script by name: the registered ones, then the user's one-file studies."""
+    entries_by_topic = tomllib.loads((folder() / "experiments" / "registry.toml").read_text(encoding="utf-8"))
+    scripts = {
+        name: Script(name=name, topic=topic, **{"report": entry["module"], "listed_as": name, **entry})
+        for topic, entries in entries_by_topic.items()
+        for name, entry in entries.items()
+    }
+    return scripts | {study.name: study for study in unregistered_studies(scripts)}
+
+
+def unregistered_studies(registered: Mapping[str, Script]) -> Iterator[Script]:
+    """Yield the scripts that a user has put directly into ``experiments/``."""
+    for path in sorted((folder() / "experiments").glob("*.py")):
+        name, module = path.stem, f"experiments.{path.stem}"
+        if name in registered:
+            continue
+        source = path.read_text(encoding="utf-8")
+        if 'if __name__ == "__main__":' not in source:
+            continue
+        line = TOPIC_LINE.search(source)
+        topic, about = line.groups() if line else ("Others", shorten(source.partition("\n")[0].strip('"'), 60))
+        figures = [f"figures.{name}"] if (folder() / "figures" / path.name).is_file() else []
+        yield Script(name, topic, module, about, report=module, listed_as=name, figures=figures, registered=False)
+
+
+def find(name: str) -> Script | None:
+    """Return the script that has this name, or whose runs are listed under it."""
+    return registry().get(name) or next((script for script in registry().values() if script.listed_as == name), None)
+
+
+def name_of_script(file: str | Path) -> str:
+    """Return the name under which the script in ``file`` stores its results."""
+    parts = Path(file).resolve().with_suffix("").parts
+    for script in registry().values():
+        module_parts = tuple(script.module.split("."))
+        if parts[-len(module_parts) :] == module_parts:
+            return script.listed_as
+    return Path(file).stem
+
+
 def topics() -> dict[str, dict[str, str]]:
-    """Topic -> name on the command line -> what it is about."""
-    modules = {path.stem: f"experiments.{path.stem}" for path in (folder() / "experiments").glob("*.py")}
-    modules |= {"bench": "experiments.bench.__main__", **ELSEWHERE}
-    found: dict[str, dict[str, str]] = {topic: {} for topic in TOPICS}
-    for name, module in sorted(modules.items()):
-        text = folder().joinpath(*module.split(".")).with_suffix(".py").read_text(encoding="utf-8")
-        if 'if __name__ == "__main__":' in text:
-            line = LINE.search(text)
-            topic, about = line.groups() if line else ("Others", shorten(text.partition("\n")[0].strip('"'), 60))
-            found.setdefault(topic, {})[name] = about
-    return found
+    """Return the description of every command, by topic and name."""
+    descriptions: dict[str, dict[str, str]] = {}
+    for script in registry().values():
+        descriptions.setdefault(script.topic, {})[script.name] = script.about
+    return descriptions
+
+
+def call(name: str, *options: object, results: Path | str = "results") -> str:
+    """Return the shell command that runs a script with these options on this folder of results.
+
+    That is ``python -m MODULE`` in a checkout, and ``aldsgd NAME`` where the package is installed.
+    """
+    options += ("--results", results) if str(results) != "results" else ()
+    script = find(name)
+    module = script.module if script else f"experiments.{name}"
+    if INSTALLED.is_dir():
+        words = ["aldsgd", script.name if script else name]
+    else:
+        words = ["python", "-m", module] if "." in module else ["python", f"{module}.py"]
+    return shlex.join([*words, *map(str, options)])

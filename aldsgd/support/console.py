@@ -5,7 +5,7 @@ import sys
 from difflib import get_close_matches
 
 from aldsgd.support import installation
-from aldsgd.support.commands import ELSEWHERE, topics
+from aldsgd.support.commands import find, topics
 
 
 def listed() -> str:
@@ -31,13 +31,13 @@ def main() -> None:
         print(f"aldsgd {__version__}")
     elif name in ("--help", "-h"):
         print(listed())
-    elif name not in scripts():
+    elif (script := find(name)) is None:
         near = get_close_matches(name, scripts(), 1)
         meant = f"did you mean {near[0]}? " if near else ""
         print(f"error: there is no command {name!r}; {meant}aldsgd --help lists them", file=sys.stderr)
         sys.exit(2)
     else:
-        sys.argv, module = [f"aldsgd {name}", *sys.argv[2:]], ELSEWHERE.get(name, f"experiments.{name}")
+        sys.argv, module = [f"aldsgd {name}", *sys.argv[2:]], script.module
         runpy.run_module(module, run_name="__main__", alter_sys=True)
 
 

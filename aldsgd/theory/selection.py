@@ -67,7 +67,7 @@ def selection_floor(weights: Mapping[int, float], d: int, sigma2: float) -> floa
     pushes away from it however small eta is; the mixture is least where ||grad F|| = (sigma / sqrt(d)) sum_m w_m z_m.
     On least squares and logistic regression the noise of a loss does not vanish at the minimum and F_m is smooth there,
     without a cone. AL-DSGD stops all the same where the mixture is least: at the minimum of F on least squares, off it
-    in general, at a floor that is a matter of the data (``experiments.theory_floor``).
+    in general, at a floor that is a matter of the data (``theory_floor``).
     """
     return float(sum(weight * largest_normal(size) for size, weight in weights.items()) ** 2 * sigma2 / d)
 

@@ -17,15 +17,15 @@ from experiments.published import against_margin
 from experiments.report.captions import brief, trained_on
 from experiments.report.cells import Cell, Estimate, Table, Unit, markdown, plus_minus, scaled
 from experiments.report.claims import Claim, Measure, judge
-from experiments.report.discovery import studies
+from experiments.report.discovery import report_modules
 from experiments.report.pages import ANSWERS, filled, template
 from experiments.report.paper_numbers import from_tables
 from experiments.report.primary_comparisons import LEVEL, NO_DIFFERENCE, NO_GAIN, THREE, points, primary
 from experiments.report.primary_comparisons import needed as primary_needs
 from experiments.report.runs import REFERENCE, Runs, experiment
+from experiments.report.tables.theory_floor import Theory
 from experiments.shared.rates import OWN_RATES
 from experiments.shared.scales import OTHERWISE
-from experiments.theory_floor import Theory
 
 
 def on(runs: Any) -> str:
@@ -41,7 +41,7 @@ def on(runs: Any) -> str:
 @cache
 def claims() -> list[Claim]:
     """Those that studies say they test, in the order of their numbers."""
-    found = [claim for study in studies().values() for claim in vars(study).get("PAPER_CLAIMS", ())]
+    found = [claim for module in report_modules() for claim in vars(module).get("PAPER_CLAIMS", ())]
     return sorted(found, key=lambda claim: claim.name)  # fmt: skip
 
 

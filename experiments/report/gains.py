@@ -1,4 +1,4 @@
-"""What became of published gains: the tables and numbers of ``experiments.referee``."""
+"""What became of published gains: the tables and numbers of ``referee``."""
 
 import re
 from collections.abc import Callable, Iterable, Sequence
@@ -107,7 +107,8 @@ def caption(runs: Experiment, published: bool) -> str:
         "who spends less ends, on the line between two tests of the other; nan: not tested by then."
         + (
             f" The interval of the difference is over {OVER}; p is the largest of all searches, and what "
-            "follows it is of the first. The rules, and what was changed in them: experiments/referee.py. Claims and "
+            "follows it is of the first. The rules, and what was changed in them: "
+            "experiments/studies/other_methods/referee.py. Claims and "
             "conditions in our own words, from abstracts."
         )
         * published

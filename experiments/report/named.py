@@ -12,17 +12,19 @@ from pathlib import Path
 from typing import Any
 
 from aldsgd.records.listings import names
+from aldsgd.support.commands import find
 from aldsgd.support.errors import ConfigError
-from experiments import published, tuning_debt
+from experiments import published
 from experiments.report import claims_page, gains, inventory
 from experiments.report import paper_numbers as typed
 from experiments.report import primary_comparisons as primary
 from experiments.report.cells import UNKNOWN, Table
 from experiments.report.claims import Measure
 from experiments.report.columns import methods
-from experiments.report.discovery import studies
+from experiments.report.discovery import additional_tables, table_maker
 from experiments.report.excerpts import EXCERPTS, excerpt
 from experiments.report.pages import ANSWERS
+from experiments.report.tables import tuning_debt as tuning_debt_tables
 
 #: A number in a text: its name, and what stands there.
 NUMBER = re.compile(r"<!-- = ((?:(?!-->).)+?) -->((?:(?!<!--).)*)<!-- / -->", re.DOTALL)
@@ -30,8 +32,8 @@ NUMBER = re.compile(r"<!-- = ((?:(?!-->).)+?) -->((?:(?!<!--).)*)<!-- / -->", re
 NUMBERS: dict[str, Callable[[Path], str]] = {
     "does AL-DSGD beat plain gossip": claims_page.answer,
     "why the paper saw a gain": published.reason,
-    "gains by how much the baseline was tuned": tuning_debt.in_short,
-    "baselines that gain on themselves": tuning_debt.on_themselves,
+    "gains by how much the baseline was tuned": tuning_debt_tables.in_short,
+    "baselines that gain on themselves": tuning_debt_tables.on_themselves,
     **gains.NUMBERS,
 }
 
@@ -39,9 +41,9 @@ NUMBERS: dict[str, Callable[[Path], str]] = {
 def others() -> dict[str, Callable[[Path], Table]]:
     """The tables that are not of the runs of one experiment."""
     found: dict[str, Callable[[Path], Table]] = {"found": found_all, "findings": partial(found_all, readme=True)}
-    for module in (claims_page, primary, inventory, typed, gains, *studies().values()):
+    for module in (claims_page, primary, inventory, typed, gains):
         found |= vars(module).get("TABLES", {})
-    return found
+    return found | additional_tables()
 
 
 def table(name: str, root: Path | str = "results") -> Table:
@@ -52,11 +54,13 @@ def table(name: str, root: Path | str = "results") -> Table:
         return excerpt(EXCERPTS[name], Path(root), lambda source: table(source, root))
     if made := others().get(name):
         return made(Path(root))
-    if experiment not in listed and experiment not in studies():
-        known = dict.fromkeys((*others(), *EXCERPTS, *(name for name in studies() if name in listed), *listed))
+    script = find(experiment)
+    if script is None and experiment not in listed:
+        known = dict.fromkeys((*others(), *EXCERPTS, *listed))
         raise ConfigError(f"unknown table '{name}'; choose one of: {', '.join(known)}")
-    own = vars(studies()[experiment]).get("table", methods) if experiment in studies() else methods
-    return own(Path(root), name)
+    if script is None:
+        return methods(Path(root), name)
+    return (table_maker(script) or methods)(Path(root), script.listed_as + name.removeprefix(experiment))
 
 
 def found_all(root: Path, readme: bool = False) -> Table:

@@ -22,8 +22,8 @@ from experiments.report.statements import (
     spread,
     step_limits,
 )
+from experiments.report.tables.theory_floor import statements as floor_statements
 from experiments.shared.theory_common import Frames
-from experiments.theory_floor import statements as floor_statements
 
 #: Table that this page needs -> the script that makes it.
 SOURCES = {

@@ -16,7 +16,7 @@ from aldsgd.graphs.matchings import is_number
 from aldsgd.method.catalogue import choices_of, option
 from aldsgd.support.cache import cache_dir
 from aldsgd.support.choices import ENGINES
-from aldsgd.support.commands import call
+from aldsgd.support.commands import call, registry
 from aldsgd.support.errors import ConfigError, checked_choice
 
 TIMEOUT = 300.0
@@ -100,9 +100,9 @@ def module() -> str:
 
 def called() -> str | None:
     """The command of the script that runs, where it is one of ours; None leaves it to argparse."""
-    name = "figures" if module() == "figures.all" else module().removeprefix("experiments.")
     if module().startswith(("experiments.", "figures.")):
-        return f"python -m {module()}" if "." in name else call(name)
+        name = next((one.name for one in registry().values() if one.module == module()), None)
+        return call(name) if name else f"python -m {module()}"
     return None
 
 

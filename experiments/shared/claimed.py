@@ -1,4 +1,4 @@
-"""What papers claim (``claimed.toml``), and the numbers of the rule that judges them (``experiments.referee``)."""
+"""What papers claim (``claimed.toml``), and the numbers of the rule that judges them (``referee``)."""
 
 import tomllib
 from collections.abc import Mapping

@@ -81,7 +81,7 @@ def linked(config: RunConfig, options: Namespace) -> RunConfig:
 
 
 def observe_leaders(*values: Any, **named: Any) -> dict:
-    """The first part of what ``experiments.theory_observed.observe`` gives."""
-    from experiments.theory_observed import observe
+    """The first part of what ``experiments.shared.theory.observed.observe`` gives."""
+    from experiments.shared.theory.observed import observe
 
     return observe(*values, **named)[0]

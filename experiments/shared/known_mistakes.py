@@ -11,8 +11,8 @@ import torch
 from aldsgd.method.catalogue import choices_of
 from aldsgd.method.step import ALONE, Exchange, Step
 from baselines.discovery import METHODS, module_of
-from experiments.reference import EPOCH, Problem, Run, Watched, gossip_of
 from experiments.running.configuration import RunConfig
+from experiments.shared.reference import EPOCH, Problem, Run, Watched, gossip_of
 
 #: Options that say which form of a method it is.
 FORMS = ("form", "weights", "order", "candidates", "norms", "score")

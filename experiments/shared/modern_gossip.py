@@ -1,7 +1,7 @@
 """What the experiments on gossip as it is done today share: settings, the rows of a comparison, and their rates.
 
 Every run has the rate on a cosine to zero, without warm-up. In preset cpu a row takes the rate that a search of
-``experiments.field_rates`` chose; close rows share a search, as the head of each script says. In preset paper methods
+``field_rates`` chose; close rows share a search, as the head of each script says. In preset paper methods
 have the paper's rate, and a tenth of it where momentum multiplies steps by ten.
 """
 

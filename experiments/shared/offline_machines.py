@@ -1,6 +1,6 @@
 """What runs need on a machine that only small loads reach: a data set, MATCHA's weights and packages.
 
-They travel as numbered folders, which may arrive one after another (``experiments.half_hour``).
+They travel as numbered folders, which may arrive one after another (``half_hour``).
 """
 
 import os

@@ -1,6 +1,6 @@
 """Each method's own learning rate: of a grid, the best for its mean worker on held-out images (``rates.csv``).
 
-The choices are made in ``experiments.own_rates``, ``leader_rates`` and ``field_rates`` with a seed that no experiment
+The choices are made in ``own_rates``, ``leader_rates`` and ``field_rates`` with a seed that no experiment
 uses; tests compare them with those runs.
 """
 
@@ -57,12 +57,12 @@ def by_setting(search: str) -> dict[str, dict[str, float]]:
     return rates
 
 
-#: Condition of ``experiments.leader_rates`` -> method -> rate; "cifar10" serves all of ``experiments.leaders_cifar10``.
+#: Condition of ``leader_rates`` -> method -> rate; "cifar10" serves all of ``leaders_cifar10``.
 LEADERS = by_setting("leader_rates")
 
 
 def own_rate(setting: str, label: str) -> float:
-    """The rate of a method in a setting of ``experiments.own_rates``. Raises NoRate where none has been chosen."""
+    """The rate of a method in a setting of ``own_rates``. Raises NoRate where none has been chosen."""
     return chosen("own_rates", setting, label, "mid")["lr"]
 
 

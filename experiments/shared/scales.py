@@ -4,7 +4,7 @@ smoke: the bundled digits, seconds. cpu: real images, a small network, a subset 
 all of CIFAR-10, a network that learns, 20 epochs (12 for breadth), CPU hours. long: the same for 200 epochs. paper: the
 released code's setting.
 Learning rates: the paper's was tuned for D-PSGD and reused for every method, and so are those here: of each data set's
-grid, the one at which D-PSGD's mean worker ends best with a seed that no experiment uses (``experiments.tuning``); each
+grid, the one at which D-PSGD's mean worker ends best with a seed that no experiment uses (``tuning``); each
 method's own is in ``experiments.shared.rates``. They drop by 10 at half and at three quarters, as the paper's do.
 """
 

@@ -15,6 +15,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any, TypeAlias
 
 from aldsgd.support.cache import cache_dir, replace_file
+from aldsgd.support.commands import name_of_script
 from aldsgd.support.errors import ConfigError
 from aldsgd.theory import records
 from experiments.running.command import command
@@ -79,7 +80,7 @@ def main(study: Mapping[str, Any]) -> None:
     Tables of preset cpu are only ever replaced by those of the same options. Raises ConfigError before any work where
     they would be replaced by others, or cannot be written.
     """
-    script, p = Path(study["__file__"]).stem, parser(study)
+    script, p = name_of_script(study["__file__"]), parser(study)
     options = p.parse_args()
     seeds = getattr(options, "seeds", [])
     if not all(0 <= seed < 2**32 for seed in seeds):

@@ -1,4 +1,4 @@
-"""The rule by which ``experiments.referee`` judges a claim: which configuration a search chose, the difference between
+"""The rule by which ``referee`` judges a claim: which configuration a search chose, the difference between
 method and baseline, and what is said of it."""
 
 from collections.abc import Iterable, Sequence

@@ -1,6 +1,6 @@
 #!/bin/bash
 # All workers on one GPU: one process hosts them, nothing is launched but Python.
-#   sbatch experiments/slurm/eight_workers_on_one_gpu.sbatch experiments.cifar10_short --preset paper --data /path/to/data
+#   sbatch experiments/slurm/eight_workers_on_one_gpu.sbatch experiments.studies.robustness.cifar10_short --preset paper --data /path/to/data
 # Without arguments it trains the bundled digits, into my_results.
 #SBATCH --job-name=aldsgd
 #SBATCH --nodes=1
@@ -18,8 +18,8 @@ if [ $# -eq 0 ]; then set -- experiments.quickstart --results my_results; fi
 left=$((${SLURM_JOB_END_TIME:-0} - $(date +%s)))
 left=$((left - (left < 6000 ? left / 10 : 600)))
 case "$1" in
-    experiments.half_hour) if [ $left -gt 0 ]; then set -- "$1" --minutes $((left / 60)) "${@:2}"; fi ;;
-    experiments.bench*) ;;
+    experiments.tools.half_hour) if [ $left -gt 0 ]; then set -- "$1" --minutes $((left / 60)) "${@:2}"; fi ;;
+    experiments.tools.bench*) ;;
     *)
         if [ $left -gt 0 ] && [ "$1" != experiments.all ]; then set -- "$1" --time-limit $left "${@:2}"; fi
         set -- "$@" --device cuda

@@ -1,7 +1,7 @@
 #!/bin/bash
 # One worker per GPU: 8 nodes with one GPU each, the paper's 8 workers. For 2 nodes with 4 GPUs each, set
 # --nodes=2, --gpus-per-node=4 and --nproc_per_node 4.
-#   sbatch experiments/slurm/one_worker_per_gpu.sbatch experiments.cifar10_short --preset paper --data /path/to/data
+#   sbatch experiments/slurm/one_worker_per_gpu.sbatch experiments.studies.robustness.cifar10_short --preset paper --data /path/to/data
 # Without arguments it trains the bundled digits, into my_results.
 #
 # The results folder must be shared by all nodes: torchrun chooses where rank 0 runs. The nodes must reach each other on

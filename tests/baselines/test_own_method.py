@@ -134,7 +134,8 @@ def test_a_method_of_ones_own_is_one_file(trained):
     done = call(folder, "figures.all", "--results", "mine", "--out", "drawn")
     assert done.returncode == 0, done.stderr
     assert (folder / "drawn" / "versus.pdf").is_file()
-    done = call(folder, "experiments.compare", "dataset=digits,method=dpsgd", "dataset=digits,method=easgd:METHOD",
+    done = call(folder, "experiments.tools.compare", "dataset=digits,method=dpsgd",
+                "dataset=digits,method=easgd:METHOD",
                 "--results", "mine", "--out", "drawn")  # fmt: skip
     assert done.returncode == 0, done.stderr
     drawn = text_of(folder / "drawn" / "compare.pdf")

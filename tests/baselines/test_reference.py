@@ -9,8 +9,8 @@ import pytest
 
 from aldsgd.support.errors import ConfigError
 from baselines.discovery import METHODS
-from experiments import check
-from experiments.check import FOLDER
+from experiments.tools import check
+from experiments.tools.check import FOLDER
 from tests.helpers import equations
 
 NAMES = sorted(path.stem for path in FOLDER.glob("*.json") if path.stem != "problem")

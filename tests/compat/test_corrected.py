@@ -13,8 +13,9 @@ import pytest
 
 from aldsgd.records.store import RunStore
 from aldsgd.records.writer import CLOCK_COLUMNS
-from experiments import compare, pack, paper_grid, run
+from experiments import paper_grid, run
 from experiments.running.outdated import FEWER_BYTES, check_current, outdated
+from experiments.tools import compare, pack
 from tests.helpers.calling import call
 
 RELEASED = Path(__file__).parents[1] / "released"

@@ -35,6 +35,7 @@ from aldsgd.graphs.links import Pairs
 from aldsgd.network import LocalNetwork
 from aldsgd.records import CLOCK_COLUMNS, RunStore
 from aldsgd.records.listings import load_experiment
+from aldsgd.support import commands
 from aldsgd.training import checkpoint
 from aldsgd.training.checkpoint import Checkpoints
 from baselines.gradient_tracking import GradientTracking
@@ -597,7 +598,7 @@ def test_theory_that_a_version_did_not_measure_is_called_so(tmp_path, capsys):
     assert theory_report.main(["--results", str(tmp_path), "--out", str(tmp_path / "THEORY.md")]) == 0
     text = "".join(path.read_text() for path in (tmp_path / "docs" / "theory").glob("*.md"))
     for script in theory_report.SCRIPTS:
-        assert (f"not measured (`python -m experiments.{script}` does it)" in text) == (script not in measured)
-    assert "at not measured (`python -m experiments.theory_floor`" in (tmp_path / "THEORY.md").read_text()
+        assert (f"not measured (`{commands.call(script)}` does it)" in text) == (script not in measured)
+    assert "at not measured (`python -m experiments.theory.floor`" in (tmp_path / "THEORY.md").read_text()
     assert theory_report.main(["--results", str(tmp_path / "docs")]) == 2
     assert "make it with python -m experiments.theory_" in capsys.readouterr().err

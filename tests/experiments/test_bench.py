@@ -16,10 +16,10 @@ from aldsgd.support.errors import ConfigError
 from aldsgd.training.settings import Settings
 from aldsgd.workers import models
 from baselines.dpsgd import DPSGD
-from experiments.bench import __main__ as bench
-from experiments.bench import agreement, common, cpu, gpu, methods, network, virtual
-from experiments.bench.common import Steps, plain_steps
-from experiments.bench.ranks import on_ranks
+from experiments.tools.bench import __main__ as bench
+from experiments.tools.bench import agreement, common, cpu, gpu, methods, network, virtual
+from experiments.tools.bench.common import Steps, plain_steps
+from experiments.tools.bench.ranks import on_ranks
 from tests.helpers import launched
 from tests.helpers.calling import call, files
 
@@ -121,7 +121,7 @@ PROCESSES = """
 import json, sys
 from pathlib import Path
 from aldsgd.network.world import join
-from experiments.bench import common, network, peers
+from experiments.tools.bench import common, network, peers
 from experiments.command import command
 
 network.SIZES, network.MODELS, common.BATCH = {1000: 1.15}, {"logistic": "logistic"}, 2

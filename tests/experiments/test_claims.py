@@ -122,7 +122,7 @@ def test_the_table_has_a_row_and_a_command_for_each_claim(tmp_path):
         "AL-DSGD, three graphs, CIFAR-10", "+2.10 ± 0.20 points", "+7.10 ± 0.20 points",
         "at cpu scale: better", "`python -m experiments.final_accuracy --preset cpu --data DIR`",
     ]  # fmt: skip
-    made = "`python -m experiments.theory_floor --preset cpu --data DIR`"
+    made = "`python -m experiments.theory.floor --preset cpu --data DIR`"
     assert [cell.strip() for cell in rows[3][1:]] == ["", "-", "-", "not measured", made]
 
 
@@ -140,7 +140,7 @@ def test_rates_come_from_the_theory_with_their_problem(tmp_path):
     word = "confirmed" if limit - width <= 0 else "refuted"
     row = next(line for line in section.splitlines() if line.startswith("| AL-DSGD on D-PSGD, non-convex logistic"))
     assert f"{own['mean'][small]:.2g} at {small:g}; limit {limit:.2g} ± {width:.1g} | {word} on this problem |" in row
-    assert "`python -m experiments.theory_floor`" in section and section.count("squared gradient 0") == 9
+    assert "`python -m experiments.theory.floor`" in section and section.count("squared gradient 0") == 9
 
 
 def test_the_word_confirmed_needs_the_paper_preset_and_five_seeds(tmp_path):

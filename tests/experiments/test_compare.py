@@ -11,10 +11,10 @@ from scipy import stats
 from aldsgd.records.store import RunStore
 from aldsgd.support.errors import ConfigError
 from baselines.discovery import source_hash
-from experiments import compare
 from experiments.report.comparison import AXES, columns_of, common_end, compared, latest, parsed, select, value_at
 from experiments.report.links import first_reached, mean_at
 from experiments.running.run_options import configuration, run_parser
+from experiments.tools import compare
 from figures import style
 from figures.compare import draw_comparison
 from tests.helpers.calling import call

@@ -8,13 +8,13 @@ import numpy as np
 import pytest
 
 from aldsgd.support.errors import ConfigError
-from experiments import referee
-from experiments.pack import pack
 from experiments.report import gains
 from experiments.report.comparison import at_any_rate
 from experiments.report.runs import Experiment
 from experiments.shared import verdicts
 from experiments.shared.claimed import BUDGET, claims_of, search_of
+from experiments.studies.other_methods import referee
+from experiments.tools.pack import pack
 from tests.helpers.calling import call
 from tests.helpers.pretended_runs import as_if_trained
 

@@ -18,19 +18,20 @@ from aldsgd.records.listings import load_experiment, write_experiment
 from aldsgd.records.store import RunStore
 from baselines.discovery import VARIANTS
 from experiments import communication as traffic_of
-from experiments import equal_time, half_rates
 from experiments.all import experiments, missing, plan
 from experiments.baseline_audit import islands
 from experiments.communication import target_of
-from experiments.leader_rates import at
-from experiments.own_rates import FINALISTS
-from experiments.proposal import less_best
+from experiments.report.discovery import studies
 from experiments.report.links import seconds_on
 from experiments.report.runs import Entry, Experiment, Runs, rate_of
+from experiments.report.tables.searches import chosen
+from experiments.report.tables.who_leads import mean_gain, times
 from experiments.running import one_run
 from experiments.running.configuration import RunConfig
 from experiments.running.one_run import prepare, train_run
 from experiments.running.options import Execution
+from experiments.searches.leader_rates import at
+from experiments.searches.own_rates import FINALISTS
 from experiments.shared.rates import LEADERS, LONGER, by_setting, own_rate
 from experiments.shared.scales import (
     CIFAR10,
@@ -45,8 +46,9 @@ from experiments.shared.scales import (
     conditions_of,
     twice,
 )
-from experiments.tuning import chosen
-from experiments.who_leads import mean_gain, times
+from experiments.studies.leader_choice import equal_time
+from experiments.studies.leader_choice.proposal import less_best
+from experiments.studies.robustness import half_rates
 from figures import all as figures
 from figures import baseline_audit as audit
 from figures import communication as traffic
@@ -69,7 +71,7 @@ def smoke(tmp_path_factory):
         for _, _, config in missing(entries, store):
             train_run(store, config, execution)
     for name, runs in entries.items():
-        conditions = conditions_of(importlib.import_module(f"experiments.{name}").configurations, "smoke")
+        conditions = conditions_of(studies()[name].configurations, "smoke")
         listed = [(label, seed, config.record()) for label, seed, config in runs]
         write_experiment(root, name, "smoke", listed, conditions)
     return root
@@ -101,7 +103,7 @@ def test_heads_count_the_runs_of_their_presets():
             counts.setdefault(name, []).append(len({json.dumps(config.record()) for _, _, config in runs}))
     assert counts
     for name, expected in counts.items():
-        head = " ".join(importlib.import_module(f"experiments.{name}").__doc__.split())
+        head = " ".join(studies()[name].__doc__.split())
         assert [int(n) for n in re.findall(r"(?:;|mid:) (\d+) runs", head)] == expected, name
 
 
@@ -113,7 +115,7 @@ def test_heads_on_all_of_cifar10_say_what_one_worker_alone_reaches():
     found = set()
     for name, runs in plan(EXPERIMENTS, SimpleNamespace(preset="mid", seeds=[0], link=None)).items():
         models = {c.model for _, _, c in runs if c.dataset == "cifar10" and not c.train_images} & set(reached)
-        head = " ".join(importlib.import_module(f"experiments.{name}").__doc__.split())
+        head = " ".join(studies()[name].__doc__.split())
         assert all(reached[model] in head for model in models), name
         found |= {name} if models else set()
     assert found >= {"final_accuracy", "convergence", "communication", "baseline_audit", "sparsity", "momentum"}

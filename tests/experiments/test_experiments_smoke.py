@@ -1,6 +1,5 @@
 """Every experiment's smoke preset trains, tabulates and draws; presets are what their claim headers say."""
 
-import importlib
 import json
 import os
 import signal
@@ -25,13 +24,14 @@ from aldsgd.records.store import RunStore, key
 from aldsgd.support.errors import ConfigError
 from baselines.discovery import VARIANTS
 from experiments import all as runner
-from experiments.heterogeneous import spread_rates
+from experiments.report.discovery import studies
 from experiments.running.configuration import RunConfig
 from experiments.running.one_run import check
 from experiments.running.options import Execution
 from experiments.running.pool import Pool
 from experiments.running.runner import refuse_failed, work
 from experiments.shared.scales import CPU_CIFAR10, EVERY
+from experiments.shared.setups.heterogeneous import spread_rates
 from tests.helpers import warm
 
 ROOT = Path(__file__).parents[2]
@@ -47,7 +47,16 @@ def plan(preset="smoke", seeds=None):
 
 
 def test_one_script_as_a_command(tmp_path):
-    command = ["-m", "experiments.degree_effect", "--preset", "smoke", "--seeds", "0", "--threads", "1"]
+    command = [
+        "-m",
+        "experiments.studies.robustness.degree_effect",
+        "--preset",
+        "smoke",
+        "--seeds",
+        "0",
+        "--threads",
+        "1",
+    ]
     done = warm.run([*command, "--results", tmp_path], ROOT)
     assert done.returncode == 0, done.stderr
     assert "points per neighbour" in done.stdout and "8 runs, 0 already complete" in done.stdout
@@ -146,7 +155,7 @@ def test_experiments_share_runs_and_labels_are_the_methods():
 
 def test_the_paper_preset_is_the_papers_setting():
     for name in ("convergence", "sparsity", "ablation", "baseline_audit", "non_iid", "heterogeneous"):
-        for label, config in importlib.import_module(f"experiments.{name}").configurations("paper", 3):
+        for label, config in studies()[name].configurations("paper", 3):
             assert (config.dataset, config.model, config.epochs) == ("cifar10", "resnet50_narrow", 200), label
             assert config.lr_drops == ((100, 0.1), (150, 0.1)) and config.batch == 16 and config.weight_decay == 5e-4
             assert config.train_images is None and config.test_images is None and config.augment and config.seed == 3

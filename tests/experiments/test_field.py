@@ -15,18 +15,22 @@ from aldsgd.graphs import schedules as known
 from aldsgd.graphs.links import COUNTED, Link
 from aldsgd.support.errors import ConfigError
 from baselines.d2 import matrix_of
-from experiments import compression, field, field_rates, local_steps, schedules, skew
-from experiments.field import LINKS
 from experiments.report.links import mean_at, seconds_on
 from experiments.report.runs import Experiment
+from experiments.report.tables.field import LINKS
+from experiments.report.tables.searches import chosen as best_of
 from experiments.running.configuration import RunConfig
 from experiments.running.one_run import prepare
 from experiments.running.options import Execution
-from experiments.schedules import comparisons
+from experiments.searches import field_rates
 from experiments.shared.modern_gossip import BASES, CPU_TODAY
 from experiments.shared.rates import chosen, found_by
 from experiments.shared.scales import TUNING_SEED, method
-from experiments.tuning import chosen as best_of
+from experiments.shared.setups import field as field_setup
+from experiments.shared.setups import schedules as schedules_setup
+from experiments.studies.heterogeneity import skew
+from experiments.studies.other_methods import compression, field, local_steps, schedules
+from experiments.studies.other_methods.schedules import comparisons
 
 ROOT = Path(__file__).parents[2]
 CHOSEN = {search: values for (search, _), values in found_by("field_rates").items()}
@@ -36,13 +40,13 @@ RESULTS = ROOT / "results"
 def test_schedules_of_equal_bytes_send_as_much_in_whole_epochs():
     for base in (CPU_TODAY, BASES["paper"]):
         sent = defaultdict(dict)
-        for row in schedules.rows(base):
+        for row in schedules_setup.rows(base):
             config = row.config
             steps = config.epochs * -(-(config.train_images or 50000) // (config.workers * config.batch))
             assert config.eval_every == config.epochs
-            sent[config.workers][config.graph] = steps * schedules.models_a_step(config.graph, config.workers)
+            sent[config.workers][config.graph] = steps * schedules_setup.models_a_step(config.graph, config.workers)
         for n, by_graph in sent.items():
-            static = by_graph[schedules.STATIC[n]]
+            static = by_graph[schedules_setup.STATIC[n]]
             assert all(abs(own / static - 1) < 0.03 for own in by_graph.values()), (n, by_graph)
     for n in (8, 16):  # why base:2 has no row
         cube, base_ = known.hypercube(n), known.base(n)
@@ -76,9 +80,13 @@ def test_what_is_reached_at_a_budget():
 def test_every_method_of_the_repository_is_in_the_field():
     from baselines.discovery import METHODS
 
-    rows = list(field.rows(CPU_TODAY))
-    waiting = {name for name, entry in METHODS.items() if not entry.asynchronous}  # others: experiments.stragglers
-    assert {row.config.method for row in rows} == waiting, "name it in COMPARED of experiments/field.py"
+    rows = list(field_setup.rows(CPU_TODAY))
+    waiting = {
+        name for name, entry in METHODS.items() if not entry.asynchronous
+    }  # others: experiments.studies.asynchronous.stragglers
+    assert {row.config.method for row in rows} == waiting, (
+        "name it in COMPARED of experiments/studies/other_methods/field.py"
+    )
     for module in (schedules, skew, compression, local_steps, field):
         labels = [row.label for row in module.rows(CPU_TODAY)]
         assert len(set(labels)) == len(labels)
@@ -107,7 +115,7 @@ def test_who_reaches_most_on_each_link_is_what_the_runs_say():
     rows = paper_tables.table("found_links", RESULTS).rows.set_index("link")
     assert rows["reaches most"].tolist() == ["DeMo"] * 3
     for shown, link in LINKS.items():
-        plain = next(row.label for row in field.rows(CPU_TODAY) if row.label == "D-PSGD")
+        plain = next(row.label for row in field_setup.rows(CPU_TODAY) if row.label == "D-PSGD")
         budget = 0.5 * np.mean([seconds_on(entry.run, link)[-1] for entry in runs.of(plain)])
         values = {}
         for label in runs.labels:

@@ -8,9 +8,9 @@ import torch
 
 from aldsgd.support.errors import ConfigError
 from aldsgd.theory.trajectories import barrier, rise
-from experiments import flat
-from experiments.flat import flat as table
 from experiments.shared import theory_common
+from experiments.studies.robustness import flat
+from experiments.studies.robustness.flat import flat as table
 
 
 def test_the_barrier_is_between_the_two_furthest_and_above_the_line_between_them():

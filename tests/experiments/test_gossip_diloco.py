@@ -12,15 +12,17 @@ import paper_tables
 from aldsgd.data.shards import split
 from aldsgd.records.listings import write_experiment
 from aldsgd.records.store import RunStore
-from experiments import gossip_diloco as study
-from experiments import gossip_diloco_rates as search
-from experiments.plan import waiting_clock
 from experiments.report.links import seconds_on
 from experiments.report.runs import Experiment
+from experiments.report.tables import gossip_diloco as gossip_diloco_tables
 from experiments.running.configuration import from_record
 from experiments.running.one_run import train_run
 from experiments.running.options import Execution
+from experiments.searches import gossip_diloco_rates as search
 from experiments.shared import four_texts
+from experiments.shared.setups import gossip_diloco as gossip_diloco_setup
+from experiments.shared.step_times import waiting_clock
+from experiments.studies.other_methods import gossip_diloco as study
 from figures.gossip_diloco import draw
 
 RESULTS = Path(__file__).parents[2] / "results"
@@ -51,11 +53,11 @@ def test_every_method_had_as_many_tries_and_runs_at_its_best():
             assert all(entry.run.config.get(name) == best.get(name) for name in ("lr", "nu", "mu", "tau", "epochs"))
 
 
-@pytest.mark.parametrize("method", [name for name in study.METHODS if name != "DeMo"])
+@pytest.mark.parametrize("method", [name for name in gossip_diloco_setup.METHODS if name != "DeMo"])
 def test_one_slow_link_costs_as_much_as_if_all_were_slow(method):
     """By the clock of workers who wait for those they hear and for nobody else."""
     run = Experiment(RESULTS, "gossip_diloco").of(f"{method}, from scratch")[0].run
-    config, (fast, slow) = from_record(run.config), study.LINKS.values()
+    config, (fast, slow) = from_record(run.config), gossip_diloco_tables.LINKS.values()
     algorithm = config.algorithm(run.meta["extra"]["steps_per_epoch"])
     clock = waiting_clock(algorithm, run.meta["extra"]["parameters"], 0.01, (slow, fast, fast, fast))
     for step in range(int(run.final["step"])):

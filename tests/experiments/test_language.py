@@ -10,14 +10,15 @@ from aldsgd.asynchronous.clocks import Clock, ComputeTimes, SynchronousClock
 from aldsgd.graphs.links import AllReduce, Link, Pairs
 from aldsgd.method.step import Exchange, Gossip, Meter, Step
 from aldsgd.records.listings import lists
-from experiments import language
 from experiments.report.runs import experiment, rate_of
+from experiments.report.tables import language as language_tables
+from experiments.report.tables.searches import chosen
 from experiments.running.configuration import RunConfig
 from experiments.running.one_run import prepare
 from experiments.running.options import Execution
 from experiments.shared.rates import NoRate, by_setting
 from experiments.shared.scales import method
-from experiments.tuning import chosen
+from experiments.studies.other_methods import language
 
 RESULTS = Path(__file__).parents[2] / "results"
 
@@ -42,7 +43,7 @@ def test_time_on_equal_links_is_what_the_run_recorded(label):
     extra = {"steps_per_epoch": trainer.steps, "parameters": trainer.workers.parameters.shape[1]}
     run = SimpleNamespace(config=config.record(), meta={"extra": extra}, network={"epoch": [2]})
     expected = final["modelled_compute_s"] + final["modelled_communication_s"]
-    assert language.replayed(run, (link,) * 8) == pytest.approx([expected], rel=1e-9)
+    assert language_tables.replayed(run, (link,) * 8) == pytest.approx([expected], rel=1e-9)
 
 
 def test_what_is_paid_lies_between_two_tests():
@@ -50,8 +51,8 @@ def test_what_is_paid_lies_between_two_tests():
     run = SimpleNamespace(workers=workers, network=pd.DataFrame({"step": [10, 20, 30]}))
     own = [SimpleNamespace(seed=4, run=run)]
     for target, steps in ((3.5, 10), (3.0, 10), (2.5, 15), (1.75, 25), (1.5, 30)):
-        assert language.paid(own, target, "steps") == {4: pytest.approx(steps)}
-    assert language.paid(own, 1.4, "steps") == {}
+        assert language_tables.paid(own, target, "steps") == {4: pytest.approx(steps)}
+    assert language_tables.paid(own, 1.4, "steps") == {}
 
 
 def test_rates_are_the_best_that_were_found():

@@ -181,7 +181,7 @@ def test_comparison_of_precisions_needs_three_pairs(tmp_path):
 
 
 def test_bench_counts_operations_and_bytes():
-    from experiments.bench import gpu as bench_gpu
+    from experiments.tools.bench import gpu as bench_gpu
 
     counted = bench_gpu.count("logistic")
     features = 3 * 32 * 32
@@ -212,7 +212,7 @@ def test_bench_tries_itself_on_a_cpu_and_refuses_to_measure_without_a_gpu(tmp_pa
         "--results",
         str(tmp_path),
     )
-    tried = script("experiments.bench.gpu", "--quick", *options)
+    tried = script("experiments.tools.bench.gpu", "--quick", *options)
     assert tried.returncode == 0, tried.stderr
     with open(tmp_path / "bench" / "gpu_quick.csv", newline="") as file:
         rows = list(csv.DictReader(file))
@@ -221,13 +221,13 @@ def test_bench_tries_itself_on_a_cpu_and_refuses_to_measure_without_a_gpu(tmp_pa
     assert all(float(row["ms"]) > 0 and row["times_plain"] for row in rows if row["what"] == "step")
     assert [row["path"] for row in rows if row["what"] == "test"] == ["loop", "stacked"]
     if not torch.cuda.is_available():
-        refused = script("experiments.bench.gpu", "--results", str(tmp_path))
+        refused = script("experiments.tools.bench.gpu", "--results", str(tmp_path))
         assert refused.returncode == 2 and len(refused.stderr.splitlines()) == 1
 
 
 @GPU
 def test_gpu_bench_goes_on_after_a_case_that_fails_and_frees_the_memory_of_each(tmp_path, monkeypatch):
-    from experiments.bench import gpu as bench_gpu
+    from experiments.tools.bench import gpu as bench_gpu
 
     real, kept, alive = bench_gpu.our_steps, [], []
 

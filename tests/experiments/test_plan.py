@@ -7,7 +7,8 @@ import pytest
 
 from aldsgd.graphs.links import Link
 from baselines.allreduce import AllReduce
-from experiments import plan
+from experiments.shared import step_times
+from experiments.tools import plan
 from tests.helpers.calling import call
 
 LATENCY, FAST, SLOW = 1e-3, 12.5e9, 12.5e6
@@ -71,7 +72,7 @@ def test_speeds_and_sizes_are_read_as_people_write_them():
 
 
 def test_half_as_many_bytes_take_half_as_long():
-    clocks = (plan.waiting_clock(AllReduce(2), 10**6, 0.1, [Link(0.0, 1e6)] * 2, size) for size in (4, 2))
+    clocks = (step_times.waiting_clock(AllReduce(2), 10**6, 0.1, [Link(0.0, 1e6)] * 2, size) for size in (4, 2))
     whole, half = (0.1 * max(clock.after(AllReduce(2).step(0)).ready) for clock in clocks)
     assert whole - 0.1 == pytest.approx(2 * (half - 0.1)) and half > 0.1
 
@@ -121,11 +122,11 @@ def test_links_are_measured_between_the_processes_that_there_are(monkeypatch):
 
 
 def test_the_model_s_error_follows_from_what_others_measured():
-    runs = pd.read_csv(plan.MEASURED, comment="#")
+    runs = pd.read_csv(step_times.MEASURED, comment="#")
     step = runs.compute_s / runs.steps
     ring = 6 * (1e-3 + 4 * runs.parameters / 4 / (runs.megabits * 1e6 / 8))
     ratios = (step + runs.waiting_s / runs.exchanges / runs.tau) / (step + ring / runs.tau)
-    assert len(runs) == 48 and [ratio for _, ratio in plan.errors()] == pytest.approx([*ratios])
+    assert len(runs) == 48 and [ratio for _, ratio in step_times.errors()] == pytest.approx([*ratios])
     table = pd.read_csv(StringIO(advice("--bandwidth", "100Mb/s", "--format", "csv")), comment="#")
     diloco, longer = table["seconds a step"].iloc[-2:]
     assert longer == pytest.approx(diloco * ratios.max(), rel=0.01)

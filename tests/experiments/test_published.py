@@ -369,7 +369,7 @@ def test_the_public_log_has_its_source():
 
 
 def test_what_is_said_of_leaders_set_otherwise_follows_from_the_rows_of_the_workers():
-    """By the rule in the head of ``experiments.doubts``, and what weakens it: another rate, and Holm's correction."""
+    """By the rule in the head of ``doubts``, and what weakens it: another rate, and Holm's correction."""
     runs = read(ROOT / "results", "doubts").query("seed < 5")
     last = runs["log"].map(lambda log: 100 * log.query("epoch == 20 and worker >= 0")["test_accuracy"].min())
     runs = runs.assign(worst=last).sort_values("seed")

@@ -11,8 +11,9 @@ import pandas as pd
 import pytest
 
 from aldsgd.support.errors import ConfigError
-from experiments import real_links
-from experiments.bench.hosts import hosts
+from experiments.report.tables import real_links as real_links_tables
+from experiments.shared.setups import real_links as real_links_setup
+from experiments.tools.bench.hosts import hosts
 
 #: Sends two megabytes from host 0 to host 1, which prints how long they took.
 TALK = """
@@ -62,10 +63,10 @@ def test_the_table_holds_measured_seconds_beside_modelled_ones(tmp_path):
         for k in (-1, 0, 1)
     ]
     (tmp_path / "bench").mkdir()
-    pd.DataFrame(rows).to_csv(tmp_path / real_links.CSV, index=False)
-    _, found = real_links.table(tmp_path).rows.iloc
-    modelled = step + 2 * (0.8 + real_links.LATENCY)  # to one neighbour of the ring after the other
+    pd.DataFrame(rows).to_csv(tmp_path / real_links_setup.CSV, index=False)
+    _, found = real_links_tables.table(tmp_path).rows.iloc
+    modelled = step + 2 * (0.8 + real_links_setup.LATENCY)  # to one neighbour of the ring after the other
     assert found["modelled"].value == pytest.approx(modelled)
     assert found["measured / modelled"].value == pytest.approx(1.8 / modelled)
-    with pytest.raises(ConfigError, match="measure with python -m experiments.real_links"):
-        real_links.table(tmp_path / "other")
+    with pytest.raises(ConfigError, match="measure with python -m experiments.tools.real_links"):
+        real_links_tables.table(tmp_path / "other")

@@ -18,8 +18,6 @@ from aldsgd.records.listings import write_experiment
 from aldsgd.support.errors import ConfigError
 from aldsgd.support.statistics import LEVEL, Interval
 from baselines.discovery import METHODS, VARIANTS
-from experiments import referee
-from experiments.referee import table as judged_claims
 from experiments.shared import verdicts
 from experiments.shared.claimed import (
     BUDGET,
@@ -34,6 +32,8 @@ from experiments.shared.claimed import (
     repeated,
     search_of,
 )
+from experiments.studies.other_methods import referee
+from experiments.studies.other_methods.referee import table as judged_claims
 from figures import referee as figure
 from figures import style
 from tests.helpers.calling import call
@@ -337,7 +337,7 @@ def test_one_command_searches_chooses_and_judges_and_takes_a_method_of_ones_own(
         (("--vary", "strength", "1", "2", "3"), "--vary and --baseline belong to a method of your own"),
         (("--method", "mine_to_judge:Mine", "--baseline", "nobody"), "there is no baseline 'nobody'"),
         (("--preset", "paper"), "invalid choice: 'paper'"),
-        (("--preset", "mid"), "make it with python -m experiments.referee --preset cpu"),
+        (("--preset", "mid"), "make it with python -m experiments.studies.other_methods.referee --preset cpu"),
     ):
         ended = call(referee, *common, *wrong)
         assert ended.refused and told in ended.err

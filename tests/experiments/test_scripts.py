@@ -28,14 +28,15 @@ from aldsgd.workers.engines import ENGINES
 from aldsgd.workers.precision import PRECISIONS
 from baselines.discovery import METHODS
 from experiments import all as all_experiments
-from experiments import cifar10_short, quickstart, run, sparsity
-from experiments.bench.common import place
+from experiments import quickstart, run, sparsity
 from experiments.report.comparison import AXES
 from experiments.running.configuration import RunConfig, from_record
 from experiments.running.options import OWN, Execution, execution
 from experiments.running.run_options import configuration, run_parser
 from experiments.shared import rates
 from experiments.shared.scales import resized
+from experiments.studies.robustness import cifar10_short
+from experiments.tools.bench.common import place
 from tests.helpers import warm
 from tests.helpers.calling import SHORT, call, files
 
@@ -203,10 +204,12 @@ def test_every_script_has_help(monkeypatch, capsys, name):
     out = capsys.readouterr().out
     assert stop.value.code == 0
     folders = re.findall(r"--results [A-Z]+ [^()\]-]*\(default: (\w+)", " ".join(out.split()))
-    own = dict.fromkeys(["experiments/run.py", "experiments/half_hour.py"], ["my_results"])
+    own = dict.fromkeys(["experiments/run.py", "experiments/tools/half_hour.py"], ["my_results"])
     # The first two have to be told where, the others keep no runs.
-    own |= dict.fromkeys(["experiments/soak.py", "experiments/real_links.py", "experiments/lost_workers.py"], [])
-    own |= dict.fromkeys(["experiments/check.py", "experiments/plan.py"], [])
+    own |= dict.fromkeys(
+        ["experiments/tools/soak.py", "experiments/tools/real_links.py", "experiments/tools/lost_workers.py"], []
+    )
+    own |= dict.fromkeys(["experiments/tools/check.py", "experiments/tools/plan.py"], [])
     assert folders == own.get(name, ["results"])
     assert source.split('"""')[1].splitlines()[0] in out
 
@@ -327,7 +330,7 @@ def test_an_experiment_without_preset_cpu_asks_what_to_train(monkeypatch, capsys
     for options in (("--seeds", "3"), ("--results", "mine"), ()):
         monkeypatch.setattr(sys, "argv", ["momentum", *options])
         with pytest.raises(SystemExit) as ended:
-            runpy.run_path(str(ROOT / "experiments/momentum.py"), run_name="__main__")
+            runpy.run_path(str(ROOT / "experiments/studies/robustness/momentum.py"), run_name="__main__")
         assert ended.value.code == 2 and capsys.readouterr().err == "error: say what to train: --preset smoke or mid\n"
     assert not files(tmp_path)
 
@@ -440,7 +443,7 @@ def test_without_any_option_the_defaults_are_the_run(monkeypatch):
 def test_a_bench_looks_at_its_folder_before_it_measures(tmp_path, name, words):
     blocked = tmp_path / "file"
     blocked.write_text("in the way")
-    ended = call(importlib.import_module(f"experiments.bench.{name}"), *words, "--results", blocked)
+    ended = call(importlib.import_module(f"experiments.tools.bench.{name}"), *words, "--results", blocked)
     assert ended.refused and ended.out == "" and blocked.read_text() == "in the way", ended
 
 

@@ -7,7 +7,7 @@ import pytest
 
 from aldsgd.records.store import RunStore
 from aldsgd.support.errors import ConfigError
-from experiments.soak import configured, differs, drawn, soak, wrong
+from experiments.tools.soak import configured, differs, drawn, soak, wrong
 from tests.helpers import warm
 
 ROOT = Path(__file__).parents[2]
@@ -17,7 +17,7 @@ ROOT = Path(__file__).parents[2]
 def soaked(tmp_path_factory):
     """Two runs, the first made once more."""
     folder = tmp_path_factory.mktemp("soak") / "results"
-    done = warm.run(["-m", "experiments.soak", "--runs", "2", "--seed", "3", "--results", folder], ROOT)
+    done = warm.run(["-m", "experiments.tools.soak", "--runs", "2", "--seed", "3", "--results", folder], ROOT)
     assert done.returncode == 0, done.stdout + done.stderr
     return folder
 
@@ -37,7 +37,7 @@ def test_what_is_counted_stands_in_the_table(soaked, tmp_path):
     assert found["runs"] == found["R = 1"] + found["R = 2"] == 2 and found["starts"] >= 2 and found["compared"] == 1
     assert len(list((soaked / "runs").glob("*.json"))) == 2 and found["wrong"] == {} and found["hangs"] == 0
     (tmp_path / "bench").mkdir()
-    with pytest.raises(ConfigError, match="experiments.soak writes such a file"):
+    with pytest.raises(ConfigError, match="experiments.tools.soak writes such a file"):
         soak(tmp_path)
     (tmp_path / "bench/soak.json").write_text(json.dumps(found | {"wrong": {"lost": 2, "rows": 1}}))
     counts = dict(soak(tmp_path).rows.itertuples(index=False))

@@ -1,4 +1,4 @@
-"""A study is one file: what it says of itself is found by looking, and no list knows of it."""
+"""A user's study is one file in experiments/, and needs no entry in the registry."""
 
 from pathlib import Path
 
@@ -28,10 +28,10 @@ def larger(tmp_path, monkeypatch):
     (tmp_path / "experiments" / "larger.py").write_text(listing("study"), encoding="utf-8")
     monkeypatch.setattr(commands, "folder", lambda: tmp_path)
     monkeypatch.setattr(experiments, "__path__", [*experiments.__path__, str(tmp_path / "experiments")])
-    for found in (commands.topics, studies):
+    for found in (commands.registry, studies):
         found.cache_clear()
     yield studies()["larger"]
-    for found in (commands.topics, studies):
+    for found in (commands.registry, studies):
         found.cache_clear()
 
 

@@ -6,10 +6,10 @@ from pathlib import Path
 import pytest
 
 import paper_tables
-from experiments import compare
 from experiments.report.cells import Table
 from experiments.report.named import table as named
 from experiments.report.terminal import to_terminal
+from experiments.tools import compare
 from tests.helpers.calling import call
 
 RESULTS = Path(__file__).resolve().parents[2] / "results"
@@ -74,7 +74,7 @@ def test_only_a_terminal_gets_less(terminal, capsys, tmp_path):
 
 
 def test_a_script_prints_what_fits(terminal, monkeypatch, capsys):
-    """Of an experiment and of ``experiments.compare``, and everything with ``--wide``."""
+    """Of an experiment and of ``compare``, and everything with ``--wide``."""
     from experiments import quickstart
     from experiments.running.script import script
 

@@ -19,7 +19,7 @@ from aldsgd.own_loop import launch
 from aldsgd.own_loop import membership as elastic
 from baselines.gradient_tracking import GradientTracking
 from baselines.quasi_global import QuasiGlobal
-from experiments.lost_workers import CSV, at_random, summary, table
+from experiments.tools.lost_workers import CSV, at_random, summary, table
 from tests.helpers import warm
 from tests.helpers.processes import ROOT
 from tests.test_readme import listing
@@ -162,7 +162,7 @@ def test_three_of_five_are_killed_and_two_join_at_random():
 
 
 def test_the_table_holds_the_extremes_of_what_was_measured(tmp_path):
-    with pytest.raises(ConfigError, match="measure with python -m experiments.lost_workers"):
+    with pytest.raises(ConfigError, match="measure with python -m experiments.tools.lost_workers"):
         table(tmp_path)
     told = [{"averaged": 0.9, "workers": [0.8, 0.7], "pause": pause, "seconds": 20.0} for pause in (1.0, 3.0)]
     rows = [{"case": "a", "run": run, "hung": run, "failed": 0, "one_run": 1} | summary(told) for run in range(2)]

@@ -44,7 +44,7 @@ def test_tables_of_the_theory_may_have_other_line_ends(tmp_path):
         path.write_bytes(b"\xef\xbb\xbf" * (path.suffix == ".csv") + path.read_bytes().replace(b"\n", b"\r\n"))
     pd.testing.assert_frame_equal(records.read(tmp_path, "theory_rate")[1]["rate"], frame)
     (tmp_path / "theory" / "rate.csv").write_text("level,rho\n53.8,0.5\n")
-    with pytest.raises(ConfigError, match=f"make it with python -m experiments.theory_rate --results {tmp_path}$"):
+    with pytest.raises(ConfigError, match=f"make it with python -m experiments.theory.rate --results {tmp_path}$"):
         records.read(tmp_path, "theory_rate")
 
 

@@ -14,8 +14,8 @@ from aldsgd.records.listings import load_experiment, names, read_experiment, wri
 from aldsgd.records.store import RunStore, key
 from aldsgd.records.writer import AlreadyComplete
 from aldsgd.support.errors import ConfigError
-from experiments import pack
 from experiments.report.runs import Experiment
+from experiments.tools import pack
 from tests.helpers.calling import call
 from tests.helpers.faulty_disk import failing
 from tests.records.test_records import CONFIG, ENVIRONMENT, record, snapshot

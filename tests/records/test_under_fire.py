@@ -26,11 +26,12 @@ from aldsgd.records.writer import AlreadyComplete
 from aldsgd.support.errors import ConfigError
 from aldsgd.training.checkpoint import Checkpoints
 from aldsgd.workers.saved_models import load_model
-from experiments import run, theory_lsgd
+from experiments import run
 from experiments.running import one_run
 from experiments.running.configuration import RunConfig
 from experiments.running.options import Execution
 from experiments.shared import theory_common
+from experiments.theory import lsgd as theory_lsgd
 from figures import style
 from tests.helpers.calling import SHORT, call, files
 from tests.helpers.faulty_disk import failing
@@ -349,7 +350,16 @@ def test_loading_a_strangers_models_runs_no_code(tmp_path):
 
 
 def test_ctrl_c_is_one_line_while_torch_is_imported(tmp_path):
-    command = [sys.executable, "-X", "importtime", "-m", "experiments.degree_effect", "--preset", "smoke", "--results"]
+    command = [
+        sys.executable,
+        "-X",
+        "importtime",
+        "-m",
+        "experiments.studies.robustness.degree_effect",
+        "--preset",
+        "smoke",
+        "--results",
+    ]
     with subprocess.Popen(
         [*command, str(tmp_path)], cwd=ROOT, stderr=subprocess.PIPE, stdout=subprocess.DEVNULL, text=True,
         preexec_fn=lambda: signal.signal(signal.SIGINT, signal.default_int_handler),

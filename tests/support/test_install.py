@@ -14,8 +14,8 @@ from pathlib import Path
 import pytest
 
 import aldsgd
-from aldsgd.support.console import ELSEWHERE, scripts
 from aldsgd.support.console import listed as shown
+from aldsgd.support.console import scripts
 
 ROOT = Path(__file__).resolve().parents[2]
 
@@ -129,15 +129,12 @@ def test_an_installation_brings_what_its_modules_import():
                 assert found <= {known.get(name, name.replace("-", "_")) for name in named}, (path, found)
 
 
-def test_every_package_is_listed_and_every_script_is_a_command():
+def test_every_package_and_every_command_is_listed():
     listed = tomllib.loads((ROOT / "pyproject.toml").read_text())["tool"]["setuptools"]["packages"]
     found = {str(path.parent.relative_to(ROOT)).replace("/", ".") for name in ("aldsgd", "baselines", "experiments",
              "figures") for path in (ROOT / name).rglob("__init__.py")}  # fmt: skip
     assert {name.replace("aldsgd._parts.", "") for name in listed} - {"aldsgd._parts"} == found
-    runnable = {
-        path.stem for path in (ROOT / "experiments").glob("*.py") if 'if __name__ == "__main__"' in path.read_text()
-    }
-    assert sorted(scripts()) == sorted([*runnable, "bench", *ELSEWHERE])
+    assert all(name in shown() for name in scripts())
     assert all(len(line) <= 90 for line in shown().splitlines())
 
 

@@ -1,7 +1,6 @@
 """Schedules and drift correctors where the answer is known, against plain matrices, and how they are judged."""
 
 import sys
-from importlib import import_module
 from pathlib import Path
 
 import numpy as np
@@ -18,10 +17,11 @@ from aldsgd.theory.gossip import Unlike, left, moved, products, rest
 from aldsgd.theory.many_workers import one_run
 from baselines.dpsgd import DPSGD
 from baselines.exact_diffusion import ExactDiffusion
-from experiments import theory_gossip
+from experiments.report.discovery import studies
 from experiments.report.statements import CONFIRMED, REFUTED, UNTESTED
 from experiments.shared import theory_common
-from experiments.theory_gossip import statements as gossip_statements
+from experiments.theory import gossip as theory_gossip
+from experiments.theory.gossip import statements as gossip_statements
 
 ROOT = Path(__file__).parents[2]
 
@@ -112,5 +112,5 @@ def test_many_workers_minimise_the_stated_objective_and_no_weight_decay():
 @pytest.mark.parametrize("record", sorted((ROOT / "results" / "theory").glob("*.json")), ids=lambda path: path.stem)
 def test_the_bare_command_of_a_script_makes_its_committed_tables_again(record):
     """With other default options than the recorded ones it would refuse to replace them."""
-    p = theory_common.parser(vars(import_module(f"experiments.{record.stem}")))
+    p = theory_common.parser(vars(studies()[record.stem]))
     assert theory_common.unlike(ROOT / "results", record.stem, p.parse_args([]), p) == ""

@@ -10,9 +10,9 @@ from aldsgd.theory import records
 from aldsgd.theory.landscapes import descend, egg_box, factorisation, wells
 from baselines.easgd import EASGD
 from baselines.lgd import LGD
-from experiments import theory_lsgd
 from experiments.shared import theory_common
-from experiments.theory_lsgd import statements as lsgd_statements
+from experiments.theory import lsgd as theory_lsgd
+from experiments.theory.lsgd import statements as lsgd_statements
 from tests.helpers.leading import Problem, walk
 
 LANDSCAPES = {"tilted": wells(0.2), "equal": wells(0.0), "egg box": egg_box(), "factorisation": factorisation()}

@@ -22,7 +22,7 @@ from aldsgd.support.errors import ConfigError
 from aldsgd.support.statistics import Interval
 from aldsgd.theory import records
 from aldsgd.theory.spectra import fastest_rho, spectrum
-from experiments import theory_gossip, theory_spectrum
+from experiments.report.discovery import studies
 from experiments.report.statements import (
     CONFIRMED,
     OPEN,
@@ -45,9 +45,11 @@ from experiments.report.statements import (
 )
 from experiments.running.command import command
 from experiments.shared import theory_common
-from experiments.theory_rate import statements as rate_statements
-from experiments.theory_scaling import sooner
-from experiments.theory_scaling import statements as scaling_statements
+from experiments.shared.theory import graphs
+from experiments.theory import gossip as theory_gossip
+from experiments.theory.rate import statements as rate_statements
+from experiments.theory.scaling import sooner
+from experiments.theory.scaling import statements as scaling_statements
 
 ROOT = Path(__file__).resolve().parents[2]
 SCRIPTS = theory_report.SCRIPTS
@@ -58,7 +60,7 @@ OWN = "torus:3x3"
 
 
 def main_of(script):
-    module = importlib.import_module(f"experiments.{script}")
+    module = studies()[script]
     return vars(module).get("main", lambda _: theory_common.main(vars(module)))
 
 
@@ -69,7 +71,7 @@ def call(monkeypatch, script, *arguments, preset="smoke"):
 
 def no_work(monkeypatch, script):
     """The script, with a table of one cell in place of its work; each call is counted in the list returned."""
-    module, calls = importlib.import_module(f"experiments.{script}"), []
+    module, calls = studies()[script], []
     monkeypatch.setattr(module, "tables", lambda options: calls.append(options) or {"one": pd.DataFrame({"x": [1]})})
     return calls
 
@@ -127,7 +129,7 @@ def test_the_report_is_a_function_of_the_tables(results, tmp_path, capsys, monke
     text = "".join(path.read_text() for path in pages)
     assert text.count("no conclusion may be drawn") == len(SCRIPTS)
     for script in SCRIPTS:
-        assert f"`python -m experiments.{script}`" in text
+        assert f"`python -m {SCRIPTS[script].__name__}`" in text
     for path in (out, *pages):
         whole = path.read_bytes()
         for other in (whole.replace(b"confirmed", b"refuted", 1) + b" ", b"\xff" + whole):
@@ -146,7 +148,7 @@ def test_one_script_is_judged_by_itself(results, tmp_path, capsys):
     told = capsys.readouterr().out
     assert "| D-PSGD: the squared gradient goes to zero with the step | confirmed |" in told
     assert theory_report.main(["--only", "theory_rate", "--results", str(tmp_path)]) == 2
-    assert "make it with python -m experiments.theory_rate" in capsys.readouterr().err
+    assert "make it with python -m experiments.theory.rate" in capsys.readouterr().err
 
 
 def test_the_pages_can_be_read():
@@ -174,7 +176,7 @@ def test_a_table_that_was_altered_is_refused(results, tmp_path, capsys):
     table = tmp_path / "theory" / "rate.csv"
     table.write_text(table.read_text().replace("1", "2", 1))
     assert theory_report.main(["--results", str(tmp_path), "--out", str(tmp_path / "T.md")]) == 2
-    assert "python -m experiments.theory_rate" in capsys.readouterr().err
+    assert "python -m experiments.theory.rate" in capsys.readouterr().err
     table.unlink()
     with pytest.raises(ConfigError, match=r"rate\.csv is not there"):
         records.read(tmp_path, "theory_rate")
@@ -225,8 +227,8 @@ def test_a_graph_of_ones_own(monkeypatch, results, tmp_path, capsys):
 def test_graphs_of_ones_own_in_turn():
     pairs, path = Topology.from_edges(4, [(0, 1), (2, 3)]), Topology.from_edges(4, [(0, 1), (1, 2)])
     # The product of (I - L / 2) of both has 1/2 for its second eigenvalue, and a squared one is for two steps.
-    assert "workers: in the long run a step leaves 0.5 of" in theory_spectrum.rates("both", pairs, path)
-    assert "never agree, since no link joins 0 1 | 2 3" in theory_spectrum.rates("one", pairs)
+    assert "workers: in the long run a step leaves 0.5 of" in graphs.rates("both", pairs, path)
+    assert "never agree, since no link joins 0 1 | 2 3" in graphs.rates("one", pairs)
 
 
 def test_a_graph_by_name_has_as_many_workers_as_asked_for(monkeypatch, capsys):
@@ -334,7 +336,7 @@ def test_a_full_disk_is_one_line(monkeypatch, capsys, tmp_path, room):
 
 
 def test_runs_on_images_are_not_replaced_by_runs_without(monkeypatch, tmp_path):
-    module = importlib.import_module("experiments.theory_assumptions")
+    module = importlib.import_module("experiments.theory.assumptions")
     frames = {"assumptions": pd.DataFrame({"dataset": ["digits", "fashionmnist"]})}
     records.write(tmp_path, "theory_assumptions", frames, "cpu", {"seeds": [0]})
     monkeypatch.setenv("ALDSGD_DATA", str(tmp_path))
@@ -361,7 +363,7 @@ def test_a_stopped_script_goes_on_with_what_the_same_code_made(monkeypatch, tmp_
 
 
 def test_missing_data_is_said_where_data_is_asked_for(tmp_path):
-    module = importlib.import_module("experiments.theory_assumptions")
+    module = importlib.import_module("experiments.theory.assumptions")
     options = type("Options", (), {"preset": "cpu", "data": str(tmp_path)})
     with pytest.raises(ConfigError, match="no fashionmnist or cifar10"):
         module.image_setting(options)

@@ -10,9 +10,9 @@ import pytest
 from aldsgd.theory import records
 from aldsgd.theory import virtual_time as watched
 from aldsgd.theory.staleness import geometric, harmonic, led, most_drag, others_staleness, speed_up
-from experiments import theory_staleness
 from experiments.shared import theory_common
-from experiments.theory_staleness import statements as staleness_statements
+from experiments.theory import staleness as theory_staleness
+from experiments.theory.staleness import statements as staleness_statements
 
 
 def test_closed_forms_are_consistent():

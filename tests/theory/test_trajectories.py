@@ -19,7 +19,7 @@ from aldsgd.training.settings import Settings
 from aldsgd.training.trainer import Trainer
 from aldsgd.workers import models
 from baselines.dpsgd import DPSGD
-from experiments.theory_observed import independent_rate, observe, observed_averaging, product_rate, random_rate
+from experiments.shared.theory.observed import independent_rate, observe, observed_averaging, product_rate, random_rate
 
 
 @pytest.fixture

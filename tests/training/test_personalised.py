@@ -17,8 +17,9 @@ from aldsgd.training.start_run import train
 from aldsgd.training.trainer import Trainer
 from baselines.dpsgd import DPSGD
 from baselines.single import Single
-from experiments import compare, run
+from experiments import run
 from experiments.running.configuration import RunConfig
+from experiments.tools import compare
 from tests.data.test_tasks import regression, sequences, small_model
 from tests.helpers.calling import SHORT, call
 from tests.training.test_training import digits_mlp

@@ -8,7 +8,7 @@ within 1e-4 in float32 for ten steps, or 1e-9 in float64 for twenty. So its free
 each of twenty steps starts from the plain path's state, and in float32 the gradients of both paths are compared with
 float64. How far a free run drifts apart depends on the processor, too: so the steps of VGG-16, and those in float32,
 start from the plain path's state as well. WRN-28-10 and VGG-16 take one or two steps on small images, for time; twenty
-are recorded by experiments/bench/agreement.py.
+are recorded by experiments/tools/bench/agreement.py.
 """
 
 import statistics
@@ -35,8 +35,8 @@ from aldsgd.workers.stacked import obstacle
 from aldsgd.workers.virtual_workers import Workers
 from baselines.dpsgd import DPSGD
 from baselines.single import Single
-from experiments.bench.agreement import difference, equalise, random_batch, side_by_side, take_step
-from experiments.bench.common import Steps
+from experiments.tools.bench.agreement import difference, equalise, random_batch, side_by_side, take_step
+from experiments.tools.bench.common import Steps
 from tests.helpers.pretended_gpu import GPU, NAME, REAL_GPU
 from tests.helpers.stepping import take
 

@@ -1,5 +1,0 @@
-"""What the skeleton costs, measured: python -m experiments.bench"""
-
-from aldsgd.compat.names import lost
-
-__getattr__ = lost(__name__)

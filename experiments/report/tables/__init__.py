@@ -1,0 +1,1 @@
+"""Tables of single studies, with the quantities that their figures use too."""

@@ -1,0 +1,99 @@
+"""The tables of the study ``real_links``."""
+
+from dataclasses import dataclass
+from pathlib import Path
+
+from aldsgd.graphs.links import Link
+from aldsgd.support.commands import call
+from aldsgd.support.errors import ConfigError
+from aldsgd.support.statistics import Interval, mean_interval
+from experiments.report.cells import Cell, Estimate, Table, plus_minus
+from experiments.shared.setups.real_links import ALONE, CSV, HOSTS, LATENCY, METHODS, REPEATS, SPEEDS
+from experiments.shared.step_times import errors, modelled
+
+#: Of these, what pages and the figure show.
+SHOWN = ("100 Mb/s", "10 Mb/s", "100 Mb/s, one of 10")
+
+
+@dataclass(frozen=True)
+class Timed:
+    """Seconds that a step of a method takes on some links, as measured and as modelled."""
+
+    links: str
+    method: str
+    measured: Interval
+    modelled: float
+
+    @property
+    def ratio(self) -> float:
+        return self.measured.mean / self.modelled
+
+
+def timed(root: Path, name: str = "") -> list[Timed]:
+    """What is recorded, beside the model. Raises ConfigError where nothing is."""
+    import pandas as pd
+
+    if not (root / CSV).exists():
+        raise ConfigError(f"{root / CSV} is not there: measure with {call('real_links', results=root)}")
+    recorded, found = pd.read_csv(root / CSV), []
+    size = int(recorded["parameters"].iloc[0])
+    alone = recorded[recorded["method"] == ALONE].groupby(["links", "part"])["seconds"].mean()
+    for (links, part, method), own in recorded.groupby(["links", "part", "method"], sort=False):
+        config, period = METHODS[method]
+        speeds = [Link(LATENCY, speed * 1e6 / 8) for speed in SPEEDS[links][part]]
+        _, seconds = modelled(config.algorithm(period), period, size, alone[links, part], speeds)
+        interval = mean_interval(own["seconds"].tolist())
+        found.append(Timed(links + ", second half" * part, method, interval, seconds))
+    return found
+
+
+def table(root: Path) -> Table:
+    """Every method on all links."""
+    rows = [
+        {
+            "links": each.links,
+            "method": each.method,
+            "measured (s a step)": Estimate(each.measured, lambda one: plus_minus(one, "")),
+            "modelled": Cell(each.modelled, "{:.3g}".format),
+            "measured / modelled": Cell(each.ratio, "{:.2f}".format),
+        }
+        for each in timed(root)
+    ]
+    return Table.of(
+        f"Seconds a step between {HOSTS} hosts over real links, and as modelled; mean ± half-width of the 95 % "
+        f"interval over {REPEATS} repetitions. Small ResNet.",
+        rows,
+    )
+
+
+def in_short(root: Path) -> Table:
+    """A row a method, a column for each of the links that ``SHOWN`` names."""
+    rows: dict[str, dict[str, str]] = {}
+    for each in timed(root):
+        if each.links in SHOWN:
+            row = rows.setdefault(each.method, {"method": each.method})
+            # Without an exchange the model has nothing to say: it takes its time of a gradient from there.
+            over = f" ({each.ratio:.2f})" * (each.method != ALONE)
+            row[each.links] = f"{each.measured.mean:.2f}{over}"
+    caption = (
+        f"Seconds a step between {HOSTS} emulated hosts, over links of a set speed; in brackets over the modelled "
+        "time. Small ResNet."
+    )
+    return Table.of(caption, [*rows.values()])
+
+
+def error_table(root: Path) -> Table:
+    """How far the model is from what others measured, by the speed of their links."""
+    found, rows = errors(), []
+    for megabits in dict.fromkeys(speed for speed, _ in found):
+        own = sorted(ratio for speed, ratio in found if speed == megabits)
+        ends = {"least": Cell(own[0], "{:.2f}".format), "most": Cell(own[-1], "{:.2f}".format)}
+        rows.append({"links": f"{megabits:g} Mb/s", "runs": Cell(len(own)), **ends})
+    return Table.of(
+        "Measured over modelled seconds a step of DiLoCo: four GPU machines, 31 million parameters, an exchange every "
+        "1 to 128 steps. Measured by others (github.com/Adnan082/diloco-measured, commit 07b7885).",
+        rows,
+    )
+
+
+TABLES = {"plan_error": error_table, "real_links": table, "found_real_links": in_short}

@@ -1,0 +1,135 @@
+"""How much of a published gain disappears as its baseline is tuned more (``tuning_debt``)."""
+
+import math
+from collections.abc import Iterable
+from pathlib import Path
+
+import numpy as np
+
+from aldsgd.support.commands import call
+from experiments.report.cells import Cell, Table
+from experiments.report.runs import Runs
+from experiments.shared.claimed import CLAIMS, CONDITIONS, MARGIN, Claim, claims_of, looks, search_of
+
+#: Title of a column -> how many configurations a baseline has tried.
+TRIED = {f"{count} tried": count for count in (1, 2, 3, 6, 12)} | {"all tried": 10**6}
+#: Its learning rates lie within so many times its best one: who tunes at all starts near.
+WITHIN = 4
+
+
+def searched(runs: Runs, label: str, condition: str, within: float = math.inf) -> np.ndarray:
+    """Accuracies (configurations, seeds) of a search, of the learning rates ``within`` so many times the best."""
+    tried, column = runs.under(search_of(label, condition)), CONDITIONS[condition].tested
+    own = tried.by_label.values()
+    found = np.nan_to_num([[value for _, value in sorted(each.values(column).items())] for each in own])
+    rates = np.array([each[0].run.config["lr"] for each in own])
+    apart = np.abs(np.log(rates / rates[found.mean(axis=1).argmax()]))
+    return found[apart <= math.log(within) + 1e-6] if within < math.inf else found
+
+
+def best(found: np.ndarray) -> float:
+    """Accuracy of the best of all configurations: chosen with all seeds but one, judged on that one, the mean over the
+    seeds. found: (configurations, seeds)."""
+    seeds = range(found.shape[1])
+    return float(np.mean([found[np.delete(found, seed, axis=1).mean(axis=1).argmax(), seed] for seed in seeds]))
+
+
+def drawn(found: np.ndarray) -> list[float]:
+    """The same of 1, 2, ... and all configurations, drawn at random: the median over every draw of so many."""
+    count, seeds = found.shape
+    draws = np.arange(2**count)  # bit i: whether configuration i is in it
+    sizes, judged = np.zeros(len(draws), dtype=int), np.zeros((seeds, len(draws)))
+    for i in range(count):
+        sizes += draws >> i & 1
+    for seed in range(seeds):
+        order = np.argsort(-np.delete(found, seed, axis=1).mean(axis=1), kind="stable")
+        for i in order[::-1]:  # the best one that is in it comes last
+            judged[seed, draws >> i & 1 == 1] = found[i, seed]
+    reached = judged.mean(axis=0)
+    return [float(np.median(reached[sizes == size])) for size in range(1, count + 1)]
+
+
+def gains(runs: Runs, claim: Claim) -> list[float]:
+    """What a method gains on its baseline where that tried 1, 2, ... and all configurations; [] without a search, or
+    where it has a single seed, which cannot both choose and judge."""
+    searches = [runs.under(search_of(label, claim.condition)) for label in (claim.method, claim.baseline)]
+    if any(len({entry.seed for entry in search}) < 2 for search in searches):
+        return []
+    ours = searched(runs, claim.method, claim.condition)
+    theirs = searched(runs, claim.baseline, claim.condition, WITHIN)
+    return [best(ours) - other for other in drawn(theirs)]
+
+
+def every(runs: Runs, claims: Iterable[Claim]) -> dict[Claim, list[float]]:
+    """The gains of each claim that is judged."""
+    found = {claim: gains(runs, claim) for claim in claims if claim.judged}
+    return {claim: own for claim, own in found.items() if own}
+
+
+def itself(runs: Runs, claims: Iterable[Claim]) -> dict[Claim, list[float]]:
+    """What a baseline with its whole search would gain on the same one that tried fewer: what no method adds."""
+    return every(runs, [claim._replace(method=claim.baseline) for claim in claims])
+
+
+def reaching(found: dict[Claim, list[float]], tried: int) -> int:
+    """How many claims reach the least gain that counts where the baseline tried so many configurations."""
+    return sum(own[min(tried, len(own)) - 1] >= MARGIN for own in found.values())
+
+
+def debt(runs: Runs, claims: Iterable[Claim]) -> Table:
+    """One row a claim, by what is left of it when the baseline has tried all."""
+    claims = list(claims)
+    found, rows = every(runs, claims), []
+    if not found:
+        return Table.of(
+            "This takes searches with several seeds, of which some choose and another one judges, as those of preset "
+            f"cpu have: {call('referee', '--preset', 'cpu')}, with --method for one of your own.",
+            [],
+        )
+    for claim, own in sorted(found.items(), key=lambda item: item[1][-1], reverse=True):
+        cells = {title: Cell(100 * own[:tried][-1], "{:+.1f}".format) for title, tried in TRIED.items()}
+        rows.append({"claim": claim.name} | cells)
+    counted = f"gains of {100 * MARGIN:g} points or more"
+    for name, each in ((counted, found), (f"{counted}, baseline against itself", itself(runs, claims))):
+        rows.append({"claim": name} | {title: Cell(reaching(each, tried)) for title, tried in TRIED.items()})
+    return Table.of(
+        "Percentage points of test accuracy that a method gains where its baseline has tried so many configurations, "
+        f"within {WITHIN} times its best learning rate, and the method all 18. Chosen with two seeds and judged on the "
+        "third, mean over the three, median over all draws; held-out images of Fashion-MNIST, narrow MLP, 8 workers. "
+        "No test: the counts go by these gains alone. Last row: the same for each baseline with its whole search "
+        "against itself.",
+        rows,
+    )
+
+
+def table(root: Path, name: str = "referee") -> Table:
+    """That of the published claims, or of a method of one's own, whose search is recorded in ``root``."""
+    runs, _ = looks(root, "referee")
+    return debt(runs, claims_of(runs))
+
+
+def counts(root: Path) -> Table:
+    """The last rows of that table, which count."""
+    whole = table(root)
+    return whole._replace(rows=whole.rows[-2:].rename(columns={"claim": "how many of the claims"}))
+
+
+def in_short(root: Path) -> str:
+    """How many published claims look like gains, by how much the baseline was tuned, as the README says it."""
+    found = every(looks(root, "referee")[0], CLAIMS)
+    if not found:
+        return "not measured"
+    return (
+        f"{reaching(found, 1)} of {len(found)} if the baseline tried one configuration, {reaching(found, 3)} if three, "
+        f"{reaching(found, 10**6)} if all"
+    )
+
+
+def on_themselves(root: Path) -> str:
+    """How many baselines look like gains on themselves where they tried one configuration: "23 of 23"."""
+    found = itself(looks(root, "referee")[0], CLAIMS)
+    return f"{reaching(found, 1)} of {len(found)}" if found else "not measured"
+
+
+#: Tables beside those of experiments.
+TABLES = {"tuning_debt": table, "found_debt": counts}

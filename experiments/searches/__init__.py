@@ -1,0 +1,1 @@
+"""Learning-rate searches. Their choices are stored in ``experiments/shared/rates.csv``."""

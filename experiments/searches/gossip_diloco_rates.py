@@ -1,0 +1,71 @@
+"""Claim: each method of ``gossip_diloco`` has the best of as many tries, chosen without the text that it is tested on.
+
+What:     eight whole runs of each method and model, with one seed (100) that no experiment uses. A method with an outer
+          step tries four inner rates, each with its own defaults and with an outer rate of 1.2 at a momentum of 0.5;
+          any other tries eight rates. The rule: the lowest loss of the averaged model on validation windows.
+Command:  python -m experiments.searches.gossip_diloco_rates --preset cpu --results DIR
+Hardware: one CPU core; 112 runs of about 35 s.
+Expect:   written before the runs: each best rate lies inside its grid. Where that of DiLoCo, NoLoCo or GASLoC lies at
+          an edge, every method of that model gets two more tries, once: one more inner rate for these three, on the
+          side of that edge, and two more rates for the others. DiLoCo's was the smallest with both models, so that the
+          grids have the smallest rate of each now, and 1.4 times the model's.
+"""
+
+import math
+from pathlib import Path
+from typing import cast
+
+from experiments.report.captions import caption
+from experiments.report.cells import Cell, Table
+from experiments.report.runs import Entry as Recorded
+from experiments.report.runs import Experiment, Runs
+from experiments.report.tables.gossip_diloco import losses
+from experiments.running.script import script
+from experiments.shared.scales import TUNING_SEED, Entry
+from experiments.shared.setups.gossip_diloco import MODELS, compared
+
+SEEDS = dict.fromkeys(("smoke", "cpu"), (TUNING_SEED,))
+#: Not among the runs of ``experiments.all``: it needs transformers and the model hub.
+APART = True
+#: Inner rates as multiples of the model's: of methods with an outer step, and of the others.
+INNER, RATES = (0.1, 0.3, 1, 3), (0.075, 0.15, 0.3, 0.6, 1, 1.4, 2, 4)
+#: Outer rate and momentum beside a method's defaults, by what a label says of them.
+OUTER = {"": {}, ", outer 1.2": {"nu": 1.2, "mu": 0.5}}
+
+
+def configurations(preset: str, seed: int) -> list[Entry]:
+    """One run for each try, labelled "DiLoCo, fine-tuned, lr 0.0001, outer 1.2"."""
+    entries: list[Entry] = []
+    for model, base in MODELS[preset].items():
+        base = base.but(seed=seed, dataset=f"{base.dataset}_validation", eval_every=base.epochs)
+        for label, config in compared(base).items():
+            outer = "nu" in config.parts[0][0].defaults
+            for times in (1,) if preset == "smoke" else INNER if outer else RATES:
+                lr = float(f"{times * cast(float, base.lr):.3g}")
+                for told, changes in OUTER.items() if outer else [("", {})]:
+                    entries.append((f"{label}, {model}, lr {lr:g}{told}", config.but(lr=lr, **changes), model))
+    return entries
+
+
+def best(tries: Runs) -> Recorded:
+    """That of the lowest loss; one that is no number never is."""
+    return min(tries, key=lambda entry: loss if math.isfinite(loss := losses(entry.run)[-1]) else math.inf)
+
+
+def table(root: Path, name: str) -> Table:
+    """Every try; the best of each method is marked."""
+    runs = Experiment(root, name)
+    chosen = {best(own.select(variant=variant)).label for own in runs.by_name.values() for variant in own.variants}
+    rows = [
+        {
+            name: entry.label,
+            "loss": Cell(losses(entry.run)[-1], "{:.3f}".format),
+            "chosen": "chosen" * (entry.label in chosen),
+        }
+        for entry in runs
+    ]
+    return Table.of(caption(runs, "Loss of the averaged model on validation windows, in nats."), rows)
+
+
+if __name__ == "__main__":
+    script(__file__, __doc__, configurations, SEEDS, table=table)

@@ -1,0 +1,1 @@
+"""Run definitions that several scripts use, such as a study and its learning-rate search."""

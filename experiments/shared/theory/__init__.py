@@ -1,0 +1,1 @@
+"""Test problems and measurements that several theory scripts use."""

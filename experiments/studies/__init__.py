@@ -1,0 +1,1 @@
+"""This project's own studies, which go beyond the paper. ``registry.toml`` lists the question of each."""

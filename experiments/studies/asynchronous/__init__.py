@@ -1,0 +1,1 @@
+"""Studies of asynchronous training: stragglers, stale models and lost messages."""

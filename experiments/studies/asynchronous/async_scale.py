@@ -1,0 +1,79 @@
+"""Claim under test: not waiting gains more the more workers there are, since the slowest of many is slower.
+
+What:     D-PSGD combining while adapting, all-reduce, ADSGD, AD-PSGD, the asynchronous server and asynchronous AL-DSGD
+          with leaders of any age; 8, 32 and 128 workers on an exponential graph, exponential times; each run has the
+          time of as many gradients of a worker, with 128 workers of a third more, since an epoch is whole batches. cpu:
+          Fashion-MNIST, 3,000 images, an MLP, five seeds; paper: also 512.
+Command:  python -m experiments.studies.asynchronous.async_scale --data DIR
+Hardware: one CPU core; 105 runs of 1 to 35 s.
+Expect:   written before the runs. Gradients, of all workers together, beside those of the synchronous form: the mean of
+          the largest of n exponential times, 1 + 1/2 + ... + 1/n, for all-reduce (2.7, 4.1, 5.4 times fewer); fewer
+          than that for D-PSGD, which waits for neighbours alone. Judged by the mean worker at the end, each method less
+          its synchronous form, paired by seed: the gain grows with n where the interval of the difference between the
+          gains at 128 and at 8 workers lies above zero.
+"""
+
+from aldsgd.support.statistics import paired_by_seed, verdict
+from experiments.report.cells import Cell, plus_minus, scaled
+from experiments.report.columns import AVERAGED, MEAN, WORST, Column, Row, by_label
+from experiments.report.runs import Experiment
+from experiments.report.tables.stragglers import GRADIENTS, gradients, waiting
+from experiments.running.script import script
+from experiments.shared.scales import FORMS, Entry
+from experiments.shared.setups.asynchronous import BASES, FURTHER, METHODS, timed
+
+WORKERS = {"smoke": (4, 9), "cpu": (8, 32, 128), "paper": (8, 32, 128, 512)}
+
+
+def configurations(preset: str, seed: int) -> list[Entry]:
+    """Every method with every number of workers, labelled "ADSGD, 32 workers"; epochs so that workers take as many
+    steps."""
+    found: list[Entry] = []
+    for n in WORKERS[preset]:
+        base = BASES[preset].but(seed=seed, times="exponential", graph="exponential", workers=n)
+        epochs = base.epochs * n // WORKERS[preset][0]
+        drops = tuple((epoch * n // WORKERS[preset][0], factor) for epoch, factor in base.lr_drops)
+        base = base.but(epochs=epochs, lr_drops=drops, eval_every=epochs, interim_images=None)
+        found += [
+            (f"{label}, {n} workers", timed(base, label), f"{n} workers") for label in METHODS if label not in FURTHER
+        ]
+    return found
+
+
+def growth(runs: Experiment, variant: str) -> str:
+    """How the gain of a method over its synchronous form grows with the number of workers, by the criterion of the
+    script: where the interval of the difference lies above zero."""
+    sizes = [runs.select(workers=n) for n in sorted(runs.field("workers"))]
+    gains = [own.select(variant=variant).minus(own.select(variant=FORMS[variant]), "mean") for own in sizes]
+    grown = paired_by_seed(gains[-1], gains[0]) if len(gains) > 1 else None
+    if grown is None:
+        return f"{variant} not measured"
+    return f"{variant} {plus_minus(scaled(grown, 100), '+')} ({verdict(grown) or 'no difference found'})"
+
+
+def times(row: Row) -> Cell:
+    """Gradients over those of the synchronous form."""
+    slower = gradients(waiting(row))
+    return Cell(gradients(row.own) / slower if slower else None, "{:.2f}".format)
+
+
+def note(runs: Experiment) -> str:
+    told = [growth(runs, variant) for variant in runs.variants if variant in FORMS]
+    return (
+        "All runs have the same virtual time for each worker, those of 128 workers a third more; gradients: of all "
+        "workers together. What not waiting "
+        f"gains with the most workers, less that with the fewest, points of the mean worker: {'; '.join(told)}."
+    )
+
+
+table = by_label(
+    [
+        GRADIENTS, Column("times its synchronous form's", times), MEAN, WORST, AVERAGED,
+        Column.less("mean, less its synchronous form's", waiting, "mean"),
+    ],
+    note,
+)  # fmt: skip
+
+
+if __name__ == "__main__":
+    script(__file__, __doc__, configurations, table=table)

@@ -1,0 +1,1 @@
+"""Studies with workers that differ in their data, learning rates or reliability."""

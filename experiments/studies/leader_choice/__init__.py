@@ -1,0 +1,1 @@
+"""Studies of other rules for choosing the leaders."""

@@ -1,0 +1,87 @@
+"""Claim under test: what the rule that won ``who_leads`` gained there, it gains on fresh seeds.
+
+What:     the repository's own rule (``baselines.fading_leaders``) beside D-PSGD, DSGD-AC on either weights, all-reduce
+          and the paper's, under the conditions of ``who_leads``, at the rates chosen there.
+          cpu: as there, seeds 20 to 29, which neither choice nor rates saw. paper: as there.
+Command:  python -m experiments.studies.leader_choice.proposal --data DIR
+Hardware: one CPU core; 180 runs of about 1.5 s.
+Expect:   written before the runs: F1, in the mean over the conditions its worst worker is better than D-PSGD's; F2,
+          than under the paper's rule; F3 to F5, under each condition than the best of D-PSGD, DSGD-AC and all-reduce,
+          which send the same bytes on this graph. Better: a 95 % interval, paired by seed, above zero.
+"""
+
+from pathlib import Path
+
+from aldsgd.support.commands import call
+from aldsgd.support.statistics import Interval
+from experiments.report.cells import Table
+from experiments.report.claims import Measure, judge
+from experiments.report.primary_comparisons import points
+from experiments.report.runs import LED, REFERENCE, Experiment, Runs, experiment
+from experiments.report.tables.who_leads import mean_gain, table
+from experiments.running.script import script
+from experiments.shared.scales import PROPOSED, Entry
+from experiments.shared.setups.leader_studies import FRESH_SEEDS as SEEDS
+from experiments.shared.setups.leader_studies import compared
+
+COMPARED = ("D-PSGD", "DSGD-AC", "DSGD-AC, Metropolis", "all-reduce", "AL-DSGD on D-PSGD", PROPOSED)
+
+
+def configurations(preset: str, seed: int) -> list[Entry]:
+    """Every method under every condition."""
+    return compared(preset, seed, COMPARED)
+
+
+#: The bar where workers are alike, at equal bytes; and elsewhere.
+BAR = (REFERENCE, "DSGD-AC", "DSGD-AC, Metropolis", "all-reduce")
+PLACES = {
+    "F3": ("Where workers are alike", "identical"),
+    "F4": ("With 60 % wrong labels at four of eight", "noise at 4"),
+    "F5": ("Under Dirichlet skew 0.1", "skew 0.1"),
+}
+
+
+def less_best(runs: Experiment, condition: str) -> tuple[str, Interval | None]:
+    """(the best of the bar under a condition, by its mean over seeds; the proposal's worst worker less that one's)."""
+    bar = Runs(entry for entry in runs.under(condition) if entry.variant in BAR)
+    if not bar:
+        return "none", None
+    rival = bar.best("worst")
+    return rival[0].variant, runs.under(condition).select(variant=PROPOSED).less(rival, "worst")
+
+
+def promises(root: Path) -> Table:
+    """One row a promise; without runs each is called not measured."""
+    runs = experiment(root, "proposal")
+    promised, mean = {}, "In the mean over the conditions its worst worker is better than"
+    for name, whose, against in (("F1", "D-PSGD's", REFERENCE), ("F2", "under the paper's rule", LED)):
+        promised[f"{name}: {mean} {whose}."] = against, mean_gain(runs, PROPOSED, against)
+    best = "its worst worker is better than the best of D-PSGD, DSGD-AC (on either weights) and all-reduce"
+    promised |= {f"{name}: {where} {best}.": less_best(runs, under) for name, (where, under) in PLACES.items()}
+    rows = [
+        {
+            "promise": promise,
+            "against": against,
+            "difference (points)": points(gap),
+            "seeds": str(gap.n if gap else 0),
+            "verdict": judge(Measure("", gap, None), gap, runs.preset),
+            "command": f"`{call('proposal')} --data DIR`",
+        }
+        for promise, (against, gap) in promised.items()
+    ]
+    seeds = ", ".join(map(str, sorted({entry.seed for entry in runs})))
+    caption = (
+        f"What {PROPOSED} promises, on seeds that its choice never saw ({seeds or 'none yet'}); percentage points of "
+        "test accuracy of the worst worker, paired by seed, mean ± half-width of the 95 % Student-t interval. All "
+        "send the same bytes, but the proposal takes about twice as long, and in equal time it loses to D-PSGD "
+        "(`experiments.equal_time`). The best of several is chosen on the same runs, against the proposal."
+    )
+    return Table.of(caption, rows)
+
+
+#: Further tables by name.
+TABLES = {"promises": promises}
+
+
+if __name__ == "__main__":
+    script(__file__, __doc__, configurations, SEEDS, table=table)

@@ -1,0 +1,299 @@
+"""Claim under test: what was published as a gain is one when method and baseline are tuned alike.
+
+What:     the claims of ``claimed.toml``, each against the baseline and under the condition that it was made for.
+          Fashion-MNIST, 4,096 training images of its own for each seed, 2,000 test images, a narrow MLP, 8 workers that
+          begin alike on the paper's 53.8 % graph, 8 epochs, the rate on a cosine to zero; Metropolis weights; what
+          exchanges rarely does so every 16 steps; Nesterov momentum where the label says so.
+          equal workers: IID shards. label skew: Dirichlet 0.1. slow links: 0.1 Gb/s and 1 ms a message, 10 ms a
+          gradient, one worker at half the speed of the others; all have the same virtual time, so that who sends more
+          or waits takes fewer steps. That fewer bytes do is judged there too, since sending is what takes time.
+          slow links alone: no worker is slower, and the graph has 12 links instead of 7.
+Search:   18 configurations for every method and every baseline under each condition: six learning rates, a doubling
+          apart, times three values of the parameter that matters most to it, or, without one, 18 rates a third of a
+          doubling apart. Seeds 100 to 102; the best on 1,000 images held out of the training images. No grid is
+          extended, so that none has more; a choice at its edge is marked.
+Rule:     written before any of these runs. Judged is the difference in test accuracy at the end, paired by the seeds 30
+          to 39, which nothing was chosen with: of the workers' averaged model; under label skew, where workers' own
+          models are what is corrected, of the mean worker. A run that diverged to nan has accuracy 0. p is that of the
+          paired t test, two-sided, with Holm's correction over all claims that are judged, measured or not.
+          confirmed: p below 0.05, and better by half a point or more. worse here: the same, worse. no difference found:
+          all else. Nothing is said before all ten seeds are there.
+          not testable at this scale: what the claim needs is no matter of a small network. made for another condition:
+          than these, the ones that most claims name. What the paper itself trained stands beside each.
+Amended:  nine comparisons were not of what was published. They got runs of their own, by rules that were written
+          before these runs, but after the verdicts on the first ones had been read; the first search lists those, too.
+          Late merging had been trained without any exchange before its last steps, and lost 16 points; its authors
+          gossip sparsely until they merge. That fewer bytes do had been judged in equal time, and no difference was
+          found; then against a baseline that stops when as many bytes are spent, and the methods gained. But that one
+          has far fewer gradients. What decides is a baseline that spends its bytes over the whole
+          time, in batches 8 times as large, which take 8 times as long, and with a search of its own. It sends about as
+          much as CHOCO-SGD, and as much as local SGD every 8 steps; this period is no longer searched.
+          ADSGD and SWIFT had models wait for a busy link, which arrived ever later; now a worker sends none while its
+          link is busy. Asynchronous EASGD had half of its authors' pull. MATCHA and SGP had a tree, which has no link
+          to spare, and a slow worker, who holds back all that wait: they have slow links alone, and SGP sends to one
+          other worker in turn, as its authors do. AD-PSGD and SWIFT, who send while they compute, had been compared
+          with a D-PSGD that does not; now it does, as first published.
+Searches: the whole is done three times, each time with seeds of its own: a search has 100 to 102, the next 110 to 112,
+          then 120 to 122, and 30 to 39, 40 to 49, 50 to 59 judge. Each search gives verdicts by the rule above. One
+          stands where all complete searches give it; else the table says how many do. With all three the interval is
+          that of the mean over the searches, and so holds the luck of tuning.
+Again:    preset mid tries the claims once more, what is confirmed first, on 16,000 images of CIFAR-10 of its own for
+          each seed with a small CNN, 12 epochs. Its main parameter stays as chosen; eight learning rates, a doubling
+          apart, are tried with seed 100 on 4,000 images held out of them, and seeds 30 to 34 judge it by the same rule,
+          with Holm's correction over all that is confirmed, tried there yet or not, and apart from these over the rest.
+          All this was fixed before any result was read, except for the two highest rates: at first there were six, and
+          several methods were best at the last; that others than the confirmed claims are tried, which was added before
+          their runs; and the two groups, which were those of the first search until all results here had been read: by
+          these, three of the other claims were confirmed there instead of one.
+Command:  python -m experiments.studies.other_methods.referee --data DIR --jobs 2
+          python -m experiments.studies.other_methods.referee --search 2 --data DIR --jobs 2
+              and 3: the same on other seeds
+          python -m experiments.studies.other_methods.referee --preset mid --data DIR --jobs 2
+          python -m experiments.studies.other_methods.referee --method mine:Mine --data DIR --jobs 2
+              a method of your own, judged alike
+Hardware: one CPU core; 3,520 runs of about 2 s, all but 550 of them of the search. No recorded run is one of them,
+          since workers begin alike here.
+Expect:   open. Of AL-DSGD what CLAIMS.md says of it: no difference, or a loss.
+"""
+
+import sys
+from argparse import Namespace
+from collections.abc import Iterable, Mapping, Sequence
+from dataclasses import replace
+from functools import partial
+from pathlib import Path
+from typing import Any
+
+from aldsgd.records.listings import shown
+from aldsgd.support.errors import ConfigError
+from aldsgd.support.installation import folder
+from baselines import discovery as registry
+from experiments.report.gains import in_short, table
+from experiments.report.runs import Experiment, experiment
+from experiments.running.command import Session, command
+from experiments.running.configuration import RunConfig
+from experiments.running.options import OWN, RECORDED, Execution, add_wide, execution, launched, parser
+from experiments.running.script import print_table, recorded
+from experiments.shared.claimed import (
+    AGAIN,
+    BESIDE,
+    BUDGET,
+    CLAIMS,
+    CONDITIONS,
+    FORMS,
+    RATES,
+    SEARCH,
+    SEARCHES,
+    SEEDS,
+    Claim,
+    folder_of,
+    search_of,
+)
+from experiments.shared.modern_gossip import BASES, COSINE, NESTEROV, heavy
+from experiments.shared.scales import MID_CNN, Entry, conditions_of, entries_of, method
+from experiments.shared.verdicts import CONFIRMED, best, decisions, difference, main_parameter  # fmt: skip
+
+NAME = "referee"
+CHOOSING = {"smoke": (100,), "cpu": (100, 101, 102), "mid": (100,)}
+JUDGING = {"smoke": (30, 31), "cpu": tuple(range(30, 30 + SEEDS)), "mid": tuple(range(30, 30 + AGAIN))}
+#: Training images that a search tests on instead.
+HELD_OUT = {"smoke": 64, "cpu": 1000, "mid": 4000}
+STAGES = BASES | {"mid": MID_CNN.but(**COSINE, also=(), train_images=16000, resample=True)}
+#: What every run has. The link tells how long messages take under "slow links", and what is modelled elsewhere.
+SHARED = {"start": "same", "weights": "metropolis", "tau": 16, "latency": 1e-3, "bandwidth": 0.1e9 / 8}
+MOMENTUM = ", momentum"
+#: Preset smoke tries every seventh configuration, and so each of three values of a main parameter.
+SAMPLE = 7
+#: The lowest learning rate, and that where momentum multiplies steps by ten.
+LOWEST, LOWEST_HEAVY = 0.025, 0.01
+#: Label and condition of what is trained.
+Place = tuple[str, str]
+#: What is trained, with its main parameter where that has been chosen ({} for a method without one), or else None.
+Wanted = Mapping[Place, Mapping[str, Any] | None]
+
+
+def places(claims: Iterable[Claim], preset: str) -> Wanted:
+    """What the claims need, each once; in preset smoke one claim under each condition. Of published claims, preset cpu
+    has what stands beside them, too."""
+    trained = [claim for claim in claims if claim.trained]
+    if preset == "smoke":
+        trained = list({claim.condition: claim for claim in reversed(trained)}.values())
+    found = dict.fromkeys((label, one.condition) for one in trained for label in (one.method, one.baseline))
+    if preset == "cpu" and any(claim.paper for claim in trained):
+        found |= dict.fromkeys((label, condition) for condition, labels in BESIDE.items() for label in labels)
+    return found
+
+
+def made(preset: str, seed: int, label: str, condition: str) -> RunConfig:
+    """A method under a condition, at no rate of its own yet."""
+    plain = label.removesuffix(MOMENTUM)
+    base = STAGES[preset].but(seed=seed, **SHARED, **CONDITIONS[condition].changes)
+    base = base if plain == label else base.but(**NESTEROV)
+    found = base.but(**FORMS[plain]) if plain in FORMS else method(base, plain)
+    return found.but(weights=SHARED["weights"])  # also where a label names others
+
+
+def grid(label: str, config: RunConfig, kept: Mapping[str, Any] | None) -> list[dict[str, Any]]:
+    """The configurations of a search: field -> value; kept: as in ``Wanted``."""
+    lowest = LOWEST_HEAVY if heavy(config) else LOWEST
+    if kept is not None:
+        return [{"lr": lowest * 2**k, **kept} for k in range(RATES)]
+    if label not in SEARCH:
+        return [{"lr": float(f"{lowest * 2 ** (k / 3):.3g}")} for k in range(-1, BUDGET - 1)]
+    ((name, values),) = SEARCH[label].items()
+    return [{"lr": lowest * 2**k, name: value} for k in range(BUDGET // len(values)) for value in values]
+
+
+def searches(wanted: Wanted, preset: str, seed: int) -> list[Entry]:
+    """One run a configuration, tested once, on training images that it does not train on."""
+    found: list[Entry] = []
+    for (label, condition), kept in wanted.items():
+        config, search = made(preset, seed, label, condition), search_of(label, condition)
+        config = config.but(validation=HELD_OUT[preset], eval_every=config.epochs)
+        points = grid(label, config, kept)
+        for point in points[:: SAMPLE if preset == "smoke" else 1]:
+            values = ", ".join(f"{name} {value}" for name, value in point.items())
+            found.append((f"{search}, {values}", config.but(**point), search))
+    return found
+
+
+def judged(wanted: Wanted, chosen: Mapping[Place, str], preset: str, seed: int) -> list[Entry]:
+    """Every method at what its search chose, tested on the test images after each epoch; in preset mid at the end."""
+    tried = {label: config for label, config, *_ in searches(wanted, preset, seed)}
+    tests = {} if preset == "mid" else {"eval_every": 1}
+    return [
+        (f"{label}, {condition}", tried[chosen[label, condition]].but(validation=None, **tests), condition)
+        for label, condition in wanted
+    ]
+
+
+def tried_again(claims: Iterable[Claim], results: Path, further: int) -> Wanted:
+    """What preset mid trains: the claims that were tried there, and so many more, first what is confirmed. Raises
+    ConfigError where there is nothing."""
+    small, larger = Experiment(results, f"{NAME}.cpu"), experiment(results, f"{NAME}.mid")
+    judged = [one for one in decisions(small, claims) if one.p is not None]
+    if not any(one.word == CONFIRMED for one in judged):
+        raise ConfigError("preset cpu has confirmed nothing that could be tried again on CIFAR-10")
+    there = {one.claim: difference(larger, one.claim) is not None for one in judged}
+    order = sorted(judged, key=lambda one: (not there[one.claim], one.word != CONFIRMED))
+    again = [one.claim for one in order[: sum(there.values()) + further]]
+    return {place: main_parameter(small, *place) for place in places(again, "mid")}
+
+
+def entrant(options: Namespace) -> list[Claim]:
+    """What is asked of a method of one's own: to be better than a baseline under every condition. Raises ConfigError
+    for a baseline that there is not."""
+    entry, baseline = registry.method(options.method), options.baseline or "D-PSGD"
+    known = {*registry.VARIANTS, *FORMS}  # of some methods the variants alone
+    FORMS.update({one.label: {"method": name} for name, one in registry.METHODS.items() if one.label not in known})
+    if baseline.removesuffix(MOMENTUM) not in {*registry.VARIANTS, *FORMS}:
+        raise ConfigError(f"there is no baseline {baseline!r}; name one as docs/methods.md does, such as QG-DSGDm")
+    # What published methods share says nothing of an option that has the same name here.
+    FORMS[entry.label] = {"method": options.method} | {
+        name: entry.defaults[name] for name in SHARED if name != "weights" and name in entry.defaults
+    }
+    if options.vary:
+        inside_first = reversed(RunConfig(method=options.method).parts)
+        defaults = {name: value for one, _ in inside_first for name, value in one.defaults.items()}
+        SEARCH[entry.label] = varied(defaults, *options.vary)
+    if entry.graph and "weights" not in entry.defaults:
+        print(
+            f"warning: {entry.label} takes no weights, and so is not given the Metropolis weights of its baseline "
+            "(docs/own_method.md)",
+            file=sys.stderr,
+        )
+    # Who never waits has no steps to compare but in virtual time.
+    fitting = [
+        name for name, one in CONDITIONS.items() if one.common and ("virtual" in one.changes or not entry.asynchronous)
+    ]
+    return [Claim(entry.label, baseline, condition) for condition in fitting]
+
+
+def varied(defaults: Mapping[str, Any], name: str, *values: str) -> dict[str, list]:
+    """The option of a method and its values. Raises ConfigError where it is none of the ``defaults``, for a value that
+    is unlike its default, and for one that comes twice."""
+    from experiments.report.comparison import parsed
+
+    if name not in defaults:
+        known = ", ".join(sorted(defaults)) or "none"
+        raise ConfigError(f"--vary {name}: it is no option of the method, which has: {known}")
+    found = [parsed(f"{name}={value}")[name] for value in values]
+    default = defaults[name]
+    if len(set(found)) < len(found):
+        raise ConfigError(f"--vary {name} {' '.join(values)} holds a value twice, so that less would be tried")
+    kind = int | float if isinstance(default, int | float) else type(default)
+    for value in found:
+        if default is not None and not isinstance(value, kind):
+            raise ConfigError(f"--vary {name}: {value!r} is unlike its default, {default!r}")
+    return {name: found}
+
+
+def main(session: Session) -> None:
+    p = parser(__doc__, None, preset=RECORDED, jobs=True, presets=JUDGING)
+    add_wide(p)
+    p.add_argument("--method", metavar="MODULE:CLASS",
+                   help="judge a method of your own; its runs are kept in my_results")  # fmt: skip
+    p.add_argument("--baseline", metavar="LABEL", help="what your method is compared with (default: D-PSGD)")
+    p.add_argument("--vary", nargs=4, metavar=("OPTION", "VALUE", "VALUE", "VALUE"),
+                   help="your method's main option and its three values (default: more learning rates)")  # fmt: skip
+    p.add_argument("--search", type=int, choices=range(1, SEARCHES + 1), default=1,
+                   help="2, 3: the whole once more, on seeds of its own and in a folder of its own, searches/2 of the "
+                        "results (default: 1)")  # fmt: skip
+    p.add_argument("--debt", action="store_true",
+                   help="show how the gains depend on how much the baseline was tuned")  # fmt: skip
+    options = p.parse_args()
+    if launched() > 1:
+        raise ConfigError("what is judged follows from what was searched: start it without a launcher, with --jobs")
+    if options.method is None and (options.vary or options.baseline):
+        raise ConfigError("--vary and --baseline belong to a method of your own; name it with --method")
+    if options.search > 1 and options.preset not in (None, "cpu"):
+        raise ConfigError(f"--search {options.search} repeats preset cpu: leave --preset {options.preset} out")
+    # What is judged follows from what was searched, so that no list of runs can be compared.
+    asked = options.method or options.preset or options.search > 1
+    if not asked and recorded(NAME, options, lambda *_: []):
+        print_table(table, NAME, "results", options.wide)
+        return print_debt("results", options)
+    options.preset = options.preset or "cpu"
+    how = execution(options, OWN if options.method and options.preset != "smoke" else None)
+    how = replace(how, results=str(folder_of(str(how.results), options.search)))
+    train(session, entrant(options) if options.method else CLAIMS, options, how)
+    print_table(table, shown(how.results, NAME, options.preset), how.results, options.wide)
+    ours = folder() / "results"  # of the checkout, wherever the command runs
+    if options.method and (ours / "experiments").is_dir():
+        print("\nPublished gains that were judged by the same rule:\n")
+        print_table(lambda root, _: in_short(root), NAME, str(ours), options.wide)
+    print_debt(how.results, options)
+
+
+def print_debt(results: str, options: Namespace) -> None:
+    """What the gains would be with less tuned baselines, where it is asked for."""
+    if options.debt:
+        from experiments.report.tables import tuning_debt as tuning_debt_tables
+
+        print()
+        print_table(tuning_debt_tables.table, NAME, results, options.wide)
+
+
+def train(session: Session, claims: Sequence[Claim], options: Namespace, how: Execution) -> None:
+    """Search, choose, and judge; one list has the runs of both."""
+    from experiments.running.runner import run_experiment  # with torch only now, so that --help is quick
+
+    preset, later = options.preset, 10 * (options.search - 1)
+    choosing, judging = ([seed + later for seed in seeds[preset]] for seeds in (CHOOSING, JUDGING))
+    every = places(claims, preset)
+    if options.search > 1:  # without what stands beside the claims that are judged
+        every = places([claim for claim in claims if claim.judged], "")
+    # On CIFAR-10 one claim after the other, so that each is recorded once it is there.
+    for _ in range(sum(claim.judged for claim in claims) if preset == "mid" else 1):
+        wanted = tried_again(claims, Path(how.results), 1) if preset == "mid" else every
+        tried = partial(searches, wanted)
+        entries, names = entries_of(tried, preset, choosing, options.link), conditions_of(tried, preset)
+        run_experiment(session, NAME, entries, how, preset, names)
+        runs = Experiment(Path(how.results), shown(how.results, NAME, preset))
+        trial = partial(judged, wanted, {place: best(runs, *place) for place in wanted})
+        entries += entries_of(trial, preset, options.seeds or judging, options.link)
+        run_experiment(session, NAME, entries, how, preset, names | conditions_of(trial, preset))
+
+
+if __name__ == "__main__":
+    command(main)

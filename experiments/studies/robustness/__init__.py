@@ -1,0 +1,1 @@
+"""Studies of whether the results depend on seeds, normalization, the optimizer and other settings."""

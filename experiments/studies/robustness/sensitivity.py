@@ -1,0 +1,73 @@
+"""Claim: the ranking of the methods holds at each method's own best learning rate; coefficients have a stable region.
+
+What:     (a) (c1, c2) swept with p = 0 in the released order, to sums of 2.5. There C = a W + b1 S_N + b2 S_tau with
+          b = (1 - p1 - p2) c + p, so this map holds every choice of all four coefficients (a test proves it); README's
+          values are the point b = (0.38, 0.26). (b) (p1, p2) swept with c = 0 in the printed order, where the force
+          comes first and is something else. (c) learning rates per method, since lr was tuned for D-PSGD alone.
+          cpu: Fashion-MNIST cut to 10,000 training and 2,000 test images, an MLP (101,770 parameters), 8 epochs (632
+          steps), lr 0.2 (tuned for D-PSGD), five seeds. paper: CIFAR-10, narrow ResNet-50, 200 epochs.
+Command:  python -m experiments.studies.robustness.sensitivity --data DIR
+Hardware: one CPU core; 460 runs of about 3 s each, 25 minutes.
+Expect:   an edge of stability at sums between 1 and 2; one ranking or several over lr.
+"""
+
+from pathlib import Path
+
+from experiments.report.captions import caption, words
+from experiments.report.cells import Cell, Table, Unit
+from experiments.report.runs import REFERENCE, Experiment, Runs
+from experiments.running.script import script
+from experiments.shared.scales import SMALL, Entry, method
+
+COEFFICIENTS = {preset: (0.0, 0.3, 0.6, 0.9, 1.25) for preset in ("cpu", "paper")} | {"smoke": (0.0, 1.25)}
+RATES = {"smoke": (0.5, 2), "cpu": (0.25, 0.5, 1, 2, 4, 8), "paper": (0.25, 0.5, 1, 2, 4, 8)}  # times the preset's lr
+COMPARED = (
+    "D-PSGD (released schedule)", "D-PSGD", "MATCHA", "all-reduce",
+    "AL-DSGD on D-PSGD", "AL-DSGD on MATCHA", "AL-DSGD, three graphs",
+)  # fmt: skip
+
+
+def configurations(preset: str, seed: int) -> list[Entry]:
+    """The two maps, labelled "c 0.3 0.6" and "p 0.3 0.6", then "MATCHA, lr 0.4"."""
+    base, grid = SMALL[preset].but(seed=seed), COEFFICIENTS[preset]
+    weights = method(base, "AL-DSGD on D-PSGD").but(p1=0.0, p2=0.0)
+    force = method(base, "AL-DSGD on D-PSGD").but(c1=0.0, c2=0.0, order="printed")
+    return [
+        *((f"c {a:g} {b:g}", weights.but(c1=a, c2=b)) for a in grid for b in grid),
+        *((f"p {a:g} {b:g}", force.but(p1=a, p2=b)) for a in grid for b in grid),
+        *(
+            (f"{label}, lr {base.lr * factor:g}", method(base, label).but(lr=base.lr * factor))
+            for label in COMPARED
+            for factor in RATES[preset]
+        ),
+    ]
+
+
+def table(root: Path, name: str) -> Table:
+    """Mean worker accuracy over learning rates; each method against D-PSGD, both at their own best rate."""
+    runs = Experiment(root, name)
+    leaders, unit = runs.select(method="aldsgd"), Unit.of(runs)
+    maps = leaders.select(order="released", p1=0.0, p2=0.0), leaders.select(order="printed", c1=0.0, c2=0.0)
+    swept = {label for own in maps for label in own.labels}
+    rates = Runs(entry for entry in runs if entry.label not in swept)
+    tried = {variant: rates.select(variant=variant) for variant in rates.variants}
+    best = {variant: own.best("mean") for variant, own in tried.items()}
+    rows = [
+        {
+            name: variant,
+            "seeds": Cell(max(map(len, own.by_label.values()))),
+            **{f"lr {rate:g}": unit.show(own.select(lr=rate).interval("mean")) for rate in sorted(rates.field("lr"))},
+            "own best lr": Cell(best[variant][0].run.config["lr"], "{:g}".format),
+            "less D-PSGD's, each at its best": unit.gain(best[variant].less(best.get(REFERENCE, Runs(())), "mean")),
+        }
+        for variant, own in tried.items()
+    ]
+    note = (
+        "Mean worker over the learning rate. The best rate is chosen on the same runs, which favours a method with a "
+        "flat optimum. The maps of the coefficients are in the figure."
+    )
+    return Table.of(caption(runs, note, words(unit)), rows)
+
+
+if __name__ == "__main__":
+    script(__file__, __doc__, configurations, table=table)

@@ -1,0 +1,227 @@
+"""Claim: what the theorems assume of the losses, and what AL-DSGD assumes of a mini-batch, measured while training.
+
+What:     along real AL-DSGD runs (8 workers, the paper's 53.8 % graph), with IID and Dirichlet shards: smoothness by
+          Hessian-vector power iteration and by gradient differences, mini-batch gradient variance, dissimilarity
+          zeta^2; the rank correlation between the workers' mini-batch losses (16 samples) and their losses on the whole
+          training set and test accuracies; how often the chosen leader is the truly best neighbour, and how often the
+          largest-degree one is, against chance. At every step, the longest way ||x_i - x_leader|| over which the
+          corrective force pulls.
+Data:     digits with logistic regression and an MLP; Fashion-MNIST, else CIFAR-10, with the small ResNet where --data
+          (or $ALDSGD_DATA) has it. The CSV says what was used.
+Command:  python -m experiments.theory.assumptions [--data DIR]
+          Stopped, it goes on where it was with the same command.
+Hardware: two CPU cores. Time: about fifteen minutes with images, one without.
+Expect:   once they have exchanged models, a loss of 16 samples ranks workers little better than chance, and worse
+          than chance under Dirichlet shards, where it tells whose data are easy; the largest-degree candidate is the
+          best one more often than the one with the smallest loss. The force stays bounded.
+"""
+
+from __future__ import annotations
+
+from functools import partial
+from typing import TYPE_CHECKING, Any
+
+import numpy as np
+
+from aldsgd.al_dsgd import ALDSGD
+from aldsgd.graphs import paper_graph
+from aldsgd.support.errors import ConfigError
+from aldsgd.theory import records
+from baselines.dpsgd import DPSGD
+from experiments.report.statements import Case, Statement, allowed_step, at_most, gaps, intervals, named
+from experiments.shared.theory_common import Frame, Frames, add_data, kept, script
+
+if TYPE_CHECKING:
+    from aldsgd.data.datasets import Data
+
+
+OPTIONS = add_data
+SPLITS: dict[str, dict[str, Any]] = {
+    "iid": {"split": "iid"},
+    "dirichlet 0.1": {"split": "dirichlet", "dirichlet_alpha": 0.1, "min_shard": 16},
+}
+LEVEL = "53.8"
+BATCH = 16
+DECAY = 5e-4
+# (data set, model, learning rate, training and test images, epochs, epochs with a measurement, steps between probes)
+SETTINGS: dict[str, list[tuple]] = {
+    "smoke": [("digits", "logistic", 0.1, None, None, 2, (0, 2), 6)],
+    "cpu": [("digits", "logistic", 0.1, None, None, 30, (0, 3, 10, 30), 6),
+            ("digits", "mlp", 0.1, None, None, 30, (0, 3, 10, 30), 6)],
+}  # fmt: skip
+IMAGES = ("resnet_small", 0.1, 2000, 1000, 6, (0, 2, 6), 12)
+CURVATURE_SAMPLES = 512
+
+
+def image_setting(options) -> list[tuple]:
+    """Settings on the first image data set that can be read, if there is one."""
+    from aldsgd.data.datasets import load
+
+    if options.preset == "smoke":
+        return []
+    for name in ("fashionmnist", "cifar10"):
+        try:
+            load(name, options.data)
+        except ConfigError:
+            continue
+        return [(name, *IMAGES)]
+    if options.data is not None:
+        raise ConfigError(f"no fashionmnist or cifar10 in --data {options.data}: leave it out to use the digits alone")
+    return []
+
+
+def one_run(setting: tuple, split: str, seed: int, data: Data) -> list[list[dict]]:
+    """[measurements at some epochs, probes of the leaders, the way to the leaders by epoch] of one run."""
+    import torch
+
+    from aldsgd.data.shards import normalise
+    from aldsgd.network.one_process import mean_row
+    from aldsgd.theory.trajectories import (
+        LeaderProbe,
+        Objective,
+        curvature,
+        difference_quotient,
+        dissimilarity,
+        gradient_variance,
+    )
+    from aldsgd.training.settings import Settings
+    from aldsgd.training.trainer import Trainer
+    from aldsgd.workers import models
+
+    dataset, model, lr, _, _, epochs, measured, every = setting
+    algorithm = ALDSGD(DPSGD(paper_graph(LEVEL)))
+    build = partial(models.build, model, data.outputs, data.shape)
+    settings = Settings(epochs=epochs, lr=lr, batch=BATCH, weight_decay=DECAY, seed=seed, **SPLITS[split])
+    trainer = Trainer(algorithm, build, data, settings)
+    inputs = normalise(data.train_inputs, data.mean, data.std, torch.float32)
+    shards = [torch.from_numpy(shard) for shard in trainer.batches.shards]
+    module = build()  # the architecture; its parameters are not read
+    local = [Objective(module, inputs[shard], data.train_targets[shard], DECAY) for shard in shards]
+    pick = torch.from_numpy(np.random.default_rng(seed).permutation(len(inputs))[:CURVATURE_SAMPLES])
+    whole = Objective(module, inputs[pick], data.train_targets[pick], DECAY)
+    probe = LeaderProbe(trainer, build(), every)
+    shared = {"dataset": dataset, "model": model, "split": split, "seed": seed, "train_images": len(inputs)}
+    rows, quotients = [], []
+
+    def along(step, losses):
+        nonlocal before
+        if step % every == 0:
+            now = mean_row(trainer.workers.parameters).float()
+            if not torch.equal(now, before):
+                quotients.append(difference_quotient(whole, before, now))
+            before = now
+
+    before = mean_row(trainer.workers.parameters).float()
+    for epoch in range(epochs + 1):
+        if epoch in measured:
+            centre = mean_row(trainer.workers.parameters)
+            mean = centre.float()
+            size, residual = curvature(whole, mean)
+            rng = np.random.default_rng([seed, epoch])
+            noise = [
+                gradient_variance(f, row, BATCH, 8, rng)
+                for f, row in zip(local, trainer.workers.parameters, strict=True)
+            ]
+            zeta2, norm2 = dissimilarity(local, mean)
+            rows.append(
+                {
+                    **shared, "epoch": epoch, "lr": lr, "curvature": size, "residual": residual,
+                    "quotient": max(quotients, default=np.nan), "variance": float(np.mean(noise)),
+                    "largest_variance": float(np.max(noise)), "zeta2": zeta2, "gradient2": norm2,
+                    "consensus": trainer.network.consensus_distance(trainer.workers.parameters, centre),
+                }
+            )  # fmt: skip
+            quotients.clear()
+        if epoch < epochs:
+            trainer.train_epoch(epoch, along)
+    probes = [{**shared, "epoch": row["step"] / trainer.steps, **row} for row in probe.rows]
+    pulls = [
+        {**shared, "epoch": epoch, "lr": lr, **{f"largest_{name}": max(row[name] for row in own) for name in
+                                                ("distance", "gradient")}}
+        for epoch in range(epochs)
+        if (own := probe.pulls[epoch * trainer.steps : (epoch + 1) * trainer.steps])
+    ]  # fmt: skip
+    return [rows, probes, pulls]
+
+
+def tables(options) -> dict[str, list[dict]]:
+    from aldsgd.data.datasets import content_hash, load
+
+    settings = [*SETTINGS[options.preset], *image_setting(options)]
+    recorded = records.described(options.results, "theory_assumptions")
+    if recorded and recorded["preset"] == "cpu":
+        before = set(records.read(options.results, "theory_assumptions")[1]["assumptions"]["dataset"])
+        now = {setting[0] for setting in settings}
+        if before != now:
+            raise ConfigError(
+                f"{options.results} holds this script's tables on {', '.join(sorted(before))}, and now it finds "
+                f"{', '.join(sorted(now))}: give --data, or choose another --results"
+            )
+    names = ("assumptions", "assumptions_leaders", "assumptions_force")
+    rows: dict[str, list[dict]] = {name: [] for name in names}
+    for setting in settings:
+        data = load(setting[0], options.data).subset(setting[3], setting[4])
+        for split in SPLITS:
+            for seed in options.seeds:
+                what = {"setting": setting, "split": split, "seed": seed, "data": content_hash(data)}
+                found = kept(options, what, partial(one_run, setting, split, seed, data))
+                for name, more in zip(names, found, strict=True):
+                    rows[name] += more
+            print(f"  {setting[0]}, {setting[1]}, {split}: {len(options.seeds)} runs done", flush=True)
+    return rows
+
+
+ALONG = "Logistic regression and MLP on the digits; network on images"
+KIND = "{dataset} {model}, {split}"
+
+
+def statements(frames: Frames) -> list[Statement]:
+    rows = named(frames["assumptions"], KIND)
+    sampled, steep = rows.groupby(["name", "seed"])["curvature"].transform("max"), rows["lr"] * rows["curvature"]
+    start = rows[rows["epoch"] == 0].groupby("name")["variance"].mean()
+    later = rows[rows["epoch"] > 0].groupby(["name", "seed"], sort=False)["variance"].max()
+    last = rows[rows["epoch"] == rows.groupby("name")["epoch"].transform("max")]
+    found = [
+        Statement("F is smooth where training goes: no gradient difference exceeds the curvature measured",
+                  "largest difference quotient over the curvature", at_most(rows["quotient"] / sampled, 1), ALONG),
+        Statement("The learning rate satisfies ηL ≤ 1, with the L of F", "largest ηL", at_most(steep, 1), ALONG),
+        Statement("It satisfies the condition of the bound for the graph used", "largest ηL over what is allowed",
+                  at_most(steep / allowed_step(), 1), ALONG),
+        Statement("The variance of a gradient is largest at the start", "largest later, over that at the start",
+                  intervals(later / start).below(1), ALONG),
+        Statement("At the end local gradients differ from the gradient of F by less than its norm",
+                  "ζ² minus the squared norm", gaps(last, "zeta2", "gradient2").below(0), ALONG),
+        *leaders_in_training(named(frames["assumptions_leaders"], KIND)),
+    ]  # fmt: skip
+    if "assumptions_force" in frames:  # not in earlier tables
+        found.append(Statement("The largest distance to a leader falls from the second quarter to the last", "change",
+                               distances(named(frames["assumptions_force"], KIND)), ALONG))  # fmt: skip
+    return found
+
+
+def leaders_in_training(probes: Frame) -> list[Statement]:
+    """Whether the loss of a mini-batch tells who is good, and who leads is."""
+    # One value a seed; the first probe is before any exchange, when workers are strangers: it is left to the figure.
+    seeds = probes[probes["step"] > 0].groupby(["name", "seed"], sort=False).mean(numeric_only=True)
+    loss, accuracy = (intervals(seeds[column]).above(0) for column in ("with_loss", "with_accuracy"))
+    best, degree = (gaps(seeds, column, "chance").above(0) for column in ("best_hits", "degree_hits"))
+    ranks, share = "mean rank correlation", "share minus that of chance"
+    return [
+        Statement("A loss of 16 samples ranks workers by their training loss over all data", ranks, loss, ALONG),
+        Statement("and by their test accuracy", ranks, accuracy, ALONG),
+        Statement("The chosen best leader is the best candidate more often than chance", share, best, ALONG),
+        Statement("and so is the largest-degree leader", share, degree, ALONG),
+    ]
+
+
+def distances(force: Frame) -> list[Case]:
+    """How the largest distance from a worker to its leader changes from the second quarter of a run to the last."""
+    last = force.groupby("name")["epoch"].transform("max") + 1
+    part = force.assign(quarter=(4 * force["epoch"] / last).astype(int))
+    part = part[part["quarter"].isin((1, 3))]
+    far = part.groupby(["name", "seed", "quarter"], sort=False)["largest_distance"].max().unstack()
+    return gaps(far, 3, 1).below(0)
+
+
+if __name__ == "__main__":
+    script(globals())

@@ -1,0 +1,241 @@
+"""Claim: AL-DSGD's mixing matrices bring the workers together although their columns do not sum to one.
+
+What:     for the paper's graphs, on every core: column sums, one-step norm, the per-step rate that decides, the norm
+          over a period, drift of the mean, and how many workers' noise the consensus averages, by three models of who
+          leads. Random loss ranks: exact, in closed form. Adversarial: all 8! loss orders, with certified bounds
+          from both sides (n = 16: a sample of orders, and marked). Observed: the leaders of real runs on digits.
+          Then a map of the rate over the weight on both leaders and alpha.
+Command:  python -m experiments.theory.leader_mixing [--graph file:PATH ...]
+          (theory_spectrum --graph prints the two rates of a graph within seconds; here it gets a row in every table)
+Hardware: two CPU cores. Time: about three minutes, most of it certifying the adversarial bounds.
+Expect:   columns up to several times one, one-step norms above one on sparse graphs, yet rates below one wherever the
+          edges of a period connect all workers, even against an adversary; consensus averages fewer workers than n.
+"""
+
+from collections.abc import Iterator, Sequence
+from itertools import product
+
+import numpy as np
+
+from aldsgd.graphs import Topology, parse_set
+from aldsgd.graphs.weights import metropolis_matrix
+from aldsgd.theory.adversary import (
+    ellipsoid_rate,
+    fixed_order_rate,
+    greedy_rate,
+    guaranteed_rate,
+    loss_orders,
+    reachable_matrices,
+    worst_one_step,
+)
+from aldsgd.theory.leaders import (
+    README,
+    GossipStep,
+    combine,
+    compress,
+    degree_leaders,
+    dpsgd_schedule,
+    mean_square_radius,
+    operator,
+    period_norm,
+    pulls,
+    step_terms,
+)
+from aldsgd.theory.orders import Leading, described, period_moments
+from experiments.report.statements import (
+    ANY,
+    BELOW_ONE,
+    DIGITS,
+    RANKS,
+    Statement,
+    at_most,
+    each,
+    intervals,
+    label,
+    named,
+)
+from experiments.shared.theory.graphs import MOST_NEIGHBOURS, add_graph, rates, usable
+from experiments.shared.theory.schedules import CORES, LEVELS, schedule_of
+from experiments.shared.theory_common import Frame, Frames, script
+
+OPTIONS = add_graph
+COEFFICIENTS = {
+    "core alone": (0.0, 0.0, 0.0, 0.0),
+    "README": README,
+    "argparse": (0.3, 0.1, 0.1, 0.1),
+    "no degree, no force": (0.3, 0.0, 0.0, 0.0),
+    "earlier commit": (0.4, 0.1, 0.0, 0.0),
+}
+ALPHAS = {"smoke": (1.0,), "cpu": (0.5, 1.0, 1.5, 2.0)}  # times the core's own alpha
+GRID = {"smoke": 5, "cpu": 10}  # cells per side of the map
+RUNS = {"smoke": (("53.8", 1, "dpsgd"),),
+        "cpu": tuple((level, count, core) for core in ("dpsgd", "matcha")
+                     for level, count in (("100", 1), ("53.8", 1), ("38.5", 3)))}  # fmt: skip
+MOST_PAIRS = 400_000
+
+
+def degree_leads(schedule: list[GossipStep]) -> float:
+    """Expected share of workers whose maximum-degree leader is another worker."""
+    shares = [
+        chance * (degree_leaders(step.n, active) != np.arange(step.n)).mean()
+        for step in schedule
+        for chance, active in step.events
+    ]
+    return float(sum(shares) / len(schedule))
+
+
+def head(core: str, level: str, graphs: Sequence[Topology], coefficients: str, leaders: str, how: str) -> dict:
+    """What a line is about."""
+    a, b, c = pulls(*COEFFICIENTS[coefficients])
+    place = {"core": core, "level": level, "graphs": len(graphs), "workers": graphs[0].n, "coefficients": coefficients}
+    return place | {"gossip": a, "best": b, "degree": c, "leaders": leaders, "how": how}
+
+
+def random_ranks(core: str, level: str, graphs: Sequence[Topology]) -> list[dict]:
+    """One line for each set of coefficients, exact."""
+    rows, schedule = [], CORES[core](graphs)
+    for name, coefficients in COEFFICIENTS.items():
+        moments = period_moments(schedule, Leading.released(*coefficients))
+        found, operators = described(moments), [operator(compress(own.state)) for own in moments]
+        rows.append(
+            {
+                **head(core, level, graphs, name, "random ranks", "closed form"), "period": found["period"],
+                "column_rms": found["entry_rms"], "drift": found["drift"], "one_step": found["one_step"],
+                "period_norm": found["period_norm"], "norm_12": period_norm(operators * (12 // len(operators))),
+                "degree_leads": degree_leads(schedule), "low": found["rate"], "high": found["rate"],
+                "averaged": found["averaged"],
+            }
+        )  # fmt: skip
+    return rows
+
+
+def adversarial(level: str, graphs: Sequence[Topology], sample: int, most_pairs: int) -> dict:
+    """Bounds on the rate of the worst leaders on the D-PSGD core."""
+    n = graphs[0].n
+    orders, exhaustive = loss_orders(n, sample)
+    steps = [reachable_matrices(step, pulls(*README), orders) for step in dpsgd_schedule(graphs)]
+    low = greedy_rate(steps)
+    how = f"{len(steps[0])} matrices from all {len(orders)} orders" if exhaustive else f"{len(orders)} sampled orders"
+    if len(steps) == 1:
+        low = max(low, fixed_order_rate(steps[0]))
+    crude, high = max(map(worst_one_step, steps)), np.nan
+    if low < BELOW_ONE and exhaustive:
+        high = ellipsoid_rate(steps)
+        if high >= 1 and len(steps) == 1 and len(steps[0]) ** 2 <= most_pairs:
+            pairs = (steps[0][:, None] @ steps[0][None]).reshape(-1, n, n)
+            high = min(high, float(np.sqrt(ellipsoid_rate([pairs]))))
+            how += ", in pairs"
+    sums = np.concatenate([matrices.sum(axis=1) for matrices in steps])
+    shift = np.linalg.norm(sums - 1, axis=1).max() / np.sqrt(n)
+    found = {"period": len(steps), "column_rms": shift, "drift": shift, "one_step": crude, "low": low, "high": high}
+    return head("dpsgd", level, graphs, "README", "adversarial", how) | found
+
+
+def any_leaders(level: str, graphs: Sequence[Topology]) -> dict:
+    """The bound that needs no assumption on losses, for a core with nonnegative (Metropolis) weights."""
+    high = guaranteed_rate([metropolis_matrix(graph) for graph in graphs], pulls(*README)[0])
+    place = head("dpsgd, Metropolis weights", level, graphs, "README", "any", "bound by nonnegativity")
+    return place | {"period": len(graphs), "high": high}
+
+
+def map_rows(core: str, level: str, graphs: Sequence[Topology], alphas, cells: int) -> Iterator[dict]:
+    """The rate under random ranks over the triangle best + degree <= 1."""
+    steps = [(compress(step_terms(step)), step.alpha) for step in CORES[core](graphs)]
+    for factor, i, j in product(alphas, range(cells + 1), range(cells + 1)):
+        if i + j <= cells:
+            weights = (1 - (i + j) / cells, i / cells, j / cells)
+            rate = mean_square_radius([operator(combine(terms, factor * alpha, weights)) for terms, alpha in steps])
+            place = {"core": core, "level": level, "graphs": len(graphs), "alpha_factor": factor}
+            yield place | {"best": weights[1], "degree": weights[2], "rate": round(rate, 6)}
+
+
+def tables(options) -> dict[str, list[dict]]:
+    from experiments.shared.theory.observed import observe, random_rate
+
+    preset = options.preset
+    smoke = preset == "smoke"
+    rows: list[dict] = []
+    cells: list[dict] = []
+    # First, so that a graph that cannot be used is noticed before any work.
+    for spec in options.graph:
+        print(rates(spec, usable(spec, options.workers, MOST_NEIGHBOURS)), flush=True)
+    sample, pairs = (200, 0) if smoke else (2000, MOST_PAIRS)
+    for level in LEVELS[preset]:
+        for count in (1,) if smoke else (1, 3):
+            graphs = parse_set(f"paper:{level}", count, 8)
+            for core in CORES:
+                rows += random_ranks(core, level, graphs)
+                if core != "dpsgd_released":
+                    cells += map_rows(core, level, graphs, ALPHAS[preset], GRID[preset])
+            rows += [adversarial(level, graphs, sample, pairs), any_leaders(level, graphs)]
+            print(f"  level {level}, {count} graphs: done", flush=True)
+    others = {} if smoke else {"ring": 8, "matcha:1": 16}
+    for spec, workers in (others | dict.fromkeys(options.graph, options.workers)).items():
+        graphs = parse_set(spec, 1, workers)
+        rows += random_ranks("dpsgd", spec, graphs)
+        rows += [adversarial(spec, graphs, sample, pairs), any_leaders(spec, graphs)]
+    observed = []
+    for level, count, core in RUNS[preset]:
+        schedule = schedule_of(core, level, count)
+        for seed in options.seeds:
+            found, _ = observe(level, count, core, README, seed, epochs=2 if smoke else 20)
+            found["random_rate"] = random_rate(schedule, Leading.released(*README), found["steps"])
+            observed.append({"core": core, "level": level, "graphs": count, "seed": seed, **found})
+    return {
+        "leader_mixing": rows,
+        "leader_map": cells,
+        "leader_runs": observed,
+    }
+
+
+def statements(frames: Frames) -> list[Statement]:
+    rows = named(frames["leader_mixing"], label)
+    random, bad, sure = (rows[rows["leaders"] == kind] for kind in ("random ranks", "adversarial", "any"))
+    readme, alone = (random[random["coefficients"] == name] for name in ("README", "core alone"))
+    led = random[random["coefficients"] != "core alone"].assign(alone=alone["low"])
+    led = named(led, "{name}, coefficients {coefficients}")
+    connected, agreed = led[led["low"] < BELOW_ONE], readme[readme["low"] < BELOW_ONE]
+    own = connected[connected["coefficients"] == "README"]
+    return [
+        Statement("Columns of C_t sum to one", "root mean square error of a column sum",
+                  at_most(readme["column_rms"], 1e-8), RANKS),
+        Statement("AL-DSGD's workers agree exactly where its core's do", "rate per step",
+                  each(led["low"], (led["low"] < BELOW_ONE) == (led["alone"] < BELOW_ONE)), RANKS),
+        Statement("Leaders make them agree faster than the core alone", "rate over the core's",
+                  each(own["low"] / own["alone"], own["low"] < own["alone"] - 1e-9), RANKS),
+        Statement("Where they agree, each single step contracts: norm of E[Cᵀ(I − J)C] below one", "norm",
+                  each(connected["one_step"], connected["one_step"] < 1), RANKS),
+        Statement("and twelve steps together do", "norm", each(connected["norm_12"], connected["norm_12"] < 1), RANKS),
+        Statement("Every sequence of leaders agrees, however losses are ordered (D-PSGD core)",
+                  "least rate of the worst leaders",
+                  each(bad["low"], bad["high"] < 1, (bad["high"] < 1) | (bad["low"] >= BELOW_ONE)), ANY),
+        Statement("The same for Metropolis weights, whatever losses depend on", "bound on the rate",
+                  at_most(sure["high"], BELOW_ONE), ANY),
+        Statement("What they agree on averages the noise of all 8 to 16 workers", "workers averaged",
+                  each(agreed["averaged"], agreed["averaged"] > agreed["workers"] * (1 - 1e-6)), RANKS),
+        Statement("On the released schedule the maximum-degree leader is always the worker itself",
+                  "share of workers led by another",
+                  at_most(readme[readme["core"] == "dpsgd_released"]["degree_leads"], 0), ANY, True),
+        *observed(named(frames["leader_runs"], label)),
+    ]  # fmt: skip
+
+
+def observed(runs: Frame) -> list[Statement]:
+    """What the leaders of real runs did."""
+    rates, averaged = intervals(runs["rate"]), intervals(runs["averaged"])
+    # Earlier tables have no rate of random orders.
+    faster = rates.under(runs.groupby("name")["random_rate"].mean()) if "random_rate" in runs else []
+    whole = averaged.at({name: max(8, one.mean) for name, one in averaged.items()})
+    return [
+        Statement("In real runs the workers agree", "rate per step", rates.below(1), DIGITS),
+        Statement("faster than runs in which the order of losses is random", "rate over theirs", faster, DIGITS),
+        Statement("What they agree on averages the noise of all 8 workers", "workers averaged", whole, DIGITS),
+        Statement("C_t keeps the mean of the workers", "largest move in roots of the consensus distance",
+                  at_most(runs["drift"], 1e-6), DIGITS),
+        Statement("The mean moves by no more than proposition 2 allows", "largest share of the bound",
+                  at_most(runs["worst_ratio"], 1 + 1e-6), DIGITS, True),
+    ]  # fmt: skip
+
+
+if __name__ == "__main__":
+    script(globals())

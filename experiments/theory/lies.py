@@ -1,0 +1,141 @@
+"""Claim: a worker that lies about its loss gains influence over its neighbours, by a factor that can be worked out.
+
+What:     on each of the paper's graphs, for every worker as the attacker: by what share of its deviation it moves the
+          honest mean in one step, with D-PSGD and with AL-DSGD that it tells the truth or a lie, derived in
+          aldsgd/theory/lies.py and measured with steps of the library; how many steps an attacker that always sends
+          the same row needs to draw the honest half the way, and to reach everybody; how many faulty neighbours each
+          defence withstands there.
+Command:  python -m experiments.theory.lies
+Hardware: one CPU core. Time: under a minute.
+Expect:   the lie is worth more than the truth everywhere, and more than D-PSGD where B + C s > (1 - A) alpha.
+"""
+
+import numpy as np
+
+from aldsgd.al_dsgd import ALDSGD
+from aldsgd.graphs import Topology, paper_graph
+from aldsgd.theory.leaders import README, pulls
+from aldsgd.theory.lies import WAYS, factor, hops, mean_matrix, share, stubborn
+from baselines.dpsgd import DPSGD
+from experiments.report.statements import Case, Statement, at_most, each, named, said
+from experiments.shared.theory_common import Frames, script
+
+LEVELS = {"smoke": ("53.8",), "cpu": ("100", "84.6", "69.2", "53.8")}
+#: Steps from which the share is measured, each with losses drawn anew, where the attacker tells the truth.
+DRAWS = {"smoke": 20, "cpu": 100}
+DEFENCES = ("none", "trimmed", "median", "clip")
+
+
+def walked(graph: Topology, attacker: int, way: str, steps: int, seed: int, again: bool) -> np.ndarray:
+    """Models (steps, n, 1) of the library after each step without gradients, from agreement at 0, where the attacker
+    always sends 1; ``again``: from agreement before each step."""
+    import torch
+
+    from aldsgd.network.defences import Defence
+    from aldsgd.network.faults import Fault
+    from aldsgd.network.faulty_network import FaultyNetwork
+    from aldsgd.theory.gossip import BareStepper
+    from aldsgd.training.settings import Settings
+
+    core = DPSGD(graph)
+    algorithm = core if way == "D-PSGD" else ALDSGD(core, *README)
+    x, found = torch.zeros(graph.n, 1, dtype=torch.float64), []
+    step = BareStepper(algorithm, x, Settings(lr=0.0))
+    network, fault = step.network, Fault("stopped", (attacker,), lies=way == "AL-DSGD, lie")
+    step.network = FaultyNetwork(network, step.state, ["x"], fault, Defence(), seed)
+    step.network.kept["x"][attacker], step.network.when["x"][attacker] = 1.0, 0.0
+    for t, losses in enumerate(np.random.default_rng(seed).random((steps, graph.n)) + 0.1):
+        network.step = t
+        if again:
+            x.zero_()
+        step(t, torch.from_numpy(losses), torch.zeros_like(x))
+        found.append(x.numpy().copy())
+    return np.stack(found)
+
+
+def attacks(options) -> list[dict]:
+    """One row for each graph, attacker and way to be heard."""
+    weights, rows = pulls(*README), []
+    for level in LEVELS[options.preset]:
+        graph = paper_graph(level)
+        for attacker in range(graph.n):
+            honest = np.delete(np.arange(graph.n), attacker)
+            for way in WAYS:
+                matrix = mean_matrix(graph, attacker, way, weights)
+                draws = DRAWS[options.preset] if way == "AL-DSGD, truth" else 1  # else nothing depends on them
+                moved = [
+                    walked(graph, attacker, way, draws, seed, again=True)[:, honest, 0].mean() for seed in options.seeds
+                ]
+                rate, half = stubborn(matrix, attacker)
+                walk = walked(graph, attacker, way, 2 * half + 20, options.seeds[0], again=False)[:, honest, 0]
+                arrived = (walk > 0).argmax(axis=0) + 1
+                rows.append(
+                    {
+                        "level": level, "attacker": attacker, "degree": int(graph.degrees[attacker]), "way": way,
+                        "share": share(matrix, attacker), "measured": float(np.mean(moved)),
+                        "factor": factor(graph, attacker, weights) if way == "AL-DSGD, lie" else np.nan,
+                        "rate": rate, "half": half, "half_measured": int((walk.mean(axis=1) >= 0.5).argmax()) + 1,
+                        "hops": int(hops(graph, attacker).max()), "hops_measured": int(arrived.max()),
+                    }
+                )  # fmt: skip
+    return rows
+
+
+def breakdowns(options) -> list[dict]:
+    """One row for each graph and defence: how many workers withstand so many faulty neighbours, or hear nobody."""
+    from aldsgd.network.defences import breakdown
+
+    rows = []
+    for level in LEVELS[options.preset]:
+        degrees = paper_graph(level).degrees.tolist()
+        for kind in DEFENCES:
+            points = [breakdown(kind, degree) for degree in degrees]
+            rows.append(
+                {
+                    "level": level, "defence": kind, "workers": len(degrees),
+                    "withstand_1": sum(point >= 1 for point in points),
+                    "withstand_2": sum(point >= min(2, d) for point, d in zip(points, degrees, strict=True)),
+                    "alone": sum(kind == "trimmed" and degree <= 2 for degree in degrees),
+                }
+            )  # fmt: skip
+    return rows
+
+
+def tables(options) -> dict[str, list[dict]]:
+    return {"lies_attacks": attacks(options), "lies_breakdown": breakdowns(options)}
+
+
+GRAPHS = "The paper's graphs, every worker as the attacker"
+HONEST = "Coordinates within the range of the honest, with clipping moved within a bound"
+
+
+def statements(frames: Frames) -> list[Statement]:
+    attacks, points = named(frames["lies_attacks"], "{level} %"), frames["lies_breakdown"]
+    points = named(points[points["defence"] != "none"], "{defence}, {level} %")
+    plain, truth, lie = (attacks[attacks["way"] == way] for way in WAYS)
+    certain = attacks[attacks["way"] != "AL-DSGD, truth"]
+    error = float(np.abs(certain["share"] - certain["measured"]).max())
+    closed = float(np.abs(lie["factor"] - lie["share"] / plain["share"]).max())
+    # Of all attackers at a level, the least favourable ratio.
+    gain, over_truth = ((lie["share"] / other["share"]).groupby("name", sort=False).min() for other in (plain, truth))
+    sooner = (lie["half"] / plain["half"]).groupby("name", sort=False).max()
+    missed = named(attacks, "every attacker").eval("abs(hops - hops_measured)")
+    return [
+        Statement("The lie gains influence over D-PSGD, whoever lies", "least factor in one step", each(gain, gain > 1),
+                  GRAPHS),
+        Statement("and over the truth", "least factor in one step", each(over_truth, over_truth > 1), GRAPHS),
+        Statement("An attacker that always sends the same draws the honest half the way sooner than under D-PSGD",
+                  "largest ratio of steps", each(sooner, sooner < 1), GRAPHS),
+        Statement("It reaches the farthest worker after as many steps as there are links between", "largest difference",
+                  at_most(missed, 0), GRAPHS),
+        Statement("Trimmed mean, median and clipping: every worker withstands one faulty neighbour",
+                  "workers that do, of 8", each(points["withstand_1"], points["withstand_1"] == points["workers"]),
+                  HONEST),
+        Statement("and still receives from others", "workers that do not", at_most(points["alone"], 0), HONEST),
+        Statement("One step moves the honest mean by the share that is derived", "largest difference",
+                  [Case("every attacker", said(error < 1e-12 and closed < 1e-8), error)], GRAPHS, True),
+    ]  # fmt: skip
+
+
+if __name__ == "__main__":
+    script(globals())

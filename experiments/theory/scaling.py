@@ -1,0 +1,155 @@
+"""Claim: the code's step costs what its edges cost, up to 4096 workers; what more workers do depends on the graph.
+
+What:     D-PSGD and AL-DSGD (the library's own algorithms and exchange) with n = 8 to 4096 virtual workers on rings,
+          tori, exponential and random graphs, Metropolis weights. Iterations until exchanges alone (random leaders)
+          leave a hundredth of the disagreement; until the workers' mean excess loss is a hundredth of the start's on
+          noisy quadratics, and a tenth on logistic regression; each censored at K_max, and marked. Consensus distance.
+          Seconds per exchange against n and edges.
+Command:  python -m experiments.theory.scaling
+Hardware: two CPU cores. Time: three to ten minutes, by the processor.
+Expect:   seconds per exchange in proportion to edges; iterations to agree hardly depend on n on exponential graphs and
+          grow beyond K_max on rings; AL-DSGD needs more iterations where noise must be averaged.
+"""
+
+import math
+
+import numpy as np
+
+from aldsgd.al_dsgd import ALDSGD
+from aldsgd.graphs import Topology, erdos_renyi, exponential, ring, torus
+from aldsgd.graphs.weights import metropolis_matrix
+from aldsgd.support.statistics import Interval, paired_interval
+from aldsgd.theory.spectra import circulant_spectrum
+from baselines.dpsgd import DPSGD
+from experiments.report.statements import (
+    ADDITIVE,
+    BELOW_ONE,
+    LED,
+    PLAIN,
+    Case,
+    Means,
+    Statement,
+    at_most,
+    named,
+)
+from experiments.shared.theory_common import Frame, Frames, script
+
+SEEDS = range(3)
+WORKERS = {"smoke": (8, 32), "cpu": (8, 32, 128, 512, 1024, 4096)}
+K_MAX = {"smoke": 60, "cpu": 300}
+REPEATS = {"smoke": 5, "cpu": 50}
+
+
+def torus_sides(n: int) -> tuple[int, int]:
+    """The two sides of n workers, as square as n allows."""
+    rows = max(side for side in range(1, math.isqrt(n) + 1) if n % side == 0)
+    return rows, n // rows
+
+
+def graphs(n: int) -> dict[str, Topology]:
+    degree = 2 * math.log2(n)
+    return {
+        "ring": ring(n),
+        "torus": torus(*torus_sides(n)),
+        "exponential": exponential(n),
+        "erdos_renyi, mean degree 2 log2 n": erdos_renyi(n, min(1.0, degree / (n - 1)), seed=0),
+    }
+
+
+def metropolis_rho(name: str, graph: Topology) -> float:
+    """rho of Metropolis weights by closed forms, which reach 4096 workers; NaN for random graphs above 1024."""
+    if name in ("ring", "exponential"):
+        hops = [1] if name == "ring" else [2**k for k in range((graph.n - 1).bit_length())]
+        eigenvalues = circulant_spectrum(graph.n, hops)
+    elif name == "torus" and min(torus_sides(graph.n)) > 2:
+        one, two = (circulant_spectrum(side, [1]) for side in torus_sides(graph.n))
+        eigenvalues = np.sort((one[:, None] + two[None]).ravel())
+    elif graph.n <= 1024:
+        values = np.linalg.eigvalsh(metropolis_matrix(graph))
+        return float(max(abs(values[0]), abs(values[-2])) ** 2)
+    else:
+        return math.nan
+    # Every degree is the same, so W = I - L / (1 + degree).
+    values = 1 - eigenvalues / (1 + graph.degrees[0])
+    return float(max(abs(values[1]), abs(values[-1])) ** 2)
+
+
+def tables(options) -> dict[str, list[dict]]:
+    from aldsgd.theory.many_workers import PROBLEMS, cost, one_run
+
+    rows, costs = [], []
+    k_max = K_MAX[options.preset]
+    for n in WORKERS[options.preset]:
+        for name, graph in graphs(n).items():
+            # A random graph above 1024 workers has no rho to compare with; a disconnected one cannot agree.
+            if not graph.is_connected or (name.startswith("erdos") and n > 1024):
+                continue
+            rho = metropolis_rho(name, graph)
+            core = DPSGD(graph, weights="metropolis")
+            for method, algorithm in ((PLAIN, core), (LED, ALDSGD(core))):
+                label = {"graph": name, "method": method, "n": n, "edges": len(graph.edges)}
+                costs.append({**label, "entries": n + 2 * len(graph.edges),
+                              "seconds": cost(algorithm, REPEATS[options.preset])})  # fmt: skip
+                for problem, build in PROBLEMS.items():
+                    for seed in options.seeds:
+                        found = one_run(algorithm, build(n, seed), k_max)
+                        rows.append({**label, "problem": problem, "seed": seed, "rho": rho, "k_max": k_max,
+                                     "censored": math.isnan(found["iterations"]), **found})  # fmt: skip
+        print(f"  n = {n}: done", flush=True)
+    return {"scaling": rows, "scaling_cost": costs}
+
+
+GOSSIP = "Exchanges alone, leaders at random"
+
+
+def statements(frames: Frames) -> list[Statement]:
+    rows, costs = frames["scaling"], frames["scaling_cost"]
+    found = []
+    large = costs[costs["n"] >= 128]
+    if len(large) > 3:
+        own = named(large, "{method}").groupby("name", sort=False)[["entries", "seconds"]]
+        powers = own.apply(lambda g: np.polyfit(np.log(g["entries"]), np.log(g["seconds"]), 1)[0])
+        found.append(Statement("Seconds per exchange grow no faster than edges, from 128 workers on", "log-log slope",
+                               at_most(powers, 1), GOSSIP, True))  # fmt: skip
+    gossip = rows[(rows["problem"] == "agreement") & (rows["method"] == PLAIN) & rows["rho"].between(1e-12, BELOW_ONE)]
+    gossip = named(gossip, "{graph}, n {n}, seed {seed}")
+    needed = np.ceil(math.log(0.01) / np.log(gossip["rho"]))
+    shares = (gossip["iterations"] / needed)[~gossip["censored"] | (needed <= gossip["k_max"])]
+    found.append(Statement("D-PSGD agrees to 1 % within log(0.01) / log(ρ) iterations", "iterations over these",
+                           at_most(shares, 1), GOSSIP, True))  # fmt: skip
+    for problem, what, on in (
+        ("agreement", "agrees to 1 %", GOSSIP),
+        ("quadratics", "comes to an excess loss of 1 %", ADDITIVE),
+        ("logistic", "comes to an excess loss of 10 %", "Logistic regression"),
+    ):
+        part = rows[rows["problem"] == problem].assign(taken=lambda frame: frame["iterations"].fillna(np.inf))
+        taken = part.pivot_table(index=["graph", "n", "seed"], columns="method", values="taken", sort=False)
+        if {PLAIN, LED} <= set(taken.columns):
+            found.append(Statement(f"AL-DSGD {what} in fewer iterations than D-PSGD",
+                                   "iterations minus D-PSGD's", sooner(taken), on))  # fmt: skip
+    noisy = named(rows[rows["problem"] == "quadratics"], "{graph}, {method}")
+    changes = Means()
+    for name, own in noisy.groupby("name", sort=False):
+        values = own.pivot_table(index="seed", columns="n", values="consensus")
+        changes[name] = paired_interval(values.iloc[:, -1], values.get(32, values.iloc[:, 0]))
+    found.append(Statement("Workers are closer together the more they are, from 32 on", "change of consensus distance",
+                           changes.below(0), ADDITIVE))  # fmt: skip
+    return found
+
+
+def sooner(taken: Frame) -> list[Case]:
+    """Iterations of AL-DSGD minus D-PSGD's for each graph and n; infinite where a run never came there, and left out
+    where none of either did."""
+    found = Means()
+    for (graph, n), own in taken.groupby(level=["graph", "n"], sort=False):
+        core, led = own[PLAIN], own[LED]
+        ended = np.isfinite(core).all(), np.isfinite(led).all()
+        if all(ended):
+            found[f"{graph}, n {n}"] = paired_interval(led, core)
+        elif any(ended):
+            found[f"{graph}, n {n}"] = Interval(math.inf if ended[0] else -math.inf, math.nan, len(own))
+    return found.below(0)
+
+
+if __name__ == "__main__":
+    script(globals())

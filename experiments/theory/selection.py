@@ -1,0 +1,234 @@
+"""Claim: AL-DSGD minimises a mixture of F and of the expected smallest of the neighbours' batch losses, not F.
+
+What:     logistic regression on two classes of which one is rare (float64, eight workers with the same samples, batches
+          of 16): where the mean of the workers settles, against the minimiser of F and that of the mixture of
+          aldsgd.theory.selection, on a complete graph, the paper's 53.8 % graph with D-PSGD and with MATCHA, and three
+          rotating 38.5 % graphs; both orders, leaders at every second step; leaders judged by their own batch (the
+          method), by a second one, by a running average (0.9), at random; for small and large steps. The mean's
+          trajectory against SGD on the mixture and on F with the same batches. How often the rare class is found on
+          ten data sets. Least squares, where all minimisers are one.
+Command:  python -m experiments.theory.selection
+Hardware: one CPU core. Time: about a minute.
+Expect:   AL-DSGD settles at the mixture's minimiser, where the rare class is found less often; with a second draw or
+          random leaders at that of F; with a running average between the two. Least squares go to their minimum.
+"""
+
+from pathlib import Path
+
+import numpy as np
+
+from aldsgd.graphs import complete, paper_graph, paper_set
+from aldsgd.support.statistics import mean_interval
+from aldsgd.theory import records
+from aldsgd.theory.leaders import README, dpsgd_schedule, matcha_schedule
+from aldsgd.theory.orders import CORE, Leading
+from aldsgd.theory.quadratics import Mixer, leader_mixer, simulate
+from aldsgd.theory.selection import LeastSquares, RareClass, agreeing, selection_weights
+from experiments.report.cells import Cell, Estimate, Table, plus_minus
+from experiments.report.statements import Statement, each, gaps, intervals, named, slopes
+from experiments.shared.theory.selection import GROUPS, JUDGES, PARAMETERS, RARE, leading_of
+from experiments.shared.theory_common import Frame, Frames, script
+
+SEEDS = range(10)
+GRAPHS = {
+    "complete": lambda: dpsgd_schedule([complete(8)]),
+    "53.8": lambda: dpsgd_schedule([paper_graph(53.8)]),
+    "53.8, MATCHA": lambda: matcha_schedule([paper_graph(53.8)], 0.5),
+    "38.5 x 3": lambda: dpsgd_schedule(paper_set(38.5)),
+}
+OWN = {"AL-DSGD": ("released", 1, "own"), "printed order": ("printed", 1, "own")}
+OTHERS = {
+    "printed order, force times eta": ("printed, eta", 1, "own"),
+    "every second step": ("released", 2, "own"),
+    "running average": ("released", 1, "running"),
+    "second draw": ("released", 1, "second"),
+    "random leaders": ("released", 1, "random"),
+    "D-PSGD": ("none", 1, "own"),
+}
+ETAS = {"smoke": (0.4,), "cpu": (0.1, 0.4, 1.6)}
+ONE = (0.4,)  # the step for what is only compared
+EVERYWHERE = {"smoke": ("complete",), "cpu": tuple(GRAPHS)}
+COMPARED = {"smoke": ("complete",), "cpu": ("complete", "53.8")}  # graphs for every way to judge
+STEPS = {"smoke": 200, "cpu": 4_000}
+REPEATS = 5  # independent samples of groups for the mixture's minimiser
+RUNS = {"smoke": 20, "cpu": 200}  # of a trajectory
+SETS = {"smoke": 2, "cpu": 10}  # data sets drawn for the rare class; the first is that of all else
+THINNED = 4
+SQUARES = (0.1, 0.03, 0.01)
+
+
+def described(problem: RareClass, x: np.ndarray) -> dict:
+    """A model (3,): its parameters, the rare class's recall and mean loss, and ||grad F||^2."""
+    found = dict(zip(PARAMETERS, x, strict=True), recall=problem.recall(x))
+    return found | {"rare_loss": problem.losses(x)[problem.rare].mean(), "gradient2": float(problem.gradient_norm2(x))}
+
+
+def rest(problem: RareClass, mixer: Mixer, eta: float, steps: int, seeds: list[int], judge: str) -> np.ndarray:
+    """Where the mean of the workers settles, a model (3,) for each seed, averaged over all but the first quarter."""
+    found = simulate(problem, mixer, eta, steps, len(seeds), problem.minimiser, seeds, judge, THINNED)["mean"]
+    return found[:, found.shape[1] // 4 :].mean(axis=1)
+
+
+def data_sets(options) -> list[dict]:
+    """What becomes of the rare class on data sets drawn anew, mean over the seeds."""
+    import pandas as pd
+
+    rows, (eta,) = [], ONE
+    for number in range(SETS[options.preset]):
+        problem = RareClass.random(8, seed=number)
+        for graph in COMPARED[options.preset]:
+            for method, leading in (("AL-DSGD", Leading.released(*README)), ("D-PSGD", CORE)):
+                mixer = leader_mixer(GRAPHS[graph](), leading)
+                models = rest(problem, mixer, eta, STEPS[options.preset], options.seeds, "own")
+                found = pd.DataFrame([described(problem, x) for x in models]).mean()
+                rows.append({"graph": graph, "method": method, "data_set": number, "eta": eta,
+                             **found[["recall", "rare_loss"]]})  # fmt: skip
+    return rows
+
+
+def settled(options, problem: RareClass) -> tuple[list[dict], list[dict]]:
+    """(where every run settles, the minimisers it is compared with)."""
+    preset, seeds = options.preset, options.seeds
+    points, targets = [], [{"graph": "", "method": "F", "repeat": 0, **described(problem, problem.minimiser)}]
+    for graph in EVERYWHERE[preset]:
+        schedule, ends = GRAPHS[graph](), {}
+        for method, (order, period, judge) in {**OWN, **(OTHERS if graph in COMPARED[preset] else {})}.items():
+            if judge == "own" and order != "none":
+                weights = selection_weights(schedule, leading_of(order, period, 0.0))
+                found = [problem.mixture_minimiser(weights, GROUPS[preset], k) for k in range(REPEATS)]
+                ends[method] = np.mean(found, axis=0)
+                shown = "; ".join(f"{size}: {weight:.4f}" for size, weight in weights.items())
+                targets += [{"graph": graph, "method": method, "repeat": k, "weights": shown,
+                             **described(problem, x)} for k, x in enumerate(found)]  # fmt: skip
+            # What does not follow its own draw is measured on the way that the released order goes.
+            way = ends.get(method, ends["AL-DSGD"]) - problem.minimiser
+            for eta in ETAS[preset] if method in OWN else ONE:
+                mixer, steps = leader_mixer(schedule, leading_of(order, period, eta)), STEPS[preset]
+                for seed, x in zip(seeds, rest(problem, mixer, eta, steps, seeds, judge), strict=True):
+                    off = x - problem.minimiser
+                    share = float(off @ way / (way @ way))
+                    points.append({"graph": graph, "method": method, "judge": judge, "eta": eta, "seed": seed,
+                                   "share": share, "off": float(np.linalg.norm(off - share * way)
+                                                                / np.linalg.norm(way)),
+                                   **described(problem, x)})  # fmt: skip
+        print(f"  {graph}: done", flush=True)
+    return points, targets
+
+
+def trajectories(options, problem: RareClass, targets: list[dict]) -> list[dict]:
+    """Mean trajectories from zero: AL-DSGD, SGD on the mixture and on F, with the same batches; distances over that
+    between the two minimisers."""
+    rows, start = [], np.zeros(3)
+    for graph in COMPARED[options.preset]:
+        schedule, leading = GRAPHS[graph](), Leading.released(*README)
+        own = [row for row in targets if (row["graph"], row["method"]) == (graph, "AL-DSGD")]
+        end = np.mean([[row[name] for name in PARAMETERS] for row in own], axis=0)
+        scale = np.linalg.norm(end - problem.minimiser)
+        mixers = {
+            "AL-DSGD": leader_mixer(schedule, leading),
+            "mixture": agreeing(schedule, leading),
+            "F": agreeing(schedule, CORE),
+        }
+        for eta in ETAS[options.preset]:
+            steps = round(40 / eta)
+            found = {name: simulate(problem, mixer, eta, steps, RUNS[options.preset], start, options.seeds,
+                                    every=max(1, steps // 50))["mean"].mean(axis=0)
+                     for name, mixer in mixers.items()}  # fmt: skip
+            for k in range(len(found["F"])):
+                gap = {f"{a} to {b}": float(np.linalg.norm(found[a][k] - found[b][k]) / scale)
+                       for a, b in (("AL-DSGD", "mixture"), ("AL-DSGD", "F"), ("mixture", "F"))}  # fmt: skip
+                rows.append({"graph": graph, "eta": eta, "step": k * max(1, steps // 50), **gap})
+    return rows
+
+
+def squares(options) -> list[dict]:
+    """||grad F||^2 of the mean on least squares, once settled, for smaller and smaller steps."""
+    problem, rows = LeastSquares(8, 10, 4), []
+    mixer = leader_mixer(dpsgd_schedule([complete(8)]), Leading.released(*README))
+    for eta in SQUARES[: 1 if options.preset == "smoke" else None]:
+        steps = round(40 / eta)
+        for judge in JUDGES:
+            seen = simulate(problem, mixer, eta, steps, len(options.seeds), np.zeros(10), options.seeds, judge)
+            for seed, value in zip(options.seeds, seen["gradient"][:, steps // 4 :].mean(axis=1), strict=True):
+                rows.append({"eta": eta, "judge": judge, "seed": seed, "gradient2": value})
+    return rows
+
+
+def tables(options) -> dict[str, list[dict]]:
+    problem = RareClass.random(8)
+    points, targets = settled(options, problem)
+    return {
+        "selection_points": points,
+        "selection_targets": targets,
+        "selection_sets": data_sets(options),
+        "selection_trajectory": trajectories(options, problem, targets),
+        "selection_squares": squares(options),
+    }
+
+
+#: The ways of leading whose leaders follow the draw that makes the gradient.
+FOLLOWS = ("AL-DSGD", "printed order", "printed order, force times eta", "every second step")
+
+
+def statements(frames: Frames) -> list[Statement]:
+    points = named(frames["selection_points"], "{method}, {graph}, eta {eta:g}")
+    largest, follows = points["eta"].max(), points[points["method"].isin(FOLLOWS)]
+    small, large = follows[follows["eta"] < largest], follows[follows["eta"] == largest]
+    blind = points[points["method"].isin(("second draw", "random leaders", "D-PSGD"))]
+    paths = named(frames["selection_trajectory"], "{graph}, eta {eta:g}").groupby("name", sort=False)
+    mixture, plain = paths["AL-DSGD to mixture"].max(), paths["AL-DSGD to F"].max()
+    squares = slopes(named(frames["selection_squares"], lambda row: JUDGES[row["judge"]]), "eta", "seed", "gradient2")
+    share = "share of the way from the minimum of F to the mixture's"
+    return [
+        Statement("AL-DSGD settles at the minimum of the mixture of proposition 3, small steps", share,
+                  intervals(small["share"]).at(1), RARE),
+        Statement("and single runs lie beside that way by less than a fifth of it", "distance over the way",
+                  intervals(small["off"]).below(0.2), RARE),
+        Statement(f"It settles there at the largest step, too, η = {largest:g}", share,
+                  intervals(large["share"]).at(1), RARE),
+        Statement("With leaders by a second draw, at random, or none, it settles at the minimum of F", share,
+                  intervals(blind["share"]).at(0), RARE),
+        Statement("and so it does with leaders by a running average of losses", share,
+                  intervals(points[points["method"] == "running average"]["share"]).at(0), RARE),
+        *(rare_class(frames["selection_sets"]) if "selection_sets" in frames else ()),  # earlier tables have none
+        Statement("SGD on the mixture stays nearer to AL-DSGD's mean trajectory than SGD on F does",
+                  "largest distance over that of SGD on F", each(mixture / plain, mixture < plain), RARE),
+        # A slope nearer to 1, in proportion, than to 0, a floor.
+        Statement("The squared gradient falls in proportion to η, although leaders follow their own draw",
+                  "log-log slope", squares.above(0.5), "Least squares with label noise"),
+    ]  # fmt: skip
+
+
+def rare_class(sets: Frame) -> list[Statement]:
+    """What the mixture costs the rare class, over data sets drawn anew."""
+    table = named(sets, "{graph}").pivot_table(["recall", "rare_loss"], ["name", "data_set"], "method", sort=False)
+    recall, loss = (gaps(table[column], "AL-DSGD", "D-PSGD") for column in ("recall", "rare_loss"))
+    return [
+        Statement("AL-DSGD finds the rare class less often than D-PSGD", "difference in recall", recall.below(0), RARE),
+        Statement("and its loss on the rare class is larger", "difference in loss", loss.above(0), RARE),
+    ]  # fmt: skip
+
+
+def found_rare_class(root: Path) -> Table:
+    """One row a graph, over data sets."""
+    sets = records.read(root, "theory_selection")[1]["selection_sets"]
+    rows = []
+    for graph, own in sets.groupby("graph", sort=False):
+        recall = 100 * own.pivot(index="data_set", columns="method", values="recall")
+        lost = recall["AL-DSGD"] - recall["D-PSGD"]
+        rows.append({
+            "graph": graph if graph == "complete" else f"{graph} %",
+            **{f"{who} finds (%)": Cell(recall[who].mean(), "{:.1f}".format) for who in ("D-PSGD", "AL-DSGD")},
+            "difference (points)": Estimate(mean_interval(list(lost)), lambda i: plus_minus(i, "+")),
+            "on each data set": f"{lost.max():.1f} to {lost.min():.1f}",
+        })  # fmt: skip
+    count = sets["data_set"].nunique()
+    return Table.of(f"Share of a rare class that is found: logistic regression, {count} synthetic data sets.", rows)
+
+
+#: Further tables by name.
+TABLES = {"found_rare_class": found_rare_class}
+
+
+if __name__ == "__main__":
+    script(globals())

@@ -1,0 +1,167 @@
+"""Claim: which graphs, schedules and budgets can agree at all, and how fast, from their spectra.
+
+What:     Laplacian spectra of the paper's graphs, MATCHA's graphs and the usual ones; rho of D-PSGD, of the released
+          two-matching schedule, of rotating sets over their period, and of MATCHA for budgets 0.1 to 1; effective
+          number of neighbours. Where a schedule never agrees: which workers are cut off from which.
+          With --graph only the rates of agreement on graphs of yours are printed, D-PSGD's and AL-DSGD's (random loss
+          ranks), with the best alpha and the spectral gap; of several with as many workers also those of all in turn.
+Command:  python -m experiments.theory.spectrum [--graph file:PATH --graph torus:4x4 ...]
+Hardware: one CPU core. Time: ten seconds, most of it solving for MATCHA's probabilities.
+Expect:   the released schedule never agrees on one of the paper's graphs; those of 38.5 % only agree in rotation.
+"""
+
+import numpy as np
+
+from aldsgd.graphs import Rotation, Topology, parse, parse_set
+from aldsgd.graphs.weights import check_gossip_matrix, matcha_weights
+from aldsgd.theory.leaders import (
+    GossipStep,
+    dpsgd_schedule,
+    matcha_schedule,
+    released_schedule,
+)
+from aldsgd.theory.spectra import effective_neighbours, period_contraction, spectrum
+from experiments.report.statements import ANY, BELOW_ONE, Case, Statement, at_most, each, label, named
+from experiments.running.command import Session, command
+from experiments.shared import theory_common
+from experiments.shared.theory.graphs import MOST_NEIGHBOURS, add_graph, cut_off, rates, usable
+from experiments.shared.theory_common import Frame, Frames
+
+LEVELS = ("100", "84.6", "69.2", "53.8", "38.5")
+PAPER = tuple(f"paper:{level}" for level in LEVELS)
+OTHERS = {"matcha:1": 16, "matcha:2": 16, "matcha:3": 16, "matcha:4": 16, "ring": 8, "line": 8, "star": 8,
+          "complete": 8, "exponential": 8, "torus:4x4": 16}  # fmt: skip
+BUDGETS = {"smoke": (0.5, 1.0), "cpu": tuple(round(0.1 * k, 1) for k in range(1, 11))}
+DECAY = 0.9  # of the noise, in the effective number of neighbours
+MOST_EVENTS = 10  # matchings whose subsets are all listed
+
+
+OPTIONS, SEEDS = add_graph, ()
+
+
+def gossip_square(step: GossipStep) -> np.ndarray:
+    """E[W (x) W] (n^2, n^2)."""
+    squares = (chance * np.kron(step.gossip(active), step.gossip(active)) for chance, active in step.events)
+    return sum(squares, np.zeros((step.n**2, step.n**2)))
+
+
+def period_row(method: str, spec: str, graphs, schedule: list[GossipStep], order: str = "uniform") -> dict:
+    """One line for a periodic schedule with certain edges."""
+    n = schedule[0].n
+    matrices = [step.gossip(step.events[0][1]) for step in schedule]
+    for w in matrices:
+        check_gossip_matrix(w)
+    found = period_contraction(matrices)
+    static = len(schedule) == 1
+    return {
+        "graph": spec, "method": method, "graphs": len(graphs), "order": order, "workers": n, "period": len(schedule),
+        "edges_per_step": np.mean([sum(map(len, step.events[0][1])) for step in schedule]),
+        "alpha": schedule[0].alpha, "smallest_entry": min(w.min() for w in matrices),
+        "row_error": max(abs(w.sum(axis=0) - 1).max() for w in matrices),
+        "norm": found["norm"], "rate": found["rate"], "rho": found["radius"],
+        "neighbours": effective_neighbours(np.kron(matrices[0], matrices[0]), DECAY)
+        if static and n <= MOST_NEIGHBOURS else np.nan,
+        "cut_off": cut_off(schedule),
+    }  # fmt: skip
+
+
+def schedules(spec: str, workers: int) -> list[dict]:
+    """Every schedule on one graph (and on its rotating set)."""
+    base = parse(spec, workers)
+    rows = [period_row("dpsgd", spec, [base], dpsgd_schedule([base]))]
+    if not base.is_connected:
+        rows.append(period_row("dpsgd, released alpha", spec, [base], dpsgd_schedule([base], rule="released")))
+    if len(base.matchings) > 1:
+        rows.append(period_row("dpsgd_released", spec, [base], released_schedule([base])))
+    for count in (2, 3):
+        graphs = parse_set(spec, count, workers)
+        rows.append(period_row("dpsgd", spec, graphs, dpsgd_schedule(graphs)))
+        if spec in PAPER:
+            # Within an epoch the released order repeats after two batches, with three graphs after six.
+            released = dpsgd_schedule(graphs, Rotation(count, "released", 6 if count == 3 else 2))
+            rows.append(period_row("dpsgd", spec, graphs, released, "released"))
+        if all(len(graph.matchings) > 1 for graph in graphs):
+            rows.append(period_row("dpsgd_released", spec, graphs, released_schedule(graphs)))
+    return rows
+
+
+def budget_rows(spec: str, base: Topology, budgets) -> list[dict]:
+    """MATCHA's curve from budget to rho; budgets too small for every worker to exchange are left out."""
+    rows = []
+    for budget in budgets:
+        weights = matcha_weights(base, budget)
+        events = len(base.matchings) <= MOST_EVENTS and base.n <= MOST_NEIGHBOURS
+        square = gossip_square(matcha_schedule([base], budget)[0]) if events else None
+        rows.append(
+            {
+                "graph": spec, "workers": base.n, "matchings": len(base.matchings), "budget": budget,
+                "active": sum(weights.probabilities), "alpha": weights.alpha, "rho": weights.rho,
+                "neighbours": np.nan if square is None else effective_neighbours(square, DECAY),
+            }
+        )  # fmt: skip
+    return rows
+
+
+def tables(options) -> dict[str, list[dict]]:
+    smoke = options.preset == "smoke"
+    graphs = {"paper:53.8": 8, "ring": 8} if smoke else dict.fromkeys(PAPER, 8) | OTHERS
+    values, rows, budgets = [], [], []
+    for spec, workers in graphs.items():
+        base = parse(spec, workers)
+        for index, value in enumerate(spectrum(base)):
+            values.append(
+                {"graph": spec, "workers": base.n, "edges": len(base.edges), "index": index, "laplacian": value}
+            )
+        rows += schedules(spec, workers)
+        budgets += budget_rows(spec, base, BUDGETS[options.preset])
+    return {
+        "spectrum_eigenvalues": values,
+        "spectrum_schedules": rows,
+        "spectrum_budgets": budgets,
+    }
+
+
+def statements(frames: Frames) -> list[Statement]:
+    rows = named(frames["spectrum_schedules"], label)
+    one, turns = (rows[(rows["graphs"] > 1) == several] for several in (False, True))
+    static, errors = one[one["method"] == "dpsgd"], named(rows, "every schedule")["row_error"]
+    budgets = named(frames["spectrum_budgets"], lambda row: row["graph"].removeprefix("paper:"))
+    rho = budgets.pivot_table("rho", "name", "budget", sort=False).sort_index(axis=1)
+    agree = rho[(1e-12 < rho[1.0]) & (rho[1.0] < BELOW_ONE)]
+    kept = np.log(agree[0.5]) / np.log(agree[1.0])
+
+    def agreeing(method: str, part: Frame) -> list[Case]:
+        return at_most(part[part["method"] == method]["rho"], BELOW_ONE)
+
+    return [
+        Statement("D-PSGD's W_t is symmetric and doubly stochastic, with all edges or one matching",
+                  "largest error of a column sum", at_most(errors, 1e-8), ANY, True),
+        Statement("Entries of W_t are nonnegative (one graph, best equal weights)", "smallest entry",
+                  each(static["smallest_entry"], static["smallest_entry"] > -1e-9), ANY),
+        Statement("D-PSGD on one graph: the workers agree", "ρ", agreeing("dpsgd", one), ANY),
+        Statement("D-PSGD on two or three graphs in turn: they agree", "ρ", agreeing("dpsgd", turns), ANY),
+        Statement("Released two-matching schedule, one graph: they agree", "ρ", agreeing("dpsgd_released", one), ANY),
+        Statement("Released two-matching schedule, two or three graphs in turn: they agree", "ρ",
+                  agreeing("dpsgd_released", turns), ANY),
+        Statement("MATCHA at budget 1 is D-PSGD with the best α", "difference in ρ",
+                  at_most(abs(rho[1.0] - static["rho"]), 1e-6), ANY, True),
+        Statement("A larger budget never raises MATCHA's ρ", "largest rise between budgets",
+                  at_most(rho.diff(axis=1).max(axis=1), 1e-6), ANY),
+        Statement("At half the budget MATCHA keeps half of D-PSGD's rate log(1/ρ)", "share kept",
+                  each(kept, kept >= 0.5), ANY),
+    ]  # fmt: skip
+
+
+def main(_session: Session) -> None:
+    options = theory_common.parser(globals()).parse_args()
+    if not options.graph:
+        return theory_common.main(globals())
+    own = {spec: usable(spec, options.workers or OTHERS.get(spec)) for spec in options.graph}
+    for spec, graph in own.items():
+        print(rates(spec, graph), flush=True)
+    if len(own) > 1 and len({graph.n for graph in own.values()}) == 1:
+        print(rates("these in turn", *own.values()))
+
+
+if __name__ == "__main__":
+    command(main)

@@ -1,0 +1,176 @@
+"""Compare a method as another code has it with the reference: where it first differs, and what is known to do that.
+
+What:     FILE holds what the code did on the problem of results/reference, whose README.md says how to write it. Named
+          are other forms of the method, and mistakes: wrong signs, another order of mixing, moving and momentum, a
+          schedule or a rate that is a step late, a missing neighbour. Without FILE the library itself is compared with
+          the whole reference. Exit code 1: something differs.
+Command:  python -m experiments.tools.check FILE
+          python -m experiments.tools.check --write results/reference     after a rule was corrected
+Time:     seconds.
+"""
+
+import json
+import warnings
+from collections.abc import Iterator
+from contextlib import suppress
+from itertools import product
+from pathlib import Path
+from typing import Any
+
+import numpy as np
+
+from aldsgd.support.cache import replace_file
+from aldsgd.support.errors import ConfigError, brief, checked_numbers, one_line
+from aldsgd.support.installation import folder
+from experiments.running.command import Session, command
+from experiments.running.options import Parser
+
+FOLDER = folder() / "results" / "reference"
+#: Largest difference that float32 makes, and that between processors.
+FLOAT32, ROUNDING = 1e-4, 1e-11
+
+
+def main(session: Session) -> None:
+    p = Parser(description=__doc__)
+    p.add_argument("files", nargs="*", type=Path, metavar="FILE", help="a trajectory (default: those of the library)")
+    p.add_argument("--write", type=Path, metavar="DIR", help="write the reference anew from the library")
+    p.add_argument(
+        "--tolerance", type=float, default=FLOAT32, help=f"differences that do not count (default: {FLOAT32:g})"
+    )
+    options = p.parse_args()
+    checked_numbers({"--tolerance": options.tolerance})
+    if options.write is not None:
+        return write(options.write)
+    found = [judged(path, options.tolerance) for path in options.files] or own()
+    for text, _ in found:
+        print(text)
+    if not all(right for _, right in found):
+        session.end(1)
+
+
+def read(path: Path) -> dict[str, Any]:
+    """A file of the reference, or of another code. Raises ConfigError where it is none."""
+    try:
+        found = json.loads(path.read_text(encoding="utf-8"))
+    except ValueError as error:
+        raise ConfigError(f"{path} is no JSON ({one_line(error)})") from None
+    if not isinstance(found, dict):
+        raise ConfigError(f'{path} holds no object; write {{"method": ..., "models": ...}}')
+    return found
+
+
+def beside(root: Path, problem: dict[str, Any]) -> Iterator[tuple[Path, dict[str, Any], bool]]:
+    """Of each method: its file in a folder, what the library does now on a problem, and whether the file says that."""
+    from experiments.shared.reference import Problem, configurations, recorded
+
+    for name in configurations():
+        path, made = root / f"{name}.json", recorded(name, Problem(problem))
+        yield path, made, path.exists() and same(read(path), made)
+
+
+def write(root: Path) -> None:
+    """The whole reference, with a line for each entry of a file; what is the same to rounding stays as it is."""
+    from experiments.shared.reference import made_problem
+
+    first, problem = root / "problem.json", made_problem()
+    for path, made, right in [(first, problem, first.exists() and same(read(first), problem)), *beside(root, problem)]:
+        if not right:
+            lines = ",\n".join(f"{json.dumps(key)}: {json.dumps(value)}" for key, value in made.items())
+            replace_file(path, lambda temporary, lines=lines: temporary.write_text(f"{{\n{lines}\n}}\n"))
+            print(path)
+
+
+def own() -> list[tuple[str, bool]]:
+    """What the library does now, beside each file."""
+    found = beside(FOLDER, read(FOLDER / "problem.json"))
+    return [(f"{path.stem}: {'as recorded' if right else f'not as in {path}'}", right) for path, _, right in found]
+
+
+def same(a: Any, b: Any) -> bool:
+    """Whether two entries of files say the same, numbers to rounding."""
+    if isinstance(a, dict) and isinstance(b, dict):
+        return a.keys() == b.keys() and all(same(a[key], b[key]) for key in a)
+    if isinstance(a, list | tuple) and isinstance(b, list | tuple):
+        return len(a) == len(b) and all(map(same, a, b))
+    if isinstance(a, float) and isinstance(b, float):
+        return abs(a - b) <= ROUNDING * max(1, abs(b))
+    return a == b
+
+
+def quantities(file: dict[str, Any]) -> dict[str, list]:
+    """Name -> rows of all workers after each step, None where there are none."""
+    return {"models": file["models"], **{f"sent {name}": rows for name, rows in file.get("sent", {}).items()}}
+
+
+def apart(found: list | np.ndarray, right: list | np.ndarray, tolerance: float) -> np.ndarray:
+    """Which numbers of some rows differ by more than ``tolerance``, relative to numbers above one."""
+    return ~(abs(np.array(found, dtype=float) - right) <= tolerance * np.maximum(1, np.abs(right)))
+
+
+def judged(path: Path, tolerance: float) -> tuple[str, bool]:
+    """What is to be said of a trajectory, and whether it is right. Raises ConfigError where it is none."""
+    from experiments.shared.reference import configurations
+
+    file, names = read(path), configurations()
+    if (name := file.get("method")) not in names:
+        raise ConfigError(f"{path}: method is {brief(name)}; the reference has {', '.join(names)}")
+    right = quantities(read(FOLDER / f"{name}.json"))
+    found, gap = checked(path, file, right), 0.0
+    for t, quantity in product(range(len(found["models"])), found):
+        if found[quantity][t] is None:
+            continue
+        rows, expected = np.array(found[quantity][t], dtype=float), np.array(right[quantity][t])
+        if (wrong := apart(rows, expected, tolerance)).any():
+            worker, number = np.argwhere(wrong)[0]
+            text = (
+                f"{path}: not as {name} from step {t} on (the first is 0): {quantity} of worker {worker}: "
+                f"{rows[worker, number]:.6g}, where {expected[worker, number]:.6g} is right"
+            )
+            # Known mistakes are told by the models, of which right ones would fit any that changes nothing.
+            moved = apart(found["models"], right["models"][: len(found["models"])], tolerance).any()
+            known = named(found["models"], names[name], tolerance) if moved else None
+            return text + (f"\n    {known}" if known else ""), False
+        gap = max(gap, abs(rows - expected).max())
+    return f"{path}: as {name} in {len(found['models'])} steps, to {gap:.1g}", True
+
+
+def named(models: list, config: Any, tolerance: float) -> str | None:
+    """The other form of the method, or the mistake, that gives these models; None where none is known."""
+    from experiments.shared.known_mistakes import explanations
+    from experiments.shared.reference import Problem
+
+    problem = Problem(read(FOLDER / "problem.json"))
+    for name, kind, other in explanations(config):
+        with suppress(Exception), warnings.catch_warnings(action="ignore"):  # a mistake that this method cannot make
+            steps = zip(models, kind(other, problem).models(), strict=False)
+            if not any(apart(rows, expected, tolerance).any() for rows, (expected, _) in steps):
+                return name
+    return None
+
+
+def checked(path: Path, file: dict[str, Any], right: dict[str, list]) -> dict[str, list]:
+    """The quantities of a file. Raises ConfigError unless they have the shapes of the right ones."""
+    if not isinstance(file.get("models"), list) or not isinstance(file.get("sent", {}), dict):
+        raise ConfigError(f"{path}: give models, a list with the models of all workers after each step")
+    found = quantities(file)
+    if unknown := found.keys() - right.keys():
+        raise ConfigError(f"{path}: {min(unknown)} is not in the reference, which has {', '.join(right)}")
+    for name, steps in found.items():
+        if not isinstance(steps, list) or len(steps) != len(found["models"]) or not 0 < len(steps) <= len(right[name]):
+            raise ConfigError(f"{path}: {name} must be a list of 1 to {len(right[name])} steps, as many as of models")
+        for t, rows in enumerate(steps):
+            if rows is None and name != "models":
+                continue
+            try:
+                shape = np.array(rows, dtype=float).shape
+            except (TypeError, ValueError):
+                shape = None
+            if right[name][t] is None or shape != np.shape(right[name][t]):
+                n, size = np.shape(right["models"][0])
+                wanted = "null" if right[name][t] is None else f"{n} rows of {size} numbers"
+                raise ConfigError(f"{path}: {name} at step {t} (the first is 0) must be {wanted}")
+    return found
+
+
+if __name__ == "__main__":
+    command(main)

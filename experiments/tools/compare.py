@@ -1,0 +1,71 @@
+"""Recorded runs side by side: a table of paired differences with intervals, and a figure. Nothing is trained.
+
+Command:  python -m experiments.tools.compare            what ``experiments.run`` trained last, with what is like it
+          python -m experiments.tools.compare method=dpsgd,dataset=digits method=aldsgd,dataset=digits,graphs=1
+Names:    a run's file, or the key at its end (its other seeds come along), fields of configurations, a method as tables
+          call it ("AL-DSGD, three graphs", also before fields), or a folder of results, alone or with these
+          (FOLDER:method=dpsgd); NAME@ before it is what it is called. The first one is what others are compared with.
+          Runs are looked for in results, then in my_results.
+"""
+
+import contextlib
+import sys
+import warnings
+from pathlib import Path
+
+from aldsgd.support.choices import AXES, FORMATS
+from aldsgd.support.errors import ConfigError
+from experiments.report.comparison import compared, fitting, latest, select
+from experiments.report.layouts import LAYOUTS, layout
+from experiments.running.command import Session, command
+from experiments.running.options import OWN, Parser, add_wide
+from figures.options import PAGE_WIDTH, WIDTHS, WIDTHS_HELP
+
+
+def main(session: Session) -> None:
+    p = Parser(description=__doc__)
+    p.add_argument("runs", nargs="*", metavar="RUNS", help="two selections of runs or more, named as above")
+    p.add_argument(
+        "--at", choices=AXES, default="epochs", help="what is made equal, and the axis of the figure (default: epochs)"
+    )
+    p.add_argument("--until", type=float, help="how many of these (default: as many as every run has reached)")
+    p.add_argument("--metric", help="metric to compare (default: the first that the runs have)")
+    p.add_argument("--results", type=Path, help="folder of the runs (default: results, then my_results)")
+    p.add_argument("--format", choices=FORMATS, help="how to print the table (default: markdown)")
+    add_wide(p)
+    p.add_argument("--out", type=Path, help="folder for the figure (default: none is drawn)")
+    p.add_argument("--width", type=float, default=PAGE_WIDTH, choices=WIDTHS, help=WIDTHS_HELP)
+    options = p.parse_args()
+    from figures import style  # with matplotlib only now, so that --help is quick
+    from figures.compare import draw_comparison
+
+    if options.out is not None:
+        style.check_out(options.out)
+    selections = [named(options.results, text) for text in options.runs] or latest(options.results or Path(OWN))
+    chosen = options.format or layout(options.wide)
+    print(LAYOUTS[chosen](compared(selections, options.at, options.metric, options.until)))
+    what = options.at, options.metric, options.width
+    for path in draw_comparison(selections, options.out, *what) if options.out else ():
+        print(path, file=sys.stderr if options.format else sys.stdout)  # a format is asked for where a program reads
+
+
+def named(folder: Path | None, text: str):
+    """What a text selects in a folder, or, without one, in the committed runs or else in those of one's own."""
+    if folder is None and not Path(OWN).is_dir():
+        folder = Path("results")
+    if folder is not None:
+        return select(folder, text)
+    try:
+        found = select(Path("results"), text)
+    except ConfigError:
+        return select(Path(OWN), text)
+    with contextlib.suppress(ConfigError):
+        _, query, _, own = fitting(Path(OWN), text)
+        if {run.key for run in own} - {run.key for run in found.runs.values()}:
+            told = f"{query!r} fits runs in results, which are taken, and in {OWN}: for those write {OWN}:{query}"
+            warnings.warn(told, stacklevel=2)
+    return found
+
+
+if __name__ == "__main__":
+    command(main)
