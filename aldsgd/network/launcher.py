@@ -11,6 +11,7 @@ import torch
 import torch.distributed as dist
 
 from aldsgd.graphs.matchings import is_number
+from aldsgd.network.cluster import adopt_task, current_task, read_number
 from aldsgd.network.patience import Patient, reached
 from aldsgd.support.errors import ConfigError, amount, brief
 
@@ -20,6 +21,7 @@ MEETING = "{}:{} must be an address of the host of rank 0 that all can reach, an
 
 def launched() -> tuple[int, int]:
     """(rank, size) as the launcher says; (0, 1) without one. Raises ConfigError where they make no sense."""
+    adopt_task()
     rank, size = environment_number("RANK", 0), environment_number("WORLD_SIZE", 1)
     if not rank < size:
         raise ConfigError(f"RANK={rank} and WORLD_SIZE={size} in the environment: {UNSET}")
@@ -38,22 +40,48 @@ def own_device(device: str) -> str:
     """The device of this process. Raises ConfigError where a GPU would have to serve several processes."""
     if not device.startswith("cuda"):
         return device
-    local, count = environment_number("LOCAL_RANK", 0), torch.cuda.device_count()
+    rank, count = launched()[0], torch.cuda.device_count()
+    if has_private_gpus(count):
+        return "cuda:0" if device == "cuda" else device
+    # Without LOCAL_RANK, assume that the ranks fill one machine after another.
+    local = environment_number("LOCAL_RANK", rank % max(count, 1))
     here = environment_number("LOCAL_WORLD_SIZE", 1)
     if here > 1 and device != "cuda":
         raise ConfigError(
             f"--device {device} would be shared by {here} processes; give --device cuda, one GPU for each"
         )
+    if device == "cuda" and local > 0:
+        here = max(here, local + 1)
     if here > count:
+        option = "--nproc_per_node" if current_task() is None else "tasks per node:"
         raise ConfigError(
             f"{here} processes on a machine with {amount(count, 'GPU')}, and NCCL takes one process per GPU; "
-            f"start {max(count, 1)} (--nproc_per_node {max(count, 1)}), and each will host several workers"
+            f"start {max(count, 1)} ({option} {max(count, 1)}), and each will host several workers"
         )
     return f"cuda:{local}" if device == "cuda" else device
 
 
+def has_private_gpus(visible: int) -> bool:
+    """Return whether the ``visible`` GPUs belong to this process alone, as with ``srun --gpus-per-task``.
+
+    The local rank is then no index into them: every task calls its own GPU cuda:0.
+    """
+    task = current_task()
+    if task is None:
+        return visible == 1 and "LOCAL_WORLD_SIZE" not in os.environ
+    if task.launcher == "srun" and "SLURM_GPUS_PER_TASK" in os.environ:
+        return visible > 0
+    on_node = read_number("SLURM_GPUS_ON_NODE")
+    return visible == 1 and (on_node is None or on_node >= (task.local_size or 1))
+
+
 def launchers_store(timeout: float) -> dist.Store:
     """The store that the environment names. Raises RuntimeError where it cannot be reached."""
+    if (task := current_task()) and "MASTER_ADDR" not in os.environ:
+        raise ConfigError(
+            f"{task.launcher} started {task.size} tasks but does not say on which machine the first one runs; export "
+            "MASTER_ADDR with that machine's name to all tasks (Open MPI: mpirun -x MASTER_ADDR), or use torchrun"
+        )
     if environment_number("MASTER_PORT", 0) > 65535:
         raise ConfigError(f"MASTER_PORT={os.environ['MASTER_PORT']} in the environment is no port: {UNSET}")
     try:

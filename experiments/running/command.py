@@ -9,6 +9,7 @@ from collections.abc import Callable
 from dataclasses import dataclass, field
 from typing import Any
 
+from aldsgd.network.cluster import adopt_task
 from aldsgd.support.errors import ConfigError
 
 
@@ -61,6 +62,7 @@ def command(main: Callable[[Session], None]) -> None:
     every rank says which other rank it waited for in vain, and ends with exit code 1.
     """
     session, errors = Session(), sys.stderr
+    adopt_task()
     rank, size = os.environ.get("RANK", "0"), os.environ.get("WORLD_SIZE", "1")
     if rank.isdecimal() and size.isdecimal() and 0 < int(rank) < int(size):
         sys.stdout = sys.stderr = open(os.devnull, "w")
