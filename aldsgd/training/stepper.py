@@ -60,6 +60,11 @@ class Steps:
     distrust: FaultyNetwork | None = None
     algorithm: Any
     local: LocalRule
+    #: Called between two steps of an epoch with the number of steps taken in it. The trainer may write a checkpoint
+    #: there, or stop the run by raising.
+    between_steps: Callable[[int], None] | None = None
+    #: Steps of the next epoch that were taken before the checkpoint from which the run resumes.
+    resume_at = 0
 
     def __init__(self, algorithm: Algorithm, settings: Settings, network: LocalNetwork, passes: Passes):
         self.algorithm, self.settings, self.network, self.passes = algorithm, settings, network, passes
@@ -189,10 +194,12 @@ class Stepper(Steps):
         self.counted = 1
 
     def train(self, epoch: int, on_step: OnStep) -> Tensor:
-        self.begin(epoch)
-        for t in range(epoch * self.steps, (epoch + 1) * self.steps):
+        self.begin(epoch, self.resume_at)
+        for t in range(epoch * self.steps + self.resume_at, (epoch + 1) * self.steps):
             self.run(step := self.algorithm.step(t), t, on_step)
             self.local.next()
+            if self.between_steps is not None and (t + 1) % self.steps:
+                self.between_steps((t + 1) % self.steps)
         if epoch + 1 == self.settings.epochs and self.network.rank == 0:
             warn_of_draws(self.algorithm, step, t)
         return self.finish(epoch * self.steps, self.steps)

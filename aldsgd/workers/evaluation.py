@@ -64,6 +64,8 @@ class Evaluator:
     policy: str = "augmented"
     bn_images: int = 2048
     augmented: bool = False
+    #: Called before every batch. It may raise, to abandon an evaluation when the run has to stop.
+    before_batch: Callable[[], None] | None = None
 
     def __post_init__(self):
         checked_choice("batchnorm", self.policy, POLICIES)
@@ -122,6 +124,8 @@ class Evaluator:
         own = all(workers.loss is not task.loss for task in TASKS.values())
         size = max(1, GPU_IMAGES // count) if workers.device.type == "cuda" else TEST_BATCH
         for batch, target in zip(data.test_inputs.split(size), measured.split(size), strict=True):
+            if self.before_batch is not None:
+                self.before_batch()
             found = tested(normalise(batch, data.mean, data.std, workers.dtype))
             if own:
                 outputs.append(torch.stack(tuple(found)))
@@ -187,6 +191,8 @@ class Evaluator:
                 batch = data.train_inputs[part.to(device)]
                 if self.policy != "reestimated" and self.augmented:
                     batch = augment(batch, *(draw.to(device) for draw in augmentation(draws, (len(part),))))
+                if self.before_batch is not None:
+                    self.before_batch()
                 workers.output(model, normalise(batch, data.mean, data.std, workers.dtype))
 
 
