@@ -16,6 +16,7 @@ from aldsgd.asynchronous.lost_messages import LostMessages
 from aldsgd.graphs.links import AllReduce, Broadcast, Link, ServerReduce
 from aldsgd.method.step import FORWARD, Step, costs
 from aldsgd.support.errors import ConfigError, brief, checked_counts, checked_numbers
+from aldsgd.support.paths import user_path
 from aldsgd.support.streams import Draws, rng
 
 TIMES = ("constant", "exponential", "lognormal", "pareto")
@@ -175,7 +176,7 @@ class ComputeTimes:
 def trace(path: str, n: int) -> list[list[float]]:
     """Seconds of each gradient, (rows, n). Raises ConfigError where the file does not hold such."""
     try:
-        with open(path, newline="", encoding="utf-8-sig") as file:
+        with open(user_path(path), newline="", encoding="utf-8-sig") as file:
             rows = [[float(cell) for cell in row] for row in csv.reader(file) if row]
     except (OSError, ValueError, UnicodeDecodeError) as error:
         raise ConfigError(f"the trace {path} cannot be read ({error}); give a CSV of seconds without a head") from None

@@ -30,6 +30,7 @@ from aldsgd.files.data_names import FILES, own_data
 from aldsgd.files.images import from_folders
 from aldsgd.support.choices import OF_TABLES
 from aldsgd.support.errors import ConfigError, brief, whole
+from aldsgd.support.paths import user_path
 from aldsgd.support.streams import FIXED_SEED, rng
 
 if TYPE_CHECKING:
@@ -238,7 +239,7 @@ def load(
         raise ConfigError(f"the values of {brief(table.target)} are {said}")
     if name == "digits":
         return Data.from_arrays(*map(np.copy, _digits()), 10, name="digits")
-    root = Path(root or os.environ.get("ALDSGD_DATA") or "data").absolute()
+    root = user_path(root or os.environ.get("ALDSGD_DATA") or "data").absolute()
     if own_data(name) or name == shakespeare.NAME:
         place = name if own_data(name) else f"text:{shakespeare.text(root, download)}"
         task = "classification" if classes and name.startswith("table:") else task

@@ -5,6 +5,7 @@ from functools import lru_cache
 from pathlib import Path
 
 from aldsgd.support.errors import ConfigError, one_line
+from aldsgd.support.paths import user_path
 
 #: Kinds of such data, named as "kind:PATH".
 FILES = ("text", "folder", "table")
@@ -25,17 +26,17 @@ def own_data(name: str) -> bool:
 def table_parts(name: str) -> tuple[str, str | None]:
     """ "PATH,TARGET" -> (PATH, TARGET), either of which may hold commas; no target where a file has that whole name, or
     it has no comma."""
-    if "," not in name or Path(name).exists():
+    if "," not in name or user_path(name).exists():
         return name, None
     words = name.split(",")
     parts = [(",".join(words[:k]), ",".join(words[k:])) for k in range(len(words) - 1, 0, -1)]
-    return next((part for part in parts if Path(part[0]).is_file()), parts[0])
+    return next((part for part in parts if user_path(part[0]).is_file()), parts[0])
 
 
 def files_hash(name: str) -> str:
     """SHA-256, shortened, of the files of a data set; part of the key of its runs. Raises ConfigError."""
     kind, _, path = name.partition(":")
-    path = Path(table_parts(path)[0] if kind == "table" else path)
+    path = user_path(table_parts(path)[0] if kind == "table" else path)
     files = [path]
     if path.is_dir():
         files = sorted(file for file in path.rglob("*") if file.suffix.lower() in IMAGES or "-ubyte" in file.name)

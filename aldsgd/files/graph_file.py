@@ -21,6 +21,7 @@ from aldsgd.files.graph_table import NoLinkError, table_of
 from aldsgd.files.text_rows import SEPARATORS
 from aldsgd.graphs.matchings import MOST_EDGES, Edge, edge_count, worker_count
 from aldsgd.support.errors import ConfigError, brief, one_line, plain
+from aldsgd.support.paths import user_path
 
 MOST_BYTES = 32 * MOST_EDGES
 
@@ -32,7 +33,7 @@ def read_edges(path: str | Path) -> tuple[int | None, dict[int, Edge], tuple[str
 
     Raises ConfigError for a file that cannot be read, or holds no graph.
     """
-    shown, text = plain(str(path)), _text(Path(path))
+    shown, text = plain(str(path)), _text(user_path(path))
     read = next((FORMATS[form] for form in FORMATS if re.search(form, text[:10_000], re.I | re.M)), None)
     try:
         if isinstance(read, str):

@@ -18,6 +18,7 @@ from aldsgd.files.data_names import IMAGES, UNREAD
 from aldsgd.files.pixels import Sent, bits_of, common_shape, decoded
 from aldsgd.support.cache import cache_dir, replace_file
 from aldsgd.support.errors import ConfigError, amount, one_line
+from aldsgd.support.paths import user_path
 
 #: Raised when images are decoded in another way, so that none from before is taken from the cache.
 DECODED = 5
@@ -175,7 +176,7 @@ def pictures(given: Any, shape: tuple[int, int, int], bits: int = 16) -> np.ndar
 
     def file_of(each: Any) -> Path | Sent:
         content = each.read() if hasattr(each, "read") else each
-        return Sent(content) if isinstance(content, bytes) else Path(content)
+        return Sent(content) if isinstance(content, bytes) else user_path(content)
 
     try:
         one = isinstance(given, str | Path | bytes) or hasattr(given, "read")

@@ -10,7 +10,6 @@ are regressed on. Numbers and dates are standardised by the training rows, text 
 """
 
 from collections.abc import Sequence
-from pathlib import Path
 from typing import TYPE_CHECKING
 
 import numpy as np
@@ -22,6 +21,7 @@ from aldsgd.files.data_names import table_parts
 from aldsgd.files.encodings import content_of, text_of
 from aldsgd.files.images import own_folder
 from aldsgd.support.errors import ConfigError, brief
+from aldsgd.support.paths import user_path
 
 if TYPE_CHECKING:
     from aldsgd.files.tables import Table
@@ -62,7 +62,7 @@ def numbered_as(classes: Sequence[str], found: Read, place: str) -> Read:
 def _text(name: str) -> Read:
     """Windows of a text: inputs (N, CONTEXT) of character numbers, targets the characters that follow each; the last
     tenth of the text is the test set."""
-    path = Path(name)
+    path = user_path(name)
     text, notes = text_of(content_of(path), path)
     if len(text) < 20 * (CONTEXT + 1):
         raise ConfigError(
@@ -88,7 +88,7 @@ def windows(text: str) -> Read:
 
 def _folder(name: str, side: int | None, few: bool) -> Read:
     """Images in a folder per class, with parts train and test or without, or in MNIST's files."""
-    path = Path(name)
+    path = user_path(name)
     if not name or not path.is_dir():
         raise ConfigError(f"folder:{name} is no folder; name one that holds train and test, or a folder per class")
     if idx_files(path):

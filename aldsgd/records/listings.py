@@ -12,6 +12,7 @@ from aldsgd.records.runs import Run, as_written, write
 from aldsgd.records.store import LISTED, RunStore, check_folder, open_log
 from aldsgd.support.commands import call
 from aldsgd.support.errors import ConfigError
+from aldsgd.support.paths import user_path
 
 
 class MissingRuns(ConfigError):
@@ -32,7 +33,7 @@ def lists(root: Path | str, name: str) -> dict[str, Path]:
     The preset that was listed first has ``experiments/NAME.json``, another ``NAME.PRESET.json``. Packed runs are listed
     by ``NAME.PRESET.jsonl``, until a command lists others. Raises ConfigError where NAME.json is damaged.
     """
-    folder = Path(root) / "experiments"
+    folder = user_path(root) / "experiments"
     paths = [path for suffix in ("jsonl", "json") for path in folder.glob(f"{glob.escape(name)}.*.{suffix}")]
     found = {path.name.split(".")[1]: path for path in paths if LISTED.fullmatch(path.name)}
     if (first := folder / f"{name}.json").exists():
@@ -42,12 +43,12 @@ def lists(root: Path | str, name: str) -> dict[str, Path]:
 
 def names(root: Path | str) -> list[str]:
     """Every experiment that is listed. Raises ConfigError where there is none, as in a mistyped folder."""
-    if not Path(root).is_dir():
+    if not user_path(root).is_dir():
         raise ConfigError(f"there is no folder of results {root}: name one with --results, or run an experiment first")
     found = {
-        match[1] for path in (Path(root) / "experiments").glob("*.json*") if (match := LISTED.fullmatch(path.name))
+        match[1] for path in (user_path(root) / "experiments").glob("*.json*") if (match := LISTED.fullmatch(path.name))
     }
-    if not found and any((Path(root) / "runs").glob("*.json")):
+    if not found and any((user_path(root) / "runs").glob("*.json")):
         raise ConfigError(
             f"{root} holds runs, but no experiment that has ended: compare them with {call('compare', results=root)}"
         )
@@ -64,7 +65,7 @@ def shown(root: Path | str, name: str, preset: str) -> str:
 
 def path_of(root: Path | str, name: str, preset: str) -> Path:
     """Where ``write_experiment`` lists the runs of a preset."""
-    first = Path(root) / "experiments" / f"{name}.json"
+    first = user_path(root) / "experiments" / f"{name}.json"
     try:
         found = lists(root, name)
     except ConfigError:  # a damaged list is written anew
@@ -77,7 +78,7 @@ def path_of(root: Path | str, name: str, preset: str) -> Path:
 def check_experiment(root: Path | str, name: str, preset: str) -> None:
     """Raise ConfigError unless ``write_experiment`` can list runs of this preset; call it before any training."""
     path = path_of(root, name, preset)
-    check_folder(path.parent, Path(root))
+    check_folder(path.parent, user_path(root))
     if path.is_dir():
         raise ConfigError(f"{path} is a folder, where the list of runs should be: move it away")
 
@@ -103,7 +104,7 @@ def write_experiment(
     ]
     if _repeated(runs):
         raise ConfigError(f"experiment {name} lists a label twice with the same seed: give each run its own label")
-    return write_list(Path(root), name, preset, runs)
+    return write_list(user_path(root), name, preset, runs)
 
 
 def write_list(root: Path, name: str, preset: str, runs: list[dict]) -> Path:
@@ -149,7 +150,7 @@ def read_experiment(root: Path | str, name: str) -> dict:
     name, _, preset = name.partition(".")
     found = lists(root, name)
     if not found or (preset and preset not in found):
-        path = Path(root) / "experiments" / f"{name}.json"
+        path = user_path(root) / "experiments" / f"{name}.json"
         command = call(name, *(["--preset", preset] if preset else ()), results=root)
         raise MissingRuns(f"{path} is not there: make it with {command}")
     return _read(found[preset] if preset else [*found.values()][-1])

@@ -15,6 +15,7 @@ from pathlib import Path
 from aldsgd.records.keys import stem
 from aldsgd.records.runs import FORMAT, Run, as_written
 from aldsgd.support.errors import checked_format
+from aldsgd.support.paths import user_path
 
 #: What comes before a run's own columns, and behind them.
 BEFORE, BEHIND = ("label", "condition", "seed"), "key"
@@ -50,7 +51,7 @@ def before(entry: Mapping) -> str:
 
 def instead(root: Path | str, command: str) -> str:
     """What to do where runs below ``root`` are missing: bring an altered file back, or else make them."""
-    altered = sorted(path for path in ALTERED if Path(root) in path.parents)
+    altered = sorted(path for path in ALTERED if user_path(root) in path.parents)
     return f"{altered[0]} was altered: bring the old file back" if altered else command
 
 

@@ -19,6 +19,7 @@ from aldsgd.records.packed import ALTERED, Log, is_recorded
 from aldsgd.records.runs import FORMAT, Run, as_written
 from aldsgd.records.writer import RunWriter, columns
 from aldsgd.support.errors import ConfigError, checked_format, writing
+from aldsgd.support.paths import user_path
 
 #: Nanoseconds after which a file counts as settled: a younger one may change again without a newer time of change.
 SETTLED = 2_000_000_000
@@ -61,7 +62,7 @@ class RunStore:
     """
 
     def __init__(self, root):
-        self.root = Path(root)
+        self.root = user_path(root)
         self.folder, self.lists = self.root / "runs", self.root / "experiments"
 
     def stem(self, config: Mapping) -> str:

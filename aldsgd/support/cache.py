@@ -7,13 +7,14 @@ import uuid
 from pathlib import Path
 
 from aldsgd.support.installation import INSTALLED
+from aldsgd.support.paths import user_path
 
 
 def cache_dir() -> Path:
     """Folder for recomputable files: ``$ALDSGD_CACHE``, else ``.cache`` in the checkout (git-ignored), and where the
     package was installed the user's cache folder."""
     if named := os.environ.get("ALDSGD_CACHE"):
-        return Path(named)
+        return user_path(named)
     if not INSTALLED.is_dir():
         return INSTALLED.parents[1] / ".cache"
     try:

@@ -17,6 +17,7 @@ from aldsgd.records.runs import as_written
 from aldsgd.support.cache import replace_file
 from aldsgd.support.commands import call
 from aldsgd.support.errors import ConfigError, writing
+from aldsgd.support.paths import user_path
 
 if TYPE_CHECKING:
     import pandas as pd
@@ -30,7 +31,7 @@ KINDS = {"preset": str, "configuration": dict, "csv_sha256": dict}
 
 def check_writable(results) -> None:
     """Raise ConfigError unless files can be made in ``results/theory`` (which is created), with room for tables."""
-    folder = Path(results, FOLDER)
+    folder = Path(user_path(results), FOLDER)
     with writing(folder, ": choose another --results"):
         replace_file(folder / ".probe", lambda path: path.write_bytes(bytes(ROOM)))
         (folder / ".probe").unlink()
@@ -44,7 +45,7 @@ def write(results, script: str, frames: Mapping[str, pd.DataFrame], preset: str,
 
     Floats have ten significant digits: enough for every use, and small files. Raises OSError naming the file.
     """
-    folder, sums = Path(results, FOLDER), {}
+    folder, sums = Path(user_path(results), FOLDER), {}
     for name, frame in frames.items():
         text = frame.to_csv(index=False, float_format="%.10g", lineterminator="\n").encode()
         sums[name] = hashlib.sha256(text).hexdigest()
@@ -62,7 +63,7 @@ def write(results, script: str, frames: Mapping[str, pd.DataFrame], preset: str,
 
 def described(results, script: str) -> dict | None:
     """How a script's tables were made, None where there are none. Raises ConfigError where it cannot be read."""
-    path = Path(results, FOLDER, f"{script}.json")
+    path = Path(user_path(results), FOLDER, f"{script}.json")
     try:
         record = json.loads(path.read_text(encoding="utf-8"))
         if not all(isinstance(record[name], kind) for name, kind in KINDS.items()):
@@ -83,7 +84,7 @@ def read(results, script: str) -> tuple[dict, dict[str, pd.DataFrame]]:
     """(record, frames by name) of a script. Raises ConfigError, naming the command, where one is missing or altered."""
     import pandas as pd
 
-    folder = Path(results, FOLDER)
+    folder = Path(user_path(results), FOLDER)
     record, frames = described(results, script), {}
     if record is None:
         raise ConfigError(f"{folder / script}.json is not there: {again(script, results)}")

@@ -29,6 +29,7 @@ from torch import Tensor
 
 from aldsgd.support.as_python import digest
 from aldsgd.support.errors import ConfigError, checked_format, difference, writing
+from aldsgd.support.paths import user_path
 
 FORMAT = 4
 KEPT = 2
@@ -129,7 +130,7 @@ class Checkpoints:
     """
 
     def __init__(self, folder: str | Path, identity: Mapping | str = ""):
-        self.folder, self.identity = Path(folder), json.loads(json.dumps(identity))
+        self.folder, self.identity = user_path(folder), json.loads(json.dumps(identity))
 
     def of(self, identity: Callable[[], Mapping]) -> "Checkpoints":
         """These, of the run with this identity if they know none: a loop of one's own may name their folder alone."""

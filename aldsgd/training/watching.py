@@ -7,6 +7,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 from aldsgd.support.errors import ConfigError, writing
+from aldsgd.support.paths import user_path
 
 if TYPE_CHECKING:
     from tqdm import tqdm
@@ -125,7 +126,7 @@ class TensorBoard:
             raise ConfigError("TensorBoard is not installed; python -m pip install tensorboard") from None
         with writing(folder, "; name another folder"):
             # A run that goes on from a checkpoint tells its rows from the first: they replace those of before.
-            self.writer = SummaryWriter(str(folder), purge_step=0)
+            self.writer = SummaryWriter(str(user_path(folder)), purge_step=0)
 
     def __call__(self, rows: Sequence[Mapping]) -> None:
         for row in rows:

@@ -26,6 +26,7 @@ from aldsgd.data.tasks import Loss, ScaledLoss
 from aldsgd.files.images import pictures
 from aldsgd.support.cache import replace_file
 from aldsgd.support.errors import ConfigError, brief, checked_format, one_line, package, writing
+from aldsgd.support.paths import user_path
 from aldsgd.workers.flat_models import built, tested, unwrapped
 
 #: Format 1 lacks tables, names of classes and pixels.
@@ -60,7 +61,7 @@ def load_state(path: str | Path) -> dict[str, Tensor]:
     """The tensors of a file. Raises ConfigError where it is none, or damaged."""
     safetensors = package("safetensors", "loading a model")
     try:
-        return package("safetensors.torch", "loading a model").load_file(path)
+        return package("safetensors.torch", "loading a model").load_file(user_path(path))
     except (OSError, safetensors.SafetensorError) as error:
         raise ConfigError(f"{path} holds no saved model ({one_line(error)}); name a .safetensors file") from None
 
@@ -116,7 +117,7 @@ def save_models(folder: str | Path, described: Mapping, states: Mapping[str | in
 
     Raises ConfigError where it cannot be written.
     """
-    folder = Path(folder)
+    folder = user_path(folder)
     with writing(folder, "; name another folder"):
         folder.mkdir(parents=True, exist_ok=True)
         for which, state in states.items():
@@ -245,7 +246,7 @@ def load_model(folder: str | Path, which: str | int = AVERAGED, build: Callable[
     build: makes the module, where ``model.json`` names none that can be imported. Raises ConfigError for a folder
     without models, a worker that is not there, or a module that does not fit.
     """
-    path = Path(folder) / "model.json"
+    path = user_path(folder) / "model.json"
     try:
         about = json.loads(path.read_text(encoding="utf-8"))
         shape, outputs = tuple(about["shape"]), about["outputs"]
@@ -267,7 +268,7 @@ def load_model(folder: str | Path, which: str | int = AVERAGED, build: Callable[
         model = models.build(name, outputs, shape, task, vocabulary)
     else:
         model = unwrapped(built(build))
-    model = fitted(model, load_state(Path(folder) / file_of(which)), folder).eval()
+    model = fitted(model, load_state(user_path(folder) / file_of(which)), folder).eval()
     in_units(model, about)
     if any(isinstance(part, _BatchNorm) and part.running_mean is None for part in model.modules()):
         warnings.warn(

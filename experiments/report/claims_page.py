@@ -11,6 +11,7 @@ from pathlib import Path
 from typing import Any
 
 from aldsgd.support.commands import call
+from aldsgd.support.paths import user_path
 from aldsgd.support.statistics import MIN_PAIRS, Interval, verdict
 from experiments.final_accuracy import CONTROL, gained, headline, parts
 from experiments.published import against_margin
@@ -140,7 +141,7 @@ DECIDING = (
 
 def render(root: Path | str = "results") -> str:
     """CLAIMS.md as text, from the store alone. Claims without complete runs are called not measured."""
-    root = Path(root)
+    root = user_path(root)
     runs = needed(root)
     sections = [(claim, section(claim, runs)) for claim in claims()]
     overview = [[claim.name, claim.text, said["verdict"]] for claim, said in sections]

@@ -25,6 +25,7 @@ from aldsgd.support.cache import cache_dir
 from aldsgd.support.choices import OF_BATCHNORM, UNNORMALISED
 from aldsgd.support.commands import call
 from aldsgd.support.errors import ConfigError
+from aldsgd.support.paths import expand_home
 from aldsgd.support.statistics import WHEN, by_seed, mean_interval, paired_by_seed
 from baselines.discovery import source_hash, variant_of
 from experiments.report.captions import brief
@@ -64,6 +65,7 @@ class Selection:
 def fitting(root: Path, text: str) -> tuple[str, str, Path, list[Run]]:
     """What a text calls runs, what it asks for, the folder, and the complete runs there that fit."""
     parts = text.split("@")  # which the path of a folder may hold, too
+    parts[:2] = map(expand_home, parts[:2])  # the path comes first, or after a name
     splits = [("@".join(parts[:i]), "@".join(parts[i:])) for i in range(len(parts))]
     name, query = next((split for split in splits if exists(split[1].partition(":")[0] or "@")), splits[-1])
     folder, fields = Path(root), query

@@ -14,6 +14,7 @@ from typing import Any
 from aldsgd.records.listings import names
 from aldsgd.support.commands import find
 from aldsgd.support.errors import ConfigError
+from aldsgd.support.paths import user_path
 from experiments import published
 from experiments.report import claims_page, gains, inventory
 from experiments.report import paper_numbers as typed
@@ -51,16 +52,16 @@ def table(name: str, root: Path | str = "results") -> Table:
     its runs."""
     experiment, listed = name.partition(".")[0], names(root)
     if name in EXCERPTS:
-        return excerpt(EXCERPTS[name], Path(root), lambda source: table(source, root))
+        return excerpt(EXCERPTS[name], user_path(root), lambda source: table(source, root))
     if made := others().get(name):
-        return made(Path(root))
+        return made(user_path(root))
     script = find(experiment)
     if script is None and experiment not in listed:
         known = dict.fromkeys((*others(), *EXCERPTS, *listed))
         raise ConfigError(f"unknown table '{name}'; choose one of: {', '.join(known)}")
     if script is None:
-        return methods(Path(root), name)
-    return (table_maker(script) or methods)(Path(root), script.listed_as + name.removeprefix(experiment))
+        return methods(user_path(root), name)
+    return (table_maker(script) or methods)(user_path(root), script.listed_as + name.removeprefix(experiment))
 
 
 def found_all(root: Path, readme: bool = False) -> Table:
@@ -79,7 +80,7 @@ class Numbers:
     """The numbers of one folder of results; each is computed when its text is asked for."""
 
     def __init__(self, root: Path | str):
-        self.root = Path(root)
+        self.root = user_path(root)
         self.table = lru_cache(partial(table, root=self.root))
 
     def filled(self, text: str) -> str:

@@ -5,7 +5,6 @@ from collections.abc import Callable, Mapping
 from dataclasses import asdict, dataclass, field, fields, replace
 from functools import lru_cache, partial, wraps
 from itertools import chain
-from pathlib import Path
 from typing import Any
 
 from aldsgd.asynchronous.clocks import TIMES, Clock
@@ -19,6 +18,7 @@ from aldsgd.records.store import key
 from aldsgd.support import choices
 from aldsgd.support.as_python import digest, tuples
 from aldsgd.support.errors import ConfigError, checked_choice
+from aldsgd.support.paths import user_path
 from aldsgd.training.options import TrainingOptions
 from baselines import discovery as registry
 
@@ -361,7 +361,7 @@ def from_record(record: Mapping) -> RunConfig:
 def file_hash(path: str) -> str:
     """SHA-256, shortened, of a file's bytes. Raises ConfigError where it cannot be read."""
     try:
-        with open(path, "rb") as file:
+        with open(user_path(path), "rb") as file:
             return hashlib.file_digest(file, "sha256").hexdigest()[:16]
     except OSError as error:
         raise ConfigError(f"{path} cannot be read ({error.strerror}); name another file") from None
@@ -378,7 +378,7 @@ def graph_of(record: Mapping) -> Topology:
 
 def edges_of(graph: str, workers: int) -> tuple[str, tuple[str, ...]]:
     """SHA-256, shortened, of the matchings that a file of edges gives, and the names of its workers."""
-    path = Path(graph.removeprefix("file:"))
+    path = user_path(graph.removeprefix("file:"))
     state = path.stat() if path.is_file() else None
     return _edges_of(graph, workers, (state.st_mtime_ns, state.st_size) if state else None)
 

@@ -18,6 +18,7 @@ from aldsgd.support.cache import cache_dir
 from aldsgd.support.choices import ENGINES
 from aldsgd.support.commands import call, registry
 from aldsgd.support.errors import ConfigError, checked_choice
+from aldsgd.support.paths import expand_arguments, expand_value
 
 TIMEOUT = 300.0
 #: Where runs of one's own are kept, beside the committed ones.
@@ -43,7 +44,7 @@ class Execution:
         None,
         "folder of the data sets (default: $ALDSGD_DATA, else data; digits needs none), or data by --dataset's names",
     )
-    download: bool = option(False, "let torchvision download a data set that is missing")
+    download: bool = option(False, "download a data set that is missing")
     results: str | None = option(None, "where runs are kept")
     threads: int | None = option(None, "CPU threads (default: torch's choice)")
     timeout: float = option(TIMEOUT, "under torchrun: seconds after which a process that does not answer ends the job")
@@ -62,6 +63,11 @@ class Execution:
     )
     jobs: int = option(1, "runs trained at once, each in a process of its own")
     quiet: bool = option(False, "no bars, and no lines on how far a run is")
+
+    def __post_init__(self) -> None:
+        for name in ("data", "results", "save_models", "tensorboard"):
+            if isinstance(path := getattr(self, name), str):
+                object.__setattr__(self, name, expand_value(path))
 
     def check(self) -> None:
         """Raise ConfigError for an option that makes no sense, without loading torch."""
@@ -127,7 +133,7 @@ class Parser(argparse.ArgumentParser):
             for name, equals, value in spelled
         ]
         self.given = given
-        return super().parse_args(given, namespace)
+        return super().parse_args(expand_arguments(given), namespace)
 
     def format_help(self) -> str:
         self.explain()

@@ -7,6 +7,7 @@ from typing import Any, NamedTuple
 
 from aldsgd.records.listings import lists
 from aldsgd.support.errors import ConfigError
+from aldsgd.support.paths import user_path
 from experiments.report.runs import Experiment, Runs, Unmeasured, experiment
 
 #: Holm's corrected p below which a difference counts, the least difference that does (share of accuracy), and how many
@@ -96,7 +97,7 @@ def looks(root: Path, name: str) -> tuple[Experiment, Experiment]:
 
 def folder_of(root: Path | str, search: int) -> Path:
     """Where the runs of a search are kept: those of the first with all others, each further one in its own folder."""
-    return Path(root, "searches", str(search)) if search > 1 else Path(root)
+    return user_path(root) / "searches" / str(search) if search > 1 else user_path(root)
 
 
 def repeated(root: Path) -> list[Runs]:
