@@ -177,6 +177,7 @@ class AsynchronousStepper(Steps):
 
     def train(self, epoch: int, on_step: OnStep) -> Tensor:
         n, events = self.algorithm.n, self.events
+        self.check_engine()
         if not events.order:
             events.start()
         self.total, self.seen = [0.0] * n, [0] * n

@@ -15,6 +15,8 @@ import numpy as np
 import torch
 from torch import Tensor
 
+from aldsgd.support.tf32 import full_float32
+
 WORD = 2**32
 #: Numbers that stay in a processor's cache, and numbers of a row from which its quantiles are guessed.
 BLOCK, SAMPLE = 2**16, 2**13
@@ -188,7 +190,8 @@ class Cosines:
         found = []
         for part, (below, h, beside, w), _ in self.blocks.each(rows):
             down, across = (cosines(side, rows.dtype, rows.device) for side in (h, w))
-            found.append((down @ (part.unflatten(1, (below, h, beside, w)) @ across.T).transpose(2, 3)).flatten(1))
+            with full_float32(rows.device):
+                found.append((down @ (part.unflatten(1, (below, h, beside, w)) @ across.T).transpose(2, 3)).flatten(1))
         return torch.cat(found, dim=1)
 
     def idct(self, rows: Tensor) -> Tensor:
@@ -196,7 +199,8 @@ class Cosines:
         found = []
         for part, (below, h, beside, w), _ in self.blocks.each(rows):
             down, across = (cosines(side, rows.dtype, rows.device) for side in (h, w))
-            found.append((down.T @ (part.unflatten(1, (below, beside, h, w)) @ across)).transpose(2, 3).flatten(1))
+            with full_float32(rows.device):
+                found.append((down.T @ (part.unflatten(1, (below, beside, h, w)) @ across)).transpose(2, 3).flatten(1))
         return torch.cat(found, dim=1)
 
     def top_k(self, rows: Tensor) -> Tensor:

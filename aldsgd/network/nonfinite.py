@@ -18,7 +18,8 @@ def waits(tensor: Tensor) -> bool:
 def finite_rows(models: Tensor) -> Tensor:
     """(w,) bool: which rows of ``models`` (w, P) hold finite numbers alone."""
     if waits(models):
-        return models.sum(dim=1, dtype=torch.float64).isfinite()
+        # Both pass NaN on, cannot overflow, and need no copy of the models, unlike a sum in float64.
+        return models.amin(dim=1).isfinite() & models.amax(dim=1).isfinite()
     # One cheap pass; a sum of finite numbers may overflow, so that such rows alone are looked at number by number.
     sound = models.sum(dim=1).isfinite()
     if not sound.all():

@@ -20,10 +20,13 @@ from aldsgd.method.step import Codec, Exchange
 from aldsgd.network import nonfinite
 from aldsgd.network.nonfinite import finite_rows, to_itself
 from aldsgd.support.errors import ConfigError
+from aldsgd.support.tf32 import full_float32
 
 # Elements that one block of columns may hold: a block and its product stay in a core's cache, so that mixing
 # moves each parameter through memory once, and needs no second copy of the models.
 BLOCK = 2**19
+# The same on a GPU, where blocks only limit the memory of temporary results.
+GPU_BLOCK = 2**25
 # Elements from which on a product is worth handing out to threads.
 LARGE = 2**24
 
@@ -192,8 +195,8 @@ class LocalNetwork:
 
 
 def column_width(models: Tensor) -> int:
-    """How many columns of ``models`` (w, P) fit a cache; all of them on a GPU."""
-    return models.shape[1] if models.is_cuda else max(1, BLOCK // len(models))
+    """How many columns of ``models`` (w, P) make one block."""
+    return max(1, (GPU_BLOCK if models.is_cuda else BLOCK) // len(models))
 
 
 def column_blocks(models: Tensor) -> Sequence[Tensor]:
@@ -256,7 +259,8 @@ def mix_dense(models: Tensor, table, rows: Tensor) -> None:
     """X <- C X in place, C (w, w) written out from its row coefficients (E,)."""
     C = torch.zeros(len(models), len(models), dtype=torch.float64, device=models.device)
     C = C.index_put_((table.row, table.col), rows).to(models.dtype)
-    in_blocks(models, lambda block: block.copy_(C @ block))
+    with full_float32(models.device):
+        in_blocks(models, lambda block: block.copy_(C @ block))
 
 
 def mix_sparse(models: Tensor, table, rows: Tensor) -> None:

@@ -17,7 +17,7 @@ from aldsgd.graphs.links import Broadcast, Reduce
 from aldsgd.network.messages import Crossing, SharedNeighbourhood
 from aldsgd.network.nonfinite import all_finite, finite_rows, waits
 from aldsgd.network.one_process import LocalNetwork, column_blocks, mix_finite, square_distance, timed
-from aldsgd.network.world import World
+from aldsgd.network.world import World, complete
 from aldsgd.support.errors import ConfigError
 
 
@@ -300,7 +300,7 @@ class ProcessNetwork(LocalNetwork):
     def _sum(self, total: Tensor) -> Tensor:
         """All-reduce for the records, which wire bytes leave out as logical bytes do."""
         with self.world.names(self.world.silent, self.step):
-            dist.all_reduce(total)
+            complete(dist.all_reduce, total)
         return total
 
     def mean_row(self, models):
@@ -326,7 +326,7 @@ class ProcessNetwork(LocalNetwork):
         # The newer of two names of one collective; torch warns of the older where both are there.
         gather = getattr(dist, "all_gather_single", None) or dist.all_gather_into_tensor
         with self.world.names(self.world.silent, self.step):
-            gather(everyone, values.contiguous())
+            complete(gather, everyone, values.contiguous())
         return everyone
 
     def total_wire_bytes(self):

@@ -8,6 +8,7 @@ import atexit
 import json
 import os
 import re
+import socket
 import sys
 import threading
 import time
@@ -288,7 +289,7 @@ def join(device: str = "cpu", timeout: float = TIMEOUT) -> World:
     """
     limit_of(timeout)
     if dist.is_available() and dist.is_initialized():
-        return in_group(own_device(device) if device == "cuda" else device, timeout)
+        return in_group(device, timeout)
     rank, size = launched()
     if size == 1:
         return World(device)
@@ -309,6 +310,10 @@ def in_group(device: str, timeout: float) -> World:
     """The processes of the group that there is, which stays its maker's to end."""
     # What is said through the store is numbered anew in each world, so that each needs a place of its own.
     store = dist.PrefixStore(f"decentralized/{next(WORLDS)}", dist.distributed_c10d._get_default_store())
+    unnumbered = device == "cuda"
+    if unnumbered:  # without a launcher's number, the GPU that the user's program has selected
+        selected = torch.cuda.current_device() if "LOCAL_RANK" not in os.environ else 0
+        device = f"cuda:{selected}" if selected else own_device(device)
     try:
         backend = dist.group.WORLD._get_backend(torch.device(device))
     except RuntimeError:
@@ -316,11 +321,19 @@ def in_group(device: str, timeout: float) -> World:
             f"the model is on {device}, where the process group exchanges nothing; move the model first, or call "
             "init_process_group() without a backend, which takes one for each kind of device"
         ) from None
+    if device.startswith("cuda") and getattr(backend, "wrapped_pg", backend).name() == "gloo":
+        raise ConfigError(
+            f"the model is on {device}, but the process group uses gloo, which cannot send GPU tensors between "
+            'processes; call init_process_group("nccl"), or keep the model on the CPU'
+        )
     with suppress(AttributeError, RuntimeError):  # that of the group, which is what counts
         timeout = getattr(backend, "wrapped_pg", backend).options._timeout.total_seconds()
     world = World(device, dist.get_rank(), dist.get_world_size(), timeout, store)
     atexit.register(world.rest)
-    dist.all_reduce(torch.zeros(1, device=device))  # NCCL asks for all ranks in the first exchange
+    if device.startswith("cuda"):
+        take_gpu(world, unnumbered)
+    with world.names(world.silent):  # NCCL asks for all ranks in the first exchange
+        complete(dist.all_reduce, torch.zeros(1, device=world.device))
     world.messages = apart(timeout)
     return world
 
@@ -332,7 +345,6 @@ def connected(world: World, device: str) -> World:
     world.device = world.together(lambda: own_device(device))  # after which all have told their routes
     cuda = world.device.startswith("cuda")
     if cuda:
-        torch.cuda.set_device(world.device)
         # Only a wait that blocks can fail here, where it can say what it waited for; else NCCL's watchdog aborts.
         os.environ.setdefault("TORCH_NCCL_BLOCKING_WAIT", "1")
     with world.names(world.silent):
@@ -344,6 +356,9 @@ def connected(world: World, device: str) -> World:
         if addresses := outward(routes):
             world.hosts = [each.host for each in routes]
             choose(addresses, world.rank)
+    if cuda:
+        take_gpu(world, device == "cuda")
+    with world.names(world.silent):
         dist.init_process_group(
             "nccl" if cuda else "gloo",
             store=world._store.store,
@@ -353,9 +368,32 @@ def connected(world: World, device: str) -> World:
         )
         world.owner = True
         # The first collective, with all ranks in it: NCCL asks for one before any exchange between two.
-        dist.all_reduce(torch.zeros(1, device=world.device))
+        complete(dist.all_reduce, torch.zeros(1, device=world.device))
         world.messages = apart(world.timeout)
     return world
+
+
+def take_gpu(world: World, unnumbered: bool) -> None:
+    """Make the GPU of this process the current one. Every process takes part.
+
+    If the user named no number and processes of one machine ended up on the same GPU, as all do without LOCAL_RANK,
+    they take the machine's GPUs in the order of their ranks instead.
+    """
+    host = socket.gethostname()
+    choices = world.everyone([host, world.device])
+    local = {rank: device for rank, (machine, device) in enumerate(choices) if machine == host}
+    if unnumbered and len(set(local.values())) < len(local):
+        # A scheduler may show each process only its own GPU. NCCL reports it if two really share one.
+        world.device = f"cuda:{list(local).index(world.rank) % max(1, torch.cuda.device_count())}"
+    torch.cuda.set_device(world.device)
+
+
+def complete(collective: Callable[..., Any], *arguments: Any) -> None:
+    """Run a collective and wait for it, so that it fails after the group's timeout if a process does not answer.
+
+    With TORCH_NCCL_BLOCKING_WAIT only ``wait`` enforces the timeout, and NCCL's synchronous collectives never call it.
+    """
+    collective(*arguments, async_op=True).wait()
 
 
 def apart(timeout: float) -> dist.ProcessGroup | None:

@@ -147,6 +147,8 @@ def check_travelling(parameters: Collection[nn.Parameter]) -> None:
         raise ConfigError("the model holds complex numbers; keep real ones, such as their real and imaginary parts")
     if len({p.device for p in parameters}) > 1:
         raise ConfigError("the model lies on several devices; a worker has one")
+    if any(p.device.type == "mps" for p in parameters):  # it has no float64, in which mixing weights are computed
+        raise ConfigError('workers do not train on mps; use cpu or cuda (in Lightning: accelerator="cpu")')
     check_ties(parameters)
 
 

@@ -20,7 +20,7 @@ from aldsgd.method.step import Codec, Step
 from aldsgd.network.nonfinite import all_finite, waits
 from aldsgd.network.one_process import timed
 from aldsgd.network.processes import ProcessNetwork
-from aldsgd.network.world import TIMEOUT, World, join
+from aldsgd.network.world import TIMEOUT, World, complete, join
 from aldsgd.own_loop.model_row import Gathered
 from aldsgd.support.errors import ConfigError
 from aldsgd.workers.flat_models import assign, check_sizes
@@ -120,7 +120,7 @@ class OneWorkerNetwork(ProcessNetwork):
         """What rank 0 has in the place of a tensor."""
         value = as_bytes(tensor).to(self.device)  # gloo does not know every kind of number
         with self.world.names(self.world.silent, self.step):
-            dist.broadcast(value, 0)
+            complete(dist.broadcast, value, 0)
         return value.view(tensor.dtype).view(tensor.shape)
 
     @torch.no_grad()

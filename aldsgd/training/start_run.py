@@ -28,6 +28,7 @@ from aldsgd.training.trainer import Trainer
 from aldsgd.training.unused_settings import passed_over, undone
 from aldsgd.training.watching import Watcher, everyone
 from aldsgd.workers import models
+from aldsgd.workers.precision import on_device
 
 
 def trainer_for(
@@ -120,7 +121,7 @@ def train(
         result.about["model"] = build  # from which ``load_model`` builds it again
         return result
     if processes() == 1:
-        with alone():
+        with alone(), on_device(chosen.device):
             trainer = trainer_for(algorithm, build, data, chosen, loss)
             return watched(trainer, settings, everyone(on_record), progress)
     with join(chosen.device) as world:

@@ -6,12 +6,15 @@ one worker a process: ``aldsgd.asynchronous.peers``.
 On a CUDA device with an engine that can be replayed, a step is recorded as CUDA graphs and replayed: batch gather,
 augmentation, forward, backward and weight decay in one; the update (leader choice, local rule, mixing) in one for each
 value of a ``Step`` and each learning rate. The host waits for the device only where an epoch ends. Anything else runs
-the same functions plainly.
+the same functions plainly. On a CUDA device the engine and every graph are first compared with plain steps
+(``aldsgd.training.self_check``); if they differ or fail, the run continues with the loop over workers.
 """
 
 import math
 import warnings
+from collections import Counter
 from collections.abc import Callable, Mapping, Sequence
+from contextlib import suppress
 from functools import partial
 from typing import Any
 from weakref import proxy
@@ -24,9 +27,11 @@ from aldsgd.method.iteration import State, advance, send_ahead, started
 from aldsgd.method.step import FORWARD, Meter, Step
 from aldsgd.network.faulty_network import FaultyNetwork, distrusted
 from aldsgd.network.one_process import LocalNetwork
+from aldsgd.support.tf32 import full_float32
 from aldsgd.training.checkpoint import layout
 from aldsgd.training.gradients import Passes
 from aldsgd.training.repeatable import warn_of_draws
+from aldsgd.training.self_check import STEPS, check_passes, check_update, model_buffers
 from aldsgd.training.settings import Settings
 from aldsgd.training.watching import divergence
 from aldsgd.workers.engines import beside
@@ -34,7 +39,9 @@ from aldsgd.workers.flat_models import remembered, trainable
 from aldsgd.workers.optimizer import LocalRule
 
 #: Plain runs before a capture: libraries choose their kernels and allocate their workspaces in them.
-WARM_UP = 3
+WARM_UP = STEPS
+#: Replays of each update graph that are compared with the plain update. The second exposes values frozen at capture.
+CHECKED_REPLAYS = 2
 #: Recorded updates that are kept; further kinds of step run plainly.
 MOST_UPDATES = 256
 
@@ -57,6 +64,9 @@ class Steps:
     #: Whether models may move while a gradient is taken at them as they were.
     apart = False
     captured = False
+    #: Whether ``check_engine`` has run.
+    checked = False
+    replayed_pass: "Replay | None" = None
     distrust: FaultyNetwork | None = None
     algorithm: Any
     local: LocalRule
@@ -86,6 +96,30 @@ class Steps:
     def train(self, epoch: int, on_step: OnStep) -> Tensor:
         """Train one epoch, counted from 0: each hosted worker's mean loss (w,), float64 on the CPU."""
         raise NotImplementedError
+
+    def check_engine(self) -> None:
+        """Compare a fast engine on a GPU with the plain loop, once, and fall back to the loop if they disagree.
+
+        Every process takes part, and all fall back together, so that the record of the run is true of all workers.
+        """
+        if self.checked or self.workers.device.type != "cuda" or self.workers.engine == "loop":
+            return
+        self.checked = True
+        passes, decay = self.passes, self.local.decay
+        if passes.plan is None:
+            passes.load(0)
+        step = self.replayed_pass or partial(passes.gradients, decay=decay)
+        problem = check_passes(passes, step, decay=decay, rounds=2 if self.replayed_pass else 1)
+        failed = self.network.gather(torch.full((len(self.workers.hosted),), float(problem is not None)))
+        if failed.any():
+            self.fall_back(problem or f"this happened in the process of worker {int(failed.argmax())}")
+
+    def fall_back(self, problem: str) -> None:
+        """Continue with the plain loop, warn, and keep the reason for the record of the run."""
+        reason = f"the {self.workers.engine} engine failed its self-check: {problem}"
+        warnings.warn(f"{reason}; this run continues with the plain loop, which is slower", stacklevel=2)
+        self.captured, self.replayed_pass = False, None
+        self.workers.use_loop(reason)
 
     def finish(self, first: int, steps: int) -> Tensor:
         """End an epoch of so many steps, from step ``first`` on: each worker's mean loss over its own. The host waits
@@ -184,11 +218,12 @@ class Stepper(Steps):
         self.captured = device.type == "cuda" and workers.path.replayable and capture is not False
         # What passes between processes must not be recorded.
         self.capture_update = self.captured and network.size == 1 and self.distrust is None
-        self.stream = self.pool = self.replayed_pass = None
+        self.stream = self.pool = None
         if self.captured:  # one stream and one pool for all recordings, so that each may use the memory of the last
             self.stream, self.pool = torch.cuda.Stream(device), torch.cuda.graph_pool_handle()
             self.replayed_pass = Replay(lambda t: passes.gradients(t, me.local.decay), self.stream, self.pool)
         self.updates: dict = {}
+        self.update_calls: Counter[Replay] = Counter()
         self.timer = EventClock() if device.type == "cuda" else None
         #: Gradients of a step as its time counts them, 0 once it was said that they are too few.
         self.counted = 1
@@ -207,6 +242,7 @@ class Stepper(Steps):
     def begin(self, epoch: int, position: int = 0) -> None:
         """Begin an epoch, of whose mini-batches so many have been taken before."""
         self.passes.begin(epoch, position)
+        self.check_engine()
         if self.timer is not None:
             self.timer.start(self.network.seconds)
 
@@ -229,7 +265,7 @@ class Stepper(Steps):
         alone = step.fixed and step.judge != "receiver"  # else the host takes part
         recorded = self.capture_update and alone and acting is None and self.local.options is not None
         if recorded and (replay := self.replayed_update(step)):
-            replay(t)
+            self.replay_update(replay, step, t)
         else:
             self.update(step, acting)
         if self.timer is not None:
@@ -264,7 +300,37 @@ class Stepper(Steps):
         gradients = self.workers.gradients
         if self.distrust is not None:
             self.distrust.disturb(self.workers.parameters, gradients)
-        advance(self.algorithm, step, self.seen, self.state, gradients, self.local, self.passes.losses)
+        with full_float32(self.workers.device):
+            advance(self.algorithm, step, self.seen, self.state, gradients, self.local, self.passes.losses)
+
+    def replay_update(self, replay: "Replay", step: Step, t: int) -> None:
+        """Apply an update through its CUDA graph. The first call warms up, and the next ones are checked."""
+        calls = self.update_calls[replay]
+        self.update_calls[replay] += 1
+        if not 0 < calls <= CHECKED_REPLAYS:
+            replay(t)
+            return
+        tensors = [getattr(self.state, name) for name in self.state.placed]
+        tensors += [self.workers.gradients, self.network.unsound]
+        for own in self.local.own:
+            tensors += [v for state in own.optimizer.state.values() for v in state.values() if isinstance(v, Tensor)]
+        if step.gradients > 1 or not self.counted:  # the update runs further passes, which move BatchNorm's statistics
+            tensors += model_buffers(self.workers)
+        problem = check_update(
+            partial(replay, t),
+            partial(self.update, step),
+            tensors,
+            owners=(self.state, self.algorithm),
+            precision=self.workers.arithmetic.precision,
+        )
+        if problem is not None:
+            self.fall_back(f"at step {t} {problem}")
+
+    def fall_back(self, problem: str) -> None:
+        super().fall_back(problem)
+        self.capture_update = False
+        self.updates.clear()
+        self.update_calls.clear()
 
     def replayed_update(self, step: Step) -> "Replay | None":
         """The recorded update of this step with the local rule of now, None where too many are kept."""
@@ -296,17 +362,33 @@ class Replay:
     def __call__(self, t: int) -> None:
         if self.left:
             self.left -= 1
-            with beside(self.stream):
-                self.function(t)
-            torch.cuda.current_stream(self.stream.device).wait_stream(self.stream)
+            try:
+                with beside(self.stream):
+                    self.function(t)
+            finally:
+                torch.cuda.current_stream(self.stream.device).wait_stream(self.stream)
             return
         if self.graph is None:
-            self.graph = torch.cuda.CUDAGraph()
-            # What other threads ask of the device, as NCCL's watchdog does, must not end the recording.
-            how = dict(pool=self.pool, stream=self.stream, capture_error_mode="thread_local")
-            with torch.cuda.graph(self.graph, **how):
-                self.function(t)
+            try:
+                self.graph = self.capture(partial(self.function, t), self.pool)
+            except Exception:
+                # torch's random generator stays in capture mode, and rejects every draw, until a capture succeeds.
+                with suppress(Exception), warnings.catch_warnings(action="ignore"):
+                    self.capture(lambda: None, None)
+                raise
         self.graph.replay()
+
+    def capture(self, function: Callable[[], None], pool: Any) -> Any:
+        """Record ``function`` as a CUDA graph whose memory comes from ``pool``."""
+        graph = torch.cuda.CUDAGraph()
+        with (
+            # Restores the current stream, which torch does not do when a capture fails.
+            torch.cuda.stream(torch.cuda.current_stream(self.stream.device)),
+            # What other threads ask of the device, as NCCL's watchdog does, must not end the recording.
+            torch.cuda.graph(graph, pool=pool, stream=self.stream, capture_error_mode="thread_local"),
+        ):
+            function()
+        return graph
 
 
 class EventClock:

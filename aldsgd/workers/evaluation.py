@@ -21,7 +21,7 @@ import copy
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from dataclasses import dataclass
 from functools import partial
-from typing import Any, NamedTuple
+from typing import Any, NamedTuple, TypeVar
 
 import torch
 from torch import Tensor, nn
@@ -43,11 +43,23 @@ from aldsgd.workers.virtual_workers import Workers
 # Small enough that activations are not handed back to the system after each batch: on a CPU that costs more than the
 # forward pass itself.
 TEST_BATCH = 100
-# On a GPU a test batch is larger, so that this many samples (those of all workers) keep it busy.
-GPU_IMAGES = 8000
+# On a GPU a test batch is larger, so that this many samples (those of all workers) keep it busy. WRN-28-10
+# needs 2.5 GiB for them; where the memory is not there, the batch is halved until it fits.
+GPU_IMAGES = 1000
 STATISTICS_BATCH = 256
 #: Power iterations that find the directions of a spectral norm.
 POWER_STEPS = 30
+
+T = TypeVar("T")
+
+
+def with_batch_that_fits(work: Callable[[int], T], size: int, *, smallest: int = 1) -> T:
+    """Return ``work(size)``, halving the batch size and starting again each time the GPU runs out of memory."""
+    while size // 2 >= smallest:
+        with contextlib.suppress(torch.OutOfMemoryError):
+            return work(size)
+        size //= 2
+    return work(size)
 
 
 @dataclass
@@ -117,12 +129,17 @@ class Evaluator:
             yield model
 
     def _test(self, tested, count: int, workers: Workers) -> dict[str, Tensor]:
+        size = max(1, GPU_IMAGES // count) if workers.device.type == "cuda" else TEST_BATCH
+        return with_batch_that_fits(partial(self._test_in_batches, tested, count, workers), size)
+
+    def _test_in_batches(
+        self, tested: Callable[[Tensor], Tensor], count: int, workers: Workers, size: int
+    ) -> dict[str, Tensor]:
         loss = torch.zeros(count, dtype=torch.float64, device=workers.device)
         sums: list[Tensor | float] = [0.0] * count
         values: list[tuple[Tensor, ...]] = []
         data, outputs, measured = self.data, [], self.data.test_targets
         own = all(workers.loss is not task.loss for task in TASKS.values())
-        size = max(1, GPU_IMAGES // count) if workers.device.type == "cuda" else TEST_BATCH
         for batch, target in zip(data.test_inputs.split(size), measured.split(size), strict=True):
             if self.before_batch is not None:
                 self.before_batch()
@@ -170,6 +187,10 @@ class Evaluator:
     def _estimate(self, layers: list[nn.Module], model: nn.Module, workers: Workers) -> None:
         if not layers or len(self.data.train_inputs) < 2:  # of a single sample there is no variance
             return
+        # At least four, so that no batch of an uneven split is a single sample.
+        with_batch_that_fits(partial(self._estimate_in_batches, layers, model, workers), STATISTICS_BATCH, smallest=4)
+
+    def _estimate_in_batches(self, layers: list[nn.Module], model: nn.Module, workers: Workers, size: int) -> None:
         model.eval()
         for layer in layers:
             layer.reset_running_stats()
@@ -187,7 +208,7 @@ class Evaluator:
         with contextlib.ExitStack() as hooks:
             for layer in layers:
                 hooks.enter_context(layer.register_forward_pre_hook(weigh))
-            for part in chosen.tensor_split(-(-len(chosen) // STATISTICS_BATCH)):
+            for part in chosen.tensor_split(-(-len(chosen) // size)):
                 batch = data.train_inputs[part.to(device)]
                 if self.policy != "reestimated" and self.augmented:
                     batch = augment(batch, *(draw.to(device) for draw in augmentation(draws, (len(part),))))

@@ -115,10 +115,10 @@ def structure(module: nn.Module) -> list:
 
 
 def fingerprint(module: nn.Module) -> int:
-    """48 bits of all that a module on the CPU holds: its parameters and buffers."""
+    """48 bits of all that a module holds: its parameters and buffers."""
     digest = hashlib.sha256()
     for value in (*module.parameters(), *module.buffers()):
-        digest.update(value.detach().reshape(-1).contiguous().view(torch.uint8).numpy())
+        digest.update(value.detach().cpu().reshape(-1).contiguous().view(torch.uint8).numpy())
     return int.from_bytes(digest.digest()[:6], "big")
 
 
@@ -213,7 +213,7 @@ def lent(module: nn.Module, row: Tensor | None = None) -> Iterator[nn.Module]:
 
     A copy would do as well, but not every module can be copied.
     """
-    own = [] if row is None else [(p, p.data) for p in trainable(module)]
+    own = [(p, p.data) for p in trainable(module)]  # also without a row: a forward pass may move them elsewhere
     kept = [(part, dict(vars(part))) for part in module.modules()]
     try:
         with lent_out(module):

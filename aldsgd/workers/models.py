@@ -50,10 +50,10 @@ def resnet50_narrow(classes: int, shape: tuple[int, int, int] = (3, 32, 32)) -> 
     A 3x3 convolution to 16 channels; bottleneck stages of base widths 16, 32, 64 (expansion 4) with 3, 4 and
     6 blocks, stride 2 at stages two and three; average pooling; linear. Every convolution has a bias, and the
     shortcut of each stage's first block is a 1x1 convolution with BatchNorm: without that BatchNorm the count
-    would be 545,034. Source: released code, as described in section 2.4 of the project's page of the paper.
+    would be 545,034. Source: the authors' code.
 
-    Not known, because no count tells it: which convolution of a block carries the stride (here the 3x3, the
-    usual "v1.5" choice) and the initialisation (here PyTorch's).
+    As in that code, the 3x3 convolution of a block carries the stride, and the weights have PyTorch's default
+    initialisation.
     """
     layers: list[nn.Module] = [_conv(shape[0], 16, 3), nn.BatchNorm2d(16), nn.ReLU(inplace=True)]
     inputs = 16

@@ -15,6 +15,8 @@ from collections.abc import Iterator
 import torch
 
 from aldsgd.support.errors import ConfigError, brief, checked_choice
+from aldsgd.support.tf32 import tf32_allowed
+from aldsgd.support.tf32 import tf32_switches as tf32_switches
 
 #: Options of glibc's mallopt(3).
 M_TRIM_THRESHOLD, M_MMAP_THRESHOLD = -1, -3
@@ -35,12 +37,25 @@ def device_of(name) -> torch.device:
     return device
 
 
-def tf32_switches() -> tuple[tuple, str, tuple]:
-    """(what decides on TensorFloat-32, by which attribute, its values for no and for yes)."""
-    products, cudnn = torch.backends.cuda.matmul, torch.backends.cudnn
-    if hasattr(products, "fp32_precision"):  # since torch 2.9, where reading the older switches can raise
-        return (products, cudnn.conv, cudnn.rnn), "fp32_precision", ("ieee", "tf32")
-    return (products, cudnn), "allow_tf32", (False, True)
+def select_gpu(device: str | torch.device) -> None:
+    """Make a numbered GPU the current one, which events, random seeds and ``.cuda()`` refer to."""
+    chosen = device_of(device)
+    if chosen.type == "cuda" and chosen.index is not None:
+        torch.cuda.set_device(chosen)
+
+
+@contextlib.contextmanager
+def on_device(device: str | torch.device) -> Iterator[None]:
+    """Make a numbered GPU the current one inside the block only."""
+    if device_of(device).type != "cuda":
+        yield
+        return
+    before = torch.cuda.current_device()
+    select_gpu(device)
+    try:
+        yield
+    finally:
+        torch.cuda.set_device(before)
 
 
 class Arithmetic:
@@ -59,21 +74,8 @@ class Arithmetic:
 
     def flags(self) -> contextlib.AbstractContextManager:
         """Context of the whole pass, forward and backward."""
-        return self._switched() if self.device.type == "cuda" else contextlib.nullcontext()
-
-    @contextlib.contextmanager
-    def _switched(self) -> Iterator[None]:
-        """Whether TensorFloat-32 may be used."""
-        switches, name, values = tf32_switches()
-        before = [getattr(switch, name) for switch in switches]
-        try:
-            for switch in switches:
-                # cuDNN allows it by default, so float32 has to say no.
-                setattr(switch, name, values[self.precision == "tf32"])
-            yield
-        finally:
-            for switch, value in zip(switches, before, strict=True):
-                setattr(switch, name, value)
+        # cuDNN allows TensorFloat-32 by default, so float32 has to say no.
+        return tf32_allowed(self.precision == "tf32") if self.device.type == "cuda" else contextlib.nullcontext()
 
     def forward(self) -> contextlib.AbstractContextManager:
         """Context of the forward pass alone."""
@@ -94,6 +96,7 @@ def prepare_device(device: str, deterministic: bool) -> None:
             mallopt(option, size)
     if not str(device).startswith("cuda"):
         return
+    select_gpu(device)
     if deterministic:
         # cuBLAS reads this when its first handle is made.
         os.environ.setdefault("CUBLAS_WORKSPACE_CONFIG", ":4096:8")

@@ -34,7 +34,7 @@ from aldsgd.workers.flat_models import (
     untrained,
 )
 from aldsgd.workers.losses import Losses, copied, same
-from aldsgd.workers.precision import Arithmetic
+from aldsgd.workers.precision import Arithmetic, select_gpu
 from aldsgd.workers.saved_models import out_of_units
 
 
@@ -86,6 +86,7 @@ class Workers:
         self.losses = Losses(loss, len(self.hosted))
         self.device, self.arithmetic = torch.device(device), Arithmetic(precision, device)
         self.dtype = self.arithmetic.dtype
+        select_gpu(self.device)
         self.modules = [initial_model(build, seed, 0 if start == "same" else worker, loss) for worker in self.hosted]
         first = self.modules[0] if self.hosted[0] == 0 else initial_model(build, seed, 0)
         self._check(first)
@@ -161,6 +162,23 @@ class Workers:
             for p, place, gradient in zip(own, row.split(sizes), gradients.split(sizes), strict=True):
                 p.data = place.view_as(p).copy_(p.detach())
                 p.grad = gradient.data.view_as(p)  # by ``data`` each counts its own changes, which tell if it was used
+
+    def reclaim(self, i: int) -> None:
+        """Return to ``rows`` the parameters that the model at position ``i`` has moved to other memory.
+
+        On a GPU, ``flatten_parameters()`` of a recurrent layer does that. Updates change only ``rows``, so such
+        parameters would stop training.
+        """
+        row, start = self.parameters[i], 0
+        address, size = row.data_ptr(), row.element_size()
+        for p in self.tensors[i]:
+            if p.data_ptr() != address + start * size:
+                p.data = row[start : start + p.numel()].view_as(p).copy_(p.detach())
+            start += p.numel()
+
+    def use_loop(self, reason: str) -> None:
+        """Run all further passes with the plain loop; ``reason`` goes into the record of the run."""
+        self.engine, self.engine_reason, self.path = "loop", reason, Loop(self)
 
     def part(self) -> None:
         """Give each model tensors of its own again, as its user made them, and no gradients."""

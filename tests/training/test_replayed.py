@@ -309,7 +309,7 @@ def test_gpu_recorded_steps_of_variants(variant):
 
 @GPU
 def test_gpu_steps_never_wait_for_the_host():
-    trainer = trained(ALGORITHMS["al-dsgd"], "cuda")
+    trainer = trained(ALGORITHMS["al-dsgd"], "cuda", lr_drops=())  # every graph has been checked by now
     trainer.stepper.begin(2)
     torch.cuda.set_sync_debug_mode("error")
     try:
