@@ -133,6 +133,8 @@ def _run_steps(passes: Passes, step: Callable[[int], None], noise: float = 0.0) 
             gradients.append(_sample_rows(workers.gradients))
             workers.parameters.mul_(0.9)  # exposes a graph that reads an old copy of the parameters
         results = {"losses": torch.stack(losses), "gradients": torch.stack(gradients)}
+        # Rounding can turn the gradient of a deep network, but hardly changes its length.
+        results["gradient norms"] = results["gradients"].norm(dim=2, keepdim=True)
         if running_statistics(workers.modules[0]):
             rows = [torch.cat([part.flatten() for part in running_statistics(module)]) for module in workers.modules]
             results["BatchNorm statistics"] = _sample_rows(torch.stack(rows))[None]
