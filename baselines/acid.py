@@ -22,7 +22,8 @@ import numpy as np
 
 from aldsgd.method.catalogue import Look, Method, Option
 from aldsgd.support.errors import checked_numbers
-from baselines.adpsgd import ADPSGD
+
+from .adpsgd import ADPSGD
 
 Flow = Annotated[
     float | None, Option("rate at which x and x~ flow into each other; none: that of the graph", checked_numbers)

@@ -18,7 +18,8 @@ from typing import Annotated
 from aldsgd.asynchronous import AsynchronousGossip
 from aldsgd.method.algorithm import warn_of_negative
 from aldsgd.method.catalogue import Look, Method, OnCore, Option
-from baselines.dpsgd import DPSGD
+
+from .dpsgd import DPSGD
 
 Queue = Annotated[
     bool, Option("models wait for a busy link; --no-queue: none is sent while it is busy", recorded=False)

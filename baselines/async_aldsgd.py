@@ -20,8 +20,9 @@ from typing import Annotated
 
 from aldsgd.al_dsgd import C1, C2, P1, P2
 from aldsgd.method.catalogue import Look, Method, OnCore, Option, Variant
-from baselines.adsgd import ADSGD
-from baselines.arguments import above_zero
+
+from .adsgd import ADSGD
+from .arguments import above_zero
 
 Age = Annotated[str, Option("what the age of a leader's copy does", choices=("bound", "fade", "none"))]
 Limit = Annotated[float, Option("limit of the age of leaders, in gradients", above_zero)]

@@ -12,8 +12,9 @@ that are lost are sent again; the centre is the model to be tested.
 
 from aldsgd.asynchronous import Asynchronous
 from aldsgd.method.catalogue import Method
-from baselines.arguments import Period
-from baselines.easgd import Delta, Force
+
+from .arguments import Period
+from .easgd import Delta, Force
 
 
 class AsynchronousEASGD(Asynchronous):

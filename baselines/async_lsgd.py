@@ -9,7 +9,8 @@ batches that were not seen as zeros; here it does not.
 
 from aldsgd.asynchronous import Asynchronous
 from aldsgd.method.catalogue import Method
-from baselines.arguments import Period, Prox, Pull
+
+from .arguments import Period, Prox, Pull
 
 
 class AsynchronousLSGD(Asynchronous):

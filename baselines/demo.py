@@ -21,7 +21,8 @@ from aldsgd.method.algorithm import Algorithm
 from aldsgd.method.catalogue import Look, Method, Option
 from aldsgd.method.step import Exchange, Step, Uniform
 from aldsgd.support.errors import checked_counts
-from baselines.arguments import MethodMomentum
+
+from .arguments import MethodMomentum
 
 TopK = Annotated[int, Option("numbers of each block that are sent", checked_counts)]
 

@@ -16,11 +16,13 @@ from operator import attrgetter, or_
 from pathlib import Path
 from typing import Annotated, Any, get_args
 
-import baselines
 from aldsgd.method.algorithm import Wrapper
 from aldsgd.method.catalogue import Look, Method, Option, Options, Variant, arguments_of
 from aldsgd.support.errors import ConfigError
-from aldsgd.support.installation import folder
+from aldsgd.support.installation import PACKAGE, baselines_folder, folder
+from aldsgd.support.shared_names import SHARED_PACKAGES, find_users_module, is_ours
+
+from .dpsgd import Weights
 
 
 def entries_of(module: str) -> list[Method]:
@@ -28,7 +30,8 @@ def entries_of(module: str) -> list[Method]:
     return [entry for entry in vars(import_module(module)).values() if isinstance(entry, Method)]
 
 
-_FILES = [found.name for found in pkgutil.iter_modules(baselines.__path__, "baselines.") if found.name != __name__]
+_MODULES = pkgutil.iter_modules([str(baselines_folder())], "aldsgd.baselines.")
+_FILES = [found.name for found in _MODULES if found.name != __name__]
 _FOUND = [entry for module in ("aldsgd.al_dsgd_variants", *_FILES) for entry in entries_of(module)]
 METHODS: dict[str, Method] = {entry.name: entry for entry in sorted(_FOUND, key=attrgetter("place", "name"))}
 #: Names of the methods that AL-DSGD can wrap.
@@ -41,7 +44,7 @@ VARIANTS: dict[str, Variant] = reduce(or_, (entry.named() for entry in METHODS.v
 SPARE = ("#1B9E77", "#7570B3", "#E7298A", "#66A61E", "#A50F15", "#08519C", "#54278F", "#636363")
 MARKERS = "o^sDvP*X<>hp"
 # Folders of code that is not the user's.
-OURS = [*(folder() / name for name in ("aldsgd", "baselines", "experiments")), Path(importlib.__file__).parent]
+OURS = [PACKAGE, baselines_folder(), folder() / "experiments", Path(importlib.__file__).parent]
 
 
 def method(name: str) -> Method:
@@ -71,7 +74,8 @@ def _own(name: str) -> Method:
 
 def module_of(name: str) -> str:
     """The module that explains a method: that of its entry, or ``aldsgd.al_dsgd`` for the paper's method."""
-    return next((module for module in _FILES if METHODS[name] in entries_of(module)), "aldsgd.al_dsgd")
+    modules = (module.removeprefix("aldsgd.") for module in _FILES if METHODS[name] in entries_of(module))
+    return next(modules, "aldsgd.al_dsgd")
 
 
 def imported(name: str):
@@ -81,7 +85,9 @@ def imported(name: str):
         path = Path(module)
         raise ConfigError(f"{name}: give a module by its name, {path.stem}:{attribute}, from the folder {path.parent}")
     if "" not in sys.path and str(Path.cwd()) not in sys.path:
-        sys.path.insert(0, str(Path.cwd()))
+        # Behind the folder of the console command, whose worker processes must find our packages first.
+        sys.path.insert(int(sys.path[:1] == [str(folder())]), str(Path.cwd()))
+    check_not_hidden(module)
     with of_the_user(f"{name} cannot be loaded"):
         try:
             return getattr(importlib.import_module(module), attribute)
@@ -90,6 +96,21 @@ def imported(name: str):
                 raise
             place = f"no {module}.py in {Path.cwd()} or on PYTHONPATH"
             raise ConfigError(f"{name} cannot be loaded (ModuleNotFoundError: {place})") from None
+
+
+def check_not_hidden(module: str) -> None:
+    """Raise ConfigError if the user has a module of this name, but importing it would give one of this project."""
+    package, *inner = module.split(".")
+    if package not in SHARED_PACKAGES or not is_ours(package) or not (spec := find_users_module(package, sys.path)):
+        return
+    our_folder = baselines_folder() if package == "baselines" else folder() / package
+
+    def has_module(place: Path) -> bool:
+        return (place / inner[0]).is_dir() or (place / f"{inner[0]}.py").is_file()
+
+    if not inner or has_module(our_folder) and any(map(has_module, map(Path, spec.submodule_search_locations or ()))):
+        hidden = ".".join([package, *inner[:1]])
+        raise ConfigError(f"aldsgd has a module {hidden} too, which hides yours in this command; rename yours")
 
 
 @contextmanager
@@ -297,5 +318,5 @@ def from_class(name: str, own: type) -> Method:
             told = Annotated[kind_of(argument), Option(f"{argument.name} of {own.__name__}")]  # type: ignore[valid-type]
             argument = argument.replace(annotation=told)
         arguments.append(argument)
-    base = import_module("baselines.dpsgd").Weights if issubclass(own, Wrapper) and first.name != "n" else Options
+    base = Weights if issubclass(own, Wrapper) and first.name != "n" else Options
     return Method.of(name, own.__name__, own, base, arguments=arguments)

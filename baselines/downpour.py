@@ -8,7 +8,8 @@ here tau, 2 tau, ... Messages that are lost are sent again.
 
 from aldsgd.asynchronous import Asynchronous
 from aldsgd.method.catalogue import Method
-from baselines.arguments import Period
+
+from .arguments import Period
 
 
 class Downpour(Asynchronous):

@@ -15,8 +15,9 @@ from typing import Any
 from aldsgd.method.algorithm import Algorithm, Wrapper
 from aldsgd.method.catalogue import Method
 from aldsgd.method.step import ALONE, Exchange, Step
-from baselines.arguments import OuterMomentum, OuterRate, Period
-from baselines.dpsgd import PositiveWeights
+
+from .arguments import OuterMomentum, OuterRate, Period
+from .dpsgd import PositiveWeights
 
 
 class GASLoC(Wrapper):

@@ -16,7 +16,8 @@ from aldsgd.method.algorithm import Algorithm
 from aldsgd.method.catalogue import Method, Option
 from aldsgd.method.step import Exchange, Step, by_entry
 from aldsgd.support.errors import checked_numbers
-from baselines.arguments import Period
+
+from .arguments import Period
 
 Strength = Annotated[float, Option("lambda of LGD, the pull to the leader beside the gradient", checked_numbers)]
 

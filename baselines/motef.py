@@ -12,9 +12,10 @@ from typing import TYPE_CHECKING
 from aldsgd.method.algorithm import Algorithm
 from aldsgd.method.catalogue import Method
 from aldsgd.method.step import Codec
-from baselines.arguments import MethodMomentum
-from baselines.beer import BEER
-from baselines.choco import Compressed, Consensus
+
+from .arguments import MethodMomentum
+from .beer import BEER
+from .choco import Compressed, Consensus
 
 if TYPE_CHECKING:
     from torch import Tensor

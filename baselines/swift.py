@@ -6,7 +6,8 @@ those of the core, by default Metropolis weights, where the paper has some of it
 """
 
 from aldsgd.method.catalogue import Look, Method
-from baselines.adsgd import ADSGD, OnPositive
+
+from .adsgd import ADSGD, OnPositive
 
 
 class SWIFT(ADSGD):

@@ -18,7 +18,8 @@ from aldsgd.method.catalogue import Method, Setting, option
 from aldsgd.method.step import Exchange, Gossip, Step
 from aldsgd.support.errors import ConfigError, checked_counts
 from aldsgd.support.streams import rng
-from baselines.dpsgd import Weights, gossip
+
+from .dpsgd import Weights, gossip
 
 
 class Teleportation(Wrapper):

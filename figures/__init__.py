@@ -4,8 +4,11 @@ import sys
 from importlib import import_module
 
 from aldsgd.compat.names import lost
+from aldsgd.support.shared_names import names_are_claimed, share_name
 
 __getattr__ = lost(__name__)
+share_name(__name__)
 
-if sys.argv[:1] == ["-m"] and {"-h", "--help"} & {*sys.argv}:  # Python is looking for a script of this room
+# Python is looking for a script of this package.
+if sys.argv[:1] == ["-m"] and {"-h", "--help"} & {*sys.argv} and names_are_claimed():
     import_module("figures.options").help_first()

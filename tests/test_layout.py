@@ -29,7 +29,9 @@ def imports() -> nx.DiGraph:
 
     def visit(module: str, node: ast.AST) -> None:
         found = []
-        if isinstance(node, ast.ImportFrom) and node.module:
+        if isinstance(node, ast.ImportFrom) and node.level:  # one baseline imports another
+            found = [f"baselines.{node.module or alias.name}" for alias in node.names]
+        elif isinstance(node, ast.ImportFrom) and node.module:
             names = [f"{node.module}.{alias.name}" for alias in node.names]
             found = [name if name in known else node.module for name in names]
         elif isinstance(node, ast.Import):
@@ -41,6 +43,8 @@ def imports() -> nx.DiGraph:
             visit(module, child)
 
     for module, path in known.items():
+        if module in ("aldsgd", "aldsgd.baselines", "baselines"):  # they list the public names for type checkers
+            continue
         visit(module, ast.parse(path.read_text(encoding="utf-8")))
     finder = studies.__module__  # which leaves out what asks it
     graph.add_edges_from((finder, study.__name__) for study in studies().values())

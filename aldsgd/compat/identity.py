@@ -102,7 +102,7 @@ def of_the_user(part: Any) -> bool:
     """Whether a name does not tell what this does."""
     parts = part.modules() if isinstance(part, nn.Module) else [getattr(part, "func", part)]
     homes = {(getattr(each, "__module__", None) or "torch").partition(".")[0] for each in parts}
-    return not homes <= {"aldsgd", "baselines", "builtins", "torch"}
+    return not homes <= {"aldsgd", "builtins", "torch"}
 
 
 def at(value: Any, name: str, then: Any) -> Any:

@@ -227,7 +227,7 @@ def by_row(lr: "float | Tensor", method: str) -> "float | Tensor":
 def warn_caller(text: str) -> None:
     """Warn at the line from which the package was called."""
     modules = (frame.frame.f_globals.get("__name__", "") for frame in stack(0))  # code in ``exec`` may have none
-    level = next(i for i, module in enumerate(modules, 1) if not module.startswith(("aldsgd.", "baselines.")))
+    level = next(i for i, module in enumerate(modules, 1) if not module.startswith("aldsgd."))
     warnings.warn(text, stacklevel=level)
 
 

@@ -105,7 +105,7 @@ def check_options(arguments: Iterable[Parameter], given: Mapping[str, Any]) -> N
 def remembers(constructor: Callable) -> Callable:
     """A constructor that checks its options, and keeps in ``made_with`` all that it was given, by name: what tells one
     run from another, whatever a version makes of it. Those of this package take single numbers of any library."""
-    ours = (constructor.__module__ or "").partition(".")[0] in ("aldsgd", "baselines")
+    ours = (constructor.__module__ or "").partition(".")[0] == "aldsgd"
     taken, made = signature(constructor), takes_scalars(constructor) if ours else constructor
 
     @wraps(constructor)
@@ -204,7 +204,7 @@ class Setting:
 class OnCore(Options):
     """Options of a method around a gossip method, whose own join them."""
 
-    core: str = option("dpsgd", "gossip method inside", "baselines.discovery:CORES")
+    core: str = option("dpsgd", "gossip method inside", "aldsgd.baselines.discovery:CORES")
 
     def first(self, name: str, setting: Setting) -> Any:
         return setting.core()
@@ -214,7 +214,7 @@ class OnCore(Options):
 class Inside(Options):
     """Options of a method around any other, whose own join them."""
 
-    inner: str = option("single", "method inside", "baselines.discovery:INNER")
+    inner: str = option("single", "method inside", "aldsgd.baselines.discovery:INNER")
 
     def first(self, name: str, setting: Setting) -> Any:
         return setting.core()

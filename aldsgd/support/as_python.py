@@ -72,7 +72,7 @@ def digest(content: str | bytes) -> str:
 
 def ours(kind: type) -> bool:
     """Whether a class is of this package, and not the user's or another library's."""
-    return kind.__module__.partition(".")[0] in ("aldsgd", "baselines")
+    return kind.__module__.partition(".")[0] == "aldsgd"
 
 
 def takes_scalars(function: Callable) -> Callable:

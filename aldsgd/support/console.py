@@ -4,8 +4,8 @@ import runpy
 import sys
 from difflib import get_close_matches
 
-from aldsgd.support import installation
 from aldsgd.support.commands import find, topics
+from aldsgd.support.shared_names import claim_names
 
 
 def listed() -> str:
@@ -23,7 +23,7 @@ def scripts() -> list[str]:
 
 def main() -> None:
     """Run the script that the first argument names, with the rest. Unknown names are one line and exit code 2."""
-    installation.ready()
+    claim_names()
     name = sys.argv[1] if len(sys.argv) > 1 else "--help"
     if name in ("--version", "-V"):
         from aldsgd import __version__

@@ -1,48 +1,77 @@
-"""Where the other rooms of the repository are: beside this package in a checkout, inside it where it was installed.
+"""Where the parts of the project are, and whether this process runs one of its commands.
 
-An installation brings one top-level name, ``aldsgd``: ``baselines``, ``experiments`` and ``figures`` lie in
-``aldsgd/_parts`` and can be imported once ``ready`` has been called, as the console command and the lazy names of the
-package do.
+In a checkout, ``baselines``, ``experiments`` and ``figures`` lie beside the package ``aldsgd``. An installation takes
+only the top-level name ``aldsgd``: the baselines are in ``aldsgd/baselines`` and the rest is in ``aldsgd/_parts``.
 """
 
+import os
 import sys
-from functools import cache
 from pathlib import Path
 from types import TracebackType
 
-#: What a command of this repository is called, up to its first point.
-COMMANDS = ("aldsgd", "experiments", "figures", "paper_tables", "theory_report")
-INSTALLED = Path(__file__).resolve().parents[1] / "_parts"
+PACKAGE = Path(__file__).resolve().parents[1]
+INSTALLED = PACKAGE / "_parts"
+#: The packages and scripts beside ``aldsgd`` that can be run.
+COMMANDS = ("experiments", "figures", "paper_tables", "theory_report")
 
 
 def folder() -> Path:
-    """The folder that holds the other rooms."""
-    return INSTALLED if INSTALLED.is_dir() else INSTALLED.parents[1]
+    """Return the folder that holds ``experiments``, ``figures`` and the top-level scripts."""
+    return INSTALLED if INSTALLED.is_dir() else PACKAGE.parent
 
 
-@cache
+def baselines_folder() -> Path:
+    """Return the folder that holds the source files of the baselines."""
+    return (PACKAGE if INSTALLED.is_dir() else PACKAGE.parent) / "baselines"
+
+
 def ready() -> None:
-    """Let the other rooms be imported."""
-    if str(folder()) not in sys.path:
+    """Put ``folder()`` first on ``sys.path``. The console command calls this; importing the library never does."""
+    if sys.path[:1] != [str(folder())]:
         sys.path.insert(0, str(folder()))
 
 
+def module_being_started() -> str:
+    """Return the module of ``python -m MODULE`` while Python imports its parent packages, and "" at any other time."""
+    if sys.argv[:1] != ["-m"] or len(sys.argv) > len(sys.orig_argv):
+        return ""
+    argument = sys.orig_argv[-len(sys.argv)]
+    return argument.partition("m")[2] if argument.startswith("-") else argument  # "-mMODULE" is allowed too
+
+
+def runs_script() -> bool:
+    """Return whether the main program is a script of this project, and not a user's script with the same name."""
+    if module := module_being_started():
+        package = getattr(sys.modules.get(module.partition(".")[0]), "__file__", None)
+        # Python finds our package before a user's folder that has no ``__init__.py``.
+        in_working_directory = Path(*module.split(".")).with_suffix(".py")
+        is_users = os.path.isfile(in_working_directory) and not is_script(in_working_directory)
+        return package is not None and is_script(Path(package)) and not is_users
+    return bool(sys.argv) and is_script(Path(sys.argv[0]))
+
+
+def is_script(path: Path) -> bool:
+    """Return whether a file is one of ``COMMANDS`` or lies inside one of them."""
+    if not os.path.isfile(path) or not path.resolve().is_relative_to(folder()):
+        return False
+    return path.resolve().relative_to(folder()).parts[0].removesuffix(".py") in COMMANDS
+
+
 def is_command() -> bool:
-    """Whether Python was started with a command of this repository, and not with a program that imports it."""
-    words = sys.orig_argv
-    script = words[words.index("-m") + 1] if "-m" in words[:-1] else Path(sys.argv[0]).stem
-    return script.partition(".")[0] in COMMANDS
+    """Return whether Python was started with a command of this project, and not with a program that imports it."""
+    console_script = bool(sys.argv) and Path(sys.argv[0]).name in ("aldsgd", "aldsgd.exe")
+    return console_script or module_being_started().partition(".")[0] == "aldsgd" or runs_script()
 
 
 def let_ctrl_c_stop() -> None:
-    """From now on Ctrl-C ends a command with one line; a program that imports the package is left as it is."""
+    """Make Ctrl-C end a command of this project with one line. Any other program is left as it is."""
     if is_command():
         sys.excepthook = ended
         import numpy  # noqa: F401 - torch would load it in C, and swallow an interrupt there
 
 
 def ended(kind: type[BaseException], error: BaseException, trace: TracebackType | None) -> None:
-    """The ``sys.excepthook`` of a command, which Ctrl-C may reach while its modules are still loaded."""
+    """The ``sys.excepthook`` of a command, which Ctrl-C may reach while its modules are still loading."""
     if not issubclass(kind, KeyboardInterrupt):
         return sys.__excepthook__(kind, error, trace)
     print("stopped", file=sys.stderr)

@@ -279,6 +279,6 @@ def test_every_method_has_its_name_in_the_package():
         module, _, called = in_python(name).partition("(")[0].rpartition(".")
         assert isinstance(getattr(importlib.import_module(module or "aldsgd"), called), type), name
     assert in_python("slowmo") == "OuterStep(..., form='slowmo', tau=48, nu=1.0, mu=0.5)"
-    assert in_python("allreduce") == "baselines.allreduce.AllReduce"  # aldsgd.AllReduce are links
+    assert in_python("allreduce") == "aldsgd.baselines.allreduce.AllReduce"  # aldsgd.AllReduce are links
     with pytest.raises(AttributeError, match="no attribute 'KGTT'"):
         aldsgd.KGTT  # noqa: B018

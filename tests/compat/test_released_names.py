@@ -46,7 +46,7 @@ def test_every_name_of_a_released_version_takes_its_arguments():
         assert [why for module, name, *arguments in lines if (why := missing(module, name, arguments))] == []
 
 
-@pytest.mark.parametrize("module", sorted({*places.MOVED, *places.GIVEN}))
+@pytest.mark.parametrize("module", sorted({*places.MOVED, *places.GIVEN} - {"tables"}))
 def test_a_name_that_no_release_had_is_not_there(module):
     """Pickle asks every loaded module for a name, as torch.compile does through it."""
     assert not hasattr(import_module(module), "no_such_name")

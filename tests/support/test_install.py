@@ -123,7 +123,7 @@ def test_an_installation_brings_what_its_modules_import():
     for room in rooms:
         for path in [*(ROOT / room).rglob("*.py"), *ROOT.glob(f"{room}.py")]:
             top = [node for node in ast.parse(path.read_text()).body if isinstance(node, ast.Import | ast.ImportFrom)]
-            for node in top:
+            for node in (node for node in top if not getattr(node, "level", 0)):
                 names = [node.module] if isinstance(node, ast.ImportFrom) else [alias.name for alias in node.names]
                 found = {name.partition(".")[0] for name in names} - rooms - sys.stdlib_module_names
                 assert found <= {known.get(name, name.replace("-", "_")) for name in named}, (path, found)

@@ -1,0 +1,15 @@
+"""The baselines under a name that no user's package can hide. Their files are in the top-level ``baselines`` folder.
+
+Only a checkout has this file. An installation puts that folder here instead (pyproject.toml).
+"""
+
+from typing import TYPE_CHECKING
+
+from aldsgd.compat.names import lost_or_method
+from aldsgd.support.installation import baselines_folder
+
+if TYPE_CHECKING:
+    from baselines import *  # noqa: F403
+
+__path__ = [str(baselines_folder())]
+__getattr__ = lost_or_method(__name__)
