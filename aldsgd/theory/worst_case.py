@@ -1,0 +1,129 @@
+"""Quick bounds on the contraction rate when an adversary orders the losses at every step.
+
+The exact value is a joint spectral radius, which cannot be computed in general. The lower bound is a strategy that the
+adversary can play, and the upper bound is a norm in which no choice of leaders does worse. ``adversary.ellipsoid_rate``
+gives a tighter upper bound for D-PSGD, but needs a semidefinite solver and much more time.
+"""
+
+import contextlib
+import math
+from collections.abc import Sequence
+
+import numpy as np
+from scipy.optimize import minimize
+
+from aldsgd.theory.adversary import greedy_rate
+from aldsgd.theory.leaders import mean_square_radius, operator
+from aldsgd.theory.mixing import BaseStep, can_list_outcomes, distinct
+from aldsgd.theory.orders import Leading
+from aldsgd.theory.spectra import disagreement_part, union_components
+
+#: Matrices that the search for a norm may examine in total, which limits its time to about a second.
+NORM_SEARCH_BUDGET = 100_000
+SMOOTHING_POWER = 200
+
+
+def lower_bound(schedule: Sequence[BaseStep], leading: Leading) -> float:
+    """The largest rate among the strategies that were tried; 0 if the problem is too large to try any."""
+    steps, n, rng = distinct(schedule), schedule[0].graph.n, np.random.default_rng(0)
+    listed = can_list_outcomes(schedule)
+    if any(step.is_random for step in steps):
+        # The adversary cannot choose MATCHA's edges, so it keeps one order of the losses throughout.
+        return max(_fixed_order_rate(schedule, leading, rng.permutation(n)) for _ in range(24)) if listed else 0.0
+    count = min(max(2**20 // (n * n * len(steps)), 2), 1024)
+    matrices = {
+        step: step.mixing_matrices(step.all_outcomes() if listed else step.sample(count, rng), leading)
+        for step in steps
+    }
+    # Scaling keeps the products of a diverging schedule within the range of floats.
+    scale = max(1.0, *(float(np.abs(choices).max()) for choices in matrices.values()))
+    starts = 8 if n * len(schedule) <= 128 else 1
+    return scale**2 * greedy_rate([matrices[step] / scale for step in schedule], starts=starts)
+
+
+def _fixed_order_rate(schedule: Sequence[BaseStep], leading: Leading, losses: np.ndarray) -> float:
+    """The exact rate, averaged over the random edges, when the order of the losses never changes."""
+    operators = {}
+    for step in distinct(schedule):
+        outcomes = step.outcomes_for(losses)
+        parts = disagreement_part(step.mixing_matrices(outcomes, leading))
+        operators[step] = operator(np.tensordot(outcomes.probability[:, None, None] * parts, parts, (0, 0)))
+    return mean_square_radius([operators[step] for step in schedule])
+
+
+def upper_bound(schedule: Sequence[BaseStep], leading: Leading) -> float:
+    """A rate that no sequence of leaders exceeds; infinite if the outcomes are too many to list.
+
+    For any invertible F_t, step t multiplies ||F x||^2 by at most the largest ||F_(t+1) M F_t^(-1)||^2 over its
+    possible matrices M, averaged over MATCHA's sets of edges. L-BFGS searches for good F_t on a smoothed form of this
+    bound. The bound itself is evaluated at every point of the search, so a poor search makes it loose but never
+    wrong.
+    """
+    if not can_list_outcomes(schedule):
+        return math.inf
+    choices = {step: _list_choices(step, leading) for step in distinct(schedule)}
+    size, period, bounds = schedule[0].graph.n - 1, len(schedule), []
+
+    def smoothed_bound(flat: np.ndarray) -> tuple[float, np.ndarray]:
+        factors = flat.reshape(period, size, size)
+        inverses, gradient = np.linalg.inv(factors), np.zeros_like(factors)
+        exact = smoothed = 0.0
+        for t, step in enumerate(schedule):
+            after, (parts, group, probability) = (t + 1) % period, choices[step]
+            scaled = factors[after] @ parts @ inverses[t]
+            growth, smooth_growth, slope = _largest_growth(scaled, group, probability)
+            exact, smoothed = exact + math.log(growth), smoothed + math.log(smooth_growth)
+            gradient[after] += np.tensordot(slope, scaled, ((0, 2), (0, 2))) @ inverses[after].T / smooth_growth
+            gradient[t] -= np.tensordot(scaled, slope, ((0, 1), (0, 1))) @ inverses[t].T / smooth_growth
+        bounds.append(math.exp(exact / period))
+        return smoothed, gradient.ravel()
+
+    evaluations = min(max(NORM_SEARCH_BUDGET // sum(len(choices[step][0]) for step in schedule), 4), 100)
+    # The search may step on a singular F; the bounds found until then remain valid.
+    with contextlib.suppress(np.linalg.LinAlgError):
+        start = np.tile(np.eye(size), (period, 1, 1)).ravel()
+        minimize(smoothed_bound, start, jac=True, method="L-BFGS-B", options={"maxfun": evaluations})
+    return min(bounds, default=math.inf)
+
+
+def _list_choices(step: BaseStep, leading: Leading) -> tuple[np.ndarray, np.ndarray, np.ndarray]:
+    """Every matrix of a step on the disagreement space, the edge set that each belongs to, and the sets' chances."""
+    groups = step.outcomes_by_edge_set
+    group = np.repeat(np.arange(len(groups)), [len(outcomes.best) for outcomes in groups])
+    parts = disagreement_part(step.mixing_matrices(step.all_outcomes(), leading))
+    return parts, group, np.array([outcomes.probability.sum() for outcomes in groups])
+
+
+def _largest_growth(
+    matrices: np.ndarray, group: np.ndarray, probability: np.ndarray
+) -> tuple[float, float, np.ndarray]:
+    """Average the largest squared singular value of each group of matrices.
+
+    Returns this value, its smoothed form (a p-norm instead of the maximum), and the gradient of the smoothed form with
+    respect to the matrices.
+    """
+    squares, vectors = np.linalg.eigh(matrices.transpose(0, 2, 1) @ matrices)
+    squares, largest = np.maximum(squares, 1e-30), np.zeros(len(probability))
+    np.maximum.at(largest, group, squares[:, -1])
+    powers = ((squares / largest[group, None]) ** SMOOTHING_POWER).sum(axis=1)
+    smoothed = largest * np.bincount(group, powers) ** (1 / SMOOTHING_POWER)
+    weights = probability[group, None] * (squares / smoothed[group, None]) ** (SMOOTHING_POWER - 1)
+    gradient = 2 * matrices @ (vectors * weights[:, None]) @ vectors.transpose(0, 2, 1)
+    return float(probability @ largest), float(probability @ smoothed), gradient
+
+
+def always_contracts(schedule: Sequence[BaseStep], leading: Leading) -> bool:
+    """Whether nonnegative weights guarantee consensus for any leaders (see ``adversary.guaranteed_rate``).
+
+    Every mixing matrix is then at least a positive multiple of W, entry by entry. If each W is symmetric with a
+    positive diagonal and their edges connect all workers, a long enough product has only positive entries.
+    """
+    gossip = [step.gossip for step in distinct(schedule)]
+    edges = [np.argwhere(np.triu(matrix, 1) > 0).tolist() for matrix in gossip]
+    return (
+        leading.weights[0] > 0
+        and min(*leading.weights, *leading.force) >= 0
+        and sum(leading.force) < 1
+        and all(w.min() >= 0 and w.diagonal().min() > 1e-9 and np.allclose(w, w.T) for w in gossip)
+        and len(union_components(len(gossip[0]), edges)) == 1
+    )

@@ -1,0 +1,121 @@
+"""Check the assumptions of the convergence theory for a graph and a set of coefficients.
+
+Without options, this checks the paper's setting: the 100 % graphs A and B, the authors' D-PSGD schedule and the
+coefficients from the authors' README. With --graph or --matrix, the defaults are one graph and standard D-PSGD.
+No data is needed. THEORY.md explains each row of the table.
+
+Examples:
+    python -m experiments.check_assumptions
+    python -m experiments.check_assumptions --graph paper:100:A --base authors
+    python -m experiments.check_assumptions --graph file:edges.txt --alpha 0.25 --w-n 0.2 --lr 0.01 --figure
+    python -m experiments.check_assumptions --base matcha --graphs 3 --order printed --format csv
+"""
+
+import argparse
+import shutil
+import sys
+from pathlib import Path
+
+from aldsgd.files.matrix_file import read_matrix
+from aldsgd.graphs import KNOWN
+from aldsgd.support.errors import ConfigError
+from aldsgd.theory.assumptions import check_assumptions
+from aldsgd.theory.setting import MOST_WORKERS, Setting
+from experiments.report.assumptions_table import FIGURE_FORMATS, as_csv, as_text, draw_rate_map
+from experiments.running.command import Session, command
+from experiments.running.options import Parser
+
+#: Options that take a number, as (flags, field of Setting, help).
+COEFFICIENTS = (
+    (("--w-n", "--c1"), "w_n", "w_N, the averaging weight of the lowest-loss leader"),
+    (("--w-tau", "--c2"), "w_tau", "w_tau, the averaging weight of the highest-degree leader"),
+    (("--lambda-n", "--p1"), "lambda_n", "lambda_N, the pull toward the lowest-loss leader"),
+    (("--lambda-tau", "--p2"), "lambda_tau", "lambda_tau, the pull toward the highest-degree leader"),
+)
+CONSTANTS = (
+    (("--lr",), "lr", "eta, the learning rate"),
+    (("--smoothness",), "smoothness", "L, the Lipschitz constant of each worker's gradient"),
+    (("--sigma",), "sigma", "sigma, the standard deviation of a stochastic gradient"),
+    (("--zeta",), "zeta", "zeta, the RMS difference between a worker's gradient and the global gradient"),
+    (("--gap",), "gap", "Delta, the initial loss minus the minimum loss"),
+)
+
+
+def build_parser() -> Parser:
+    # Options that are not given stay out of the result, so that Setting supplies every default.
+    parser = Parser(description=__doc__, argument_default=argparse.SUPPRESS)
+    add = parser.add_argument_group("graph").add_argument
+    add("--graph", action="append", metavar="NAME", help=f"one of {KNOWN}; repeat the option to rotate several graphs")
+    add("--workers", type=int, metavar="N", help=f"number of workers for a graph such as ring (2 to {MOST_WORKERS})")
+    add(
+        "--graphs", type=int, metavar="N", help="number of rotating copies of the graph (default: 1; 2 without --graph)"
+    )
+    add(
+        "--rotation",
+        choices=("uniform", "released"),
+        help="order of the rotating graphs: A, B, C, A, ... or the order in the authors' code "
+        "(default: released for the authors' schedule, otherwise uniform)",
+    )
+
+    add = parser.add_argument_group("base algorithm").add_argument
+    add(
+        "--base",
+        "--core",
+        metavar="{dpsgd,authors,matcha}",
+        help="dpsgd uses every edge at every step, authors alternates between the first two matchings as the authors' "
+        "code does, and matcha activates matchings at random (default: dpsgd; authors without --graph)",
+    )
+    add("--budget", type=float, metavar="X", help="MATCHA's communication budget, in (0, 1] (default: 0.5)")
+    add("--alpha", type=float, metavar="X", help="edge weight in W = I - alpha * Laplacian (default: as in training)")
+    add("--matrix", metavar="FILE", help="a custom W instead of --alpha: a text file with one row per line, or .npy")
+
+    leaders = parser.add_argument_group("leaders")
+    bound = parser.add_argument_group("convergence bound", "L, sigma, zeta and Delta depend on your problem.")
+    for group, options in ((leaders, COEFFICIENTS), (bound, CONSTANTS)):
+        for flags, name, text in options:
+            group.add_argument(*flags, type=float, metavar="X", help=f"{text} (default: {getattr(Setting, name):g})")
+    leaders.add_argument(
+        "--order",
+        choices=("released", "printed"),
+        help="released averages and then pulls, as the authors' code does; printed pulls and then averages, as "
+        "summaries of the paper describe (default: released)",
+    )
+    leaders.add_argument(
+        "--force-scale",
+        choices=("lr", "one"),
+        help="whether the printed order multiplies the pull by the learning rate (default: lr)",
+    )
+    bound.add_argument("--steps", type=int, metavar="K", help=f"number of steps (default: {Setting.steps}, 200 epochs)")
+
+    add = parser.add_argument_group("output").add_argument
+    add("--format", choices=("table", "csv"), default="table", help="csv has unrounded numbers (default: table)")
+    add(
+        "--figure",
+        nargs="?",
+        type=Path,
+        const=Path("contraction_rate.png"),
+        default=None,
+        metavar="FILE",
+        help="also draw the contraction rate over alpha and the leaders' weight (default file: contraction_rate.png)",
+    )
+    return parser
+
+
+def main(_session: Session | None = None, arguments: list[str] | None = None) -> None:
+    options = vars(build_parser().parse_args(arguments))
+    output_format, figure = options.pop("format"), options.pop("figure")
+    if figure is not None and figure.suffix.lower() not in FIGURE_FORMATS:
+        raise ConfigError(f"the file for --figure must end in one of {', '.join(FIGURE_FORMATS)}")
+    if "matrix" in options:
+        options["matrix"] = read_matrix(options["matrix"])
+    setting = Setting(**options)
+    checks = check_assumptions(setting)
+    width = min(max(shutil.get_terminal_size((120, 24)).columns, 70), 160)
+    print(as_csv(checks) if output_format == "csv" else as_text(setting, checks, width), end="", flush=True)
+    if figure is not None:
+        draw_rate_map(setting, checks, figure)
+        print(f"Wrote {figure}", file=sys.stderr)
+
+
+if __name__ == "__main__":
+    command(main)

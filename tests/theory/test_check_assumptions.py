@@ -1,0 +1,360 @@
+"""check_assumptions against an independent NumPy computation and against simulation, and its command line."""
+
+import csv
+import io
+import itertools
+import math
+import subprocess
+import sys
+from functools import cache, reduce
+from pathlib import Path
+
+import numpy as np
+import pytest
+import torch
+
+from aldsgd.al_dsgd import ALDSGD
+from aldsgd.files.matrix_file import read_matrix
+from aldsgd.graphs import Rotation, Topology, paper_graph, paper_set, ring
+from aldsgd.graphs.weights import matcha_weights, metropolis_matrix
+from aldsgd.theory import contraction
+from aldsgd.theory.assumptions import ASSUMPTIONS, check_assumptions
+from aldsgd.theory.gossip import products
+from aldsgd.theory.setting import Setting
+from baselines.dpsgd import ReleasedDPSGD
+from experiments.check_assumptions import main
+from experiments.report.assumptions_table import as_text, rate_map
+from experiments.running.command import command
+
+LEVELS = ("100", "84.6", "69.2", "53.8", "38.5")
+DEFAULTS = {"w_n": 0.3, "w_tau": 0.1, "lambda_n": 0.2, "lambda_tau": 0.2, "order": "released", "lr": 0.4}
+checked = cache(check_assumptions)
+
+
+# The reference below follows the update equations and takes only the edge lists and MATCHA's solution from the library.
+
+
+def laplacian_of(n, edges):
+    laplacian = np.zeros((n, n))
+    for i, j in edges:
+        laplacian[[i, j, i, j], [i, j, j, i]] += 1, 1, -1, -1
+    return laplacian
+
+
+@cache
+def all_orders(n):
+    return np.array(list(itertools.permutations(range(n))))
+
+
+@cache
+def leaders_of(n, edges):
+    """(chances, S_N for each distinct choice, S_tau), from all n! orders of the losses."""
+    near = [[i, *(a + b - i for a, b in edges if i in (a, b))] for i in range(n)]
+    best = np.column_stack([np.array(own)[all_orders(n)[:, own].argmin(axis=1)] for own in near])
+    _, first, counts = np.unique(best @ 10 ** np.arange(n), return_index=True, return_counts=True)
+    largest = [own[np.argmax([len(near[k]) for k in own])] for own in near]
+    return counts / counts.sum(), np.eye(n)[best[first]], np.eye(n)[largest]
+
+
+class Reference:
+    """A period of steps; each is a list of (chance, active edges)."""
+
+    def __init__(self, graphs, base="dpsgd", alpha=None, **coefficients):
+        self.n, self.coefficients = graphs[0].n, DEFAULTS | coefficients
+        if base == "dpsgd":
+            self.steps = [[(1.0, graph.edges)] for graph in graphs]
+        elif base == "authors":
+            turns = [(0, 0), (0, 1)] if len(graphs) == 1 else [(1, 1), (0, 1), (1, 0), (0, 0)]
+            self.steps = [[(1.0, graphs[graph].matchings[matching])] for graph, matching in turns]
+        else:
+            (graph,) = graphs
+            solution = matcha_weights(graph, 0.5)
+            p, alpha = np.array(solution.probabilities), alpha or solution.alpha
+            subsets = itertools.product((False, True), repeat=len(p))
+            events = [
+                (np.where(on, p, 1 - p).prod(), sum(itertools.compress(graph.matchings, on), ())) for on in subsets
+            ]
+            self.steps = [[event for event in events if event[0] > 0]]
+        spectrum = np.linalg.eigvalsh(laplacian_of(self.n, graphs[0].edges))
+        self.alpha = alpha or 2 / (spectrum[spectrum > 1e-9][0] + spectrum[-1])
+
+    def gossip(self, edges, alpha=None):
+        return np.eye(self.n) - (self.alpha if alpha is None else alpha) * laplacian_of(self.n, edges)
+
+    def matrices(self, step, alpha=None, **changes):
+        """(chances, mixing matrices) of one step."""
+        w_n, w_tau, lambda_n, lambda_tau, order, lr = (self.coefficients | changes).values()
+        chances, matrices, eye = [], [], np.eye(self.n)
+        for chance, edges in step:
+            shares, best, largest = leaders_of(self.n, edges)
+            mixed = (1 - w_n - w_tau) * self.gossip(edges, alpha) + w_n * best + w_tau * largest
+            if order == "released":
+                mixed = mixed - lambda_n * (mixed - best) - lambda_tau * (mixed - largest)
+            else:
+                mixed = mixed @ (eye - lr * lambda_n * (eye - best) - lr * lambda_tau * (eye - largest))
+            chances.append(chance * shares)
+            matrices.append(mixed)
+        return np.concatenate(chances), np.concatenate(matrices)
+
+    def rate(self, alpha=None, **changes):
+        n, maps = self.n, []
+        for step in self.steps:
+            chances, matrices = self.matrices(step, alpha, **changes)
+            flat = ((np.eye(n) - 1 / n) @ matrices).reshape(len(chances), -1)
+            maps.append(((flat.T * chances) @ flat).reshape(n, n, n, n).transpose(0, 2, 1, 3).reshape(n * n, n * n))
+        return np.abs(np.linalg.eigvals(reduce(np.matmul, maps[::-1]))).max() ** (1 / len(maps))
+
+    def simulate(self, alpha, steps=600, runs=300, **changes):
+        """log10 of the factor by which the mean consensus distance changes over the second half of a simulation.
+
+        Rare runs dominate that mean, so runs are resampled in proportion to their distance after every step.
+        """
+        rng = np.random.default_rng(0)
+        outcomes = [self.matrices(step, alpha, **changes) for step in self.steps]
+        x, growth = rng.standard_normal((runs, self.n)), []
+        for t in range(steps):
+            chances, matrices = outcomes[t % len(outcomes)]
+            x = np.einsum("rij,rj->ri", matrices[rng.choice(len(chances), runs, p=chances)], x)
+            x -= x.mean(axis=1, keepdims=True)
+            distances = np.square(x).sum(axis=1)
+            growth.append(math.log10(distances.mean()))
+            kept = rng.choice(runs, runs, p=distances / distances.sum())
+            x = x[kept] / np.sqrt(distances[kept, None])
+        return sum(growth[steps // 2 :])
+
+
+NO_LEADERS = dict.fromkeys(("w_n", "w_tau", "lambda_n", "lambda_tau"), 0.0)
+
+
+def compare(checks, reference):
+    n, events = reference.n, [event for step in reference.steps for event in step]
+    for key in ("w_symmetric", "w_rows", "w_columns", "mixing_rows"):
+        assert checks[key].holds and checks[key].low < 1e-12
+    smallest = min(reference.gossip(edges).min() for _, edges in events)
+    assert checks["w_nonnegative"].low == pytest.approx(smallest, abs=1e-9)
+    squares = [
+        sum(p * reference.gossip(edges) @ reference.gossip(edges) for p, edges in step) for step in reference.steps
+    ]
+    rho = max(np.abs(np.linalg.eigvalsh(square - 1 / n)).max() for square in squares)
+    assert checks["rho"].low == pytest.approx(rho, abs=1e-7)
+    groups = (np.linalg.eigvalsh(sum(laplacian_of(n, edges) for _, edges in events)) < 1e-9).sum()
+    assert checks["connected"].low == groups and checks["connected"].holds == (groups == 1)
+
+    outcomes = [reference.matrices(step) for step in reference.steps]
+    variance = np.mean([chances @ np.square(matrices.sum(axis=1) - 1).mean(axis=1) for chances, matrices in outcomes])
+    assert checks["mixing_columns"].low == pytest.approx(math.sqrt(variance), abs=1e-7)
+    assert checks["base_rate"].low == pytest.approx(reference.rate(**NO_LEADERS), abs=1e-4)
+    assert checks["random_rate"].low == pytest.approx(reference.rate(), abs=1e-4)
+
+    # No sequence of leaders may exceed the upper bound: try random ones, repeated for ever.
+    worst = checks["worst_rate"]
+    assert checks["random_rate"].low <= worst.low <= worst.high
+    if all(len(step) == 1 for step in reference.steps):
+        rng = np.random.default_rng(0)
+        drawn = [matrices[rng.integers(len(matrices), size=100)] for _, matrices in outcomes]
+        periods = (np.eye(n) - 1 / n) @ reduce(np.matmul, drawn[::-1])
+        assert np.abs(np.linalg.eigvals(periods)).max() ** (2 / len(drawn)) <= worst.high + 1e-6
+
+    for key, changes in (("base_alpha_range", NO_LEADERS), ("alpha_range", {})):
+        end = checks[key].high
+        if groups > 1:
+            assert math.isnan(end) and checks[key].holds is False
+        else:
+            assert reference.rate(0.999 * end, **changes) < 1 < reference.rate(1.001 * end, **changes)
+
+    if rho < 1 - 1e-9:
+        limit = min(1, (rho**-0.5 - 1) / 4) if rho > 1e-12 else 1
+        lr, slack = min(reference.coefficients["lr"], limit), 1 - math.sqrt(rho)
+        bound = 2 / (lr * 78200) + lr / n + rho * lr**2 * (4 * (1 - 1 / n) / (3 * slack) + 16 / (9 * slack**2))
+        assert (checks["step_size"].low, checks["bound"].low) == pytest.approx((limit, bound), rel=1e-5)
+        assert checks["step_size"].holds == checks["bound"].holds == (reference.coefficients["lr"] <= limit)
+    else:
+        assert math.isnan(checks["bound"].low) and checks["bound"].holds is False
+
+
+@pytest.mark.parametrize("level", LEVELS)
+@pytest.mark.parametrize("base, count", [("dpsgd", 1), ("dpsgd", 3), ("authors", 1), ("authors", 2), ("matcha", 1)])
+def test_the_papers_graphs_agree_with_numpy(level, base, count):
+    compare(checked(graph=f"paper:{level}", base=base, graphs=count), Reference(paper_set(level, count), base))
+
+
+@pytest.mark.parametrize("seed", range(50))
+def test_random_graphs_and_coefficients_agree_with_numpy(seed):
+    rng = np.random.default_rng(seed)
+    n = int(rng.integers(4, 8))
+    edges = [pair for pair in itertools.combinations(range(n), 2) if pair == (0, 1) or rng.random() < 0.55]
+    graph = Topology.from_edges(n, edges)
+    options = dict(zip(NO_LEADERS, rng.uniform(0, 0.4, 4).tolist(), strict=True))
+    options |= {"order": ("released", "printed")[seed % 2], "lr": float(10 ** rng.uniform(-2.5, 0))}
+    options["alpha"] = float(rng.uniform(0.05, 0.6)) if seed % 3 else None
+    compare(check_assumptions(graph=graph, **options), Reference([graph], **options))
+
+
+@pytest.mark.parametrize(
+    "level, base, count", [("100", "authors", 2), ("100", "dpsgd", 1), ("38.5", "dpsgd", 3), ("53.8", "matcha", 1)]
+)
+def test_simulation_reaches_consensus_just_inside_the_range_of_alpha_and_diverges_just_outside(level, base, count):
+    checks = checked(graph=f"paper:{level}", base=base, graphs=count)
+    reference = Reference(paper_set(level, count), base)
+    for key, changes in (("base_alpha_range", NO_LEADERS), ("alpha_range", {})):
+        printed_end = float(checks[key].value.split()[-1])
+        assert reference.simulate(0.98 * printed_end, **changes) < -2
+        assert reference.simulate(1.02 * printed_end, **changes) > 2
+
+
+def test_the_range_of_the_leaders_weight_ends_where_the_rate_is_one():
+    checks = check_assumptions(graph="paper:100", alpha=0.45, w_n=0.15, w_tau=0.05, lambda_n=0, lambda_tau=0)
+    reference, start = Reference(paper_set("100", 1), alpha=0.45), checks["weight_range"].low
+    rates = [
+        reference.rate(**NO_LEADERS | {"w_n": 0.75 * w, "w_tau": 0.25 * w}) for w in (0.999 * start, 1.001 * start)
+    ]
+    assert start > 0.2 and rates[0] > 1 > rates[1] and checks["weight_range"].holds is False
+
+
+def test_the_default_schedule_is_the_one_that_training_runs():
+    method = ReleasedDPSGD(paper_set("100", 2), Rotation(2, "released", 391))
+    expected = reduce(np.matmul, [step.gossip for step in reversed(Setting().schedule)])
+    assert np.allclose(products(method, 4)[-1], expected)
+    assert tuple(ALDSGD(method).given.values()) == (Setting.w_n, Setting.w_tau, Setting.lambda_n, Setting.lambda_tau)
+
+
+def test_the_authors_schedule_on_graph_a_disconnects_workers_0_and_4():
+    connected = checked(graph="paper:100:A", base="authors")["connected"]
+    assert connected.value == "workers 0 and 4 are disconnected from the other 6" and connected.holds is False
+
+
+@pytest.mark.parametrize("level, low, high", [("100", 0.714, 0.847), ("84.6", 0.793, 0.923)])
+def test_worst_case_bounds_are_close_to_those_of_the_semidefinite_solver(level, low, high):
+    worst = checked(graph=f"paper:{level}", base="dpsgd", graphs=1)["worst_rate"]
+    assert worst.holds and (worst.low, worst.high) == pytest.approx((low, high), abs=0.02)
+
+
+@pytest.mark.parametrize(
+    "options", [{"graph": "paper:53.8"}, {"graph": "paper:100", "base": "matcha", "order": "printed"}, {}]
+)
+def test_the_estimate_is_close_to_the_exact_value(monkeypatch, options):
+    setting = Setting(**options)
+    weights, alphas = setting.leading.weights, (None, 2.5 * setting.schedule[0].alpha)
+    exact = contraction.Contraction(setting.schedule, setting.leading.force)
+    expected = [exact.rate(weights, alpha) for alpha in alphas]
+    monkeypatch.setattr(contraction.Contraction, "is_exact", lambda *_: False)
+    assert [exact.rate(weights, alpha) for alpha in alphas] == pytest.approx(expected, rel=0.03)
+
+
+def test_a_large_graph_is_estimated_and_says_so():
+    setting = Setting(graph="ring", workers=20)
+    checks = check_assumptions(setting)
+    assert checks["random_rate"].method == "estimate" and checks["random_rate"].value.endswith("(estimate)")
+    assert checks["base_alpha_range"].method == "exact" and checks["base_alpha_range"].high == pytest.approx(0.5, 1e-4)
+    assert "too large for an exact computation" in " ".join(as_text(setting, checks).split())
+
+
+def test_a_custom_matrix_is_checked_and_not_rejected():
+    graph = paper_graph("53.8")
+    metropolis = check_assumptions(matrix=torch.tensor(metropolis_matrix(graph)))
+    assert metropolis["w_nonnegative"].holds and metropolis["worst_rate"].holds
+    directed = check_assumptions(matrix=[[0.5, 0.5, 0], [0, 0.5, 0.5], [0.25, 0, 0.75]])
+    assert directed["w_rows"].holds and directed["base_rate"].holds
+    assert [directed[key].holds for key in ("w_symmetric", "w_columns", "bound")] == [False] * 3
+    leaking = check_assumptions(matrix=[[0.5, 0.4], [0.4, 0.5]])
+    assert leaking["w_rows"].low == pytest.approx(0.1) and leaking["random_rate"].holds is None
+
+
+@pytest.mark.parametrize(
+    "options",
+    [
+        {"graph": "complete", "workers": 2},
+        {"graph": "complete", "workers": 5, **NO_LEADERS},
+        {"graph": ring(5), "alpha": 0},
+        {"graph": ring(5), "w_n": 1, "w_tau": 0},
+        {"graph": ring(5), "graphs": 4, "alpha": 1000, "w_n": 1000, "lambda_n": 1000, "lr": 1000, "order": "printed"},
+        {"graph": ring(5), "base": "matcha", "budget": 1},
+    ],
+)
+@pytest.mark.filterwarnings("error")
+def test_extreme_settings_give_a_verdict(options):
+    checks = check_assumptions(**options)
+    assert list(checks) == list(ASSUMPTIONS) and math.isfinite(checks["random_rate"].low)
+    assert checks["random_rate"].holds == (checks["random_rate"].low < 1 - 1e-9)
+
+
+def test_csv_has_the_values_of_the_function_and_both_spellings_work(capsys):
+    expected = check_assumptions(graph="ring", workers=5, w_n=0.1, w_tau=0.2, lambda_n=0.05, lambda_tau=0.15)
+    for flags in (("--w-n", "--w-tau", "--lambda-n", "--lambda-tau"), ("--c1", "--c2", "--p1", "--p2")):
+        values = itertools.chain(*zip(flags, ("0.1", "0.2", "0.05", "0.15"), strict=True))
+        main(arguments=["--graph", "ring", "--workers", "5", "--format", "csv", *values])
+        rows = list(csv.DictReader(io.StringIO(capsys.readouterr().out)))
+        assert [(row["key"], row["value"]) for row in rows] == [(key, one.value) for key, one in expected.items()]
+        assert [float(row["high"]) for row in rows] == pytest.approx([one.high for one in expected.values()])
+
+
+def test_the_figure_shows_the_rates_of_the_table(tmp_path, capsys):
+    setting = Setting(graph="ring", workers=4)
+    checks = check_assumptions(setting)
+    alphas, omegas, rates = rate_map(setting, checks)
+    assert omegas[0] == 0 and rates[0] == pytest.approx(np.maximum((1 - 2 * alphas) ** 2, (1 - 4 * alphas) ** 2))
+    main(arguments=["--graph", "ring", "--workers", "4", "--figure", str(tmp_path / "map.svg")])
+    assert f"chosen setting: {checks['random_rate'].value}" in (tmp_path / "map.svg").read_text(encoding="utf-8")
+    assert "Assumption" in capsys.readouterr().out
+
+
+@pytest.mark.parametrize(
+    "content",
+    [
+        b"0.75 0.25\n0.25 0.75\n",
+        b"\xef\xbb\xbf0.75,0.25\r\n0.25,0.75\r\n",
+        b"# W\n3/4\t1/4\n\n1/4\t3/4",
+        b"[[0.75, 0.25],\n [0.25, 0.75]]",
+        b"0,75;0,25\n0,25;0,75\n",
+        "0.75 0.25\n0.25 0.75".encode("utf-16"),
+        None,
+    ],
+)
+def test_a_matrix_is_read_in_every_usual_spelling(tmp_path, content):
+    expected, path = np.array([[0.75, 0.25], [0.25, 0.75]]), tmp_path / "w.npy"
+    path.write_bytes(content) if content else np.save(path, expected)
+    assert np.array_equal(read_matrix(path), expected)
+
+
+@pytest.mark.parametrize(
+    "arguments, message",
+    [
+        ("--alpha -1", "alpha must be a number from 0"),
+        ("--w-n nan", "w_n must be a number"),
+        ("--lr 0", "lr must be a number"),
+        ("--steps 0", "steps must be a number"),
+        ("--graphs 0", "graphs = 0"),
+        ("--graphs 4", "1 to 3 graphs"),
+        ("--graph ring", "give the number of workers"),
+        ("--graph ring --workers 100000", "2 to 256 workers"),
+        ("--graph one_peer --workers 8", "is a schedule"),
+        ("--graph file:missing.txt", "missing.txt"),
+        ("--graph line --workers 2 --base authors", "two matchings"),
+        ("--base ring", "unknown base algorithm"),
+        ("--budget 0.5", "add --base matcha"),
+        ("--base matcha --budget 2", "must be in (0, 1]"),
+        ("--force-scale lr", "add --order printed"),
+        ("--matrix w.txt --alpha 0.1", "leave out --alpha"),
+        ("--matrix w.txt --graph line", "no edge there"),
+        ("--matrix w.txt --graph paper:100", "8 workers"),
+        ("--matrix header.txt", "line 1 of header.txt: 'a' is not a number"),
+        ("--matrix ragged.txt", "line 2 of ragged.txt has 1 entries"),
+        ("--matrix missing.txt", "cannot be read"),
+        ("--figure map.txt", "must end in"),
+    ],
+)
+def test_impossible_input_gets_one_line(monkeypatch, tmp_path, capsys, arguments, message):
+    monkeypatch.chdir(tmp_path)
+    Path("w.txt").write_text("1/3 1/3 1/3\n" * 3)
+    Path("header.txt").write_text("a,b\n1,0\n0,1\n")
+    Path("ragged.txt").write_text("1 0\n1\n")
+    with pytest.raises(SystemExit) as stop:
+        command(lambda session: main(session, arguments.split()))
+    error = capsys.readouterr().err
+    assert stop.value.code == 2 and message in error and error.count("\n") == 1
+
+
+def test_the_command_does_not_load_torch():
+    code = "import sys; from experiments.check_assumptions import main; main(); sys.exit('torch' in sys.modules)"
+    done = subprocess.run([sys.executable, "-c", code], cwd=Path(__file__).parents[2], capture_output=True, check=True)
+    assert b"paper:100:A, paper:100:B" in done.stdout
