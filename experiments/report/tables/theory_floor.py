@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 from collections.abc import Mapping
 from dataclasses import dataclass
 from pathlib import Path
@@ -10,8 +11,32 @@ from aldsgd.theory import records
 from experiments.report.claims import Claim, Measure
 from experiments.report.primary_comparisons import ONE
 from experiments.report.runs import Unmeasured
-from experiments.report.statements import PROBLEMS, Statement, step_limits
+from experiments.report.statements import CONFIRMED, PROBLEMS, REFUTED, UNTESTED, Case, Statement, step_limits
 from experiments.shared.theory_common import Frame, Frames
+
+
+def floor_cases(rows: Frame, control: str) -> dict[str, list[Case]]:
+    """For each method and problem, whether the squared gradient goes to zero with the learning rate.
+
+    This is the pre-registered rule of ``experiments.theory.floor_matcha``: the statement is refuted if the 95 %
+    interval of the limit lies above zero, unless the control's does too.
+    """
+    limits = step_limits(rows, ["method", "problem"])
+    cases: dict[str, list[Case]] = {}
+    for (method, problem), limit in limits.items():
+        if math.isnan(limit.low) or (method != control and limits[control, problem].low > 0):
+            verdict = UNTESTED
+        else:
+            verdict = REFUTED if limit.low > 0 else CONFIRMED
+        cases.setdefault(method, []).append(Case(problem, verdict, limit))
+    return cases
+
+
+def floor_statements(rows: Frame, control: str) -> list[Statement]:
+    return [
+        Statement(f"{method}: the squared gradient goes to zero with the learning rate", "limit", cases, PROBLEMS)
+        for method, cases in floor_cases(rows, control).items()
+    ]
 
 
 def statements(frames: Frames) -> list[Statement]:

@@ -80,3 +80,13 @@ def at_rest(n: int, mixer: Mixer, floor: float, eta: float, seeds: list[int], ju
     start, settled = np.full(DIMENSIONS, math.sqrt(floor / DIMENSIONS)), round(10 / eta)
     seen = simulate(problem, mixer, eta, 4 * settled, len(seeds), start, seeds, judge)
     return seen["gradient"][:, settled:].mean(axis=1)
+
+
+def settled_gradient(problem, name: str, mixer: Mixer, eta: float, seeds: Sequence[int], judge: str) -> dict:
+    """Run for 80 / eta steps and summarise the squared gradient at the mean model over the second half of the run."""
+    steps = round(80 / eta)
+    result = simulate(problem, mixer, eta, steps, len(seeds), start_of(name), seeds, judge, every=4)
+    third_quarter, last_quarter = np.array_split(result["gradient"], 4, axis=1)[2:]
+    interval = mean_interval((third_quarter.mean(axis=1) + last_quarter.mean(axis=1)) / 2)
+    summary = {"mean": interval.mean, "low": interval.low, "high": interval.high}
+    return {"n": problem.n, "eta": eta, "K": steps, **summary, "still": last_quarter.mean() / third_quarter.mean()}
