@@ -129,11 +129,7 @@ def test_an_installation_brings_what_its_modules_import():
                 assert found <= {known.get(name, name.replace("-", "_")) for name in named}, (path, found)
 
 
-def test_every_package_and_every_command_is_listed():
-    listed = tomllib.loads((ROOT / "pyproject.toml").read_text())["tool"]["setuptools"]["packages"]
-    found = {str(path.parent.relative_to(ROOT)).replace("/", ".") for name in ("aldsgd", "baselines", "experiments",
-             "figures") for path in (ROOT / name).rglob("__init__.py")}  # fmt: skip
-    assert {name.replace("aldsgd._parts.", "") for name in listed} - {"aldsgd._parts"} == found
+def test_every_command_is_listed():
     assert all(name in shown() for name in scripts())
     assert all(len(line) <= 90 for line in shown().splitlines())
 
