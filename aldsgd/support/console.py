@@ -1,5 +1,6 @@
 """The console command: ``aldsgd run ...`` is ``python -m experiments.run ...``, and so is every other script."""
 
+import os
 import runpy
 import sys
 from difflib import get_close_matches
@@ -24,6 +25,15 @@ def scripts() -> list[str]:
 def main() -> None:
     """Run the script that the first argument names, with the rest. Unknown names are one line and exit code 2."""
     claim_names()
+    try:
+        run_command()
+        sys.stdout.flush()
+    except BrokenPipeError:  # the reader, such as head, has seen enough
+        os.dup2(os.open(os.devnull, os.O_WRONLY), sys.stdout.fileno())  # Python flushes once more when it exits
+        sys.exit(141)
+
+
+def run_command() -> None:
     name = sys.argv[1] if len(sys.argv) > 1 else "--help"
     if name in ("--version", "-V"):
         from aldsgd import __version__

@@ -1,6 +1,7 @@
 """An experiment's complete runs, found by the fields of their configurations; labels are only shown."""
 
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from difflib import get_close_matches
 from functools import cached_property, wraps
 from operator import attrgetter
 from pathlib import Path
@@ -13,7 +14,7 @@ from aldsgd.records.runs import Run
 from aldsgd.support.errors import ConfigError
 from aldsgd.support.statistics import Interval, by_seed, mean_interval, paired_by_seed
 from baselines.discovery import VARIANTS, method_fields, variant_of
-from experiments.running.configuration import NAMES
+from experiments.running.configuration import NAMES, OPTIONS
 
 if TYPE_CHECKING:
     import pandas as pd
@@ -59,6 +60,10 @@ class Entry(NamedTuple):
     def of(cls, label: str, seed: int, run: Run, condition: int, named: str | None = None) -> "Entry":
         """With the variant and the family that its configuration says."""
         return cls(label, seed, run, variant_of(run.config), variant_of(run.config | {"graphs": 1}), condition, named)
+
+
+#: What runs can be selected by, apart from the options of a custom method.
+FIELDS = frozenset({*Entry._fields, *NAMES, *OPTIONS, "method_source", "model_source", "data_source"})
 
 
 def remembered(method: Callable[..., T]) -> Callable[..., T]:
@@ -161,6 +166,7 @@ class Runs(Sequence):
     @remembered
     def field(self, name: str) -> list:
         """The values of one field of the configurations, each once, in the order of the runs."""
+        self._check_field(name)
         values = []
         for config in self.configs:
             if config.get(name) not in values:
@@ -169,12 +175,25 @@ class Runs(Sequence):
 
     @remembered
     def select(self, **fields: Any) -> "Runs":
-        """Those runs in which every field has this value: ``label``, ``family``, ``condition``, or a recorded one."""
+        """Those runs in which every field has this value: ``label``, ``family``, ``condition``, or a recorded one.
+
+        Raises ConfigError for a field that no run can have.
+        """
         found: Sequence[Entry] = self.entries
         for name, wanted in fields.items():
+            self._check_field(name)
             of = attrgetter(name) if name in Entry._fields else lambda entry, name=name: entry.run.config.get(name)
             found = [entry for entry in found if of(entry) == wanted]
         return Runs(found)
+
+    def _check_field(self, name: str) -> None:
+        """Raise ConfigError if ``name`` is neither a standard field nor recorded by any of these runs."""
+        if not self or name in FIELDS or any(name in config for config in self.configs):
+            return
+        known = FIELDS.union(*self.configs, *map(method_fields, self.configs))
+        if name not in known:
+            similar = get_close_matches(name, known, 1)
+            raise ConfigError(f"runs have no field {name!r}" + (f"; did you mean {similar[0]!r}?" if similar else ""))
 
     def under(self, condition: str) -> "Runs":
         """Those made under a condition of this name."""
@@ -192,7 +211,12 @@ class Runs(Sequence):
 
     @remembered
     def interval(self, column: str) -> Interval | None:
-        """Interval of the mean over seeds; None where there is no run."""
+        """Interval of the mean over seeds; None where there is no run. Raises ConfigError for several labels."""
+        if len(labels := self.labels) > 1:
+            raise ConfigError(
+                f"these runs have {len(labels)} labels, such as {labels[0]!r} and {labels[1]!r}; "
+                "choose one with .of(label), .select(...) or .first"
+            )
         return mean_interval(list(self.values(column).values())) if self else None
 
     def best(self, column: str) -> "Runs":

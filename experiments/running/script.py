@@ -17,6 +17,11 @@ from experiments.running.configuration import RunConfig
 from experiments.running.options import OWN, RECORDED, add_wide, execution, parser, positive
 from experiments.shared.scales import SEEDS, Entry, conditions_of, entries_of, resized
 
+NO_RECORDED_RUNS = (
+    "note: the recorded runs are not here. They are in the folder results/ of the repository and are not installed "
+    "with the package; run this command in a clone to print their table without training."
+)
+
 
 def script(
     file: str,
@@ -45,6 +50,9 @@ def script(
         if options.preset is None and (preset := recorded(name, options, made)):
             print(f"{name}: what is recorded, preset {preset}; --results DIR --preset {'|'.join(seeds)} trains anew")
             return print_table(table, name, "results", options.wide)
+        asks_to_train = any((options.preset, options.results, options.seeds, options.data, options.workers))
+        if not asks_to_train and not Path("results", "experiments").is_dir():
+            print(NO_RECORDED_RUNS, file=sys.stderr)
         if options.preset is None and "cpu" not in seeds:
             raise ConfigError(f"say what to train: --preset {' or '.join(seeds)}")
         options.preset = options.preset or "cpu"
