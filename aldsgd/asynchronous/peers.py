@@ -211,5 +211,6 @@ class PeerStepper(Steps):
         super().restore_rules(progress, saved)
         # An epoch ends when every gradient in it is answered. The next one takes the rule to its rate.
         self.served = progress["step"] * self.algorithm.n
+        self.sent = self.network.wire_bytes  # on rank 0, which reports it, the checkpoint's total
         if self.algorithm.centres and self.rank == self.server:
             self.server_rule.restore(saved[1:], progress["step"] - 1)

@@ -73,8 +73,8 @@ class TimedStepper(Stepper):
         self.taken = 0
 
     def train(self, epoch: int, on_step: OnStep) -> Tensor:
-        first, n = self.taken, self.algorithm.n
-        self.begin(*divmod(first, self.steps))
+        first, n = self.taken - self.resume_at, self.algorithm.n
+        self.begin(*divmod(self.taken, self.steps))
         while True:
             step = self.algorithm.step(self.taken)
             moment = self.clock.after(step)
@@ -85,6 +85,8 @@ class TimedStepper(Stepper):
             if self.taken > first and self.taken % self.steps == 0:
                 self.passes.load(self.taken // self.steps)
             self.local.reach(self.rate_steps())
+            if self.between_steps is not None and self.taken > first + self.resume_at:
+                self.between_steps(self.taken - first)
             self.run(step, self.taken, on_step)
             self.clock.now = moment
             self.taken += 1
@@ -139,6 +141,9 @@ class AsynchronousStepper(Steps):
         self.plan: EpochPlan | None = None
         self.planned = [-1] * n
         self.total, self.seen = [0.0] * n, [0] * n
+        # Within an epoch some gradients have begun and are not computed yet. A checkpoint keeps the models at which
+        # they are taken: computing them early would change how they are batched, and with that their rounding.
+        self.mid_epoch = False
 
     def gradients(self, which: list[int]) -> list[float]:
         """Compute the gradients, with weight decay, that these workers have begun; their losses."""
@@ -180,10 +185,15 @@ class AsynchronousStepper(Steps):
         self.check_engine()
         if not events.order:
             events.start()
-        self.total, self.seen = [0.0] * n, [0] * n
-        for t in range(epoch * self.steps, (epoch + 1) * self.steps):
+        if not self.resume_at:
+            self.total, self.seen = [0.0] * n, [0] * n
+        self.mid_epoch = True
+        for t in range(epoch * self.steps + self.resume_at, (epoch + 1) * self.steps):
             events.run(t + 1)
             on_step(t, None)
+            if self.between_steps is not None and (t + 1) % self.steps:
+                self.between_steps((t + 1) % self.steps)
+        self.mid_epoch = False
         if not events.heap and any(events.here) and any(self.seen):  # else it was said before
             warnings.warn(
                 f"from epoch {epoch + 1} on no worker of {type(self.algorithm).__name__} computes any more; where a "
@@ -215,6 +225,8 @@ class AsynchronousStepper(Steps):
         if i == self.files - 1:
             return {"rows": self.events.versions.rows()}
         under_way = {"gradient": self.workers.gradients[i]} if i < self.algorithm.n else {}
+        if under_way and self.mid_epoch:
+            under_way["taken_at"] = self.workers.parameters[i]
         return super().tensors(i) | under_way
 
     def optimizer(self, i: int, place: int) -> dict[str, Tensor]:
@@ -224,13 +236,21 @@ class AsynchronousStepper(Steps):
     def layouts(self, progress: Mapping) -> dict[int, dict]:
         layouts = super().layouts(progress)
         layouts[self.files - 1]["rows"][0][0] = len(progress["virtual"]["versions"]["holders"])
+        for i in range(self.algorithm.n):
+            layouts[i].pop("taken_at", None)
+            if "pending" in progress["virtual"]:
+                layouts[i]["taken_at"] = layouts[i]["gradient"]
         return layouts
 
     def progress(self) -> dict:
-        return {"virtual": self.events.kept()}
+        unfinished = {"pending": self.events.pending, "total": self.total, "seen": self.seen}
+        return {"virtual": self.events.kept() | (unfinished if self.mid_epoch else {})}
 
     def restore(self, progress: Mapping) -> None:
-        self.events.restore(progress["virtual"])
+        self.events.restore(kept := progress["virtual"])
+        self.mid_epoch = "pending" in kept
+        if self.mid_epoch:
+            self.events.pending, self.total, self.seen = kept["pending"], kept["total"], kept["seen"]
 
     def restore_rules(self, progress: Mapping, saved: Sequence[dict[str, Tensor]]) -> None:
         for rule, kept, taken in zip(self.rules, saved, progress["virtual"]["rates"], strict=False):

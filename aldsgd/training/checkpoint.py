@@ -6,7 +6,11 @@ file and of all that. It is written under another name and renamed when whole. T
 the rest is JSON, so that loading executes no code. Batches, augmentation, dropout and schedules are functions of (seed,
 worker, step): they have no state to keep.
 
-Earlier formats are gone on from as well. Formats 2 and 3 described runs in other words
+A checkpoint from within epoch 11 is called ``epoch-000010-step-000117``, or ``epoch-000010-trained`` if only the
+evaluation is missing, so that the names sort by progress. Its state also has ``aldsgd.training.mid_epoch``, which is
+all that format 5 adds to format 4.
+
+Runs resume from the earlier formats as well. Formats 2 and 3 described runs in other words
 (``aldsgd.compat.identity``); format 1 kept neither identity nor names: the files hold a list of parameters and
 buffers.
 """
@@ -31,7 +35,9 @@ from aldsgd.support.as_python import digest
 from aldsgd.support.errors import ConfigError, checked_format, difference, writing
 from aldsgd.support.paths import user_path
 
-FORMAT = 4
+FORMAT = 5
+#: The first format that describes a run as ``aldsgd.training.identity`` does.
+CURRENT_IDENTITY = 4
 KEPT = 2
 #: What of an identity was worked out, and so ends in other digits on another device or under another torch.
 WORKED_OUT = ("exchanges", "normalisation", "schedule", "model", "first loss")
@@ -143,7 +149,10 @@ class Checkpoints:
 
         Raises ConfigError where the folder cannot be written; nothing of this checkpoint is left then.
         """
-        target, partial = self.folder / f"epoch-{epoch:06d}", self.folder / ".partial"
+        name = f"epoch-{epoch:06d}"
+        if mid_epoch := isinstance(state, dict) and state.get("mid_epoch"):
+            name += f"-step-{mid_epoch['position']:06d}" if mid_epoch["train_loss"] is None else "-trained"
+        target, partial = self.folder / name, self.folder / ".partial"
         record = {"format": FORMAT, "identity": self.identity, "state": state, "tensors": {}, "files": {}}
         try:
             with writing(f"the checkpoint {target}", "; make room, or choose another --results"):
@@ -186,7 +195,7 @@ class Checkpoints:
                 if snapshot.format == 1 or self.identity and not snapshot.identity:
                     there = here = None
                     unproven = ["method, model, data and settings"]
-                elif snapshot.format < FORMAT and earlier:
+                elif snapshot.format < CURRENT_IDENTITY and earlier:
                     there, here, unproven = earlier(snapshot.identity, snapshot.format)
                 else:
                     there, here, unproven = compared(snapshot.identity, self.identity)

@@ -16,6 +16,8 @@ from aldsgd.workers.virtual_workers import Workers
 
 #: Bytes that all training images may take as floats; of more, each mini-batch is converted by itself.
 READY = 2**26
+#: What ``Passes`` accumulates during an epoch, or carries from one step to the next.
+SUMS = ("total", "taken", "losses", "second", "sound", "bounded")
 
 
 class Passes:
@@ -39,6 +41,8 @@ class Passes:
         self.taken = torch.zeros(w, dtype=torch.float64, device=device)
         self.sound = torch.zeros((), dtype=torch.int64, device=device)
         self.bounded = torch.ones((), dtype=torch.bool, device=device)
+        #: The ``sums`` of a checkpoint, from which the next ``begin`` continues instead of from zero.
+        self.carried: list[dict[str, float]] = []
 
     @cached_property
     def data(self) -> Data:
@@ -49,7 +53,17 @@ class Passes:
         self.workers.check_trained()
         for count in (self.total, self.taken, self.sound):
             count.zero_()
+        if self.carried:
+            for name in SUMS:
+                place, values = getattr(self, name), [sums[name] for sums in self.carried]
+                place.copy_(torch.tensor(values if place.ndim else min(values), dtype=torch.float64))
+            self.carried = []
         self.load(epoch, position)
+
+    def sums(self) -> list[dict[str, float]]:
+        """Return the values of ``SUMS`` for each hosted worker."""
+        columns = [getattr(self, name).double().expand(len(self.losses)).tolist() for name in SUMS]
+        return [dict(zip(SUMS, values, strict=True)) for values in zip(*columns, strict=True)]
 
     def load(self, epoch: int, position: int = 0) -> None:
         """Take the mini-batches of an epoch in place of those before."""

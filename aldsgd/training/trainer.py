@@ -3,7 +3,9 @@
 import time
 import warnings
 from collections import deque
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
+from contextlib import AbstractContextManager, contextmanager, nullcontext
+from copy import copy
 from dataclasses import replace
 from functools import partial
 from itertools import product
@@ -18,25 +20,26 @@ from aldsgd.data.datasets import Data
 from aldsgd.data.shards import Batches
 from aldsgd.data.tasks import Loss
 from aldsgd.method.algorithm import Algorithm, checked, warn_of_two_momenta
+from aldsgd.network.cluster import independence_hint
 from aldsgd.network.nonfinite import name_unsound
 from aldsgd.network.one_process import LocalNetwork
-from aldsgd.support.errors import ConfigError, brief, whole
+from aldsgd.support.errors import ConfigError, brief, checked_numbers, whole
 from aldsgd.training.checkpoint import Checkpoints, Snapshot, layout
 from aldsgd.training.gradients import Passes, batch_of
 from aldsgd.training.identity import beginning, common_of, identity_of
+from aldsgd.training.mid_epoch import MidEpoch
 from aldsgd.training.repeatable import attributes, warn_of_changed
 from aldsgd.training.result import Result
 from aldsgd.training.samples import Samples
 from aldsgd.training.settings import Settings
+from aldsgd.training.signals import deferred_signals
 from aldsgd.training.stepper import OnStep, Stepper, Steps
+from aldsgd.training.stopping import Abandoned, StopControl
+from aldsgd.training.stopping import TimeUp as TimeUp
 from aldsgd.training.watching import bar, metric_of, summary
 from aldsgd.workers.evaluation import Evaluator, mean_statistics
 from aldsgd.workers.saved_models import describe, in_units, out_of_units
 from aldsgd.workers.virtual_workers import Workers, forked
-
-
-class TimeUp(Exception):
-    """A run stopped at a checkpoint because of its time limit; it goes on from there."""
 
 
 class Trainer(Earlier):
@@ -106,6 +109,10 @@ class Trainer(Earlier):
         self.seconds_compute = self.seconds_evaluation = 0.0
         self.unsound: dict[int, int] = {}
         self.begun, self.spent = 0, 0.0
+        #: The unfinished epoch of the checkpoint that ``resume`` has read; the next ``train_epoch`` completes it.
+        self.unfinished: MidEpoch | None = None
+        self._control: StopControl | None = None
+        self._timed_since = 0.0, 0.0
 
     def _probe(self) -> dict:
         """Try model and loss on the first batch of the first hosted worker, so that what cannot train is said first.
@@ -132,12 +139,24 @@ class Trainer(Earlier):
     def train_epoch(self, epoch: int, on_step: OnStep = lambda step, losses: None) -> Tensor:
         """Train one epoch (counted from 0). Returns each worker's mean training loss (w,), float64."""
         set_rate(self, epoch)
-        started, mixing = time.perf_counter(), self.network.seconds
+        unfinished, self.unfinished = self.unfinished, None
+        if unfinished is not None and unfinished.train_loss is not None:
+            if self.stepper.apart:  # the models are evaluated where the gradients are taken
+                self.workers.parameters.copy_(self.state.x[: len(self.workers.hosted)])
+            return torch.tensor([unfinished.train_loss[i] for i in self.workers.hosted], dtype=torch.float64)
+        if unfinished is not None:
+            unfinished.restore(self.passes, self.network)
+        self.stepper.resume_at = 0 if unfinished is None else unfinished.position
+        self._timed_since = time.perf_counter(), self.network.seconds
         losses = self.stepper.train(epoch, on_step)
         vars(self.network).update(self.stepper.meter.state())  # where the first version counted
         name_unsound(self.network, len(self.workers.hosted), self.unsound, epoch + 1)
-        self.seconds_compute += time.perf_counter() - started - (self.network.seconds - mixing)
+        self._count_compute_seconds()
         return losses
+
+    def _count_compute_seconds(self) -> None:
+        started, mixing = self._timed_since
+        self.seconds_compute += time.perf_counter() - started - (self.network.seconds - mixing)
 
     def record(self, epoch: int, train_loss: Tensor) -> list[dict]:
         """Rows of the epoch just finished (counted from 1): one per worker, one per centre, one for the network.
@@ -176,10 +195,19 @@ class Trainer(Earlier):
         self, evaluator: Evaluator, prefix: str, rows: list[dict], stats: list[Tensor], mean: Tensor, centres: list
     ) -> None:
         """Add to ``rows``, of the workers, the centres and the network, the results of a test under one policy."""
-        results = {name: self.network.gather(each) for name, each in evaluator.workers(self.workers, stats).items()}
+        evaluating: Callable[[], AbstractContextManager] = nullcontext
+        if self._control is not None:
+            evaluating, evaluator = self._control.evaluating, copy(evaluator)
+            evaluator.before_batch = self._control.check_evaluation
+        with evaluating():
+            hosted = evaluator.workers(self.workers, stats)
+        results = {name: self.network.gather(each) for name, each in hosted.items()}
+        with evaluating():
+            shared = (mean, *centres) if self.network.rank == 0 else ()
+            of_models = [evaluator.averaged(self.workers, row.to(mean), stats) for row in shared]
         if self.network.rank > 0:
             return
-        averaged, *of_centres = [evaluator.averaged(self.workers, row.to(mean), stats) for row in (mean, *centres)]
+        averaged, *of_centres = of_models
         for name, values in results.items():
             models = (*values.tolist(), *(centre[name] for centre in of_centres))
             for row, value in zip(rows[:-1], models, strict=True):
@@ -209,28 +237,43 @@ class Trainer(Earlier):
         checkpoints: str | Path | None = None,
         checkpoint_every: int = 10,
         deadline: float | None = None,
+        *,
+        checkpoint_seconds: float = 600.0,
+        on_step: OnStep | None = None,
     ) -> Result:
-        """Train all epochs; ``on_record`` gets the rows of each tested epoch as soon as they exist (rank 0 only).
+        """Train all epochs, resuming from the newest checkpoint if there is one.
 
-        checkpoints: folder in which to keep the run every ``checkpoint_every`` epochs, and to go on from what is there,
-        with the rows of the epochs before; rank 0's decides, the other ranks pass any. None, or every 0: never.
-        deadline: a reading of ``time.perf_counter`` before which to stop at a checkpoint, if another epoch as long as
-        the last would pass it; TimeUp is raised then.
+        With checkpoints, Ctrl-C, SIGTERM and SIGUSR1 stop the run within a few steps: it writes a checkpoint and raises
+        KeyboardInterrupt or SystemExit (``aldsgd.training.signals``). Signals that the program handles or ignores
+        itself are left alone, and no handler remains after the call.
 
-        Raises ConfigError for a ``checkpoint_every`` below 0, and for a deadline without checkpoints.
+        Args:
+            on_record: called on rank 0 with the rows of each evaluated epoch, first with those of the checkpoint.
+            progress: whether to show a progress bar.
+            place: the line of the bar, counted from 0.
+            checkpoints: the folder for checkpoints; only rank 0 reads and writes it. None for no checkpoints.
+            checkpoint_every: epochs between checkpoints; 0 for no checkpoints at all.
+            deadline: the reading of ``time.perf_counter`` at which to write a checkpoint and raise ``TimeUp``.
+            checkpoint_seconds: also write a checkpoint when the last one is so many seconds old; 0 for never.
+            on_step: called after each step with its number and the hosted workers' losses.
+
+        Raises:
+            ConfigError: a negative interval, or a deadline without checkpoints.
         """
         place, checkpoints, checkpoint_every, deadline = kept_by_place(place, checkpoints, checkpoint_every, deadline)
         settings, first = self.settings, 0
         rows: list[dict] = []
         if (checkpoint_every := whole(checkpoint_every, "checkpoint_every")) < 0:
             raise ConfigError(f"checkpoint_every = {checkpoint_every} must be a number of epochs, or 0 for never")
+        checked_numbers({"checkpoint_seconds": checkpoint_seconds})
         never = checkpoints is None or checkpoint_every == 0
         if never and deadline is not None:
             raise ConfigError("a deadline needs checkpoints to stop at; name a folder for them, or leave it out")
         common = {"checkpoint_every": None if never else checkpoint_every, "a deadline": deadline is not None}
         self.network.compare(
             lambda: common | common_of(self),
-            "this process does not hold what the first does: {}; give all the same files, settings and seeds",
+            "this process does not hold what the first does: {}; give all the same files, settings and seeds"
+            + independence_hint(),
         )
         self.network.compare(
             lambda: self.workers.fingerprint,
@@ -252,42 +295,89 @@ class Trainer(Earlier):
         self.begun = first
         if rows:
             on_record(rows)
-        with forked(), bar(settings.epochs * self.steps, "step", progress, place, first * self.steps) as steps:
-            if deadline is not None and self.network.agree(int(time.perf_counter() > deadline)):
-                raise TimeUp(f"the time limit came after epoch {first} of {settings.epochs}")
-            held, told = attributes(self.algorithm), False
+        done = first * self.steps + (0 if self.unfinished is None else min(self.unfinished.position, self.steps))
+        with (
+            nullcontext() if kept is None else self._controlled(deadline, checkpoint_seconds) as control,
+            forked(),
+            bar(settings.epochs * self.steps, "step", progress, place, done) as steps,
+        ):
+            held, warned = attributes(self.algorithm), False
+
+            def warn_once_of_changes() -> None:
+                nonlocal warned
+                if self.network.rank == 0 and not warned:
+                    warned = warn_of_changed(self.algorithm, held, self.state)
+
+            def checkpoint(epoch: int, mid_epoch: MidEpoch | None = None) -> None:
+                warn_once_of_changes()
+                save = partial(self.save, kept, epoch, rows)
+                save = save if mid_epoch is None else partial(save, mid_epoch)
+                control.checkpoint(save, self.describe_position(epoch, mid_epoch))
+
+            def after_step(t: int, losses: Tensor | None) -> None:
+                steps.update()
+                if on_step is not None:
+                    on_step(t, losses)
+
+            def between_steps(epoch: int, position: int) -> None:
+                if control.vote_after_step():
+                    self._count_compute_seconds()
+                    checkpoint(epoch, MidEpoch.between_steps(position, self.passes, self.network))
+                    self._timed_since = time.perf_counter(), self.network.seconds
+
+            if control is not None and control.vote() and control.stopping:
+                control.stop()
             for epoch in range(first, settings.epochs):
-                began = time.perf_counter()
+                trains = self.unfinished is None or self.unfinished.train_loss is None
+                if control is not None:
+                    self.stepper.between_steps, control.trained = partial(between_steps, epoch), trains
                 self.workers.reseed("method", self.network.rank, epoch)
-                train_loss = self.train_epoch(epoch, lambda t, losses: steps.update())
-                keeps = kept is not None and (epoch + 1) % checkpoint_every == 0
-                if (epoch == first or keeps) and self.network.rank == 0 and not told:
-                    told = warn_of_changed(self.algorithm, held, self.state)
-                if epoch == first and self.network.rank == 0:
+                train_loss = self.train_epoch(epoch, after_step)
+                if epoch == first and trains and self.network.rank == 0:
+                    warn_once_of_changes()
                     self.stepper.warn_of_unused()
                 if (epoch + 1) % settings.eval_every == 0 or epoch + 1 == settings.epochs:
-                    new = self.record(epoch + 1, train_loss)
+                    try:
+                        new = self.record(epoch + 1, train_loss)
+                    except Abandoned:
+                        checkpoint(epoch, MidEpoch.before_evaluation(self.steps, train_loss, self.network))
+                        raise  # not reached: the checkpoint stops the run
                     rows += new
                     if new:
                         on_record(new)
                         steps.set_postfix_str(summary(new[-1], metric_of(new[-1])))
-                if epoch + 1 == settings.epochs:
-                    break
-                now = time.perf_counter()
-                stop = deadline is not None and self.network.agree(int(2 * now - began > deadline))
-                if stop or keeps:
-                    self.save(kept, epoch + 1, rows)
-                if stop:
-                    raise TimeUp(f"the time limit came after epoch {epoch + 1} of {settings.epochs}")
+                unfinished = control is not None and epoch + 1 < settings.epochs
+                if unfinished and (control.vote() or (epoch + 1) % checkpoint_every == 0):
+                    checkpoint(epoch + 1)
             average, about = self.averaged_state(), describe(self.data, None)
         self.workers.part()
         for module in self.workers.modules:
             in_units(module, about)
         return Result(rows, self.workers, self.build, average, about)
 
-    def save(self, checkpoints: Checkpoints, epoch: int, rows: list[dict]) -> None:
-        """Keep the run as it stands after ``epoch`` epochs; every process takes part, rank 0 writes."""
+    @contextmanager
+    def _controlled(self, deadline: float | None, checkpoint_seconds: float) -> Iterator[StopControl]:
+        """Within the block, signals and clocks are watched between steps and during evaluations."""
+        with deferred_signals() as request:
+            self._control = StopControl(self.network, request, deadline=deadline, checkpoint_seconds=checkpoint_seconds)
+            try:
+                yield self._control
+            finally:
+                self._control = self.stepper.between_steps = None
+
+    def describe_position(self, epoch: int, mid_epoch: MidEpoch | None = None) -> str:
+        """Return in words how far a run is that has completed ``epoch`` epochs and maybe a part of the next."""
+        if mid_epoch is None:
+            return f"after epoch {epoch} of {self.settings.epochs}"
+        part = f"after step {mid_epoch.position}" if mid_epoch.train_loss is None else "before the evaluation"
+        return f"{part} of epoch {epoch + 1} of {self.settings.epochs}"
+
+    def save(self, checkpoints: Checkpoints, epoch: int, rows: list[dict], mid_epoch: MidEpoch | None = None) -> None:
+        """Write a checkpoint after ``epoch`` epochs and the part ``mid_epoch`` of the next. Every process takes part,
+        and rank 0 writes."""
         progress = self.progress(epoch, rows)
+        if mid_epoch is not None:
+            progress |= {"step": progress["step"] + mid_epoch.position, "mid_epoch": mid_epoch.as_dict()}
         workers = ((i, self._brought(i)) for i in range(self.stepper.files))
         if self.network.rank == 0:
             checkpoints.of(self.identity).save(epoch, progress, workers)
@@ -316,11 +406,15 @@ class Trainer(Earlier):
     def resume(self, checkpoints: Checkpoints) -> tuple[int, list[dict]]:
         """Go back to the newest whole checkpoint: (epochs done, rows so far); (0, []) where there is none.
 
+        If it is from within an epoch, the next ``train_epoch`` continues that epoch.
+
         Raises ConfigError where it is of another run.
         """
         snapshot = self.newest(checkpoints) if self.network.rank == 0 else None
         progress = snapshot.state if snapshot else {}
-        if (epoch := self.network.agree(progress.get("epoch", 0))) == 0:
+        epoch = self.network.agree(progress.get("epoch", 0))
+        self.unfinished = MidEpoch.from_rank_0(progress.get("mid_epoch"), self.network)
+        if epoch == 0 and self.unfinished is None:
             return 0, []
         if snapshot:
             recount(progress, self.stepper)
@@ -340,7 +434,8 @@ class Trainer(Earlier):
                 optimizers.append({name.removeprefix("optimizer."): value for name, value in own.items()})
                 for name, value in kept.items():
                     tensors[name].copy_(value)
-        self.stepper.restore_rules(progress | {"step": epoch * self.steps}, optimizers)
+        step = epoch * self.steps + (0 if self.unfinished is None else self.unfinished.position)
+        self.stepper.restore_rules(progress | {"step": step}, optimizers)
         return epoch, progress.get("rows", [])
 
     def newest(self, checkpoints: Checkpoints) -> Snapshot | None:
@@ -350,7 +445,11 @@ class Trainer(Earlier):
     def _check(self, snapshot: Snapshot) -> None:
         """Raise ValueError, KeyError or TypeError unless it can be a state of this run."""
         state, every, epochs = snapshot.state, self.settings.eval_every, self.settings.epochs
-        if type(epoch := state["epoch"]) is not int or not 0 < epoch < epochs:
+        if mid_epoch := state.get("mid_epoch"):
+            MidEpoch(**mid_epoch).check(self.algorithm.n)
+            if self.settings.clock is None and mid_epoch["position"] + (mid_epoch["train_loss"] is None) > self.steps:
+                raise ValueError(f"step {brief(mid_epoch['position'])} is not within an epoch of {self.steps} steps")
+        if type(epoch := state["epoch"]) is not int or not (0 if mid_epoch else 1) <= epoch < epochs:
             raise ValueError(f"epoch {brief(epoch)} is not between two of {epochs} epochs")
         tested = product(range(every, epoch + 1, every), [*range(self.algorithm.n + self.algorithm.centres), None])
         if [(row["epoch"], row["worker"]) for row in state["rows"]] != [*tested]:
@@ -363,7 +462,7 @@ class Trainer(Earlier):
         if len(state["seconds"]) != 3 or not isinstance(state["diverged"], int | None):
             raise ValueError("its clocks or its note of divergence are missing")
         for name, clock in self.stepper.progress().items():
-            if set(state[name]) != set(clock):
+            if not set(state[name]) >= set(clock):
                 raise ValueError("its virtual clock is missing")
         wanted = self.stepper.layouts(state)
         if snapshot.tensors == wanted:

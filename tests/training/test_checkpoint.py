@@ -123,8 +123,8 @@ def test_the_newest_whole_checkpoint_counts_and_old_ones_go(tmp_path):
     assert sorted(path.name for path in (tmp_path / "run").iterdir()) == ["epoch-000004", "epoch-000005"]
     kept.save(6, {"epoch": 6}, some_tensors(7))
     assert kept.newest().worker(0)["parameters"].tolist() == [7, 7, 7]
-    (newest.path / "state.json").write_text('{"format": 5}')
-    with pytest.raises(ConfigError, match="has format 5, and this version reads up to 4"):
+    (newest.path / "state.json").write_text('{"format": 6}')
+    with pytest.raises(ConfigError, match="has format 6, and this version reads up to 5"):
         kept.newest()
     kept.remove()
     assert not (tmp_path / "run").exists()

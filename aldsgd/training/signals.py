@@ -1,0 +1,134 @@
+"""Turn Ctrl-C, SIGTERM and SIGUSR1 into a request to stop, so that a run can write a checkpoint first.
+
+Handlers are installed only inside a ``with`` block, only in the main thread, and only for signals that the program
+neither handles nor ignores itself. This module does not import torch.
+"""
+
+import os
+import signal
+import threading
+import time
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager, suppress
+from types import FrameType
+from typing import NoReturn
+
+#: Windows has no SIGUSR1, and sends SIGBREAK for Ctrl-Break.
+STOP_SIGNALS = tuple(
+    getattr(signal, name) for name in ("SIGINT", "SIGTERM", "SIGUSR1", "SIGBREAK") if hasattr(signal, name)
+)
+#: A second Ctrl-C within so many seconds counts as the same one: wrappers forward what the terminal has sent already.
+REPEAT_SECONDS = 1.0
+
+Handler = Callable[[int, FrameType | None], None]
+
+
+class Stopped(BaseException):
+    """A signal stopped the program. Like KeyboardInterrupt, it passes through ``except Exception``.
+
+    Attributes:
+        number: the signal.
+        saved: where the run's checkpoint was written, such as "after epoch 3 of 200"; empty if no run was under way.
+    """
+
+    def __init__(self, number: int, saved: str = "") -> None:
+        super().__init__(
+            f"stopped by {signal.Signals(number).name}" + (f"; checkpoint written {saved}" if saved else "")
+        )
+        self.number, self.saved = number, saved
+        self.code = 128 + number  # the exit code that a shell reports for this signal
+
+    def __reduce__(self) -> tuple[type, tuple[int, str]]:
+        return type(self), (self.number, self.saved)
+
+
+class Interrupted(Stopped, KeyboardInterrupt):
+    """Ctrl-C stopped the program."""
+
+
+class Terminated(Stopped, SystemExit):
+    """Another signal stopped the program, which exits unless it catches this."""
+
+
+def raise_stop(number: int, saved: str = "") -> NoReturn:
+    """Raise the exception that stands for a signal."""
+    raise (Interrupted if number == signal.SIGINT else Terminated)(number, saved)
+
+
+class StopRequest:
+    """A signal handler that only notes the first signal. A second Ctrl-C interrupts at once.
+
+    Attributes:
+        cancelled: an additional source of requests, which counts as SIGTERM. A process of a pool asks its parent.
+    """
+
+    def __init__(self) -> None:
+        self.cancelled: Callable[[], bool] = lambda: False
+        self._number, self._time = 0, 0.0
+
+    def __call__(self, number: int, _frame: FrameType | None) -> None:
+        if not self._number:
+            self._number, self._time = number, time.monotonic()
+            if number == signal.SIGINT and os.isatty(2):
+                with suppress(OSError):  # not print: the signal may have interrupted one
+                    os.write(2, b"\nstopping; press Ctrl-C again to quit without a checkpoint\n")
+        elif number == signal.SIGINT and time.monotonic() - self._time > REPEAT_SECONDS:
+            raise KeyboardInterrupt
+
+    def pending(self) -> int:
+        """Return the number of the signal that asked to stop, or 0."""
+        return self._number or (signal.SIGTERM if self.cancelled() else 0)
+
+
+def _stop_now(number: int, _frame: FrameType | None) -> None:
+    raise_stop(number)
+
+
+@contextmanager
+def _handling(handler: Handler) -> Iterator[None]:
+    replaced = {}
+    try:
+        if threading.current_thread() is threading.main_thread():
+            for number in STOP_SIGNALS:
+                if (previous := signal.getsignal(number)) in (signal.SIG_DFL, signal.default_int_handler, _stop_now):
+                    replaced[number] = previous
+                    signal.signal(number, handler)
+        yield
+    finally:
+        for number, previous in replaced.items():
+            if signal.getsignal(number) is handler:
+                signal.signal(number, previous)
+
+
+@contextmanager
+def signals_as_exceptions() -> Iterator[None]:
+    """Within the block, a signal raises ``Stopped`` at once instead of killing the process."""
+    with _handling(_stop_now):
+        yield
+
+
+#: The request of the outermost ``deferred_signals`` block of each thread.
+_active = threading.local()
+
+
+@contextmanager
+def deferred_signals() -> Iterator[StopRequest]:
+    """Within the block, a signal is only noted in the returned request; nested blocks share one.
+
+    A signal is never lost: if the code inside has not acted on it, ``Stopped`` is raised when the outermost block
+    ends. It also replaces an error, which the same signal may have caused by ending a compiler or another rank.
+    """
+    if (outer := getattr(_active, "request", None)) is not None:
+        yield outer
+        return
+    request = _active.request = StopRequest()
+    try:
+        with _handling(request):
+            yield request
+    except Exception:
+        if not request.pending():
+            raise
+    finally:
+        _active.request = None
+    if number := request.pending():
+        raise_stop(number)
