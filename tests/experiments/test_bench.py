@@ -17,7 +17,7 @@ from aldsgd.training.settings import Settings
 from aldsgd.workers import models
 from baselines.dpsgd import DPSGD
 from experiments.tools.bench import __main__ as bench
-from experiments.tools.bench import agreement, common, cpu, gpu, methods, network, virtual
+from experiments.tools.bench import agreement, common, cpu, cpu_engines, gpu, methods, network, virtual
 from experiments.tools.bench.common import Steps, plain_steps
 from experiments.tools.bench.ranks import on_ranks
 from tests.helpers import launched
@@ -34,6 +34,7 @@ def measured(monkeypatch, tmp_path):
     for part in ("mixing", "scaling", "training"):
         monkeypatch.setattr(cpu, part, lambda *_: began.append("cpu") or [])
     monkeypatch.setattr(cpu, "memory", lambda: began.append("cpu") or [ROW])
+    monkeypatch.setattr(cpu_engines, "run", lambda _: None)
     monkeypatch.setattr(network, "on_ranks", lambda *_: began.append("network") or [])
     monkeypatch.setattr(agreement, "measure", lambda name: began.append("agreement") or [])
     monkeypatch.setattr(gpu, "ceilings", lambda *_: began.append("gpu") or ({}, 1.0))
@@ -91,6 +92,8 @@ def small(monkeypatch, tmp_path):
         monkeypatch.setattr(part, "PARAMETERS", 1000)
     monkeypatch.setattr(common, "BATCH", 2)
     monkeypatch.setattr(cpu, "RINGS", (4, 8))
+    monkeypatch.setattr(cpu_engines, "STEPS_PER_TIMING", {"cnn": 1})
+    monkeypatch.setattr(cpu_engines, "ENGINES", ("loop", "fused"))  # torch.compile takes a minute
     large, build = {"resnet50_narrow": "mlp", "wrn28_10": "mlp"}, models.build
     monkeypatch.setattr(models, "build", lambda name, *others, **more: build(large.get(name, name), *others, **more))
     monkeypatch.setattr(cpu, "ProcessPoolExecutor", lambda count, **_: ThreadPoolExecutor(count))
@@ -103,6 +106,7 @@ def small(monkeypatch, tmp_path):
 
 @pytest.mark.parametrize("script, name, arguments, rows", [
     (bench, "cpu", ["--repeats", "5"], 10),
+    (bench, "cpu_engines", ["--repeats", "5"], 2),
     (methods, "methods", ["--repeats", "1"], 15),
     (agreement, "engines", ["--models", "logistic"], 3),
     (virtual, "virtual", ["--rounds", "1"], 11),
@@ -145,6 +149,7 @@ def test_every_part_between_processes_measures(monkeypatch, tmp_path):
     def recorded(size, part, *arguments, **_):
         return found[(arguments[-1] if part is network.steps else part).__name__]
 
+    monkeypatch.setattr(cpu_engines, "run", lambda _: None)
     monkeypatch.setattr(network, "on_ranks", recorded)
     more = find_spec("decent_dp") is not None  # a row where it is installed
     for option, name, rows in (("--network", "network", 5 + more), ("--own-loop", "own_loop", 1 + more)):

@@ -1,12 +1,18 @@
-"""Claim: the shared skeleton costs next to nothing beside plain PyTorch.
+"""Measure how much time and memory this code needs, compared with plain PyTorch.
 
-What:     (1) mixing 8 models of 11.2 M parameters against copying the same matrix; (2) mixing as a share of a training
-          step; (3) a training step of 8 workers against eight plain torch.optim steps on the same batches, with SGD and
-          with Nesterov momentum; (4) cost per worker of a large ring; (5) peak memory beside the count. ``--network``:
-          between processes (network.py); ``--own-loop``: a loop of one's own. ``--gpu``: a GPU (gpu.py).
-Command:  python -m experiments.tools.bench
-Hardware: two CPU cores, otherwise idle. Time: about 10 minutes (``--quick`` leaves out WRN-28-10: 2 minutes).
-Expect:   ratios of at most 2.5, 0.02, 1.10 and 2. Medians of at least 5 repeats, the order alternated.
+  python -m experiments.tools.bench
+
+Run it on an idle machine. It takes about 15 minutes, and measures:
+
+1. averaging 8 models of 11.2 M parameters, compared with copying them (target: at most 2.5 times as long);
+2. averaging as a share of a training step (target: at most 0.02);
+3. a training step of 8 workers, compared with eight plain torch.optim steps on the same batches, with SGD and with
+   Nesterov momentum (target: at most 1.10 times as long);
+4. the time per worker on a large ring, compared with a small one (target: at most 2 times as long);
+5. peak memory, compared with the size of the tensors;
+6. a training step with the default, the compiled and the fused CPU engine.
+
+Each time is the median of at least 5 repeats, which alternate between the candidates.
 """
 
 from importlib import import_module
@@ -18,18 +24,25 @@ from experiments.running.options import Parser, positive
 
 def main(_session) -> None:
     p = Parser(description=__doc__)
-    p.add_argument("--repeats", type=positive, default=7, help="rounds; the median is reported (default: 7)")
+    p.add_argument("--repeats", type=positive, default=7, help="number of timings per median (default: 7)")
     p.add_argument("--quick", action="store_true", help="leave out WRN-28-10")
     other = p.add_mutually_exclusive_group()
-    other.add_argument("--network", action="store_true", help="the exchange between processes instead")
-    other.add_argument("--own-loop", action="store_true", help="steps of DecentralizedOptimizer between two processes")
-    other.add_argument("--gpu", action="store_true", help="every engine and precision on a GPU instead")
-    p.add_argument("--results", metavar="DIR", help="where the CSV goes (default: results; of a part: my_results)")
+    other.add_argument("--engines", action="store_true", help="measure only the CPU engines")
+    other.add_argument("--network", action="store_true", help="measure the exchange between processes")
+    other.add_argument("--own-loop", action="store_true", help="measure DecentralizedOptimizer on two processes")
+    other.add_argument("--gpu", action="store_true", help="measure every engine and precision on a GPU")
+    p.add_argument("--results", metavar="DIR", help="folder for the CSV (default: results; with --quick: my_results)")
     options = p.parse_args()
     if options.repeats < 5 and not options.gpu:
         raise ConfigError(f"--repeats {options.repeats} is too few for a median; give 5 or more")
-    part = "gpu" if options.gpu else "network" if options.network or options.own_loop else "cpu"
-    import_module(f"experiments.tools.bench.{part}").run(options)
+    if options.gpu:
+        parts = ["gpu"]
+    elif options.network or options.own_loop:
+        parts = ["network"]
+    else:
+        parts = ["cpu_engines"] if options.engines else ["cpu", "cpu_engines"]
+    for part in parts:
+        import_module(f"experiments.tools.bench.{part}").run(options)
 
 
 if __name__ == "__main__":

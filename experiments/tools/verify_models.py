@@ -1,0 +1,127 @@
+"""Verify recorded accuracies by evaluating stored models with plain PyTorch.
+
+results/models/ holds the final model of the worst worker of paper-scale runs. This command evaluates each of them on
+the test set and prints the measured accuracy beside the recorded one. It uses neither the training code nor an engine.
+It exits with 1 if an accuracy differs by more than 0.1 points.
+
+  python -m experiments.tools.verify_models --data DIR
+
+To store the worst worker's model of a recorded run, name the run's folder that --save-models wrote:
+
+  python -m experiments.tools.verify_models --data DIR --add MODELS/cifar10-aldsgd-b989406a4139
+"""
+
+import re
+import sys
+from pathlib import Path
+
+import torch
+from torch import Tensor
+
+from aldsgd.data.datasets import Data
+from aldsgd.records.runs import Run
+from aldsgd.records.store import RunStore
+from aldsgd.support.choices import MODELS
+from aldsgd.support.errors import ConfigError
+from aldsgd.workers import models
+from aldsgd.workers.saved_models import file_of, fitted, load_state, save_state
+from experiments.running.command import Session, command
+from experiments.running.configuration import from_record
+from experiments.running.options import Execution, Parser
+from experiments.running.samples import samples_of
+
+#: The largest accepted difference between the recorded and the measured accuracy, in percentage points.
+TOLERANCE = 0.1
+BATCH = 100
+#: A stored model is named after its run and its worker.
+FILE_NAME = re.compile(r".+-(?P<key>[0-9a-f]{12})\.worker-(?P<worker>\d+)\.safetensors")
+
+
+def find_run(store: RunStore, key: str, source: Path) -> Run:
+    """Return the recorded run that a model belongs to."""
+    run = store.find(key)
+    if run is None:
+        raise ConfigError(f"{source} belongs to no complete run in {store.root}; give the run's folder as --results")
+    if run.config["model"] not in MODELS or "accuracy" not in run.metrics:
+        raise ConfigError(f"{source} is not one of the built-in classifiers, which are all that this command evaluates")
+    return run
+
+
+def to_half_precision(state: dict[str, Tensor]) -> dict[str, Tensor]:
+    """Halve the weight matrices and filters. Vectors stay as they are: a running variance may be too small for half."""
+    return {name: tensor.half() if tensor.ndim > 1 else tensor for name, tensor in state.items()}
+
+
+def store_worst_worker(store: RunStore, saved_models: Path) -> Path:
+    """Copy the model of a run's worst worker into the results folder, and return the new file."""
+    run = find_run(store, saved_models.resolve().name.rpartition("-")[2], saved_models)
+    accuracies = run.ends("test_accuracy")
+    worker = min(accuracies, key=accuracies.__getitem__)
+    path = store.root / "models" / f"{run.stem}.worker-{worker}.safetensors"
+    save_state(path, to_half_precision(load_state(saved_models / file_of(worker))))
+    return path
+
+
+@torch.no_grad()
+def measure_accuracy(model: torch.nn.Module, data: Data) -> float:
+    """Return the fraction of the test samples that the model classifies correctly."""
+    model.eval()
+    correct = 0
+    for samples, labels in zip(data.test_inputs.split(BATCH), data.test_targets.split(BATCH), strict=True):
+        inputs = samples.float() / 255 if samples.dtype == torch.uint8 else samples.float()
+        if data.mean is not None and data.std is not None:
+            per_channel = (-1, *[1] * (inputs.ndim - 2))
+            inputs = (inputs - data.mean.float().view(per_channel)) / data.std.float().view(per_channel)
+        correct += int((model(inputs).argmax(dim=1) == labels).sum())
+    return correct / len(data.test_targets)
+
+
+def verify(store: RunStore, path: Path, execution: Execution) -> bool:
+    """Evaluate one stored model, print its line, and tell whether it agrees with the record."""
+    name = FILE_NAME.fullmatch(path.name)
+    if name is None:
+        raise ConfigError(f"{path} is not named RUN.worker-N.safetensors, as --add names it; move it away")
+    run, worker = find_run(store, name["key"], path), int(name["worker"])
+    accuracies = run.ends("test_accuracy")
+    if worker not in accuracies:
+        raise ConfigError(f"{path} names worker {worker}, which its run does not have")
+    data = samples_of(from_record(run.config), execution)
+    model = fitted(models.build(run.config["model"], data.outputs, data.shape), load_state(path), path)
+    recorded, measured = 100 * accuracies[worker], 100 * measure_accuracy(model, data)
+    agrees = round(abs(measured - recorded), 6) <= TOLERANCE
+    print(
+        f"{run.stem}, worker {worker}: recorded {recorded:.2f} %, measured {measured:.2f} % on "
+        f"{len(data.test_targets):,} test samples: {'agrees' if agrees else 'DIFFERS'}",
+        flush=True,
+    )
+    return agrees
+
+
+def main(session: Session) -> None:
+    parser = Parser(description=__doc__)
+    parser.add_argument("--data", metavar="DIR", help="folder of the data sets (default: $ALDSGD_DATA, else data)")
+    parser.add_argument("--download", action="store_true", help="download the data set if it is missing")
+    parser.add_argument("--results", metavar="DIR", default="results", help="folder of the runs (default: results)")
+    parser.add_argument(
+        "--add",
+        metavar="DIR",
+        type=Path,
+        nargs="+",
+        default=[],
+        help="first store the worst worker's model from each of these folders of saved models",
+    )
+    options = parser.parse_args()
+    store = RunStore(options.results)
+    for saved_models in options.add:
+        print(f"stored {store_worst_worker(store, saved_models)}")
+    paths = sorted((store.root / "models").glob("*.safetensors"))
+    if not paths:
+        raise ConfigError(f"{store.root / 'models'} holds no models yet; --add stores the model of a recorded run")
+    execution = Execution(data=options.data, download=options.download)
+    agreements = [verify(store, path, execution) for path in paths]
+    if not all(agreements):
+        sys.exit(1)
+
+
+if __name__ == "__main__":
+    command(main)
