@@ -4,12 +4,14 @@
 ``CONTINUED``, with the checkpoint that each had after three of five epochs. ``own``: the rows, checkpoint and saved
 models of a program that trains ``own_model`` with the library. 3b9a5476 has all methods of the quickstart, packed, and
 ``hooked.py``, the program of a user's method with every hook of that version, with what it left.
+e85b3fcf has the same, with ``updated.py`` as its program.
 """
 
 import argparse
 import copy
 import json
 import math
+import pickle
 import re
 import runpy
 import shutil
@@ -47,7 +49,7 @@ from tests.helpers.calling import call
 RELEASED = Path(__file__).parents[1] / "released"
 RESULTS = RELEASED.parents[1] / "results"
 #: Commit: runs that its store holds, and those of the quickstart.
-STORED = {"0a09309": (4, 2), "4e433972": (4, 2), "3b9a5476": (10, 8)}
+STORED = {"0a09309": (4, 2), "4e433972": (4, 2), "3b9a5476": (10, 8), "e85b3fcf": (10, 8)}
 COMMITS = (*STORED,)
 DATA = load("digits").subset(128, 32)
 LINE = (
@@ -62,6 +64,8 @@ CONTINUED = [
     ("c09ce9dd", "kgt-5f434b69a092", "--method kgt --tau 2 --weights equal"),
     ("3b9a5476", "aldsgd-465bb2b849a8", "--method aldsgd --judge receiver --momentum 0.9"),
     ("3b9a5476", "sparseloco-fdc070aad3f1", "--method sparseloco --tau 2"),
+    ("e85b3fcf", "aldsgd-dfa5a7441712", "--method aldsgd --judge average --momentum 0.9"),
+    ("e85b3fcf", "gasloc-2c95f984d619", "--method gasloc --tau 2"),
 ]
 
 
@@ -177,28 +181,26 @@ def test_a_method_with_every_hook_goes_on_from_its_checkpoint(tmp_path, monkeypa
     same(pd.DataFrame(hooked.run(folder).rows), pd.DataFrame(expected))
 
 
-def smoothed(outputs, targets):
-    return nn.functional.cross_entropy(outputs, targets, label_smoothing=0.1)
+def program(commit, name):
+    """The names that a stored program defines."""
+    return runpy.run_path(str(RELEASED / commit / f"{name}.py"), run_name=name)
 
 
-def unbiased():
-    """The gradient of a bias before BatchNorm is rounding alone, which Adam makes large: another on each processor."""
-    return nn.Sequential(nn.Flatten(), nn.Linear(64, 8, bias=False), nn.BatchNorm1d(8), nn.ReLU(), nn.Linear(8, 10))
+def test_a_method_with_an_update_resumes_from_its_checkpoint_with_its_pickled_settings(tmp_path):
+    kept = RELEASED / "e85b3fcf" / "updated"
+    folder = shutil.copytree(kept / "checkpoints", tmp_path / "kept")
+    rows = program("e85b3fcf", "updated")["run"](folder, pickle.loads((kept / "settings.pickle").read_bytes())).rows
+    same(pd.DataFrame(rows), pd.DataFrame(json.loads((kept / "rows.json").read_text())))
 
 
 def test_functions_that_a_checkpoint_knew_by_their_code_are_those_of_today(tmp_path):
-    own = RELEASED / "3b9a5476" / "functions"
+    own, resume = RELEASED / "3b9a5476" / "functions", program("3b9a5476", "functions")["run"]
     folder = Path(shutil.copytree(own / "checkpoints", tmp_path / "kept"))
-    settings = {
-        "lr": 0.01,
-        "optimizer": partial(torch.optim.AdamW, weight_decay=0.1),
-        "schedule": partial(torch.optim.lr_scheduler.ExponentialLR, gamma=0.9),
-    }
     for other, said in (({"lr": 0.02}, "lr 0.01 there, 0.02 here"), ({"optimizer": "adam"}, "'AdamW' there")):
         with pytest.raises(ConfigError, match=f"another run .*{said}"):
-            own_trainer(unbiased, smoothed, settings | other).run(checkpoints=folder)
+            resume(folder, **other)
     with pytest.warns(UserWarning, match="does not prove that this run has the same loss"):
-        found = own_trainer(unbiased, smoothed, settings).run(checkpoints=folder, checkpoint_every=3).rows
+        found = resume(folder).rows
     same(pd.DataFrame(found), pd.DataFrame(json.loads((own / "rows.json").read_text())))
 
 
@@ -259,6 +261,7 @@ def test_a_checkpoint_opens_in_a_later_version_under_another_python_and_torch(tm
         ("4e433972/models/digits-aldsgd-54d4c9173368", None),
         ("4e433972/own/models", own_model),
         ("3b9a5476/hooked/models", own_model),
+        ("e85b3fcf/updated/models", lambda: nn.Sequential(nn.Flatten(), nn.Linear(64, 10))),
     ],
 )
 def test_a_saved_model_predicts_what_it_did(folder, build):
@@ -286,11 +289,13 @@ LISTINGS = {
 #: Listings that have a process for each worker, or are no programs by themselves.
 JOBS = {"own_loop": 3, "own_loop_restart": 3, "local_steps": 2}
 #: Listings that define a method or a study, and print nothing.
-DEFINITIONS = ("method", "rarely", "memory", "study")
+DEFINITIONS = ("method", "rarely", "memory", "farthest", "study")
 APART = ("explore", "store", "sites", "elastic", "pretrained", "lightning", "hugging_face", "accelerate", *JOBS)
+#: Each listing once, under the last release that showed it.
+PROGRAMS = {code: key for key, code in LISTINGS.items() if key[1] not in APART}
 
 
-@pytest.mark.parametrize("commit, name", [key for key in LISTINGS if key[1] not in APART])
+@pytest.mark.parametrize("commit, name", PROGRAMS.values())
 def test_a_program_runs(tmp_path, monkeypatch, capsys, commit, name):
     """As it was printed, but for one epoch, and two seeds where there are several."""
     monkeypatch.chdir(tmp_path)
@@ -366,6 +371,7 @@ def test_every_command_is_understood(tmp_path, monkeypatch, commit):
     """The scripts are there, and know the options; nothing is trained."""
     monkeypatch.chdir(tmp_path)
     Path("pairwise.py").write_text(LISTINGS[commit, "pairwise"])
+    Path("lazy.py").write_text(LISTINGS["3b9a5476", "rarely"])
     monkeypatch.syspath_prepend(tmp_path)
     monkeypatch.setattr(argparse.ArgumentParser, "parse_args", understood)
     [commands] = re.findall(r"```text\n(.*?)```", SHOWN[commit], re.DOTALL)

@@ -2,7 +2,7 @@
 
 ``released/names.txt`` has a line for each method, graph, and function that the pages of 0a09309, 4e433972, c09ce9dd
 and 3b9a5476 name: its module, its own name, and those of its arguments. What has gone since then is listed in
-docs/upgrading.md.
+docs/upgrading.md. ``released/e85b3fcf/names.txt`` is the same list for that release.
 """
 
 import os
@@ -19,6 +19,12 @@ from aldsgd.compat import places
 from aldsgd.compat.names import pytables
 
 NAMES = Path(__file__).parents[1] / "released" / "names.txt"
+#: Old modules that need a package that requirements.txt does not install.
+OPTIONAL = {
+    "aldsgd.frameworks.accelerate": "accelerate",
+    "aldsgd.frameworks.hugging_face": "transformers",
+    "aldsgd.frameworks.lightning": "lightning",
+}
 
 
 def missing(module: str, name: str, arguments: list[str]) -> str:
@@ -38,17 +44,20 @@ def missing(module: str, name: str, arguments: list[str]) -> str:
     return ""
 
 
-def test_every_name_of_a_released_version_takes_its_arguments():
+@pytest.mark.parametrize("names", [NAMES, NAMES.parent / "e85b3fcf" / "names.txt"], ids=["earlier", "e85b3fcf"])
+def test_every_name_of_a_released_version_takes_its_arguments(names):
     with warnings.catch_warnings():
         warnings.simplefilter("ignore")
-        lines = [line.split() for line in NAMES.read_text(encoding="utf-8").splitlines()]
-        assert len(lines) > 300
+        lines = [line.split() for line in names.read_text(encoding="utf-8").splitlines()]
+        assert len(lines) > 200
         assert [why for module, name, *arguments in lines if (why := missing(module, name, arguments))] == []
 
 
 @pytest.mark.parametrize("module", sorted({*places.MOVED, *places.GIVEN} - {"tables"}))
 def test_a_name_that_no_release_had_is_not_there(module):
     """Pickle asks every loaded module for a name, as torch.compile does through it."""
+    if module in OPTIONAL:
+        pytest.importorskip(OPTIONAL[module])
     assert not hasattr(import_module(module), "no_such_name")
 
 
