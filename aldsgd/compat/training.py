@@ -32,12 +32,14 @@ def in_order(settings: Any) -> None:
         places = fields(settings)[place:]
         if isinstance(getattr(settings, places[0].name), kind):
             told("an argument of Settings by its place", "one to give by name", 5)
-            given = list(takewhile(lambda entry: getattr(settings, entry.name) is not entry.default, places))
+            given = list(takewhile(lambda entry: entry.name in settings.given, places))
             values = [getattr(settings, entry.name) for entry in given]
             for entry in given:
                 object.__setattr__(settings, entry.name, entry.default)
             for name, value in zip(order.split(), values, strict=False):
                 object.__setattr__(settings, name, value)
+            names = settings.given - {entry.name for entry in given} | {*order.split()[: len(values)]}
+            object.__setattr__(settings, "_given", tuple(names))
 
 
 def formerly(names: dict[str, str]) -> Callable[[Any], Any]:

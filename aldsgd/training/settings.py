@@ -12,6 +12,7 @@ from aldsgd.network.faults import fault_of
 from aldsgd.support.as_python import python
 from aldsgd.support.choices import ENGINES, POLICIES, PRECISIONS, STARTS
 from aldsgd.support.errors import ConfigError, checked_choice, checked_numbers, whole
+from aldsgd.training.given import RecordsGiven
 from aldsgd.training.options import TrainingOptions, described
 from aldsgd.workers.optimizer import OPTIMIZERS, check_local
 
@@ -19,10 +20,12 @@ LARGEST = 10**9
 #: What torch.optim.AdamW takes by itself.
 ADAMW_DECAY = 1e-2
 CHOICES = {"precision": PRECISIONS, "start": STARTS, "batchnorm": POLICIES, "engine": ENGINES}
+#: Fields for which a custom optimizer keeps its own default unless they were given.
+OPTIMIZER_DEFAULTS = frozenset({"lr", "weight_decay"})
 
 
 @dataclass(frozen=True)
-class Settings(TrainingOptions):
+class Settings(TrainingOptions, RecordsGiven):
     """How a run trains, checked.
 
     In the library ``lr`` may be any sequence with a rate for each worker; ``optimizer`` also what makes a
@@ -33,6 +36,9 @@ class Settings(TrainingOptions):
     link: the modelled one. clock: train in virtual time (``aldsgd.asynchronous.virtual_time``), as asynchronous methods
     do. device, engine (``aldsgd.workers.engines``): where and how the workers of a process run.
 
+    ``given`` holds the names of the fields that the caller passed. It survives ``pickle``, ``copy`` and
+    ``dataclasses.replace``, and two settings are equal only if they leave the same choices to a custom optimizer.
+
     Raises ConfigError for a value that makes no sense. All others, with their defaults:
     """
 
@@ -41,6 +47,17 @@ class Settings(TrainingOptions):
     clock: Clock | None = None
     device: str = "cpu"
     engine: str = "auto"
+
+    @property
+    def left_to_optimizer(self) -> frozenset[str]:
+        """Names of the fields for which a custom optimizer keeps its own default."""
+        return OPTIMIZER_DEFAULTS - self.given if callable(self.optimizer) else frozenset()
+
+    def __eq__(self, other: object) -> bool:
+        if not isinstance(other, Settings) or type(other) is not type(self):
+            return NotImplemented
+        mine, theirs = ([getattr(each, entry.name) for entry in fields(self)] for each in (self, other))
+        return mine == theirs and self.left_to_optimizer == other.left_to_optimizer
 
     def __post_init__(self):
         in_order(self)
@@ -87,7 +104,7 @@ class Settings(TrainingOptions):
             raise ConfigError("virtual time needs compute_seconds above 0, the mean seconds of a gradient")
         # A class of torch's that has a name here is that, with momentum, betas and weight decay as they stand above;
         # AdamW has its own decay where none is given.
-        if self.optimizer is OPTIMIZERS["adamw"] and self.weight_decay is type(self).weight_decay:  # not asked for
+        if self.optimizer is OPTIMIZERS["adamw"] and "weight_decay" not in self.given:
             object.__setattr__(self, "weight_decay", ADAMW_DECAY)
         known = (name for name, kind in OPTIMIZERS.items() if kind is self.optimizer)
         object.__setattr__(self, "optimizer", next(known, self.optimizer))

@@ -90,8 +90,7 @@ class LocalRule:
             self.writes = self.whole or on_gpu and (users or settings.nesterov)
             self._build(apart=self.whole or self.rates is not None)
             own = [group["weight_decay"] for group in self._groups() if "weight_decay" in group]
-            asked = settings.weight_decay is not type(settings).weight_decay  # and not left at the default
-            if users and own and (any(own) or not asked):
+            if users and own and (any(own) or "weight_decay" in settings.left_to_optimizer):
                 self.decay = 0.0  # it says by itself how much it decays
             #: ``state_dict`` of an optimizer after its first steps: what there is to keep of each worker's.
             self.kept = self._beside().optimizer.state_dict()
@@ -297,7 +296,7 @@ def at_rate(factory: Callable, asked: bool, parameters: Sequence[Tensor], lr: fl
 def optimizer_factory(settings, device) -> tuple[Callable, float]:
     """(what makes the optimizer from parameters and lr, the weight decay that belongs to the gradient)."""
     if callable(settings.optimizer):
-        asked = settings.lr is not type(settings).lr  # and not left at the default
+        asked = "lr" not in settings.left_to_optimizer
         return partial(at_rate, settings.optimizer, asked), settings.weight_decay
     kind = OPTIMIZERS[settings.optimizer]
     if settings.optimizer == "sgd":
