@@ -1,51 +1,81 @@
-"""Claim: which of the method's parts (weights, force, best worker, degree, dynamic graphs) carries the gain?
+"""Which part of AL-DSGD produces its gain? (the mechanisms behind claims C1, C2 and C5)
 
-Topic:    What the gain hangs on: which part of the method matters?
-What:     D-PSGD, and AL-DSGD with single parts switched on; the released order of the update and the printed one (force
-          first, two exchanges; force scaled by one and by lr); leaders at every 1st, 5th, 40th batch of an epoch.
-          8 workers on the paper's 53.8 % graph, five seeds. The paper shows no such table; the released code has a few
-          of these variants.
-          cpu: Fashion-MNIST cut to 10,000 training and 2,000 test images, an MLP, 8 epochs, lr 0.2 (tuned for D-PSGD).
-          paper: CIFAR-10, narrow ResNet-50, 200 epochs.
-Command:  python -m experiments.ablation --data DIR
-Hardware: one CPU core; 60 runs of about 3 s each, 3 minutes.
-Expect:   open. In the released order weights and force have the same form, C = a W + b1 S_N + b2 S_tau.
+The paper credits three mechanisms: extra averaging weights for two leaders, a force toward them,
+and rotating graphs. This script switches on the weights, the force, each leader and the rotation
+separately, on CIFAR-10 with 8 workers on the 53.8 % graphs. We could not read the paper's tables,
+so we do not know whether it has such an ablation. The authors' code has a few of these variants.
+
+    python -m experiments.ablation                 table and figure from results/
+    python -m experiments.ablation --data DIR      first train what is missing
+    python -m experiments.ablation --lambda-n 0.1  try another coefficient; parts that are off stay off
+
+experiments/README.md has the running times. The further runs (--details, table `ablation`) add
+the printed order of the update, and leaders at every 5th or 40th batch only. At preset cpu they
+use Fashion-MNIST and an MLP; preset mid has none.
 """
 
-from typing import Any
+from collections.abc import Iterator
 
 from experiments.report.columns import beside_dpsgd
-from experiments.running.script import script
-from experiments.shared.scales import SMALL, Entry, method
+from experiments.report.paper.ablation import ablation_table
+from experiments.running.study import Details, Study
+from experiments.running.study_command import main
+from experiments.shared.comparisons import ROTATING
+from experiments.shared.scales import CIFAR10, MID_SEEDS, SMALL, Entry, method
+from experiments.shared.setups.paper import PARTS
+from experiments.shared.trials import AUTHORS, EQUAL_TERMS, EQUAL_TERMS_ONE_GRAPH, Trial
 
-#: label -> what differs from AL-DSGD on D-PSGD with one graph
-PARTS: dict[str, dict[str, Any]] = {
-    "weights only": {"p1": 0.0, "p2": 0.0},
-    "force only": {"c1": 0.0, "c2": 0.0},
-    "best worker only": {"c2": 0.0, "p2": 0.0},
-    "degree only": {"c1": 0.0, "p1": 0.0},
-    "weights and force": {},
-    "all (three graphs)": {"graphs": 3},
-    "printed order, force x 1": {"order": "printed", "force_scale": "one"},
-    "printed order, force x lr": {"order": "printed", "force_scale": "lr"},
-    "leaders at every 5th batch": {"period": 5},
-    "leaders at every 40th batch": {"period": 40},
+#: Label -> the coefficients that are switched off. c1 and c2 are the weights, p1 and p2 the forces; c1 and p1 belong
+#: to the best worker, c2 and p2 to the maximum-degree worker.
+SWITCHED_OFF = {
+    "weights only": ("p1", "p2"),
+    "force only": ("c1", "c2"),
+    "best worker only": ("c2", "p2"),
+    "maximum-degree worker only": ("c1", "p1"),
+    "AL-DSGD": (),
 }
 
 
+def trials(preset: str) -> Iterator[Trial]:
+    base = CIFAR10[preset]
+
+    dpsgd, al_dsgd = base.but(method="dpsgd_released"), base.but(method="aldsgd", core="dpsgd_released")
+    yield Trial("D-PSGD", dpsgd, AUTHORS)
+    yield Trial("leaders only", al_dsgd, AUTHORS, baseline="D-PSGD")
+    yield Trial("rotation only", dpsgd.but(graphs=ROTATING), AUTHORS, baseline="D-PSGD")
+    yield Trial("AL-DSGD", al_dsgd.but(graphs=ROTATING), AUTHORS, baseline="D-PSGD")
+
+    dpsgd, al_dsgd = base.but(method="dpsgd"), base.but(method="aldsgd", core="dpsgd")
+    yield Trial("D-PSGD", dpsgd.but(graphs=ROTATING), EQUAL_TERMS)
+    for label, coefficients in SWITCHED_OFF.items():
+        config = al_dsgd.but(graphs=ROTATING, **dict.fromkeys(coefficients, 0.0))
+        yield Trial(label, config, EQUAL_TERMS, baseline="D-PSGD")
+
+    yield Trial("D-PSGD", dpsgd, EQUAL_TERMS_ONE_GRAPH)
+    yield Trial("AL-DSGD", al_dsgd, EQUAL_TERMS_ONE_GRAPH, baseline="D-PSGD")
+
+
 def configurations(preset: str, seed: int) -> list[Entry]:
-    """D-PSGD with and without rotation, then AL-DSGD part by part."""
+    """Return the further runs: D-PSGD with and without rotation, then AL-DSGD part by part."""
     base = SMALL[preset].but(seed=seed)
-    plain, leaders = method(base, "D-PSGD"), method(base, "AL-DSGD on D-PSGD")
+    dpsgd, al_dsgd = method(base, "D-PSGD"), method(base, "AL-DSGD on D-PSGD")
     return [
-        ("D-PSGD", plain),
-        ("dynamic graphs only", plain.but(graphs=3)),
-        *((label, leaders.but(**changes)) for label, changes in PARTS.items()),
+        ("D-PSGD", dpsgd),
+        ("dynamic graphs only", dpsgd.but(graphs=3)),
+        *((label, al_dsgd.but(**changes)) for label, changes in PARTS.items()),
     ]
 
 
 table = beside_dpsgd(graphs=1)
-
+STUDY = Study(
+    name="ablation",
+    output="paper_ablation",
+    trials=trials,
+    seeds=MID_SEEDS,
+    table=ablation_table,
+    details=Details(name="ablation", configurations=configurations, table=table, presets=("smoke", "cpu", "paper")),
+)
+TABLES = {STUDY.output: STUDY.recorded_table}
 
 if __name__ == "__main__":
-    script(__file__, __doc__, configurations, table=table)
+    main(STUDY, __doc__)

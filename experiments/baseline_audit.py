@@ -1,85 +1,72 @@
-"""Claim under test: the published gain over "D-PSGD" is a gain over D-PSGD.
+"""Is the baseline in the authors' code really D-PSGD? (the baseline of claims C1 and C2)
 
-Topic:    What the paper claims: what does the released D-PSGD lack?
-What:     the released code's D-PSGD uses two matchings in turn and leaves workers isolated. Here that schedule and all
-          matchings, under D-PSGD and under AL-DSGD; different and same initial models; one graph and two in turn; at
-          53.8 % (all sixteen combinations) and at 100 % (different initial models). Per-worker accuracy, the isolated
-          workers marked. Two graphs alternate over the global step.
-          cpu: as ``convergence`` (CIFAR-10 cut to 6,000 images, 8 epochs). mid: the released schedule, D-PSGD, and
-          AL-DSGD with three graphs at 53.8 % from different and from equal initial models, and leaders on the released
-          schedule as it is released, from different ones; all at D-PSGD's rate, all of CIFAR-10, an eight-layer ResNet,
-          20 epochs. paper: 200 epochs of all of it.
-Alone:    one worker with all the images reaches 79.8 % (mid, ResNet, 20 epochs; ``alone``).
-Command:  python -m experiments.baseline_audit --data DIR
-Hardware: one CPU core; 120 runs of about 13 s each, 26 minutes (20 of them are shared with other experiments). mid:
-          35 runs of about 9 minutes, of which 15 are those of ``final_accuracy``.
-Expect:   the released schedule leaves workers 1, 5 and 7 of the 53.8 % graph, and 0 and 4 together at 100 %, behind;
-          the gain over real D-PSGD is smaller than over the released schedule. Should leaders on the released schedule
-          gain over it, the difference that is published would in part be the method's; should most of the gain of
-          AL-DSGD over it go away with a common start, it would be that of models that never meet.
+The authors' code alternates between the first two matchings of a graph and never uses the other
+edges. On graph A this isolates workers 1, 5 and 7 at the 53.8 % level, and disconnects workers 0
+and 4 from the others at the 100 % level. This script trains that schedule beside a D-PSGD that
+uses every edge, each with and without leaders, and shows every worker's final accuracy.
+
+    python -m experiments.baseline_audit             table and figure from results/
+    python -m experiments.baseline_audit --data DIR  first train what is missing
+
+experiments/README.md has the running times. The further runs (--details, table `baseline_audit`)
+add a common initial model and rotating graphs. docs/preregistration.md says what we expected.
 """
 
-from aldsgd.graphs import Topology, parse_set
-from experiments.report.columns import LESS_RELEASED, MEGABYTES, Column, Row, beside_dpsgd, released
-from experiments.running.script import script
+from collections.abc import Iterator
+from itertools import product
+
+from aldsgd.compat.names import lost
+from aldsgd.support.errors import amount
+from experiments.report.paper.workers import workers_table
+from experiments.report.tables.baseline_audit import table
+from experiments.running.study import Details, Study
+from experiments.running.study_command import main
+from experiments.shared.comparisons import on_equal_terms
 from experiments.shared.scales import CIFAR10, MID, MID_SEEDS, Entry, method
+from experiments.shared.trials import AUTHORS_SCHEDULE, Trial
 
 SEEDS = MID_SEEDS
-
 ON_RELEASED = "AL-DSGD on released schedule"
 COMPARED = ("D-PSGD (released schedule)", "D-PSGD", ON_RELEASED, "AL-DSGD on D-PSGD")
-#: In preset mid: the method as the paper runs it, in place of the same with one graph.
+#: Preset mid trains AL-DSGD with three graphs, as the paper describes it, instead of one.
 CLAIMED = (*COMPARED[:3], "AL-DSGD, three graphs")
+#: (sparsity level, initial models)
 CASES = (("53.8", "different"), ("53.8", "same"), ("100", "different"))
 
 
+def trials(preset: str) -> Iterator[Trial]:
+    base = CIFAR10[preset]
+    with_leaders = base.but(method="aldsgd", core="dpsgd_released")
+    yield Trial("D-PSGD", base.but(method="dpsgd_released"), AUTHORS_SCHEDULE)
+    yield Trial("AL-DSGD on D-PSGD", with_leaders, AUTHORS_SCHEDULE, baseline="D-PSGD")
+    yield from on_equal_terms(base, num_graphs=1, matcha=False)
+
+
 def configurations(preset: str, seed: int) -> list[Entry]:
-    """The combinations, labelled "D-PSGD, 53.8 %, different start, 1 graph"; in preset mid what the claims compare."""
+    """Return the further runs, labelled like "D-PSGD, 53.8 %, different start, 1 graph"."""
     if preset == "mid":
-        base = MID.but(seed=seed)
         return [
-            (f"{label}, 53.8 %, {start} start", method(base, label).but(start=start))
-            for start in ("different", "same")
-            for label in CLAIMED
+            (f"{label}, 53.8 %, {start} start", method(MID, label).but(seed=seed, start=start))
+            for start, label in product(("different", "same"), CLAIMED)
             if (label, start) != (ON_RELEASED, "same")
         ]
-    base = CIFAR10[preset].but(seed=seed)
-    return [
-        (
-            f"{label}, {level} %, {start} start, {graphs} graph{'s' * (graphs > 1)}",
-            method(base, label).but(graph=f"paper:{level}", start=start, graphs=graphs),
-        )
-        for level, start in CASES
-        for graphs in (1, 2)
-        for label in COMPARED
-    ]
+    entries: list[Entry] = []
+    for (level, start), num_graphs, label in product(CASES, (1, 2), COMPARED):
+        config = method(CIFAR10[preset], label).but(seed=seed, graph=f"paper:{level}", start=start, graphs=num_graphs)
+        entries.append((f"{label}, {level} %, {start} start, {amount(num_graphs, 'graph')}", config))
+    return entries
 
 
-def islands(config: dict) -> list[list[int]]:
-    """Groups of workers between which nothing ever passes, under the schedule of a run's gossip method."""
-    graphs = parse_set(config["graph"], config["graphs"], config["workers"])
-    gossip = config["core"] if config["method"] == "aldsgd" else config["method"]
-    used = 2 if gossip == "dpsgd_released" else None
-    edges = {edge for graph in graphs for matching in graph.matchings[:used] for edge in matching}
-    return Topology.from_edges(config["workers"], sorted(edges)).components()
-
-
-def groups(row: Row) -> str:
-    """Workers that are cut off from one another."""
-    found = islands(row.config)
-    return " ".join(f"{{{','.join(map(str, group))}}}" for group in found) if len(found) > 1 else "all connected"
-
-
-table = beside_dpsgd(
-    *LESS_RELEASED,
-    # A worker alone is the worst with leaders and without, and the same: the mean worker's too.
-    Column.less("mean, less released schedule's", released, "mean"),
-    MEGABYTES,
-    Column("groups", groups),
-    note="Groups: workers between which nothing ever passes under the schedule. Logical MB: 10⁶ bytes sent by all "
-    "workers together in the whole run.",
+STUDY = Study(
+    name="baseline_audit",
+    output="paper_baseline_audit",
+    trials=trials,
+    seeds=SEEDS,
+    table=workers_table,
+    details=Details(name="baseline_audit", configurations=configurations, table=table),
 )
-
+TABLES = {STUDY.output: STUDY.recorded_table}
+__getattr__ = lost(__name__)
 
 if __name__ == "__main__":
-    script(__file__, __doc__, configurations, SEEDS, table=table)
+    main(STUDY, __doc__)

@@ -1,163 +1,66 @@
-"""Claim (C6): AL-DSGD reduces communication overhead. The paper never measured it.
+"""Does AL-DSGD need fewer bytes to reach a given accuracy? (claim C6)
 
-Topic:    What the paper claims: are fewer bytes needed to reach an accuracy? (C6)
-What:     logical bytes, rounds and modelled time until the mean worker reaches a target, and of the whole run, at 1, 10
-          and 100 Gb/s and latencies of 5, 50 and 500 us (repriced from the recorded messages; nothing is trained again
-          for a link). One exchange (released order) against two (printed order), against ring all-reduce, which sends
-          14 models a step over all 8 workers where gossip on a ring of degree 2 sends 16: slightly more.
-          The target: 95 % of the mean accuracy of D-PSGD on the same graph at the last test on the samples that are
-          tested during training, mean over the seeds.
-          cpu: as ``convergence`` (CIFAR-10 cut to 6,000 images, 8 epochs). mid: the runs of ``convergence``, and MATCHA
-          at twice the epochs, for accuracy at equal bytes. paper: 200 epochs of all of it.
-Alone:    one worker with all the images reaches 79.8 % (mid, ResNet, 20 epochs; ``alone``).
-Command:  python -m experiments.communication --data DIR
-Hardware: one CPU core; 55 runs of about 13 s each, 12 minutes (40 of them are shared with other experiments). mid:
-          45 runs of about 10 minutes, of which 40 are those of ``convergence``; the others have twice the epochs.
-Expect:   MATCHA sends half of D-PSGD's bytes; AL-DSGD adds 4 bytes a message; the printed order doubles the bytes.
+Shows test accuracy against the bytes that all workers have sent, for D-PSGD, MATCHA and AL-DSGD on
+top of each, as the authors compare and on equal terms. These are the CIFAR-10 runs of
+final_accuracy. AL-DSGD adds only 4 bytes to each message of its base algorithm, so it saves bytes
+only if it reaches an accuracy in fewer steps.
+
+    python -m experiments.communication                 table and figure from results/
+    python -m experiments.communication --data DIR      first train what is missing
+    python -m experiments.communication --lambda-n 0.1  try another coefficient
+
+experiments/README.md has the running times. The further runs (--details, table `communication`)
+add all-reduce and the modelled time on links of 1, 10 and 100 Gb/s. At preset mid they use tuned
+learning rates and add MATCHA for twice the epochs; at the other presets they add a ring, and the
+printed order of the update, which we read as two exchanges per step.
 """
 
-from collections.abc import Mapping
-from pathlib import Path
+from collections.abc import Iterator
 
-import numpy as np
-
-from aldsgd.graphs.links import Link
-from aldsgd.support.statistics import Interval, paired_by_seed
-from experiments.ablation import PARTS
-from experiments.report.captions import caption
-from experiments.report.cells import Cell, Table, number
-from experiments.report.claims import Claim, Measure
-from experiments.report.links import BANDWIDTHS, LATENCIES, first_reached, model_bytes, seconds_on
-from experiments.report.primary_comparisons import ON_MATCHA, ONE, THREE, beside_cheap_gossip
-from experiments.report.runs import REFERENCE, RELEASED, Experiment
-from experiments.running.script import script
+from aldsgd.compat.names import lost
+from experiments.report.paper.communication import communication_table
+from experiments.report.tables import communication as details
+from experiments.running.study import Details, Study
+from experiments.running.study_command import main
+from experiments.shared.comparisons import four_methods
 from experiments.shared.rates import at_own_rates
 from experiments.shared.scales import CIFAR10, EVERY, MAIN, MID, MID_SEEDS, TWICE, Entry, method, twice
+from experiments.shared.trials import Trial
 
 SEEDS = MID_SEEDS
-
 COMPARED = [label for label in EVERY if label not in ("no exchange", "AL-DSGD on released schedule")]
 
 
+def trials(preset: str) -> Iterator[Trial]:
+    yield from four_methods(CIFAR10[preset])
+
+
 def configurations(preset: str, seed: int) -> list[Entry]:
-    """The methods on the base graph, the printed order, and two methods on the ring; in preset mid each method at its
-    own rate, and MATCHA, which sends half, at twice the epochs too."""
+    """Return the further runs. MATCHA sends half the bytes, so preset mid also trains it for twice the epochs."""
     if preset == "mid":
-        gossip = [label for label in MAIN if label != "no exchange"]
-        entries = at_own_rates("resnet_small", MID.but(seed=seed), gossip)
-        return [*entries, (f"MATCHA, {TWICE}", twice(entries[gossip.index("MATCHA")][1]), TWICE)]
+        labels = [label for label in MAIN if label != "no exchange"]
+        entries = at_own_rates("resnet_small", MID.but(seed=seed), labels)
+        matcha = entries[labels.index("MATCHA")][1]
+        return [*entries, (f"MATCHA, {TWICE}", twice(matcha), TWICE)]
     base = CIFAR10[preset].but(seed=seed)
-    printed = method(base, "AL-DSGD on D-PSGD").but(**PARTS["printed order, force x 1"])
     return [
         *((label, method(base, label)) for label in COMPARED),
-        ("AL-DSGD, printed order", printed),
+        ("AL-DSGD, printed order", method(base, "AL-DSGD, printed order")),
         *((f"{label}, ring", method(base, label).but(graph="ring")) for label in ("D-PSGD", "AL-DSGD on D-PSGD")),
     ]
 
 
-def target_of(runs: Experiment, label: str) -> float:
-    """95 % of what the mean worker's curve of D-PSGD on the same graph ends at, mean over its seeds; NaN where it was
-    not run.
-
-    Of the curve, since that is what shall reach it, and the last test may be on other samples. One graph, however many
-    a method uses in turn, and under another condition where D-PSGD was not run under this: what is compared must share
-    its target.
-    """
-    on_it = runs.select(variant=REFERENCE, graph=runs.of(label)[0].run.config.get("graph"))
-    interval = (runs.counterpart(label, REFERENCE, graphs=1) or on_it).interval("curve_end")
-    return float("nan") if interval is None else 0.95 * interval.mean
-
-
-def table(root: Path, name: str) -> Table:
-    """Models per step, bytes and modelled time to the target, on several links."""
-    experiment = Experiment(root, name)
-    speeds = [(gigabits, 50e-6) for gigabits in BANDWIDTHS]
-    speeds += [(10, latency) for latency in LATENCIES if latency != 50e-6]
-    links = {f"s at {gigabits} Gb/s, {1e6 * latency:.0f} us": Link(latency, gigabits * 1e9 / 8)
-             for gigabits, latency in speeds}  # fmt: skip
-    rows = []
-    for label in experiment.labels:
-        runs = [entry.run for entry in experiment.of(label)]
-        target = target_of(experiment, label)
-        reached = [(run, first_reached(run, target)) for run in runs]
-        done = [(run, at) for run, at in reached if at is not None]
-        whole = len(done) == len(runs)
-
-        def mean(function, done=done, whole=whole) -> Cell:
-            value = float(np.mean([function(run, at) for run, at in done])) if whole else None
-            return Cell(value, number, missing="-")
-
-        models = np.mean([run.final["logical_bytes"] / run.final["step"] / model_bytes(run) for run in runs])
-        rounds = np.mean([run.final["rounds"] / run.final["step"] for run in runs])
-        rows.append(
-            {
-                name: label,
-                "seeds": Cell(len(runs)),
-                "models per step": Cell(float(models), "{:.2f}".format),
-                "exchanges per step": Cell(float(rounds), "{:.2f}".format),
-                "target (%)": Cell(100 * target, "{:.1f}".format),
-                "reach it": f"{len(done)} of {len(runs)}",
-                "epochs": mean(lambda run, at: run.network["epoch"].iloc[at]),
-                "MB": mean(lambda run, at: run.network["logical_bytes"].iloc[at] / 1e6),
-                **{title: mean(lambda run, at, link=link: seconds_on(run, link)[at]) for title, link in links.items()},
-            }
-        )
-    note = (
-        "Models per step: logical bytes in units of one model, all workers together; ring all-reduce sends 2(n - 1) = "
-        "14 and gossip on a ring of 8 sends 16, slightly more. Target: 95 % of what D-PSGD's mean worker comes to on "
-        "the same graph, on the samples of the tests during training; then epochs, logical MB and modelled seconds to "
-        "the first test at which the mean worker reaches it, mean over seeds, - where a seed does not. Modelled "
-        "computation: 10 ms a step."
-    )
-    titles = {"models": "models per step", "reached": "reach it", "megabytes": "MB"}
-    return Table.of(caption(experiment, note), rows, titles)
-
-
-def bytes_to_target(runs: Mapping[str, Experiment]) -> list[Measure]:
-    """Bytes to the target of ``communication``, relative to D-PSGD's, where less is better; accuracy at equal bytes."""
-    source = runs["communication"]
-    spent: dict[str, dict[int, float]] = {}
-    for label, seed, run, variant, _, condition, _ in source:
-        target = target_of(source, label)
-        if condition or np.isnan(target):  # on another graph, or D-PSGD, which sets the target, has not been run
-            continue
-        at = first_reached(run, target)
-        spent.setdefault(variant, {})[seed] = np.nan if at is None else float(run.network["logical_bytes"].iloc[at])
-
-    def saving(ours: str, theirs: str) -> Interval | None:
-        a, b = spent.get(ours, {}), spent.get(theirs, {})
-        seeds = sorted(set(a) & set(b))
-        if not seeds or not np.isfinite([value for s in seeds for value in (a[s], b[s])]).all():
-            return None
-        return paired_by_seed({s: a[s] / b[s] for s in seeds}, dict.fromkeys(seeds, 1.0))
-
-    def unreached(label: str) -> str:
-        missed = int(np.isnan(list(spent.get(label, {}).values())).sum())
-        return f"target not reached by {missed} of {len(spent[label])} seeds" if missed else ""
-
-    return [
-        Measure(ours, saving(ours, REFERENCE), saving(ours, RELEASED), False, "% of the bytes", shown=unreached(ours))
-        for ours in (THREE, ONE, ON_MATCHA, "AL-DSGD, printed order")
-        if ours in spent
-    ] + [
-        # Methods on MATCHA send half as well, and would meet it at half its epochs, before its rate drops.
-        Measure(f"{ours}, minus MATCHA at twice the epochs: mean worker at equal bytes", paired_by_seed(*pair), None)
-        for ours in (THREE, ONE, "D-PSGD", "all-reduce")
-        if source.under(TWICE)
-        for pair in [beside_cheap_gossip(source, ours)]
-    ]
-
-
-PAPER_CLAIMS = (
-    Claim("C6", "AL-DSGD reduces communication overhead.",
-          "abstract; a public summary says that the paper did not measure it",
-          "communication", bytes_to_target,
-          "how many more or fewer logical bytes than D-PSGD a method sends until its mean worker first reaches the "
-          "target (-10: a tenth less); in preset mid each at its own learning rate, which for AL-DSGD with three "
-          "graphs is four times D-PSGD's. Accuracies at equal bytes leave out the last test, which uses other images "
-          "than the earlier tests"),
-)  # fmt: skip
-
+STUDY = Study(
+    name="communication",
+    output="paper_communication",
+    trials=trials,
+    seeds=SEEDS,
+    table=communication_table,
+    details=Details(name="communication", configurations=configurations, table=details.table),
+)
+table, PAPER_CLAIMS = details.table, details.PAPER_CLAIMS
+TABLES = {STUDY.output: STUDY.recorded_table}
+__getattr__ = lost(__name__)
 
 if __name__ == "__main__":
-    script(__file__, __doc__, configurations, SEEDS, table=table)
+    main(STUDY, __doc__)

@@ -1,7 +1,7 @@
 """The released schedule against all matchings: workers, the worst, the average. python -m figures.baseline_audit"""
 
-from experiments.baseline_audit import islands
 from experiments.report.runs import Experiment
+from experiments.shared.setups.paper import islands
 from figures import style
 from figures.common import Figure, categories, figure, finish, script, tested_on, within_percent, worker_curves
 

@@ -8,9 +8,9 @@ from matplotlib.axes import Axes
 from aldsgd.graphs.links import Link
 from aldsgd.records.runs import Run
 from aldsgd.support.statistics import mean_interval
-from experiments.communication import target_of
 from experiments.report.links import BANDWIDTHS, first_reached, seconds_on
 from experiments.report.runs import Experiment, Runs
+from experiments.report.tables.communication import target_of
 from experiments.shared.scales import TWICE
 from figures import style
 from figures.common import Figure, curves, ends, figure, finish, script, tested_on, told_apart, within_percent

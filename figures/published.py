@@ -5,8 +5,8 @@ from pathlib import Path
 from matplotlib.axes import Axes
 from matplotlib.lines import Line2D
 
-from experiments.published import ADDED, MARGIN, WORST, cut_off, differences, log
 from experiments.report.runs import Experiment, Runs, experiment
+from experiments.report.tables.published import ADDED, MARGIN, WORST, cut_off, differences, log
 from experiments.shared.scales import IN_TURN, SCHEDULED
 from figures import style
 from figures.common import REST, dots, script, tested_on, title, within_percent, worker_curves

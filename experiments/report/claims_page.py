@@ -13,8 +13,6 @@ from typing import Any
 from aldsgd.support.commands import call
 from aldsgd.support.paths import user_path
 from aldsgd.support.statistics import MIN_PAIRS, Interval, verdict
-from experiments.final_accuracy import CONTROL, gained, headline, parts
-from experiments.published import against_margin
 from experiments.report.captions import brief, trained_on
 from experiments.report.cells import Cell, Estimate, Table, Unit, markdown, plus_minus, scaled
 from experiments.report.claims import Claim, Measure, judge
@@ -24,9 +22,12 @@ from experiments.report.paper_numbers import from_tables
 from experiments.report.primary_comparisons import LEVEL, NO_DIFFERENCE, NO_GAIN, THREE, points, primary
 from experiments.report.primary_comparisons import needed as primary_needs
 from experiments.report.runs import REFERENCE, Runs, experiment
+from experiments.report.tables.final_accuracy import gained, headline, parts
+from experiments.report.tables.published import against_margin
 from experiments.report.tables.theory_floor import Theory
 from experiments.shared.rates import OWN_RATES
 from experiments.shared.scales import OTHERWISE
+from experiments.shared.setups.paper import CONTROL
 
 
 def on(runs: Any) -> str:

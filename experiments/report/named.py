@@ -15,7 +15,6 @@ from aldsgd.records.listings import names
 from aldsgd.support.commands import find
 from aldsgd.support.errors import ConfigError
 from aldsgd.support.paths import user_path
-from experiments import published
 from experiments.report import claims_page, gains, inventory
 from experiments.report import paper_numbers as typed
 from experiments.report import primary_comparisons as primary
@@ -25,6 +24,7 @@ from experiments.report.columns import methods
 from experiments.report.discovery import additional_tables, table_maker
 from experiments.report.excerpts import EXCERPTS, excerpt
 from experiments.report.pages import ANSWERS
+from experiments.report.tables import published
 from experiments.report.tables import tuning_debt as tuning_debt_tables
 
 #: A number in a text: its name, and what stands there.

@@ -19,11 +19,10 @@ from aldsgd.records.store import RunStore
 from baselines.discovery import VARIANTS
 from experiments import communication as traffic_of
 from experiments.all import experiments, missing, plan
-from experiments.baseline_audit import islands
-from experiments.communication import target_of
 from experiments.report.discovery import studies
 from experiments.report.links import seconds_on
 from experiments.report.runs import Entry, Experiment, Runs, rate_of
+from experiments.report.tables.communication import target_of
 from experiments.report.tables.searches import chosen
 from experiments.report.tables.who_leads import mean_gain, times
 from experiments.running import one_run
@@ -46,6 +45,7 @@ from experiments.shared.scales import (
     conditions_of,
     twice,
 )
+from experiments.shared.setups.paper import islands
 from experiments.studies.leader_choice import equal_time
 from experiments.studies.leader_choice.proposal import less_best
 from experiments.studies.robustness import half_rates

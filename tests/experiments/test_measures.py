@@ -6,10 +6,10 @@ import pandas as pd
 import pytest
 from scipy import stats
 
-from experiments.communication import bytes_to_target
 from experiments.report.claims_page import needed
 from experiments.report.primary_comparisons import ON_MATCHA, ONE, THREE
-from experiments.sparsity import sparse_gain
+from experiments.report.tables.communication import bytes_to_target
+from experiments.report.tables.sparsity import sparse_gain
 from tests.helpers.second import last, read, series
 
 RESULTS = Path(__file__).parents[2] / "results"

@@ -9,7 +9,7 @@ from aldsgd.records.listings import write_experiment
 from aldsgd.records.store import RunStore
 from aldsgd.support.errors import ConfigError
 from baselines.discovery import VARIANTS
-from experiments.final_accuracy import COLUMNS, policies
+from experiments.report.tables.final_accuracy import COLUMNS, policies
 from experiments.shared.rates import OWN_RATES
 
 WHICH = ("worst", "mean", "best", "averaged")

@@ -18,10 +18,12 @@ from aldsgd.records import RunStore
 from aldsgd.records.listings import lists, write_experiment
 from aldsgd.support.errors import ConfigError
 from aldsgd.support.statistics import Interval
-from experiments import final_accuracy, published
+from experiments import final_accuracy, main_result
 from experiments.report import claims_page
 from experiments.report.pages import ANSWERS
 from experiments.report.runs import Experiment, experiment
+from experiments.report.tables import published
+from experiments.report.tables.final_accuracy import headline
 from experiments.shared.rates import OWN_RATES
 from experiments.shared.scales import entries_of
 from tests.helpers.second import listing, read
@@ -35,7 +37,7 @@ CELLS = PLAIN_1, LED_1, PLAIN_2, LED_2 = [
 
 def listed(root: Path, preset: str, seeds=range(5)) -> list:
     """The list of the experiment, written to ``root``."""
-    entries = [(la, s, c.record()) for la, s, c in entries_of(published.configurations, preset, seeds)]
+    entries = [(la, s, c.record()) for la, s, c in entries_of(main_result.configurations, preset, seeds)]
     write_experiment(root, "published", preset, entries)
     return entries
 
@@ -149,7 +151,8 @@ def test_the_rule_at_its_bounds(rotation, leaders, word):
 
 
 def test_the_rule_is_the_one_that_was_written_before_the_runs():
-    head = " ".join(published.__doc__.split())
+    page = (ROOT / "docs" / "preregistration.md").read_text(encoding="utf-8")
+    head = " ".join(page.split("\n### `published`")[1].split("\n### ")[0].replace("\n>", "\n").split())
     assert published.MARGIN == 0.015 and head.count("+1.5") == 5
     assert (
         "*Confirmed*" in head and "has its upper end below +1.5. *Refuted* where what leaders add lies wholly" in head
@@ -218,7 +221,7 @@ def test_what_is_said_of_the_recorded_second_graph_follows_from_the_last_rows():
 
 def test_without_long_runs_nothing_is_said_of_them(tmp_path):
     assert "not measured yet" in published.at_length(experiment(tmp_path, "published.long"))
-    assert final_accuracy.headline(experiment(tmp_path, "final_accuracy.long")) == ANSWERS["headlines"][""]
+    assert headline(experiment(tmp_path, "final_accuracy.long")) == ANSWERS["headlines"][""]
 
 
 def headline_runs(root: Path, gain: float, seeds: int) -> Path:
@@ -257,7 +260,7 @@ def test_the_headline_follows_its_rule(tmp_path, gain, seeds, word, words):
     if seeds == 3:
         assert word == ("above" if low > 1.5 else "below" if high < 1.5 else "open")
         assert (low <= 5.5 <= high) == ("lies in" in words)
-    said = final_accuracy.headline(Experiment(root, "final_accuracy"))
+    said = headline(Experiment(root, "final_accuracy"))
     assert words in said and f"{(low + high) / 2:+.2f}" in said
     assert said in paper_tables.table("final_accuracy", root).caption
 
@@ -300,12 +303,12 @@ def test_preset_long_is_printed_without_data_and_trained_only_when_asked(tmp_pat
     for key in ("75452e44d18c", "1a2b3d44b9f7"):  # the first two that were recorded, which keep their keys
         for path in (ROOT / "results" / "runs").glob(f"*-{key}.*"):
             shutil.copy(path, runs)
-    for name in ("published", "final_accuracy"):
+    for name in ("main_result", "final_accuracy"):
         monkeypatch.setattr(sys, "argv", [name, "--preset", "long"])
         runpy.run_path(str(ROOT / "experiments" / f"{name}.py"), run_name="__main__")
         said = capsys.readouterr().out
         assert "--preset long --data DIR trains them" in said
-        assert ("what leaders add, graph A" in said) == (name == "published")
+        assert ("what leaders add, graph A" in said) == (name == "main_result")
     assert "D-PSGD, seed 0; AL-DSGD, three graphs, seed 0; D-PSGD, seed 1;" in said
 
 
@@ -342,7 +345,7 @@ def test_there_is_no_verdict_before_all_runs_are_complete(tmp_path):
 
 def test_before_there_are_runs_the_table_names_the_command(tmp_path):
     write_experiment(tmp_path, "other", "smoke", [])
-    assert "python -m experiments.published --preset mid" in published.table(tmp_path, "published").caption
+    assert "python -m experiments.main_result --preset mid" in published.table(tmp_path, "published").caption
 
 
 def test_the_first_table_of_the_readme_is_of_paired_runs():

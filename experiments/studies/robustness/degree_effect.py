@@ -15,7 +15,7 @@ from aldsgd.support.errors import amount
 from experiments.report.tables.degree_effect import table
 from experiments.running.script import script
 from experiments.shared.scales import CIFAR10, Entry
-from experiments.sparsity import cell
+from experiments.shared.setups.paper import cell
 
 if TYPE_CHECKING:
     pass

@@ -17,13 +17,13 @@ Expect:   written before the runs, on the worst worker's accuracy, 95 % interval
           Added when two rows had gained: D-PSGD at 1.6, recorded earlier, where it ends higher.
 """
 
-from experiments.final_accuracy import CONTROL, HEADLINE
 from experiments.report.columns import AVERAGED, MEGABYTES, RATE, WORST, Column, by_label
 from experiments.report.primary_comparisons import THREE
 from experiments.report.runs import REFERENCE
 from experiments.running.script import script
 from experiments.shared.rates import OWN_RATES, at_own_rates, own_rate
 from experiments.shared.scales import MID, OTHERWISE, SMOKE, Entry, method
+from experiments.shared.setups.paper import CONTROL, HEADLINE
 
 SEEDS = {"smoke": (0, 1), "mid": tuple(range(10))}
 #: The rate at which D-PSGD ends highest on the test images, of those that are recorded, on one graph and on three.

@@ -17,7 +17,7 @@ from experiments.running.configuration import RunConfig
 from experiments.running.script import script
 from experiments.shared.rates import OWN_RATES
 from experiments.shared.scales import MID, MID_CNN, SMOKE, Entry, method
-from experiments.sparsity import cell, of_graphs
+from experiments.shared.setups.paper import cell, of_graphs
 
 SEEDS = {"smoke": (0, 1), "mid": (0, 1, 2, 3, 4)}
 #: Method -> the best rate at half the epochs: of the main comparison, and by level of those on other graphs.

@@ -1,59 +1,27 @@
-"""Claim under test: the published gain of AL-DSGD over D-PSGD is a gain of leaders, not of rotating graphs.
-
-Topic:    What the paper claims: is the published gain that of leaders or of rotating graphs?
-What:     the schedule that the released code runs as D-PSGD uses the first two matchings of a graph in turn. On the
-          paper's graph A (100 %) that cuts workers 0 and 4 off from the other six; with graphs A and B in turn all
-          workers are connected. Four rows: {D-PSGD, AL-DSGD on it} x {A, A and B}, at the paper's rate for all, from
-          different initial models, as released.
-          mid: all of CIFAR-10, an eight-layer ResNet, 20 epochs. cpu: 6,000 images, 8 epochs. paper: 200 epochs.
-          long: 200 epochs of mid, seed 0: both methods on graph A, and D-PSGD on A and B. Seeds 1 and 2 were planned
-          too, and given up for the headline at that length, which is preset long of ``final_accuracy``.
-Release:  when the gain was first claimed, in November 2022, the public code ran both methods on graph A alone. A later
-          one has graphs A and B in turn, for both. None pairs AL-DSGD on two graphs with D-PSGD on one: that is a
-          conjecture, which over 20 epochs fits what was claimed of the worst worker, and misses what was claimed of the
-          output model, whether that is the mean worker or the averaged one.
-Alone:    one worker with all the images reaches 79.8 % (mid; ``alone``).
-Command:  python -m experiments.published --preset mid --data DIR
-Hardware: one CPU core; 20 runs of about 13 s each. mid: 20 runs of 8 to 16 minutes.
-Expect:   written before the runs, on the worst worker's accuracy, 95 % intervals paired by seed. *Confirmed* (the gain
-          is that of connecting the workers again) where D-PSGD's gain from rotation lies wholly above +1.5 points and
-          what leaders add on the same rotating graphs has its upper end below +1.5. *Refuted* where what leaders add
-          lies wholly above +1.5. Undecided otherwise. Beside it: on one graph workers 0 and 4 lie below the other six.
-          long, on graph A alone: where leaders add more than +1.5 (the whole interval), the published gain can come
-          from leaders, and the explanation above is *refuted*. Where the interval ends below +1.5, code without
-          rotation, all that was public when the gain was first claimed, *cannot have produced it* at this scale. Else
-          undecided. One seed: said as one run, without a verdict.
-          long, D-PSGD on graphs A and B less D-PSGD on graph A, written before the run on A and B, seed 0: below 2.4
-          points (half of 4.8, the smallest gain announced for the worst worker), a second graph does not give the
-          published gain at this length either, and every page that offers it as the reason says so. One run: a figure,
-          no verdict. The runs recorded by then, in which the workers that are cut off end 1.6 points behind, make this
-          outcome likely.
-"""
+"""The table `published`: what rotation and leaders add on the authors' schedule, and the third party's log."""
 
 from pathlib import Path
 from typing import TYPE_CHECKING
 
 from aldsgd.support.commands import call
 from aldsgd.support.statistics import MIN_PAIRS, Interval, mean_interval, paired_by_seed, position
-from experiments.baseline_audit import islands
 from experiments.report.captions import caption, words
 from experiments.report.cells import Cell, Table, Unit, mean_only
 from experiments.report.pages import ANSWERS
 from experiments.report.primary_comparisons import points
 from experiments.report.runs import Experiment, Runs, experiment
 from experiments.report.tables.faults import ends as of_all_but
-from experiments.running.script import script
-from experiments.shared.scales import CIFAR10, IN_TURN, MID_SEEDS, SCHEDULED, Entry, method
+from experiments.shared.scales import IN_TURN, SCHEDULED
+from experiments.shared.setups.paper import islands
 
 if TYPE_CHECKING:
     import pandas as pd
 
-SEEDS = MID_SEEDS | {"long": (0,)}
 #: Seeds that the rules of preset long need for a verdict on leaders.
 LONG_SEEDS = 3
 #: What a second graph must add over 200 epochs to give the published gain: half of the smallest that was announced.
 HALF = 0.024
-#: What a gain must exceed to count: 1.5 points, fixed in the head of ``experiments.published`` before the runs.
+#: What a gain must exceed to count: 1.5 points, fixed before the runs (docs/preregistration.md).
 MARGIN = 0.015
 #: Presets that decide: runs of preset cpu are older than the rule.
 DECIDING = ("mid", "paper")
@@ -72,23 +40,12 @@ ANNOUNCED = {WORST: "worst worker", "mean worker": "output model", "averaged mod
 #: Outcome of a rule -> its sentence.
 REASONS, SECOND, LENGTHS = (ANSWERS[name] for name in ("reasons", "second", "lengths"))
 #: A public log, as means over epochs and workers; its head says where it is from.
-REPORTED = Path(__file__).resolve().parents[1] / "results" / "reported"
+REPORTED = Path(__file__).resolve().parents[3] / "results" / "reported"
 LOG = REPORTED / "released_code.csv"
 
 
-def configurations(preset: str, seed: int) -> list[Entry]:
-    """The four rows, labelled "AL-DSGD on released schedule, graphs A and B"; at preset long without that one."""
-    released = CIFAR10[preset].but(seed=seed, graph="paper:100", start="different")
-    rows: list[Entry] = [
-        (f"{label}, {named}", method(released, label).but(graphs=graphs))
-        for graphs, named in IN_TURN.items()
-        for label in SCHEDULED
-    ]
-    return rows[:-1] if preset == "long" else rows
-
-
 def decide(rotation: Interval, leaders: Interval) -> str:
-    """The rule of ``experiments.published``, for worst workers (fractions): what D-PSGD gains from rotation, and what
+    """The rule of preset mid, for worst workers (fractions): what D-PSGD gains from rotation, and what
     leaders add on the same rotating graphs."""
     lie = tuple(position(gain, MARGIN, pairs=0) for gain in (rotation, leaders))
     return "refuted" if lie[1] == "above" else "confirmed" if lie == ("above", "below") else "undecided"
@@ -255,7 +212,3 @@ def reported(root: Path) -> Table:
 
 #: Further tables by name.
 TABLES = {"reported": reported}
-
-
-if __name__ == "__main__":
-    script(__file__, __doc__, configurations, SEEDS, table=table)

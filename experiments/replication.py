@@ -1,0 +1,44 @@
+"""Do the small gains over D-PSGD replicate on fresh seeds? (our own finding, not a claim of the paper)
+
+With seeds 0 to 4, two variants of AL-DSGD ended slightly above D-PSGD on the same graphs: weak
+leaders, and the printed order of the update. This script trains both again with seeds 10 to 19,
+beside D-PSGD and beside D-PSGD with Metropolis weights, which has no leaders. All 40 runs use
+preset mid, three rotating graphs and learning rate 0.8.
+
+A gain of the worst worker counts only if a two-sided t-test, paired by seed, gives p < 0.05 after
+Holm's correction over the three comparisons (docs/preregistration.md).
+
+    python -m experiments.replication                            table and figure from results/
+    python -m experiments.replication --data DIR --engine fused  first train what is missing
+
+The second command takes about 3.5 hours on one core. It resumes if it is interrupted.
+"""
+
+from collections.abc import Iterator
+
+from experiments.report.paper.replication import PREREGISTERED_SEEDS, replication_table
+from experiments.running.study import Study
+from experiments.running.study_command import main
+from experiments.shared.comparisons import ROTATING
+from experiments.shared.scales import CIFAR10, OTHERWISE
+from experiments.shared.trials import EQUAL_TERMS, Trial
+
+SEEDS = {"mid": PREREGISTERED_SEEDS, "cpu": PREREGISTERED_SEEDS, "smoke": PREREGISTERED_SEEDS[:2]}
+
+
+def trials(preset: str) -> Iterator[Trial]:
+    base = CIFAR10[preset].but(graphs=ROTATING)
+    if preset == "mid":
+        base = base.but(lr=0.8)
+    dpsgd, al_dsgd = base.but(method="dpsgd"), base.but(method="aldsgd", core="dpsgd")
+    yield Trial("D-PSGD", dpsgd, EQUAL_TERMS)
+    yield Trial("D-PSGD, Metropolis weights", dpsgd.but(weights="metropolis"), EQUAL_TERMS, baseline="D-PSGD")
+    for variant in ("weak leaders", "printed order"):
+        yield Trial(f"AL-DSGD, {variant}", al_dsgd.but(**OTHERWISE[variant]), EQUAL_TERMS, baseline="D-PSGD")
+
+
+STUDY = Study(name="replication", output="replication", trials=trials, seeds=SEEDS, table=replication_table)
+TABLES = {STUDY.output: STUDY.recorded_table}
+
+if __name__ == "__main__":
+    main(STUDY, __doc__)

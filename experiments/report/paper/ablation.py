@@ -1,0 +1,47 @@
+"""What each part of AL-DSGD adds to the final accuracy."""
+
+from experiments.report.cells import Cell, Table
+from experiments.report.paper import wording
+from experiments.report.paper.results import MEASURES, Results, Row
+from experiments.report.paper.workers import gain_cells
+from experiments.shared.trials import EQUAL_TERMS, EQUAL_TERMS_ONE_GRAPH
+
+#: Column title -> the coefficients for the best worker and for the maximum-degree worker.
+COEFFICIENT_COLUMNS = {"weights": ("c1", "c2"), "forces": ("p1", "p2")}
+
+
+def coefficient_cells(row: Row) -> dict[str, str]:
+    has_leaders = row.config.method == "aldsgd"
+    return {
+        title: ", ".join(f"{getattr(row.config, name):g}" for name in names) if has_leaders else ""
+        for title, names in COEFFICIENT_COLUMNS.items()
+    }
+
+
+def rotation_pairs(results: Results) -> list[tuple[Row, Row]]:
+    """Return (with rotation, without) for each method that was trained both ways on equal terms."""
+    fixed_rows = [row for row in results.rows if row.trial.comparison == EQUAL_TERMS_ONE_GRAPH]
+    pairs = [(results.find(fixed.label, EQUAL_TERMS), fixed) for fixed in fixed_rows]
+    return [(rotating, fixed) for rotating, fixed in pairs if rotating is not None]
+
+
+def ablation_table(results: Results) -> Table:
+    lines: list[wording.Line] = []
+    for rows in results.groups:
+        lines.append(wording.heading(wording.group_name(results, rows[0])))
+        for row in rows:
+            accuracies: dict[str, Cell] = {
+                f"{name} worker": wording.estimate(row.interval(measure)) for name, measure in MEASURES.items()
+            }
+            lines.append({**wording.row_head(row), **coefficient_cells(row), **accuracies, **gain_cells(results, row)})
+    if pairs := rotation_pairs(results):
+        lines.append(wording.heading("Rotation on equal terms: three graphs minus graph A"))
+    for rotating, fixed in pairs:
+        gains = {f"gain, {name}": wording.difference(rotating.minus(fixed, m)) for name, m in MEASURES.items()}
+        lines.append({"method": rotating.label, **gains})
+    subject = "Ablation: test accuracy (%) after the last epoch with single parts of AL-DSGD switched on."
+    notes = (
+        "Weights and forces are given for the best worker, then for the maximum-degree worker. A gain is a row minus "
+        "D-PSGD in the same block, in percentage points, paired by seed."
+    )
+    return wording.make_table(wording.caption(results, subject, notes), lines)

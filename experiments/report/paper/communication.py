@@ -1,0 +1,74 @@
+"""Accuracy against the bytes that the workers send."""
+
+import math
+from functools import partial
+
+from aldsgd.records.runs import Run
+from experiments.report.cells import Cell, Table
+from experiments.report.links import first_reached
+from experiments.report.paper import wording
+from experiments.report.paper.convergence import curve_note
+from experiments.report.paper.results import MEASURES, Results, Row
+from experiments.shared.trials import EQUAL_TERMS
+
+TARGET_SHARE = 0.95
+
+
+def bytes_sent(run: Run) -> float:
+    """Return the bytes that all workers together sent in the whole run."""
+    return run.final["logical_bytes"]
+
+
+def byte_unit(results: Results) -> tuple[str, float]:
+    """Return the name and the size of the unit in which the bytes are easiest to read."""
+    most = max((bytes_sent(run) for row in results.rows for run in row.runs.values()), default=0)
+    return ("GB", 1e9) if most >= 5e9 else ("MB", 1e6)
+
+
+def reference_row(results: Results) -> Row | None:
+    """Return the row that sets the target: D-PSGD on equal terms, or else the first row with a run."""
+    candidates = [results.find("D-PSGD", EQUAL_TERMS), *results.rows]
+    return next((row for row in candidates if row is not None and row.runs), None)
+
+
+def target_accuracy(reference: Row) -> float:
+    """Return 95 % of the accuracy at which the curve of the reference's mean worker ends."""
+    ends = reference.values(lambda run: float(run.curve["mean_accuracy"].iloc[-1]))
+    return TARGET_SHARE * sum(ends.values()) / len(ends)
+
+
+def bytes_to_reach(run: Run, target: float) -> float:
+    """Return the bytes sent until the mean worker first reaches an accuracy; NaN if it never does."""
+    index = first_reached(run, target)
+    return math.nan if index is None else float(run.network["logical_bytes"].iloc[index])
+
+
+def target_cell(row: Row, target: float, unit_size: float) -> Cell | str:
+    measure = partial(bytes_to_reach, target=target)
+    if missed := sum(map(math.isnan, row.values(measure).values())):
+        return f"missed in {missed} of {len(row.runs)}"
+    return wording.estimate(row.interval(measure), scale=1 / unit_size, spread=True)
+
+
+def communication_table(results: Results) -> Table:
+    unit, unit_size = byte_unit(results)
+    reference = reference_row(results)
+    target = math.nan if reference is None else target_accuracy(reference)
+    lines: list[wording.Line] = []
+    for rows in results.groups:
+        lines.append(wording.heading(wording.group_name(results, rows[0])))
+        for row in rows:
+            line = wording.row_head(row)
+            line[f"{unit} in total"] = wording.estimate(row.interval(bytes_sent), scale=1 / unit_size)
+            line[f"{unit} to target"] = target_cell(row, target, unit_size)
+            for name, measure in MEASURES.items():
+                line[f"{name} worker"] = wording.estimate(row.interval(measure), spread=True)
+            lines.append(line)
+    subject = "Bytes sent by all workers together, and test accuracy (%) after the last epoch."
+    note = ""
+    if reference is not None:
+        note = (
+            f"The target is a mean-worker accuracy of {100 * target:.1f} %, which is 95 % of what {reference.label} "
+            f"reaches {reference.trial.comparison}; 'missed' counts the seeds that never reach it."
+        )
+    return wording.make_table(wording.caption(results, subject, note, curve_note(results)), lines)

@@ -1,0 +1,77 @@
+"""The worst worker's training loss and test accuracy over the epochs."""
+
+from collections.abc import Callable, Sequence
+from functools import partial
+
+import numpy as np
+
+from aldsgd.records.runs import Run
+from experiments.report.cells import Cell, Table
+from experiments.report.paper import wording
+from experiments.report.paper.results import Results
+
+#: Reads epoch -> value from a run.
+Curve = Callable[[Run], dict[int, float]]
+
+
+def worst_loss(run: Run) -> dict[int, float]:
+    """Return the highest training loss of any worker at each evaluated epoch."""
+    losses = run.workers.groupby("epoch")["train_loss"]
+    # A worker that diverged is the worst one; pandas would skip its NaN.
+    return {int(epoch): float(np.max(values.to_numpy())) for epoch, values in losses}
+
+
+def network_curve(run: Run, column: str) -> dict[int, float]:
+    """Return a column at the epochs that were evaluated on the same test images."""
+    return dict(zip(run.curve["epoch"].tolist(), run.curve[column].tolist(), strict=True))
+
+
+worst_accuracy: Curve = partial(network_curve, column="worst_accuracy")
+mean_accuracy: Curve = partial(network_curve, column="mean_accuracy")
+
+
+def common_epochs(runs: Sequence[Run], curve: Curve) -> list[int]:
+    """Return the epochs at which all runs have a value."""
+    epochs = [set(curve(run)) for run in runs]
+    return sorted(set.intersection(*epochs)) if epochs else []
+
+
+def curve_note(results: Results) -> str:
+    """Return the sentence on the test images of the curves, if they are not those of the final evaluation."""
+    count = results.rows[0].config.interim_images
+    return f"Accuracy during training is evaluated on {count:,} test images." if count else ""
+
+
+def value_at(run: Run, *, curve: Curve, epoch: int) -> float:
+    return curve(run)[epoch]
+
+
+def convergence_table(results: Results) -> Table:
+    epochs = common_epochs([run for row in results.rows for run in row.runs.values()], worst_accuracy)
+    shown = list(dict.fromkeys(epochs[max(0, round(share * len(epochs)) - 1)] for share in (0.25, 0.5, 1) if epochs))
+
+    def average_accuracy(run: Run) -> float:
+        accuracies = worst_accuracy(run)
+        return float(np.mean([accuracies[epoch] for epoch in epochs])) if epochs else float("nan")
+
+    lines: list[wording.Line] = []
+    for rows in results.groups:
+        lines.append(wording.heading(wording.group_name(results, rows[0])))
+        for row in rows:
+            line: dict[str, Cell | str] = wording.row_head(row)
+            for epoch in shown:
+                loss = row.interval(partial(value_at, curve=worst_loss, epoch=epoch))
+                line[f"loss, epoch {epoch}"] = wording.estimate(loss, scale=1, digits=3)
+            for epoch in shown:
+                accuracy = row.interval(partial(value_at, curve=worst_accuracy, epoch=epoch))
+                line[f"accuracy, epoch {epoch}"] = wording.estimate(accuracy)
+            line["average accuracy"] = wording.estimate(row.interval(average_accuracy))
+            if results.baseline_of(row) is not None:
+                line["gain in average"] = wording.difference(results.gain(row, average_accuracy))
+            lines.append(line)
+    subject = (
+        "Training loss and test accuracy (%) of the worst worker during training: the highest loss and the lowest "
+        "accuracy of any worker at each epoch."
+    )
+    average = "The average is taken over the evaluated epochs; it is higher for a method that learns sooner."
+    return wording.make_table(wording.caption(results, subject, curve_note(results), average, wording.GAINS), lines)

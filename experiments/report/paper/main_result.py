@@ -1,0 +1,150 @@
+"""The main result: its table, and the two verdicts by the rules of docs/preregistration.md."""
+
+import csv
+from collections.abc import Mapping
+from dataclasses import dataclass
+from pathlib import Path
+
+from aldsgd.records.runs import Run
+from experiments.report.cells import Cell, Table
+from experiments.report.paper import wording
+from experiments.report.paper.results import MEASURES, Results, Row, mean_worker, worst_worker
+from experiments.report.paper.workers import SUBJECT, worker_line
+from experiments.shared.trials import AUTHORS
+
+BASELINE, AL_DSGD, CONTROL = "D-PSGD (baseline)", "AL-DSGD", "D-PSGD (control)"
+#: The workers that the authors' schedule disconnects from the others on graph A of the 100 % level.
+DISCONNECTED = (0, 4)
+THIRD_PARTY_LOG = Path(__file__).resolve().parents[3] / "results" / "reported" / "released_code.csv"
+
+# The pre-registered thresholds, in percentage points.
+ANNOUNCED = {"mean": 2.1, "worst": 5.8}
+TOLERANCE = {"mean": 1.0, "worst": 1.5}
+SMALLEST_GAIN = 2.4
+LEADER_MARGIN = 1.5
+CONTROL_SHARE = 0.8
+
+
+@dataclass(frozen=True)
+class Gains:
+    """The differences that the rules use, in percentage points."""
+
+    worst: float
+    mean: float
+    control_worst: float
+
+    @classmethod
+    def of(cls, baseline: Run, al_dsgd: Run, control: Run) -> "Gains":
+        return cls(
+            worst=100 * (worst_worker(al_dsgd) - worst_worker(baseline)),
+            mean=100 * (mean_worker(al_dsgd) - mean_worker(baseline)),
+            control_worst=100 * (worst_worker(control) - worst_worker(baseline)),
+        )
+
+
+def exceeds(value: float, threshold: float) -> bool:
+    """Return whether ``value > threshold``, without letting rounding error decide a tie."""
+    return value > threshold + 1e-6
+
+
+def reproduction_verdict(gains: Gains) -> str:
+    """Return "yes", "no" or "partly"."""
+    measured = {"mean": gains.mean, "worst": gains.worst}
+    if not any(exceeds(abs(measured[name] - ANNOUNCED[name]), TOLERANCE[name]) for name in measured):
+        return "yes"
+    return "no" if exceeds(SMALLEST_GAIN, gains.worst) else "partly"
+
+
+def source_verdict(gains: Gains) -> str | None:
+    """Return where the gain comes from, or None if it is too small for the question to be asked."""
+    if exceeds(SMALLEST_GAIN, gains.worst):
+        return None
+    if exceeds(gains.worst - gains.control_worst, LEADER_MARGIN):
+        return "from the leaders"
+    if not exceeds(CONTROL_SHARE * gains.worst, gains.control_worst):
+        return "from reconnecting the workers"
+    return "undecided"
+
+
+def preregistered_rows(results: Results) -> dict[str, Row]:
+    """Return the baseline, AL-DSGD and the control, as far as the results have these rows."""
+    rows = {label: results.find(label, AUTHORS) for label in (BASELINE, AL_DSGD, CONTROL)}
+    return {label: row for label, row in rows.items() if row is not None}
+
+
+def verdicts(results: Results) -> list[str]:
+    """Return the two verdicts from the results of preset paper, or say which runs they still need."""
+    rows = preregistered_rows(results)
+    if missing := [f"{label} {row.config.but(seed=0).key}" for label, row in rows.items() if 0 not in row.runs]:
+        return [
+            "No verdict yet: the pre-registered rules need three runs with the paper's network, and these are not "
+            f"recorded yet: {', '.join(missing)}."
+        ]
+    gains = Gains.of(*(rows[label].runs[0] for label in (BASELINE, AL_DSGD, CONTROL)))
+    source = source_verdict(gains)
+    if source is None:
+        explanation = f"Not asked, because the worst worker gains less than {SMALLEST_GAIN} points."
+    else:
+        explanation = (
+            f"{wording.capitalized(source)}. AL-DSGD minus the control is {gains.worst - gains.control_worst:+z.2f} "
+            f"points for the worst worker, and the control gets {100 * gains.control_worst / gains.worst:z.0f} % of "
+            "AL-DSGD's gain."
+        )
+    return [
+        f"Does the result reproduce? {wording.capitalized(reproduction_verdict(gains))}. AL-DSGD minus the baseline is "
+        f"{gains.worst:+z.2f} points for the worst worker (announced: +{ANNOUNCED['worst']}) and {gains.mean:+z.2f} "
+        f"for the mean worker (announced: +{ANNOUNCED['mean']}).",
+        f"Where does the gain come from? {explanation}",
+        "The verdicts use one run of each method (seed 0). The paper's actual baseline is unknown, so this pairing of "
+        "runs is our conjecture.",
+    ]
+
+
+def third_party_accuracies() -> Mapping[int, float]:
+    """Return worker -> final accuracy (%) in the third party's log, which is stored as the means of two groups."""
+    with THIRD_PARTY_LOG.open(encoding="utf-8", newline="") as file:
+        *_, last_epoch = csv.DictReader(line for line in file if not line.startswith("#"))
+    return {
+        worker: float(last_epoch["workers_0_and_4" if worker in DISCONNECTED else "other_six"]) for worker in range(8)
+    }
+
+
+def third_party_line() -> wording.Line:
+    accuracies = third_party_accuracies()
+    columns = {str(worker): accuracy for worker, accuracy in accuracies.items()}
+    columns["mean"] = sum(accuracies.values()) / len(accuracies)
+    cells = {title: Cell(accuracy, "{:.1f}".format) for title, accuracy in columns.items()}
+    return {"method": "AL-DSGD (their code)", "graphs": "A", "seeds": Cell(1), **cells}
+
+
+def comparison_lines(results: Results) -> list[wording.Line]:
+    """Return what the leaders add to the control, and the announced gains."""
+    rows = preregistered_rows(results)
+    lines: list[wording.Line] = []
+    if AL_DSGD in rows and CONTROL in rows:
+        leaders = {name: rows[AL_DSGD].minus(rows[CONTROL], measure) for name, measure in MEASURES.items()}
+        cells = {f"gain, {name}": wording.difference(gain) for name, gain in leaders.items()}
+        lines.append({"method": "AL-DSGD minus control", **cells})
+    announced = {f"gain, {name}": Cell(points, "{:+.1f}".format) for name, points in ANNOUNCED.items()}
+    return [*lines, {"method": "announced for AL-DSGD", **announced}]
+
+
+def main_result_table(results: Results) -> Table:
+    lines: list[wording.Line] = []
+    for rows in results.groups:
+        lines.append(wording.heading(wording.group_name(results, rows[0])))
+        lines += [worker_line(results, row) for row in rows]
+        if rows[0].trial.comparison == AUTHORS:
+            lines += comparison_lines(results)
+    notes = [
+        "The control is AL-DSGD without its leaders. A gain is a row minus the first row of its block, in percentage "
+        "points, paired by seed. The announced gains are for the paper's setting; we read their 'output model' as the "
+        "mean worker."
+    ]
+    if THIRD_PARTY_LOG.exists():
+        lines += [wording.heading("Outside check: a third party's run in the paper's setting"), third_party_line()]
+        notes.append(
+            "The outside check is a public log of the authors' code, given as the mean of workers 0 and 4 and the "
+            "mean of the other six."
+        )
+    return wording.make_table(wording.caption(results, SUBJECT, *notes), lines)

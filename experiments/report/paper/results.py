@@ -1,0 +1,135 @@
+"""The recorded runs of a study's trials. They are looked up by key, so no list of runs is needed."""
+
+from collections.abc import Callable, Iterable, Mapping, Sequence
+from dataclasses import dataclass
+from pathlib import Path
+
+from aldsgd.records.runs import Run
+from aldsgd.records.store import RunStore
+from aldsgd.support.errors import ConfigError
+from aldsgd.support.statistics import Interval, over_seeds, paired_by_seed
+from experiments.running.configuration import RunConfig
+from experiments.shared.trials import Trial, equivalent_configs
+
+#: Reads one number from a run.
+Measure = Callable[[Run], float]
+
+
+def worst_worker(run: Run) -> float:
+    """Return the lowest test accuracy of any worker after the last epoch."""
+    return run.final["worst_accuracy"]
+
+
+def mean_worker(run: Run) -> float:
+    """Return the workers' mean test accuracy after the last epoch."""
+    return run.final["mean_accuracy"]
+
+
+MEASURES: dict[str, Measure] = {"mean": mean_worker, "worst": worst_worker}
+
+
+@dataclass(frozen=True)
+class Row:
+    """A trial, the seeds that are planned for it, and the recorded runs among them (seed -> run)."""
+
+    trial: Trial
+    seeds: Sequence[int]
+    runs: Mapping[int, Run]
+
+    @property
+    def label(self) -> str:
+        return self.trial.label
+
+    @property
+    def config(self) -> RunConfig:
+        return self.trial.config
+
+    @property
+    def missing_seeds(self) -> list[int]:
+        return [seed for seed in self.seeds if seed not in self.runs]
+
+    def values(self, measure: Measure) -> dict[int, float]:
+        return {seed: measure(run) for seed, run in self.runs.items()}
+
+    def interval(self, measure: Measure) -> Interval | None:
+        """Return the mean over seeds with its 95 % interval, or None if no run is recorded."""
+        return over_seeds(self.values(measure))
+
+    def minus(self, other: "Row | None", measure: Measure) -> Interval | None:
+        """Return the difference to another row, paired by seed, or None if they share no seed."""
+        return None if other is None else paired_by_seed(self.values(measure), other.values(measure))
+
+
+@dataclass(frozen=True)
+class Results:
+    """Everything that a table or a figure is made from.
+
+    Attributes:
+        preset: The scale of the runs.
+        rows: One row per trial, including those without a recorded run.
+        changes: The settings that the user changed, as command-line arguments. Empty for the study as declared.
+    """
+
+    preset: str
+    rows: Sequence[Row]
+    changes: str = ""
+
+    @property
+    def groups(self) -> list[list[Row]]:
+        """The rows, split into the groups within which they are compared."""
+        groups: dict[tuple[str, ...], list[Row]] = {}
+        for row in self.rows:
+            groups.setdefault(row.trial.group, []).append(row)
+        return list(groups.values())
+
+    @property
+    def recorded_share(self) -> float:
+        """The fraction of the rows that have at least one run."""
+        return sum(bool(row.runs) for row in self.rows) / len(self.rows)
+
+    def find(self, label: str | None, comparison: str) -> Row | None:
+        """Return the first row with this label in a comparison."""
+        return next((row for row in self.rows if (row.label, row.trial.comparison) == (label, comparison)), None)
+
+    def baseline_of(self, row: Row) -> Row | None:
+        wanted = row.trial.group, row.trial.baseline
+        return next((other for other in self.rows if (other.trial.group, other.label) == wanted), None)
+
+    def gain(self, row: Row, measure: Measure) -> Interval | None:
+        """Return a row minus its baseline, paired by seed."""
+        return row.minus(self.baseline_of(row), measure)
+
+    def missing(self) -> list[tuple[Row, int]]:
+        """Return (row, seed) of every run that is not recorded, seed by seed, each configuration once."""
+        pairs = sorted(((row, seed) for row in self.rows for seed in row.missing_seeds), key=lambda pair: pair[1])
+        distinct: dict[str, tuple[Row, int]] = {}
+        for row, seed in pairs:
+            distinct.setdefault(row.config.but(seed=seed).key, (row, seed))
+        return list(distinct.values())
+
+
+def find_runs(configs: Sequence[RunConfig], folders: Sequence[Path | str]) -> list[Run | None]:
+    """Return the recorded run of each configuration from the first folder that has it, or None."""
+    keys = [[equivalent.key for equivalent in equivalent_configs(config)] for config in configs]
+    recorded: dict[str, Run] = {}
+    for folder in reversed(folders):
+        recorded |= RunStore(folder).found({key for candidates in keys for key in candidates})
+    return [next((recorded[key] for key in candidates if key in recorded), None) for candidates in keys]
+
+
+def load_rows(planned: Iterable[tuple[Trial, Sequence[int]]], folders: Sequence[Path | str]) -> list[Row]:
+    """Return a row for each (trial, seeds). Raises ConfigError for a run that has no accuracy."""
+    planned = list(planned)
+    runs = find_runs([trial.config.but(seed=seed) for trial, seeds in planned for seed in seeds], folders)
+    for run in runs:
+        if run is not None and "accuracy" not in run.metrics:
+            raise ConfigError(
+                f"these tables show accuracy, but {run.config['dataset']} is measured by {run.metrics[0]}; "
+                "the runs are kept, and experiments.compare shows them"
+            )
+    remaining = iter(runs)
+    rows = []
+    for trial, seeds in planned:
+        candidates = {seed: next(remaining) for seed in seeds}
+        rows.append(Row(trial, seeds, {seed: run for seed, run in candidates.items() if run is not None}))
+    return rows

@@ -1,0 +1,52 @@
+"""Final accuracy against the total degree of the communication graph."""
+
+from aldsgd.graphs import parse
+from experiments.report.cells import Table
+from experiments.report.paper import wording
+from experiments.report.paper.results import MEASURES, Results, Row
+from experiments.running.configuration import RunConfig
+
+#: The authors name a level by its total degree as a percentage of this one.
+FULL_DEGREE = 13
+
+
+def total_degree(config: RunConfig) -> int:
+    """Return the paper's total degree of a run's graphs: 13, 11, 9, 7 or 5."""
+    return round(FULL_DEGREE * float(config.graph.removeprefix("paper:")) / 100)
+
+
+def num_edges(config: RunConfig) -> int:
+    return len(parse(config.graph, config.workers).edges)
+
+
+def series(results: Results) -> dict[str, dict[str, list[Row]]]:
+    """Return comparison -> method -> its rows from the densest graph to the sparsest."""
+    comparisons: dict[str, dict[str, list[Row]]] = {}
+    for row in results.rows:
+        comparisons.setdefault(row.trial.comparison, {}).setdefault(row.label, []).append(row)
+    return comparisons
+
+
+def column_title(row: Row) -> str:
+    return f"degree {total_degree(row.config)} ({wording.level_of(row.config)})"
+
+
+def sparsity_table(results: Results) -> Table:
+    lines: list[wording.Line] = []
+    for name in ("worst", "mean"):
+        measure = MEASURES[name]
+        for comparison, methods in series(results).items():
+            lines.append(wording.heading(f"{name.capitalize()} worker, {comparison}"))
+            for label, rows in methods.items():
+                cells = {column_title(row): wording.estimate(row.interval(measure), spread=True) for row in rows}
+                lines.append({"method": label, **cells})
+                if results.baseline_of(rows[0]) is not None:
+                    gains = {column_title(row): wording.difference(results.gain(row, measure)) for row in rows}
+                    lines.append({"method": f"gain over {rows[0].trial.baseline}", **gains})
+    subject = "Test accuracy (%) after the last epoch at the paper's five levels of total degree."
+    notes = (
+        "AL-DSGD rotates three graphs. Gains are in percentage points, paired by seed. The total degree is the "
+        "authors' name for the number of edges, but their graphs of degree 13 and 11 really have 12 and 10 edges. A "
+        "single graph of degree 5 leaves workers isolated."
+    )
+    return wording.make_table(wording.caption(results, subject, notes), lines)

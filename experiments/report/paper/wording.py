@@ -1,0 +1,133 @@
+"""Captions, headings and cells that the paper's tables and figures share."""
+
+from collections.abc import Iterable, Mapping, Sequence
+
+from aldsgd.support.statistics import Interval
+from experiments.report.captions import SPOKEN, listed, span
+from experiments.report.cells import Cell, Estimate, Table, scaled
+from experiments.report.paper.results import Results, Row
+from experiments.running.configuration import RunConfig
+from experiments.shared.trials import AUTHORS, AUTHORS_SCHEDULE, EQUAL_TERMS, EQUAL_TERMS_ONE_GRAPH
+
+#: A line of a table: column title -> cell.
+Line = Mapping[str, Cell | str]
+NOT_RECORDED = "\N{EN DASH}"
+SCALES = {
+    "smoke": "This is a smoke test; no conclusion may be drawn from it.",
+    "cpu": "This setting is far smaller than the paper's and says nothing about the paper's numbers.",
+    "mid": "The paper trains a larger network for 200 epochs.",
+    "long": "The paper trains a larger network.",
+    "paper": "This is the paper's setting.",
+}
+EQUAL_TERMS_MEANS = "On equal terms: D-PSGD uses every edge, and all methods use the same graphs."
+COMPARISONS = {
+    AUTHORS: "As the authors compare (our conjecture): D-PSGD follows the schedule of the authors' code, which uses "
+    "only two matchings of a graph, and the baselines stay on graph A.",
+    AUTHORS_SCHEDULE: "The authors' schedule alternates between two matchings of a graph and never uses the others.",
+    EQUAL_TERMS: EQUAL_TERMS_MEANS,
+    EQUAL_TERMS_ONE_GRAPH: EQUAL_TERMS_MEANS,
+}
+GAINS = "A gain is a method minus its base algorithm in the same block, in percentage points, paired by seed."
+
+
+def capitalized(text: str) -> str:
+    return text[:1].upper() + text[1:]
+
+
+def level_of(config: RunConfig) -> str:
+    """Return the paper's name of a sparsity level, such as "53.8 %"."""
+    return f"{config.graph.removeprefix('paper:')} %"
+
+
+def graphs_of(config: RunConfig) -> str:
+    """Return the graphs that a run rotates through, such as "A, B"."""
+    return ", ".join("ABC"[: config.graphs]) if config.uses_graph else "none"
+
+
+def data_of(config: RunConfig) -> str:
+    return f"{SPOKEN.get(config.dataset, config.dataset)}, {SPOKEN.get(config.model, config.model)}"
+
+
+def group_name(results: Results, row: Row) -> str:
+    """Return the name of a row's group: its comparison, after whatever else differs between the groups."""
+    parts = []
+    for describe in (data_of, lambda config: f"{level_of(config)} graphs"):
+        if len({describe(other.config) for other in results.rows}) > 1:
+            parts.append(describe(row.config))
+    return ", ".join([*parts, row.trial.comparison]) if parts else capitalized(row.trial.comparison)
+
+
+def setting(results: Results) -> str:
+    """Return the sentences that say what was trained."""
+
+    def distinct(values: Iterable[object]) -> str:
+        return listed(dict.fromkeys(values))
+
+    configs = [row.config for row in results.rows]
+    first = configs[0]
+    subset = f" ({first.train_images:,} training images)" if first.train_images else ""
+    levels = {level_of(config) for config in configs}
+    graphs = f" on the {levels.pop()} graphs" if len(levels) == 1 else ""
+    scale = "" if results.changes and results.preset != "smoke" else SCALES[results.preset]
+    sentences = [
+        f"Setting: {distinct(SPOKEN.get(config.dataset, config.dataset) for config in configs)}{subset}, "
+        f"{distinct(SPOKEN.get(config.model, config.model) for config in configs)}, {first.workers} workers{graphs}, "
+        f"{first.epochs} epoch{'s' * (first.epochs != 1)}, learning rate {first.lr:g}.",
+        f"Changed settings: `{results.changes}`." if results.changes else "",
+        scale,
+    ]
+    return " ".join(filter(None, sentences))
+
+
+def statistics(results: Results) -> str:
+    """Return the sentences that say how many runs a number is made from."""
+    counts = [len(row.runs) for row in results.rows if row.runs]
+    sentences = []
+    if counts and max(counts) == 1:
+        sentences.append("Each number comes from a single run.")
+    elif counts:
+        sentences.append(f"Numbers are means over {span(counts)} seeds, ± the half-width of the 95 % interval.")
+    if len(counts) < len(results.rows):
+        sentences.append("A dash marks runs that are not recorded yet.")
+    return " ".join(sentences)
+
+
+def caption(results: Results, subject: str, *notes: str) -> str:
+    """Return a caption that can be read without the text around it."""
+    comparisons = dict.fromkeys(COMPARISONS.get(row.trial.comparison, "") for row in results.rows)
+    return " ".join(filter(None, (subject, setting(results), statistics(results), *comparisons, *notes)))
+
+
+def estimate(interval: Interval | None, *, scale: float = 100, digits: int = 1, spread: bool = False) -> Cell:
+    """Return the cell of a mean over seeds, with the half-width of its interval if ``spread`` is set."""
+
+    def text(value: Interval) -> str:
+        half_width = f" ± {value.half_width:.{digits}f}" if spread and value.n > 1 else ""
+        return f"{value.mean:.{digits}f}{half_width}"
+
+    return Estimate(scaled(interval, scale), text, NOT_RECORDED)
+
+
+def difference(interval: Interval | None) -> Cell:
+    """Return the cell of a difference of accuracies, in percentage points."""
+
+    def text(value: Interval) -> str:
+        return f"{value.mean:+z.2f}" + (f" ± {value.half_width:.2f}" if value.n > 1 else "")
+
+    return Estimate(scaled(interval, 100), text, NOT_RECORDED)
+
+
+def row_head(row: Row) -> dict[str, Cell | str]:
+    """Return the first cells of a line: what was trained, and how often."""
+    return {"method": row.label, "graphs": graphs_of(row.config), "seeds": Cell(len(row.runs))}
+
+
+def heading(text: str) -> Line:
+    """Return a line that names the block below it."""
+    return {"method": f"**{text}**"}
+
+
+def make_table(text: str, lines: Sequence[Line]) -> Table:
+    """Return a table whose columns are those of all lines, in the order of the longest. Absent cells are blank."""
+    titles = dict.fromkeys(title for line in sorted(lines, key=len, reverse=True) for title in line)
+    return Table.of(text, [{title: line.get(title, "") for title in titles} for line in lines])

@@ -1,0 +1,120 @@
+"""The table `communication`, and the measure of claim C6."""
+
+from collections.abc import Mapping
+from pathlib import Path
+
+import numpy as np
+
+from aldsgd.graphs.links import Link
+from aldsgd.support.statistics import Interval, paired_by_seed
+from experiments.report.captions import caption
+from experiments.report.cells import Cell, Table, number
+from experiments.report.claims import Claim, Measure
+from experiments.report.links import BANDWIDTHS, LATENCIES, first_reached, model_bytes, seconds_on
+from experiments.report.primary_comparisons import ON_MATCHA, ONE, THREE, beside_cheap_gossip
+from experiments.report.runs import REFERENCE, RELEASED, Experiment
+from experiments.shared.scales import TWICE
+
+
+def target_of(runs: Experiment, label: str) -> float:
+    """95 % of what the mean worker's curve of D-PSGD on the same graph ends at, mean over its seeds; NaN where it was
+    not run.
+
+    Of the curve, since that is what shall reach it, and the last test may be on other samples. One graph, however many
+    a method uses in turn, and under another condition where D-PSGD was not run under this: what is compared must share
+    its target.
+    """
+    on_it = runs.select(variant=REFERENCE, graph=runs.of(label)[0].run.config.get("graph"))
+    interval = (runs.counterpart(label, REFERENCE, graphs=1) or on_it).interval("curve_end")
+    return float("nan") if interval is None else 0.95 * interval.mean
+
+
+def table(root: Path, name: str) -> Table:
+    """Models per step, bytes and modelled time to the target, on several links."""
+    experiment = Experiment(root, name)
+    speeds = [(gigabits, 50e-6) for gigabits in BANDWIDTHS]
+    speeds += [(10, latency) for latency in LATENCIES if latency != 50e-6]
+    links = {f"s at {gigabits} Gb/s, {1e6 * latency:.0f} us": Link(latency, gigabits * 1e9 / 8)
+             for gigabits, latency in speeds}  # fmt: skip
+    rows = []
+    for label in experiment.labels:
+        runs = [entry.run for entry in experiment.of(label)]
+        target = target_of(experiment, label)
+        reached = [(run, first_reached(run, target)) for run in runs]
+        done = [(run, at) for run, at in reached if at is not None]
+        whole = len(done) == len(runs)
+
+        def mean(function, done=done, whole=whole) -> Cell:
+            value = float(np.mean([function(run, at) for run, at in done])) if whole else None
+            return Cell(value, number, missing="-")
+
+        models = np.mean([run.final["logical_bytes"] / run.final["step"] / model_bytes(run) for run in runs])
+        rounds = np.mean([run.final["rounds"] / run.final["step"] for run in runs])
+        rows.append(
+            {
+                name: label,
+                "seeds": Cell(len(runs)),
+                "models per step": Cell(float(models), "{:.2f}".format),
+                "exchanges per step": Cell(float(rounds), "{:.2f}".format),
+                "target (%)": Cell(100 * target, "{:.1f}".format),
+                "reach it": f"{len(done)} of {len(runs)}",
+                "epochs": mean(lambda run, at: run.network["epoch"].iloc[at]),
+                "MB": mean(lambda run, at: run.network["logical_bytes"].iloc[at] / 1e6),
+                **{title: mean(lambda run, at, link=link: seconds_on(run, link)[at]) for title, link in links.items()},
+            }
+        )
+    note = (
+        "Models per step: logical bytes in units of one model, all workers together; ring all-reduce sends 2(n - 1) = "
+        "14 and gossip on a ring of 8 sends 16, slightly more. Target: 95 % of what D-PSGD's mean worker comes to on "
+        "the same graph, on the samples of the tests during training; then epochs, logical MB and modelled seconds to "
+        "the first test at which the mean worker reaches it, mean over seeds, - where a seed does not. Modelled "
+        "computation: 10 ms a step."
+    )
+    titles = {"models": "models per step", "reached": "reach it", "megabytes": "MB"}
+    return Table.of(caption(experiment, note), rows, titles)
+
+
+def bytes_to_target(runs: Mapping[str, Experiment]) -> list[Measure]:
+    """Bytes to the target of ``communication``, relative to D-PSGD's, where less is better; accuracy at equal bytes."""
+    source = runs["communication"]
+    spent: dict[str, dict[int, float]] = {}
+    for label, seed, run, variant, _, condition, _ in source:
+        target = target_of(source, label)
+        if condition or np.isnan(target):  # on another graph, or D-PSGD, which sets the target, has not been run
+            continue
+        at = first_reached(run, target)
+        spent.setdefault(variant, {})[seed] = np.nan if at is None else float(run.network["logical_bytes"].iloc[at])
+
+    def saving(ours: str, theirs: str) -> Interval | None:
+        a, b = spent.get(ours, {}), spent.get(theirs, {})
+        seeds = sorted(set(a) & set(b))
+        if not seeds or not np.isfinite([value for s in seeds for value in (a[s], b[s])]).all():
+            return None
+        return paired_by_seed({s: a[s] / b[s] for s in seeds}, dict.fromkeys(seeds, 1.0))
+
+    def unreached(label: str) -> str:
+        missed = int(np.isnan(list(spent.get(label, {}).values())).sum())
+        return f"target not reached by {missed} of {len(spent[label])} seeds" if missed else ""
+
+    return [
+        Measure(ours, saving(ours, REFERENCE), saving(ours, RELEASED), False, "% of the bytes", shown=unreached(ours))
+        for ours in (THREE, ONE, ON_MATCHA, "AL-DSGD, printed order")
+        if ours in spent
+    ] + [
+        # Methods on MATCHA send half as well, and would meet it at half its epochs, before its rate drops.
+        Measure(f"{ours}, minus MATCHA at twice the epochs: mean worker at equal bytes", paired_by_seed(*pair), None)
+        for ours in (THREE, ONE, "D-PSGD", "all-reduce")
+        if source.under(TWICE)
+        for pair in [beside_cheap_gossip(source, ours)]
+    ]
+
+
+PAPER_CLAIMS = (
+    Claim("C6", "AL-DSGD reduces communication overhead.",
+          "abstract; a public summary says that the paper did not measure it",
+          "communication", bytes_to_target,
+          "how many more or fewer logical bytes than D-PSGD a method sends until its mean worker first reaches the "
+          "target (-10: a tenth less); in preset mid each at its own learning rate, which for AL-DSGD with three "
+          "graphs is four times D-PSGD's. Accuracies at equal bytes leave out the last test, which uses other images "
+          "than the earlier tests"),
+)  # fmt: skip

@@ -1,0 +1,91 @@
+"""The declaration of one of the paper's experiments: its runs, its seeds and its outputs."""
+
+from collections.abc import Callable, Iterable, Mapping, Sequence
+from dataclasses import dataclass, replace
+from pathlib import Path
+
+from experiments.report.cells import Table
+from experiments.report.columns import Maker
+from experiments.report.paper.results import Results, load_rows
+from experiments.running.configuration import linked
+from experiments.running.overrides import Overrides
+from experiments.shared.scales import Entry
+from experiments.shared.trials import Trial
+
+#: The presets that are shown by default, the one closest to the paper's setting first.
+DEFAULT_PRESETS = ("paper", "mid", "cpu", "smoke")
+NO_OVERRIDES = Overrides()
+
+
+@dataclass(frozen=True, kw_only=True)
+class Details:
+    """Further runs of a script, with more methods and tuned learning rates. ``--details`` prints their table.
+
+    Attributes:
+        name: Name of their list in the results folder, and of their table and figure.
+        configurations: Returns their labelled runs for a preset and a seed.
+        table: Builds their table from that list.
+        last: Labels that are trained after all others.
+        presets: The presets that have further runs. None means all of the study's.
+    """
+
+    name: str
+    configurations: Callable[[str, int], list[Entry]]
+    table: Maker
+    last: Sequence[str] = ()
+    presets: Sequence[str] | None = None
+
+
+@dataclass(frozen=True, kw_only=True)
+class Study:
+    """An experiment, as the command line, the tables and the figures see it.
+
+    Attributes:
+        name: Name of the script, and of the module in ``figures/paper`` that draws its figure.
+        output: Name of its table and its figure.
+        trials: Yields the rows of the table for a preset.
+        seeds: The seeds of each preset. Its keys are the supported presets.
+        table: Builds the table from the recorded runs.
+        verdicts: Returns the sentences of a pre-registered rule from the results of preset paper.
+        min_share: A preset is shown by default once this fraction of its rows has a run.
+        details: Further runs that the script trains after the trials.
+    """
+
+    name: str
+    output: str
+    trials: Callable[[str], Iterable[Trial]]
+    seeds: Mapping[str, Sequence[int]]
+    table: Callable[[Results], Table]
+    verdicts: Callable[[Results], list[str]] | None = None
+    min_share: float = 1 / 3
+    details: Details | None = None
+
+    def plan(
+        self,
+        preset: str,
+        *,
+        overrides: Overrides = NO_OVERRIDES,
+        seeds: Sequence[int] | None = None,
+        link: str | None = None,
+    ) -> list[tuple[Trial, Sequence[int]]]:
+        """Return each trial with the seeds that it is trained for."""
+        return [
+            (replace(trial, config=linked(trial.config, link)), seeds or self.seeds[preset][: trial.max_seeds])
+            for trial in overrides.apply(self.trials(preset))
+        ]
+
+    def load(self, folder: Path | str, preset: str | None = None) -> Results:
+        """Return what a results folder has of a preset, by default of the largest preset with enough runs."""
+        if preset is not None:
+            return Results(preset, load_rows(self.plan(preset), [folder]))
+        candidates = []
+        for name in DEFAULT_PRESETS:
+            if name in self.seeds:
+                candidates.append(self.load(folder, name))
+                if candidates[-1].recorded_share >= self.min_share:
+                    return candidates[-1]
+        return max(candidates, key=lambda results: (results.recorded_share, results.preset == "mid"))
+
+    def recorded_table(self, folder: Path) -> Table:
+        """Return the table of a results folder, for ``paper_tables.py``."""
+        return self.table(self.load(folder))

@@ -1,0 +1,266 @@
+"""The command line of the paper's scripts: train what is missing, print the table, draw the figure."""
+
+import os
+import shlex
+import sys
+from argparse import Namespace
+from collections.abc import Sequence
+from dataclasses import dataclass
+from functools import partial
+from pathlib import Path
+
+from aldsgd.records.listings import shown, write_experiment
+from aldsgd.support.commands import call
+from aldsgd.support.errors import ConfigError
+from experiments.report.paper.results import Results, find_runs, load_rows
+from experiments.report.paper.wording import group_name
+from experiments.running import study_output
+from experiments.running.command import Session, command
+from experiments.running.configuration import RunConfig
+from experiments.running.options import OWN, RECORDED, Execution, Parser, add_wide, execution, parser, positive
+from experiments.running.overrides import Overrides, add_override_options, read_overrides
+from experiments.running.script import print_recorded, print_table
+from experiments.running.study import Details, Study
+from experiments.shared.scales import conditions_of, entries_of, resized
+from experiments.shared.trials import equivalent_configs
+
+COMMITTED = "results"
+#: (label, seed, configuration) of a run, as the runner takes it.
+Planned = tuple[str, int, RunConfig]
+
+
+@dataclass(frozen=True)
+class Request:
+    """What a command line asks for, with every default decided."""
+
+    study: Study
+    options: Namespace
+    overrides: Overrides
+    preset: str
+    execution: Execution
+    #: Where runs are looked up. New runs go into the first folder.
+    folders: Sequence[str]
+
+    @property
+    def details(self) -> Details | None:
+        """The further runs that belong to this request. Changed settings have none."""
+        details = self.study.details
+        if details is None or self.overrides or self.preset not in (details.presets or self.study.seeds):
+            return None
+        return details
+
+    def load(self) -> Results:
+        plan = self.study.plan(self.preset, overrides=self.overrides, seeds=self.options.seeds, link=self.options.link)
+        return Results(self.preset, load_rows(plan, self.folders), shlex.join(self.overrides.flags()))
+
+    def training_command(self) -> str:
+        """Return the command that trains the runs of this request."""
+        words = ["--preset", self.preset, *self.overrides.flags()]
+        words += ["--seeds", *map(str, self.options.seeds)] if self.options.seeds else []
+        words += ["--link", self.options.link] if self.options.link else []
+        return call(self.study.name, *words, "--data", "DIR", results=self.options.results or COMMITTED)
+
+
+def make_parser(study: Study, description: str) -> Parser:
+    arguments = parser(description, None, preset=RECORDED, jobs=True, presets=study.seeds)
+    for action in arguments._actions:
+        if action.dest == "preset" and action.help:
+            default = "the largest one that has results; with --data, mid; with --results or changed settings, cpu"
+            action.help = action.help.replace(RECORDED, default)
+    add_override_options(arguments)
+    output = arguments.add_argument_group("output")
+    output.add_argument(
+        "--list", action="store_true", help="list the runs and whether they are recorded; train nothing"
+    )
+    output.add_argument(
+        "--out",
+        metavar="DIR",
+        help=f"folder for the figure and the LaTeX table (default: that of --results, else {study_output.FOLDER})",
+    )
+    add_wide(arguments)
+    arguments.set_defaults(details=False, workers=None)
+    if study.details:
+        output.add_argument("--details", action="store_true", help="also print the table of the further runs")
+        arguments.add_argument(
+            "--workers",
+            type=positive,
+            help=f"train the further runs with this many workers, on a ring; they are stored in {OWN}/workers_N",
+        )
+    return arguments
+
+
+def data_is_named(options: Namespace) -> bool:
+    return bool(options.data or options.download)
+
+
+def data_is_available(options: Namespace) -> bool:
+    return data_is_named(options) or bool(os.environ.get("ALDSGD_DATA")) or Path("data").is_dir()
+
+
+def adds_runs(study: Study, overrides: Overrides, preset: str) -> bool:
+    """Return whether the overrides ask for runs that the study does not declare, and do not just select rows."""
+    declared = {trial.config.key for trial, _ in study.plan(preset)}
+    return any(trial.config.key not in declared for trial, _ in study.plan(preset, overrides=overrides))
+
+
+def choose_preset(study: Study, options: Namespace, overrides: Overrides) -> str:
+    """Return the preset for a command line that names none."""
+    if overrides and adds_runs(study, overrides, "mid"):
+        if data_is_available(options) or overrides.dataset:
+            return "cpu"
+        print(
+            "No --data was given, so the changed settings are tried on the bundled digits (preset smoke, seconds).\n"
+            "For CIFAR-10 add --data DIR, with --download if DIR is empty (preset cpu, minutes).\n",
+            file=sys.stderr,
+        )
+        return "smoke"
+    if options.link or options.save_models or options.tensorboard or options.workers:
+        return "cpu"
+    if data_is_named(options):
+        return "cpu" if options.results else "mid"
+    recorded = study.load(options.results or COMMITTED)
+    return "cpu" if options.results and not recorded.recorded_share else recorded.preset
+
+
+def read_request(study: Study, options: Namespace) -> Request:
+    overrides = read_overrides(options)
+    if options.out == "":
+        raise ConfigError("--out is empty; name a folder, or leave it out")
+    preset = options.preset or choose_preset(study, options, overrides)
+    folder = None
+    if options.workers:
+        folder = f"{OWN}/workers_{options.workers}"
+    elif overrides and preset != "smoke":
+        folder = OWN
+    resolved = Namespace(**vars(options) | {"preset": preset})
+    how = execution(resolved, folder)
+    options.seeds = resolved.seeds  # without repeats
+    folders = [str(how.results)]
+    if folder == OWN and not options.results:
+        folders.append(COMMITTED)  # runs that the change does not affect, such as the baselines, are not retrained
+    request = Request(study, options, overrides, preset, how, folders)
+    if (options.workers or options.details) and request.details is None:
+        flag = "--workers" if options.workers else "--details"
+        if overrides:
+            raise ConfigError(f"{flag} is for the further runs, whose settings are fixed; omit {overrides.flags()[0]}")
+        raise ConfigError(f"{flag} is for the further runs, and preset {preset} has none; add --preset cpu")
+    return request
+
+
+def should_train(request: Request, results: Results) -> bool:
+    options = request.options
+    datasets = {row.config.dataset for row in results.rows}
+    if data_is_named(options) or (options.results and not results.recorded_share):
+        return True
+    if not (options.preset or options.results or (request.overrides and request.preset in ("smoke", "cpu"))):
+        return False
+    if all(dataset == "digits" or ":" in dataset for dataset in datasets):
+        return True
+    # Runs of preset long take hours, so a data folder that merely exists does not start them.
+    return data_is_available(options) and (request.preset != "long" or bool(options.results))
+
+
+def as_stored(entries: Sequence[Planned], folder: str) -> list[Planned]:
+    """Replace each configuration by an equivalent one, if that is what the folder has a run of."""
+    resolved = []
+    for (label, seed, config), run in zip(entries, find_runs([entry[2] for entry in entries], [folder]), strict=True):
+        if run is not None:
+            config = next(equivalent for equivalent in equivalent_configs(config) if equivalent.key == run.key)
+        resolved.append((label, seed, config))
+    return resolved
+
+
+def trial_entries(results: Results, folder: str) -> list[Planned]:
+    """Return the runs of the table, seed by seed, except those that another folder provides."""
+    entries = [
+        (f"{row.label} ({group_name(results, row)})", seed, row.config.but(seed=seed))
+        for row in results.rows
+        for seed in row.seeds
+        if seed not in row.runs or row.runs[seed].file.is_relative_to(folder)
+    ]
+    return as_stored(sorted(entries, key=lambda entry: entry[1]), folder)
+
+
+def detail_entries(request: Request, details: Details) -> list[Planned]:
+    options = request.options
+    configurations = resized(details.configurations, options.workers) if options.workers else details.configurations
+    seeds = options.seeds or request.study.seeds[request.preset]
+    entries = entries_of(configurations, request.preset, seeds, options.link)
+    return as_stored(sorted(entries, key=lambda entry: entry[0] in details.last), request.folders[0])
+
+
+def train(session: Session, request: Request, results: Results) -> None:
+    """Train the table's missing runs, then the further runs, and list the latter. Changed settings list nothing."""
+    from experiments.running.runner import train_missing  # only here, so that showing results does not load torch
+
+    study, folder = request.study, request.folders[0]
+    trials = [] if request.options.workers else trial_entries(results, folder)
+    if request.details:
+        name, listed = request.details.name, detail_entries(request, request.details)
+        conditions = conditions_of(request.details.configurations, request.preset)
+    elif study.details is None and not request.overrides:
+        name, listed, conditions = study.name, trials, None
+    else:
+        if results.missing():
+            train_missing(session, study.name, distinct(trials), request.execution)
+        return
+    train_missing(session, name, distinct([*trials, *listed]), request.execution, request.preset)
+    records = [(label, seed, config.record()) for label, seed, config in listed]
+    write_experiment(folder, name, request.preset, records, conditions)
+
+
+def distinct(entries: Sequence[Planned]) -> list[Planned]:
+    """Keep the first entry of each run."""
+    by_key: dict[str, Planned] = {}
+    for entry in entries:
+        by_key.setdefault(entry[2].key, entry)
+    return list(by_key.values())
+
+
+def print_details(request: Request, details: Details) -> None:
+    folder = request.folders[0]
+    if request.preset == "long" and folder == COMMITTED:
+        print_recorded(details.table, details.name, detail_entries(request, details), request.options.wide)
+    else:
+        print_table(details.table, shown(folder, details.name, request.preset), folder, request.options.wide)
+
+
+def run_study(study: Study, description: str, session: Session) -> None:
+    options = make_parser(study, description).parse_args()
+    request = read_request(study, options)
+    results = request.load()
+    if options.list:
+        further = detail_entries(request, request.details) if request.details else []
+        print(study_output.run_list(results, further, request.folders[0]))
+        return
+    if options.workers and request.details:
+        train(session, request, results)
+        print_details(request, request.details)
+        return
+    if should_train(request, results):
+        train(session, request, results)
+        results = request.load()
+        print()
+
+    if study.verdicts and not request.overrides:
+        study_output.print_paragraphs(study.verdicts(study.load(request.folders[0], "paper")))
+    study_output.show(study, results, wide=options.wide, out=options.out or options.results, strict=bool(options.out))
+    if request.details and (options.details or request.preset == "long"):  # the rules of preset long are in that table
+        print()
+        print_details(request, request.details)
+    if results.missing():
+        print(f"\n{study_output.missing_runs(results, request.training_command())}")
+    if request.preset == "cpu" and not (options.preset or options.results or request.overrides):
+        print_mid_hint(study)
+
+
+def print_mid_hint(study: Study) -> None:
+    """Say why the default is not preset mid."""
+    mid = study.load(COMMITTED, "mid")
+    if mid.missing():
+        print(f"\nPreset mid still lacks {len(mid.missing())} runs; {call(study.name, '--data', 'DIR')} trains them.")
+
+
+def main(study: Study, description: str | None) -> None:
+    """Run a study's script. ``description`` is its help text."""
+    command(partial(run_study, study, description or study.name))

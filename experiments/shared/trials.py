@@ -1,0 +1,46 @@
+"""One row of a paper table: a labelled run configuration and the comparison that it belongs to."""
+
+from dataclasses import dataclass
+
+from experiments.running.configuration import RunConfig
+
+AUTHORS = "as the authors compare"
+AUTHORS_SCHEDULE = "with the authors' schedule, without rotation"
+EQUAL_TERMS = "on equal terms"
+EQUAL_TERMS_ONE_GRAPH = "on equal terms, without rotation"
+
+
+@dataclass(frozen=True)
+class Trial:
+    """A configuration that is trained once per seed.
+
+    Attributes:
+        label: Name of the row. It is unique within its group.
+        config: The run. The study sets its seed.
+        comparison: Name of the comparison that the row belongs to, such as ``AUTHORS``.
+        baseline: Label of the row in the same group that is subtracted from this one.
+        max_seeds: Use only this many of the preset's seeds, unless ``--seeds`` is given.
+    """
+
+    label: str
+    config: RunConfig
+    comparison: str
+    baseline: str | None = None
+    max_seeds: int | None = None
+
+    @property
+    def group(self) -> tuple[str, str, str, str]:
+        """Rows are compared only with rows of the same dataset, model, graph and comparison."""
+        return self.config.dataset, self.config.model, self.config.graph, self.comparison
+
+
+def equivalent_configs(config: RunConfig) -> list[RunConfig]:
+    """Return ``config`` followed by the configurations that train the same models under another key.
+
+    Released versions of ``paper_grid`` evaluated after every epoch, and allowed disconnected graphs in every run at the
+    38.5 % level. Neither setting changes the training, so runs that were stored with them count.
+    """
+    every_epoch = config.but(eval_every=1)
+    if config.graph == "paper:38.5":
+        return [config, every_epoch, every_epoch.but(disconnected=True)]
+    return [config, every_epoch]
