@@ -8,10 +8,9 @@ JOBS   ?= 2
 DATA   ?= $(or $(ALDSGD_DATA),data)
 # Where runs are kept, and where figures and tables of other runs than the committed ones go.
 RESULTS ?= results
-OUT    ?= $(if $(filter results,$(RESULTS)),figures,$(RESULTS))
+OUT    ?= $(if $(filter results,$(RESULTS)),figures/generated,$(RESULTS))
 
 THEORY := $(filter-out __init__,$(basename $(notdir $(wildcard experiments/theory/*.py))))
-DRAWN  := $(filter-out theory_common,$(basename $(notdir $(wildcard figures/theory_*.py))))
 
 .PHONY: quickstart experiments theory figures tables test test-all lint format clean
 
@@ -27,14 +26,13 @@ experiments: $(VENV)/installed
 
 theory: $(VENV)/installed
 	set -e; for script in $(THEORY); do ALDSGD_DATA=$(DATA) $(BIN)/python -m experiments.theory.$$script; done
-	set -e; for script in $(DRAWN); do $(BIN)/python -m figures.$$script; done
+	$(BIN)/python -m figures.all --only $(basename $(notdir $(filter-out %_common.py,$(wildcard figures/theory_*.py))))
 	$(BIN)/python theory_report.py
 
 # From the CSVs alone.
 figures: $(VENV)/installed
 	$(BIN)/python -m figures.all --results $(RESULTS) --out $(OUT)
 ifeq ($(RESULTS),results)
-	set -e; for script in $(DRAWN); do $(BIN)/python -m figures.$$script; done
 	$(BIN)/jupyter nbconvert --to notebook --execute --inplace --ExecutePreprocessor.record_timing=False figures/explore.ipynb
 endif
 

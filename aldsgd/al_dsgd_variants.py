@@ -226,7 +226,7 @@ METHOD = Method.of(
             Look("#7B3294", "h", "-", 5.5), standard=True, core="matcha", graphs=3
         ),
         "AL-DSGD on DSGD-AC": _variant(None, core="dsgd_ac"),
-        "AL-DSGD, printed order": _variant(Look("#A6761D", "p", ":", 5.5), order="printed", force_scale="one"),
+        "AL-DSGD, printed order": _variant(Look("#A6761D", "8", ":", 5.5), order="printed", force_scale="one"),
         "AL-DSGD, second draw": _variant(Look("#17BECF", ">", "-"), judge="second"),
         "AL-DSGD, running average": _variant(Look("#9467BD", "d", "-"), judge="average"),
         "AL-DSGD, random leader": _variant(Look("#7F7F7F", "H", "-"), judge="random"),

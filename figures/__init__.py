@@ -1,4 +1,4 @@
-"""One plotting script per figure, each run as ``python -m figures.<name>``, and the figures they wrote."""
+"""One plotting script per figure, each run as ``python -m figures.<name>``, which write into ``generated/``."""
 
 import sys
 from importlib import import_module

@@ -21,7 +21,7 @@ from experiments.report.runs import Experiment, Runs
 from experiments.report.tables.searches import chosen
 from experiments.running.command import plain_warnings
 from figures import style
-from figures.options import parser
+from figures.options import GENERATED, parser
 
 __getattr__ = lost(__name__)
 
@@ -35,14 +35,16 @@ def figure(name: str = "", read: Callable[[Path, str], Any] = Experiment) -> Cal
     """Makes ``draw`` of a function of what ``read`` finds under a name, such as the runs of an experiment.
 
     ``draw`` takes the folder of results, that of figures, and the width. It returns the files written, and raises
-    ConfigError where nothing is recorded. It can draw what has another name, or look different.
+    ConfigError where nothing is recorded. With ``name`` it draws another experiment, and with ``preset``
+    the runs of that preset, into NAME.PRESET.pdf.
     """
 
     def decorate(make: Callable[..., Figure]) -> Callable[..., list[Path]]:
         @wraps(make)
         def draw(
-            results: Path, out: Path, width: float = style.PAGE_WIDTH, name: str = name, **other: Any
+            results: Path, out: Path, width: float = style.PAGE_WIDTH, name: str = name, preset: str = "", **other: Any
         ) -> list[Path]:
+            name = f"{name}.{preset}" if preset else name
             found = read(results, name)
             with style.sheet(width):
                 return style.save(make(found, **other), out / name)
@@ -56,7 +58,7 @@ def title(runs: Experiment, drawn: str = "mean and 95\xa0% interval") -> str:
     """What was run, what is drawn of several seeds, and how much is complete."""
     said = brief(runs.of(label) for label in runs.labels)
     seeds = "one run, no interval" if len({entry.seed for entry in runs}) == 1 else drawn
-    smoke = ", preset smoke, which shows nothing" * (runs.preset == "smoke")
+    smoke = " (a smoke test, from which nothing can be concluded)" * (runs.preset == "smoke")
     missing = "" if len(runs) == runs.listed else f"; {len(runs)} of {runs.listed} runs measured"
     return f"{style.verbatim(said)}{smoke}: {seeds}{missing}"
 
@@ -87,29 +89,31 @@ def worker_curves(axes: Axes, runs: Sequence[Run], marked: Collection[int]) -> N
 
 def told_apart(
     axes: Axes, methods: Mapping[str, Sequence[Run]], shown: Collection[str],
-    along: Callable[[Sequence[Run]], Any], linestyle: str = "-",
+    along: Callable[[Sequence[Run]], Any], linestyle: str = "",
 ) -> list[tuple[str, float, str]]:  # fmt: skip
-    """The mean worker's test result of every method, those ``shown`` in colour with their interval, the others grey
-    below; returns what ``style.name_ends`` wants. along: what stands on the horizontal axis, of a method's runs."""
-    named, looks = [], style.looks(shown)
-    for name, runs in sorted(methods.items(), key=lambda item: item[0] in shown):
-        unit = Unit(runs[0].metrics[0])
+    """Draw the mean worker's test result of every method; those ``shown`` on top, thicker and with their interval.
+
+    ``along`` gives the horizontal coordinates from a method's runs. Returns what ``style.name_ends`` takes.
+    """
+    named, looks = [], style.looks(methods, {name: runs[0].config for name, runs in methods.items()})
+    for place, (name, runs) in enumerate(sorted(methods.items(), key=lambda item: item[0] in shown)):
+        unit, look = Unit(runs[0].metrics[0]), looks[name]
         mean, low, high = band(unit.scale * curves(runs, f"mean_{unit.metric}"))
-        x, color = along(runs), looks[name].color if name in shown else style.ASIDE
-        axes.plot(x, mean, color=color, linewidth=1.3 if name in shown else 0.8, linestyle=linestyle,
-                  marker="o" if len(mean) == 1 else "", markersize=3.5)  # fmt: skip
+        x, step = along(runs), max(1, len(mean) // 4)
+        drawn = look._replace(linestyle=linestyle or look.linestyle, markersize=0.8 * look.markersize)._asdict()
+        axes.plot(x, mean, **drawn, linewidth=1.3 if name in shown else 0.7, markevery=(place % step, step))
         if name in shown:
-            axes.fill_between(x, low, high, color=color, alpha=0.15, linewidth=0)
+            axes.fill_between(x, low, high, color=look.color, alpha=0.15, linewidth=0)
         if len(mean):
-            named.append((name, mean[-1], color if name in shown else style.ASIDE_NAME))
+            named.append((name, mean[-1], look.color))
     return named
 
 
 def along_spent(axes: Axes, label: str, runs: Runs, spent: Callable[[Run], Any], reached: Callable[[Run], Any]) -> None:
     """What the runs of a method have ``reached`` by each test against what they have ``spent``, with its interval."""
     mean, low, high = band(pd.DataFrame([reached(entry.run) for entry in runs]).T)
-    x, look = np.mean([spent(entry.run) for entry in runs], axis=0), style.look(label)
-    axes.plot(x, mean, color=look.color, marker=look.marker, linestyle=look.linestyle, markersize=3)
+    x, look = np.mean([spent(entry.run) for entry in runs], axis=0), style.look_of(runs[0].run.config)
+    axes.plot(x, mean, **look._replace(markersize=0.9 * look.markersize)._asdict())
     axes.fill_between(x, low, high, color=look.color, alpha=0.15, linewidth=0)
 
 
@@ -117,7 +121,11 @@ def tested_on(runs: Iterable[Run]) -> str:
     """What the tests of the curves took, where the end was tested on more; nothing where all took the same."""
     told = dict.fromkeys(f"{run.config['interim_images']:,}" for run in runs if len(run.curve) < len(run.network))
     counts = " and ".join(told)
-    return f"curves: tests on {counts} images; the last, on all, is left out" if counts else ""
+    return (
+        f"curves are evaluated on {counts} test images; the final evaluation on all images is not drawn"
+        if counts
+        else ""
+    )
 
 
 def diverged(ends: Iterable[tuple[str, float]]) -> str:
@@ -212,11 +220,23 @@ def height(labels: Sequence[str]) -> float:
     return 0.18 * len(labels) * max(name.count("\n") + 1 for name in row_names(labels))
 
 
-def strips(axes: Axes, rows: Mapping[str, Sequence[float]], lowest: float = -np.inf) -> None:
-    """One row per name from the top: a small mark for each seed, the mean and its interval; those with leaders in the
-    colour of AL-DSGD. A mean below ``lowest`` is a number at the edge."""
+def looks_by_label(runs: Runs) -> dict[str, style.Look]:
+    """Return the look of each label's method, as its configuration says."""
+    return {label: style.look_of(own[0].run.config) for label, own in runs.by_label.items()}
+
+
+def strips(
+    axes: Axes,
+    rows: Mapping[str, Sequence[float]],
+    lowest: float = -np.inf,
+    looks: Mapping[str, style.Look] | None = None,
+) -> None:
+    """Draw one row per name, from the top: a small mark for each seed, and the mean with its interval.
+
+    A mean below ``lowest`` is written as a number at the edge. Without ``looks`` the names are those of methods.
+    """
     for place, (name, values) in enumerate(rows.items()):
-        color = LED if "AL-DSGD" in name or "leaders" in name else style.INK
+        color, marker, _, size = looks[name] if looks else style.look(name)
         (mean,), (half,) = ends([mean_interval(values)] if len(values) else [None], scale=1)
         if len(values) and not lowest <= mean < np.inf:
             beyond(axes, place, f"{mean:.0f}", color)
@@ -224,7 +244,7 @@ def strips(axes: Axes, rows: Mapping[str, Sequence[float]], lowest: float = -np.
             continue
         if len(values) > 1:
             axes.plot(values, [place] * len(values), "|", color="0.75", markeredgecolor="0.75", markersize=4)
-        axes.errorbar(mean, place, xerr=half, color=color, marker="o", markersize=3.8, elinewidth=1.1)
+        axes.errorbar(mean, place, xerr=half, color=color, marker=marker, markersize=size, elinewidth=1.1)
     axes.set_yticks(range(len(rows)), row_names(rows), parse_math=False)
     axes.set_ylim(len(rows) - 0.4, -0.6)
 
@@ -242,7 +262,7 @@ def within_percent(axes: Axes, which: str = "y") -> None:
 
 
 def finish(fig: Figure, runs: Experiment, labels: Sequence[str] = (), out: Any = None, note: str = "") -> Any:
-    """The figure with a title, and one legend for all panels under what else has to be said.
+    """Give the figure its caption, which ends with ``note``, and a legend of the methods in ``labels``.
 
     out: a folder, into which it is written; the paths of its files are then returned. A text is the ``note``, too.
     """
@@ -262,7 +282,7 @@ def overview(runs: Experiment) -> Figure:
     unit, rows = Unit.of(runs), height(labels)
     fig, (panels,) = style.grid(1, 3, 1.2 + rows, 0.5 + 0.7 * rows, sharex="all", sharey="all")
     for axes, (column, shown) in zip(panels, ENDS.items(), strict=True):
-        strips(axes, {label: ends_of(runs.of(label), column, unit) for label in labels})
+        strips(axes, {label: ends_of(runs.of(label), column, unit) for label in labels}, looks=looks_by_label(runs))
         axes.set(title=shown, ylabel="", xlabel=measured(unit))
     return finish(fig, runs)
 
@@ -279,10 +299,12 @@ def against_bytes(runs: Experiment) -> Figure:
     fig, (panels,) = style.grid(1, 3, 1.2 + rows, 0.5 + 0.7 * rows, sharey="all")
     panels[1].sharex(panels[0])
     for axes, column in zip(panels, ("mean", "averaged"), strict=False):
-        strips(axes, {label: ends_of(runs.of(label), column, unit) for label in runs.labels})
+        strips(
+            axes, {label: ends_of(runs.of(label), column, unit) for label in runs.labels}, looks=looks_by_label(runs)
+        )
         axes.set(title=ENDS[column], xlabel=measured(unit))
     sent = {label: runs.of(label).interval("megabytes").mean for label in runs.labels}
-    strips(panels[2], {label: [mean] if mean > 0 else [] for label, mean in sent.items()})
+    strips(panels[2], {label: [mean] if mean > 0 else [] for label, mean in sent.items()}, looks=looks_by_label(runs))
     panels[2].set(title="sent by all workers", xlabel="MB")  # no exchange has no place on a log axis
     panels[2].set_xscale("log")
     return finish(fig, runs)
@@ -294,10 +316,13 @@ def script(name: str, draw: Callable[[Path, Path, float], list[Path]], arguments
     try:
         options = parser(name).parse_args(arguments)
         draw = partial(draw, only=options.only) if name == "all" else draw
-        out = options.out or Path("figures", "column" if options.width < style.PAGE_WIDTH else "")
+        out = options.out or (GENERATED / "column" if options.width < style.PAGE_WIDTH else GENERATED)
         style.check_out(out)
-        for path in draw(options.results, out, options.width):
+        written = draw(options.results, out, options.width)
+        for path in written:
             print(path)
+        if any(path.with_suffix(".caption.txt").exists() for path in written):
+            print("The caption of each figure is in the .caption.txt file beside it.", file=sys.stderr)
     except ConfigError as error:
         print(f"figures.{name}: {error}", file=sys.stderr)
         return 2

@@ -15,7 +15,7 @@ from experiments.shared.scales import TWICE
 from figures import style
 from figures.common import Figure, curves, ends, figure, finish, script, tested_on, told_apart, within_percent
 
-#: What the comparison is about; the others are grey.
+#: What the comparison is about; the others are drawn thinner.
 SHOWN = ("D-PSGD", "MATCHA", "all-reduce", "AL-DSGD, three graphs")
 
 
@@ -74,9 +74,11 @@ def times(axes: Axes, experiment: Experiment, shown: Runs) -> list[tuple[str, fl
         seconds = [mean_interval([seconds_on(run, link)[at] for run, at in zip(runs, reached, strict=True)])
                    for link in links]  # fmt: skip
         mean, half = ends(seconds, scale=1)
-        color = style.look(variant).color if variant in SHOWN else style.ASIDE
-        axes.errorbar(BANDWIDTHS, mean, half, color=color, marker="o", markersize=3.5, linewidth=1.1, elinewidth=0.8)
-        named.append((variant, mean[-1], color if variant in SHOWN else style.ASIDE_NAME))
+        look = style.look(variant)
+        axes.errorbar(
+            BANDWIDTHS, mean, half, **look._asdict(), linewidth=1.1 if variant in SHOWN else 0.7, elinewidth=0.8
+        )
+        named.append((variant, mean[-1], look.color))
     axes.set(
         xlabel="link (Gb/s), 50 us a message", ylabel="modelled time (s)", title="time until all seeds reach the target"
     )

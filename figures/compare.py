@@ -20,7 +20,7 @@ def draw_comparison(
     selections = distinct(selections)
     columns = columns_of(selections, metric)
     unit, names = Unit(columns[0].partition("_")[2]), [selection.name for selection in selections]
-    looks, last = style.looks(names), []
+    looks, last = style.looks(names, {selection.name: selection.first.config for selection in selections}), []
     with style.sheet(width):
         fig, (panels,) = style.grid(1, len(columns), 3.0, 1.8, sharex="all", sharey="all")
         for axes, column in zip(panels, columns, strict=True):

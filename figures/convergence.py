@@ -9,13 +9,14 @@ from experiments.shared.rates import SHARED
 from figures import style
 from figures.common import Figure, curves, figure, finish, script, tested_on, told_apart, within_percent
 
-#: What the comparison is about; the others are grey.
+#: What the comparison is about; the others are drawn thinner.
 SHOWN = ("D-PSGD (released schedule)", "D-PSGD", "all-reduce", "AL-DSGD on D-PSGD", "AL-DSGD, three graphs")
 
 
 def recorded(results: Path, name: str) -> tuple[Experiment, Runs]:
     """The runs at own rates, and those of another experiment at one rate."""
-    return Experiment(results, name), experiment(results, "final_accuracy").under(SHARED)
+    runs, shared = Experiment(results, name), experiment(results, "final_accuracy")
+    return runs, shared.under(SHARED) if shared.preset == runs.preset else Runs(())
 
 
 @figure("convergence", recorded)

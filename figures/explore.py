@@ -104,7 +104,8 @@ def over_epochs(runs: Runs, title: str, width: float = style.PAGE_WIDTH) -> byte
         rows = 0.6 + 0.17 * len(methods)
         fig, ((axes,),) = style.grid(1, 1, max(rows, 3.2), max(rows, 2.4))
         if len(methods) > MOST or all(len(entry.run.curve) == 1 for entry in runs):
-            strips(axes, {name: ends_of(own, "mean", unit) for name, own in methods.items()})
+            looks = {name: style.look_of(own[0].run.config) for name, own in methods.items()}
+            strips(axes, {name: ends_of(own, "mean", unit) for name, own in methods.items()}, looks=looks)
             axes.set_xlabel(f"mean worker's {measured(unit)} after the last epoch")
         else:
             tested = {name: [entry.run for entry in own] for name, own in methods.items()}
@@ -186,6 +187,7 @@ def worst_and_best(entry: Entry, width: float = style.PAGE_WIDTH) -> bytes:
 def picture(fig: Figure, *said: str) -> bytes:
     """A figure under what is said of it, as PNG."""
     style.heading(fig, "\n".join([style.verbatim(said[0]), *filter(None, said[1:])]))
+    style.show_caption(fig)
     style.tidy(fig)
     made = io.BytesIO()
     fig.savefig(made, dpi=110)

@@ -28,7 +28,10 @@ def draw(runs: Experiment) -> Figure:
     methods = [method for method in SHOWN if any(known == method for known, *_ in found)]
     defences = list(dict.fromkeys(defence for _, _, place, defence in found if place))
     defended = list(dict.fromkeys(fault for _, fault, place, defence in found if place and defence != "none"))
-    value, note = "points lost", "what the mean honest worker loses to one faulty worker of the highest degree"
+    value, note = (
+        "accuracy lost (points)",
+        "what the mean honest worker loses to one faulty worker of the highest degree",
+    )
     fig, (panels,) = style.grid(1, 2, 3.6, 2.4)
     shown = {m: [over_seeds(losses(found, m, fault, PLACE, "none")) for fault in faults] for m in methods}
     categories(panels[0], [SENDS.get(fault, fault) for fault in faults], shown, value, flat=True)

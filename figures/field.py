@@ -5,7 +5,7 @@ import numpy as np
 from experiments.report.runs import REFERENCE, Experiment
 from experiments.report.tables.field import LINKS, at_budget, reference
 from figures import style
-from figures.common import Figure, figure, finish, script, strips
+from figures.common import Figure, figure, finish, looks_by_label, script, strips
 
 #: Points below which a gain is a number at the edge.
 LOWEST = -8
@@ -31,11 +31,11 @@ def draw(runs: Experiment) -> Figure:
     high = 0.145 * len(order)
     fig, (panels,) = style.grid(1, len(columns), 1.1 + high, 0.5 + high, sharex="all", sharey="all")
     for axes, (title, known) in zip(panels, gains.items(), strict=True):
-        strips(axes, {label: known[label] for label in order}, LOWEST)
+        strips(axes, {label: known[label] for label in order}, LOWEST, looks_by_label(runs))
         axes.axvline(0, color="0.4", linewidth=0.6)
-        axes.set(title=title, xlabel="points")
+        axes.set(title=title, xlabel="mean worker, minus D-PSGD (points)")
     panels[0].set_xlim(left=max(LOWEST - 0.3, panels[0].get_xlim()[0]))
-    return finish(fig, runs, note=f"mean worker, minus {REFERENCE}'s")
+    return finish(fig, runs, note=f"test accuracy of the mean worker, minus that under {REFERENCE}")
 
 
 if __name__ == "__main__":

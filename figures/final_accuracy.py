@@ -11,14 +11,28 @@ from experiments.report.cells import Unit
 from experiments.report.runs import REFERENCE, Experiment, Runs, experiment
 from experiments.shared.rates import OWN_RATES
 from figures import style
-from figures.common import Figure, curves, ends, ends_of, figure, finish, script, strips, tested_on, title
+from figures.common import (
+    Figure,
+    curves,
+    ends,
+    ends_of,
+    figure,
+    finish,
+    looks_by_label,
+    script,
+    strips,
+    tested_on,
+    title,
+)
 
 #: Beside the full marker of the worst worker.
 AVERAGED: dict[str, Any] = {"marker": "o", "markerfacecolor": "white", "markersize": 4, "linestyle": "none"}
 
 
-def draw(results: Path, out: Path, width: float = style.PAGE_WIDTH) -> list[Path]:
+def draw(results: Path, out: Path, width: float = style.PAGE_WIDTH, preset: str = "") -> list[Path]:
     """Where every method ends, and the curves over the paper's 200 epochs once there are some."""
+    if preset:
+        return over_epochs(results, out, width) if preset == "long" else last_epoch(results, out, width, preset=preset)
     long = experiment(results, "final_accuracy.long")
     return last_epoch(results, out, width) + (over_epochs(results, out, width) if long else [])
 
@@ -27,16 +41,16 @@ def draw(results: Path, out: Path, width: float = style.PAGE_WIDTH) -> list[Path
 def over_epochs(runs: Experiment) -> Figure:
     """The worst worker of every seed; on the right from the first drop of the rate on, where the lines lie close."""
     fig, (panels,) = style.grid(1, 2, 2.8, 1.8)
-    looks, (drop, _) = style.looks(runs.labels), runs[0].run.config["lr_drops"][0]
+    looks, (drop, _) = looks_by_label(runs), runs[0].run.config["lr_drops"][0]
     for axes, after, named in zip(panels, (0, drop), ("all epochs", "after the rate's first drop"), strict=True):
         for label, own in runs.by_label.items():
             worst = 100 * curves((entry.run for entry in own), "worst_accuracy").loc[after + 1 :]
-            axes.plot(worst, color=looks[label].color, linewidth=0.9)
+            axes.plot(worst, **looks[label]._asdict(), markevery=0.25, linewidth=0.9)
         style.epoch_axis(axes)
         enlarged = ", enlarged" * bool(after)
         axes.set(title=named, xlabel=f"epoch{enlarged}", ylabel=f"worst worker (%){enlarged}")
-    style.heading(fig, title(runs, "a line a seed"))
-    handles = [Line2D([], [], color=look.color, label=label) for label, look in looks.items()]
+    style.heading(fig, title(runs, "one line for each seed"))
+    handles = [Line2D([], [], **look._asdict(), label=label) for label, look in looks.items()]
     style.key(fig, handles, note=tested_on(entry.run for entry in runs))
     return fig
 
@@ -68,10 +82,12 @@ def last_epoch(runs: Experiment) -> Figure:
         named = SPOKEN.get(condition[0].run.config[apart], condition[0].run.config[apart])
         axes.set(xlabel="test accuracy (%)", title=style.verbatim(named) if len(shown) > 1 else "")
     handles = [
-        Line2D([], [], color=style.INK, marker="o", markersize=4, linestyle="none", label="worst worker"),
+        Line2D(
+            [], [], color=style.INK, marker="o", markersize=4, linestyle="none", label="worst worker (filled markers)"
+        ),
         Line2D([], [], color="0.45", markeredgecolor="0.45", **AVERAGED, label="averaged model"),
     ]
-    style.key(fig, handles, note=f"line: {REFERENCE}'s worst worker; orange: with leaders" if own else "")
+    style.key(fig, handles, note=f"the vertical line marks {REFERENCE}'s worst worker" if own else "")
     return finish(fig, runs)
 
 

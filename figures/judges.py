@@ -29,12 +29,14 @@ def draw(runs: Experiment, lowest: float = -np.inf) -> Figure:
     for axes, (title, shown) in zip(grid.flat, panels.items(), strict=False):
         strips(axes, {name: [100 * gain for gain in shown[name].values()] for name in order}, lowest)
         axes.axvline(0, color="0.4", linewidth=0.6)
-        axes.set(title=style.verbatim(title), xlabel="points")
+        axes.set(title=style.verbatim(title), xlabel="worst worker, minus D-PSGD (points)")
     for axes in grid.flat[len(panels) :]:
         axes.remove()
     if np.isfinite(lowest):
         grid.flat[0].set_xlim(left=max(lowest, grid.flat[0].get_xlim()[0]))
-    return finish(fig, runs, note=f"worst worker, minus {REFERENCE}'s under the same condition")
+    return finish(
+        fig, runs, note=f"test accuracy of the worst worker, minus that under {REFERENCE} in the same condition"
+    )
 
 
 if __name__ == "__main__":

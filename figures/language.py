@@ -18,8 +18,12 @@ def draw(runs: Experiment) -> Figure:
         for label in runs.labels:
             along_spent(axes, label, runs.of(label), SPENT[what], losses)
         axes.axhline(target_of(runs), color="0.4", linewidth=0.6)
-        axes.set(xlabel=shown, ylabel="nats a character", xscale="linear" if what == "steps" else "log")
-    return finish(fig, runs, runs.labels, note="mean worker; line: 5 % above the end of all-reduce")
+        axes.set(
+            xlabel=shown,
+            ylabel="mean worker's test loss (nats per character)",
+            xscale="linear" if what == "steps" else "log",
+        )
+    return finish(fig, runs, runs.variants, note="the horizontal line is 5 % above the final loss of all-reduce")
 
 
 if __name__ == "__main__":

@@ -8,18 +8,38 @@ from experiments.running.options import Parser
 PAGE_WIDTH = 7.0  # inches: both columns of a two-column page
 COLUMN_WIDTH = 3.5  # one of them
 WIDTHS = (PAGE_WIDTH, COLUMN_WIDTH)
-WIDTHS_HELP = "width of the figure in inches: a page (default) or one of its two columns"
+WIDTHS_HELP = "width in inches: 7 for a whole page (default), 3.5 for one of two columns"
+GENERATED = Path("figures", "generated")
+DESCRIPTION_OF_ALL = """Draw the figures of all experiments and theory scripts from their recorded results.
+
+Nothing is trained, and no data set is needed. Each figure is written as NAME.pdf for print and NAME.png for the screen.
+Its caption, which gives the setting and says if runs are missing, is written to NAME.caption.txt.
+
+examples:
+  python -m figures.all                                         every figure
+  python -m figures.all --only sparsity theory_floor            the figures of two scripts
+  python -m figures.all --only sparsity.cpu                     from preset cpu instead of the largest recorded preset
+  python -m figures.all --results my_results --out my_results   from your own runs"""
 
 
 def parser(name: str) -> Parser:
     """The options of ``figures.NAME``."""
-    drawn = "a PDF and a PNG of every experiment" if name == "all" else f"{name}.pdf and .png"
-    p = Parser(description=f"Draw {drawn} from the recorded runs.")
+    one_figure = f"Draw {name} from the recorded runs, as PDF and PNG. The caption is written to a text file."
+    p = Parser(description=DESCRIPTION_OF_ALL if name == "all" else one_figure)
     p.add_argument("--results", type=Path, default=Path("results"), help="folder of the runs (default: results)")
     p.add_argument("--width", type=float, default=PAGE_WIDTH, choices=WIDTHS, help=WIDTHS_HELP)
-    p.add_argument("--out", type=Path, help="folder to write into (default: figures; figures/column at 3.5 inches)")
+    p.add_argument(
+        "--out",
+        type=Path,
+        help="output folder (default: figures/generated, or figures/generated/column with --width 3.5)",
+    )
     if name == "all":
-        p.add_argument("--only", nargs="+", metavar="EXPERIMENT", help="draw these alone (default: all)")
+        p.add_argument(
+            "--only",
+            nargs="+",
+            metavar="NAME",
+            help="draw only the figures of these scripts; NAME.PRESET selects a preset (default: all but the searches)",
+        )
     return p
 
 

@@ -15,9 +15,11 @@ from figures.common import REST, dots, script, tested_on, title, within_percent,
 SHORT = dict(zip(ADDED, ("rotation", "leaders,\nA and B", "leaders,\nA", "both"), strict=True))
 
 
-def draw(results: Path, out: Path, width: float = style.PAGE_WIDTH) -> list[Path]:
+def draw(results: Path, out: Path, width: float = style.PAGE_WIDTH, preset: str = "") -> list[Path]:
     """Draw the figure from the store; returns the files written. Raises ConfigError when no run is complete."""
-    runs = Experiment(results, "published")
+    runs = Experiment(results, f"published.{preset}" if preset else "published")
+    if preset == "long":
+        return at_length(runs, out, width)
     apart = cut_off(runs)
     with style.sheet(width):
         fig, panels = style.grid(2, 3, 4.6, 1.6, across=2)
@@ -46,7 +48,7 @@ def draw(results: Path, out: Path, width: float = style.PAGE_WIDTH) -> list[Path
         style.key(fig, handles, note="; ".join(filter(None, told)))
         written = style.save(fig, out / runs.name)
     long = experiment(results, "published.long")
-    return written + (at_length(long, out, width) if long else [])
+    return written + (at_length(long, out, width) if long and not preset else [])
 
 
 def at_length(runs: Experiment, out: Path, width: float) -> list[Path]:

@@ -1,6 +1,6 @@
 """The quickstart's figure: the worst worker, the price of accuracy, and how far the workers stand apart.
 
-    python -m figures.quickstart --results results --out figures
+    python -m figures.quickstart
 
 Reads the runs of ``experiments.quickstart``; writes ``quickstart.pdf`` and its PNG.
 Lines are means over seeds, shades their 95 % Student-t intervals. torch is never imported.

@@ -1,5 +1,7 @@
 """What a step takes between hosts over real links, and by the model. python -m figures.real_links"""
 
+from matplotlib.lines import Line2D
+
 from experiments.report.tables.real_links import SHOWN, Timed, timed
 from figures import style
 from figures.common import Figure, dots, figure, script
@@ -14,10 +16,10 @@ def draw(found: list[Timed]) -> Figure:
         line = {"markeredgecolor": style.ALERT, "markeredgewidth": 1.5, "markersize": 11}
         axes.plot([each.modelled for each in own], range(len(own)), "|", **line)
         axes.locator_params(axis="x", nbins=4)
-        axes.set(title=links, xlabel="seconds a step", xlim=(0, None))
-    style.heading(
-        fig, "a step between four hosts over real links\ndots: measured, with the 95 % interval; lines: modelled"
-    )
+        axes.set(title=links, xlabel="seconds per step", xlim=(0, None))
+    style.heading(fig, "time of a training step between four emulated hosts with rate-limited links")
+    measured = Line2D([], [], color=style.INK, marker="o", markersize=4.5, label="measured, with its 95 % interval")
+    style.key(fig, [measured, Line2D([], [], marker="|", linestyle="none", **line, label="modelled")])
     return fig
 
 

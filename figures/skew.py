@@ -3,7 +3,7 @@
 from experiments.report.cells import Unit
 from experiments.report.runs import Experiment
 from figures import style
-from figures.common import Figure, ends_of, figure, finish, script, strips
+from figures.common import Figure, ends_of, figure, finish, looks_by_label, script, strips
 
 
 @figure("skew")
@@ -16,11 +16,13 @@ def draw(runs: Experiment) -> Figure:
         own = runs.select(workers=workers, dirichlet_alpha=-alpha)
         ends = {label: ends_of(own.select(label=label), "mean", Unit.of(runs)) for label in own.labels}
         order = sorted(ends, key=lambda label: -sum(ends[label]) / len(ends[label]))
-        strips(axes, {label.partition(", Dirichlet")[0]: ends[label] for label in order})
-        axes.set(title=f"{workers} workers, Dirichlet {-alpha:g}", xlabel="test accuracy (%)")
+        names = {label: label.partition(", Dirichlet")[0] for label in order}
+        looks = {names[label]: look for label, look in looks_by_label(own).items()}
+        strips(axes, {names[label]: ends[label] for label in order}, looks=looks)
+        axes.set(title=f"{workers} workers, Dirichlet {-alpha:g}", xlabel="mean worker (%)")
     for axes in panels.flat[len(places) :]:
         axes.remove()
-    return finish(fig, runs, note="mean worker")
+    return finish(fig, runs, note="final test accuracy of the mean worker")
 
 
 if __name__ == "__main__":

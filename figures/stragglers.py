@@ -42,8 +42,8 @@ def draw(runs: Experiment) -> Figure:
     for group in together:
         axes.axhline(rows.index(group[0]), color="white", linewidth=3)
         names[rows.index(group[0])].set_fontweight("bold" if group[0] in FORMS.values() else "normal")
-    axes.set(xlabel="one worker so many times slower", ylabel="")
-    note = f"mean worker's {measured(unit)} in equal virtual time; bold: who waits"
+    axes.set(title=f"mean worker's {measured(unit)}", xlabel="slowdown factor of one worker", ylabel="")
+    note = f"mean worker's {measured(unit)} in equal virtual time; synchronous methods are in bold"
     style.heading(fig, f"{title(runs, 'averages')}\n{note}")
     return fig
 

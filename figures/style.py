@@ -9,6 +9,7 @@ import re
 import textwrap
 from collections.abc import Callable, Sequence
 from pathlib import Path
+from weakref import WeakKeyDictionary
 
 import matplotlib.style
 import numpy as np
@@ -24,7 +25,7 @@ from aldsgd.compat.names import lost
 from aldsgd.records.store import check_folder
 from aldsgd.support.cache import replace_file
 from aldsgd.support.errors import ConfigError
-from baselines.discovery import Look, look, looks  # noqa: F401
+from figures.looks import Look, look, look_of, looks  # noqa: F401
 from figures.options import COLUMN_WIDTH, PAGE_WIDTH, WIDTHS  # noqa: F401
 
 __getattr__ = lost(__name__)
@@ -60,7 +61,7 @@ RC = {
     "lines.markeredgewidth": 0.4,
     "pdf.fonttype": 42,  # TrueType: text in the PDF stays text
     "figure.dpi": 100,
-    "savefig.dpi": 300,
+    "savefig.dpi": 150,  # PNG files are for the screen, PDF files for print
 }
 
 
@@ -175,10 +176,34 @@ def brief(label: str) -> str:
     return label.replace("three graphs", "3 graphs").replace("released schedule", "released") if narrow() else label
 
 
+#: The parts of each figure's caption. They are written to a text file and never drawn into the image.
+CAPTIONS: WeakKeyDictionary[Figure, list[str]] = WeakKeyDictionary()
+
+
+def caption(fig: Figure, text: str, first: bool = False) -> None:
+    """Add text to the caption that ``save`` writes beside the figure: at its end, or ``first``."""
+    parts = CAPTIONS.setdefault(fig, [])
+    position = 0 if first else len(parts)
+    parts[position:position] = [line.replace(r"\$", "$") for line in text.splitlines() if line]
+
+
 def heading(fig: Figure, text: str) -> None:
-    """What the whole figure shows, above its panels."""
+    """Begin the caption with what the whole figure shows."""
+    caption(fig, text, first=True)
+
+
+def caption_of(fig: Figure) -> str:
+    """Return the caption of a figure as sentences, or "" if it has none."""
+    sentences = (
+        re.sub(r"^[a-z](?=[a-z]*\b(?!-))", lambda letter: letter[0].upper(), part) for part in CAPTIONS.get(fig, ())
+    )
+    return " ".join(f"{sentence.rstrip('.')}." for sentence in sentences)
+
+
+def show_caption(fig: Figure) -> None:
+    """Draw the caption above the panels. This is for a notebook, where a picture has no text around it."""
     size = 7 if narrow() else 7.5
-    text = wrapped("; ".join(text.split("\n")) if narrow() else text, size, fig.get_figwidth())
+    text = wrapped(verbatim("\n".join(CAPTIONS.get(fig, ()))), size, fig.get_figwidth())
     fig.suptitle(text, fontsize=size)
     if narrow():
         fig.set_figheight(fig.get_figheight() + (text.count("\n") + 1) * 1.2 * size / 72)
@@ -258,22 +283,21 @@ def plain_log(axes: Axes, which: str = "x", ticks: int = 4) -> None:
 def legend(
     fig: Figure, labels: Sequence[str], columns: int = 4, note: str = "", shown: Callable[[str], Look] = look
 ) -> None:
-    """One legend of methods below all panels, in the order of ``labels``, under a note. shown: the look of a label."""
+    """Add a legend of methods below all panels, and a note to the caption. shown: gives the look of a label."""
     handles = [Line2D([], [], **shown(label)._asdict(), label=wrapped(brief(label), SMALLEST, fig.get_figwidth() - 0.6))
                for label in labels]  # fmt: skip
     key(fig, handles, columns, note, handlelength=2 if narrow() else 2.6)
 
 
 def key(fig: Figure, handles: Sequence[Artist], columns: int = 4, note: str = "", **options) -> None:
-    """One legend below all panels, under a note, in at most so many columns, fewer where they would not fit."""
+    """Add a legend below all panels, in at most so many columns, and a note to the caption."""
     if narrow():
         options = {"handlelength": 1.6, "columnspacing": 0.8, "handletextpad": 0.5, "borderpad": 0.1} | options
-    note = wrapped(note, SMALLEST, fig.get_figwidth() - 0.3)
+    caption(fig, note)
     for count in range(min(columns, len(handles)), 0, -1):
         if count > -(-len(handles) // -(-len(handles) // count)):  # a column would stay empty, or nearly so
             continue
-        made = fig.legend(handles=handles, loc="outside lower center", ncols=count, title=note, title_fontsize=SMALLEST,
-                          **{"columnspacing": 1.5} | options)  # fmt: skip
+        made = fig.legend(handles=handles, loc="outside lower center", ncols=count, **{"columnspacing": 1.5} | options)
         box = made.get_window_extent()
         if box.width < fig.bbox.width or count == 1:
             break
@@ -291,19 +315,25 @@ def check_out(folder: Path) -> None:
 
 
 def save(fig: Figure, stem: Path) -> list[Path]:
-    """Tidy, and write ``<stem>.pdf`` and ``<stem>.png``; the same data give the same bytes (no dates, no versions).
+    """Write ``<stem>.pdf`` and ``<stem>.png`` and return their paths. Also write ``<stem>.caption.txt``.
 
-    Raises ConfigError if the folder cannot be written.
+    The same data give the same bytes: the files hold no dates or versions. Raises ConfigError if one cannot be written.
     """
     tidy(fig)
     written = []
     for suffix, unsaid in ((".pdf", ("CreationDate", "Creator", "Producer")), (".png", ("Software",))):
-        path = Path(stem).with_name(Path(stem).name + suffix)
         made = io.BytesIO()  # matplotlib does not survive a full disk in the middle of a PDF
         fig.savefig(made, format=suffix[1:], metadata=dict.fromkeys(unsaid))
-        try:
-            replace_file(path, lambda temporary, made=made: temporary.write_bytes(made.getvalue()))
-        except OSError as error:
-            raise ConfigError(f"{path} cannot be written ({error.strerror}): choose another with --out") from None
-        written.append(path)
+        written.append(write_file(Path(f"{stem}{suffix}"), made.getvalue()))
+    if text := caption_of(fig):
+        write_file(Path(f"{stem}.caption.txt"), f"{text}\n".encode())
     return written
+
+
+def write_file(path: Path, content: bytes) -> Path:
+    """Replace a file atomically and return its path. Raises ConfigError if it cannot be written."""
+    try:
+        replace_file(path, lambda temporary: temporary.write_bytes(content))
+    except OSError as error:
+        raise ConfigError(f"{path} cannot be written ({error.strerror}): choose another with --out") from None
+    return path

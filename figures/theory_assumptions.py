@@ -1,6 +1,6 @@
 """Assumptions along real training: curvature, noise and dissimilarity, and whether a mini-batch loss can judge.
 
-python -m figures.theory_assumptions --results results --out figures
+python -m figures.theory_assumptions
 
 AL-DSGD runs; means over seeds with 95 % intervals. Full lines: IID shards; broken: Dirichlet. (e) Share of workers
 whose leader is the truly best candidate: by the mini-batch loss, by degree, and the chance of a blind choice.

@@ -1,6 +1,6 @@
 """Where the squared gradient ends for smaller and smaller steps: D-PSGD's goes to zero, AL-DSGD's stops at a floor.
 
-python -m figures.theory_floor --results results --out figures
+python -m figures.theory_floor
 
 Eight workers on the exponential graph, runs that go on until the squared gradient at the mean model no longer falls;
 95 % intervals over runs, mostly narrower than a marker.

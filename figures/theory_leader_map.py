@@ -1,6 +1,6 @@
 """Where AL-DSGD agrees: the rate over the weights on both leaders, and against alpha.
 
-python -m figures.theory_leader_map --results results --out figures
+python -m figures.theory_leader_map
 
 Random loss ranks. Above: the rate at the core's own alpha over b = (1-p1-p2) c1 + p1 (best) and c = (1-p1-p2) c2 + p2
 (maximum degree); red: rate one or more; the star marks the README's coefficients. Below: its best value over b and c,

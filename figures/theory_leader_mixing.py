@@ -1,6 +1,6 @@
 """Leaders' mixing matrices: what decides agreement, what leaders cost, and what happened in real runs.
 
-python -m figures.theory_leader_mixing --results results --out figures
+python -m figures.theory_leader_mixing
 
 README coefficients. (a) One-step norm and rate under random loss ranks, and the interval that encloses the worst
 leaders, D-PSGD core; (b) how many workers' noise the consensus averages; (c) the rate of

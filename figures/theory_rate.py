@@ -1,6 +1,6 @@
 """Rates, bounds and the floor of AL-DSGD, on problems whose constants are known.
 
-python -m figures.theory_rate --results results --out figures
+python -m figures.theory_rate
 
 (a-c) Exponential graphs, eta = c sqrt(n/K): average squared gradient norm at the mean against K; grey: the bound at
 n = 8, where it is proved. (d) Against n at the largest K (quadratics, zeta = 0), with the slope of a linear speed-up.

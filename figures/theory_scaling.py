@@ -1,6 +1,6 @@
 """Many workers: iterations to agree and to learn, consensus distance, and the cost of an exchange.
 
-python -m figures.theory_scaling --results results --out figures
+python -m figures.theory_scaling
 
 Means over seeds. Broken lines: D-PSGD, full: AL-DSGD, Metropolis weights. Hollow markers at K_max: censored, the
 target was not reached by every seed. (d) Exchanging 32 parameters a worker, against the n + 2 edges entries of C_t.

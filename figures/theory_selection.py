@@ -1,6 +1,6 @@
 """What AL-DSGD minimises: where it settles, and whether SGD on the mixture follows the same way.
 
-python -m figures.theory_selection --results results --out figures
+python -m figures.theory_selection
 
 Logistic regression with a rare class. (a) The plane of two parameters, complete graph: minima of the loss and of the
 mixture (crosses), and where the mean of the workers settles, one mark a run; (b) the share of the way from the one

@@ -1,6 +1,6 @@
 """Budgets, schedules and effective neighbours.
 
-python -m figures.theory_spectrum --results results --out figures
+python -m figures.theory_spectrum
 
 (a) MATCHA's rho against its budget; (b) the per-step rate of D-PSGD and of the released schedule on one and on three
 rotating graphs of every level, one at the top meaning that workers never agree; (c) how many workers' noise a worker

@@ -6,6 +6,7 @@ import numpy as np
 from matplotlib.lines import Line2D
 
 from aldsgd.records.listings import MissingRuns
+from aldsgd.support.commands import call
 from experiments.report.runs import Runs
 from experiments.report.tables.tuning_debt import WITHIN, every, itself, reaching
 from experiments.shared.claimed import MARGIN, claims_of, looks
@@ -20,9 +21,7 @@ SHOWN = (-6, 24)
 def draw(runs: Runs) -> Figure:
     found = every(runs, claims_of(runs)) if runs else {}
     if not found:
-        raise MissingRuns(
-            "no search of the referee is complete: make them with python -m experiments.studies.other_methods.referee"
-        )
+        raise MissingRuns(f"no search of the referee is complete: make them with {call('referee')}")
     most = max(map(len, found.values()))
     tried = np.arange(1, most + 1)
     fig, ((curves, counts),) = style.grid(1, 2, 3.0, 2.2)

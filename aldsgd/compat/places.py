@@ -122,8 +122,8 @@ TABLES = {
 }  # fmt: skip
 #: Scripts that are ``figures.all --only NAME`` now.
 DRAWN = (
-    "ablation compression degree_effect equal_time field_rates heterogeneous leader_rates leaders leaders_cifar10 "
-    "local_steps non_iid own_rates proposal sensitivity staleness who_leads"
+    "ablation compression equal_time field_rates heterogeneous leader_rates leaders leaders_cifar10 "
+    "local_steps non_iid own_rates proposal staleness who_leads"
 )
 FIGURES = {f"figures.{name}": "figures.all" for name in DRAWN.split()}
 #: Module that is gone -> all those that hold its names now; a script is the first.

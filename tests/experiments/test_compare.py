@@ -124,8 +124,8 @@ def test_no_curve_joins_tests_on_different_samples(tmp_path, monkeypatch):
             rows = np.array([run.network[f"{column}_accuracy"] for run in selection.runs.values()])
             assert list(line.get_xdata()) == tested
             assert line.get_ydata() == pytest.approx(100 * rows.mean(axis=0)[: len(tested)])
-    told, untold = (fig.legends[0].get_title().get_text() for fig in figures)
-    assert told == "curves: tests on 200 images; the last, on all, is left out" and not untold
+    told, untold = map(style.caption_of, figures)
+    assert "Curves are evaluated on 200 test images" in told and "evaluated" not in untold
 
 
 def test_a_single_test_is_its_own_curve(tmp_path):
@@ -226,7 +226,7 @@ def test_the_command_prints_a_table_and_draws(store, tmp_path):
     ended = call(compare, "method=dpsgd,graph=ring", "mine@method=my.module:Mine", "--results", store, "--at", "bytes",
                  "--out", tmp_path)  # fmt: skip
     assert ended.code == 0 and "worst, less D-PSGD's" in ended.out and "| mine" in ended.out
-    assert {path.name for path in tmp_path.iterdir()} == {"compare.pdf", "compare.png"}
+    assert {path.name for path in tmp_path.iterdir()} == {"compare.pdf", "compare.png", "compare.caption.txt"}
     again = call(compare, "method=dpsgd,graph=ring", "method=dpsgd,graph=ring", "--results", store, "--format", "csv")
     assert "D-PSGD (1)" in again.out and "D-PSGD (2)" in again.out
 
@@ -307,7 +307,7 @@ def test_a_figure_tells_curves_apart_and_names_what_it_cannot_draw(tmp_path, mon
     draw_comparison([select(tmp_path, f"lr={lr}") for lr in rates], tmp_path)
     (legend,) = figures[0].legends
     assert len({line.get_color() for line in legend.get_lines()}) == len(rates)
-    assert legend.get_title().get_text() == "diverged, and not drawn from there: D-PSGD, lr 0.5"
+    assert "Diverged, and not drawn from there: D-PSGD, lr 0.5" in style.caption_of(figures[0])
     drawn = {line.get_color() for line in figures[0].axes[0].get_lines()}
     assert drawn == {line.get_color() for line in legend.get_lines()}
 

@@ -1,6 +1,7 @@
 """Figures: what they show, the same bytes from the same runs, and errors that take one line."""
 
 import os
+import re
 import subprocess
 import sys
 
@@ -58,7 +59,7 @@ def test_same_runs_same_bytes_and_no_torch(store, drawn, tmp_path):
         "assert 'torch' not in sys.modules and 'matplotlib.pyplot' not in sys.modules"
     )
     run_python("-c", code, hash_seed="2")
-    assert contents(tmp_path) == contents(drawn) and len(contents(drawn)) == 3
+    assert contents(tmp_path) == contents(drawn) and len(contents(drawn)) == 4
 
 
 @pytest.mark.long
@@ -71,11 +72,13 @@ def test_figure_files(store, drawn, tmp_path, monkeypatch):
     assert png.read_bytes() == (drawn / "quickstart.png").read_bytes()
     assert b"Matplotlib v" not in pdf.read_bytes()
     assert b"CreationDate" not in pdf.read_bytes() and b"Software" not in png.read_bytes()
-    assert matplotlib.image.imread(png).shape[1] == round(style.PAGE_WIDTH * 300)
+    assert matplotlib.image.imread(png).shape[1] == round(style.PAGE_WIDTH * 150)
     # the other width goes elsewhere than the committed figures
     monkeypatch.chdir(tmp_path)
     assert quickstart.main(["--results", str(store), "--width", "3.5"]) == 0
-    assert matplotlib.image.imread("figures/column/quickstart.png").shape[1] == round(style.COLUMN_WIDTH * 300)
+    assert matplotlib.image.imread("figures/generated/column/quickstart.png").shape[1] == round(
+        style.COLUMN_WIDTH * 150
+    )
 
 
 def test_figure_shows_the_means(store):
@@ -119,6 +122,43 @@ def test_looks_are_distinct_and_complete():
         look for label, look in looks.items() if not registry.METHODS[VARIANTS[label].changes["method"]].asynchronous
     ]
     assert len({entry.color for entry in waiting}) == len({entry.marker for entry in waiting}) == len(waiting)
+
+
+def test_no_two_methods_look_alike_in_greyscale():
+    own = [label for label, variant in VARIANTS.items() if ":" not in variant.changes["method"]]
+    assert len({(style.look(label).marker, style.look(label).linestyle) for label in own}) == len(own)
+
+
+def test_a_row_is_styled_by_its_configuration_and_not_by_its_label(tmp_path, monkeypatch):
+    row, figures = network_row(0.5, 0.6, 0.7, 1.0, 1), []
+    with_leaders, without = (record(tmp_path, label, 0, [row])[1:] for label in ("AL-DSGD on D-PSGD", "D-PSGD"))
+    write_experiment(tmp_path, "mine", "cpu", [("weights only", *with_leaders), ("no leaders", *without)])
+    monkeypatch.setattr(style, "save", lambda fig, stem: figures.append(fig) or [stem])
+    all_figures.draw(tmp_path, tmp_path)
+    drawn = [(line.get_color(), line.get_marker()) for line in figures[0].axes[0].lines]
+    assert drawn == [style.look("AL-DSGD on D-PSGD")[:2], style.look("D-PSGD")[:2]]
+
+
+def test_a_preset_can_be_chosen_and_the_caption_is_a_file(tmp_path):
+    for preset, epochs in (("cpu", 3), ("mid", 20)):
+        done = record(tmp_path, "D-PSGD", 0, [network_row(0.5, 0.6, 0.7, 1.0, 1)], epochs=epochs)
+        write_experiment(tmp_path, "alone", preset, [done, ("never run", 0, done[2] | {"lr": 7})])
+    written = all_figures.draw(tmp_path, tmp_path, only=["alone.cpu"])
+    assert [path.name for path in written] == ["alone.cpu.pdf", "alone.cpu.png"]
+    caption = (tmp_path / "alone.cpu.caption.txt").read_text(encoding="utf-8")
+    assert "3 epochs" in caption and "1 of 2 runs measured" in caption
+    with pytest.raises(ConfigError, match="no runs of preset paper .* it has: cpu, mid"):
+        all_figures.draw(tmp_path, tmp_path, only=["alone.paper"])
+
+
+def test_pngs_are_committed_for_the_figures_that_pages_show():
+    listed = subprocess.run(["git", "ls-files", "*.md", "figures/*.png"], cwd=ROOT, capture_output=True, text=True)
+    if not listed.stdout:
+        pytest.skip("not a git checkout")
+    files = [ROOT / name for name in listed.stdout.splitlines()]
+    pages = "".join(path.read_text(encoding="utf-8") for path in files if path.suffix == ".md")
+    shown = set(re.findall(r"figures/generated/([\w.]+\.png)\)", pages))
+    assert {path.name for path in files if path.suffix == ".png"} == shown
 
 
 def test_all_figures(tmp_path, capsys):

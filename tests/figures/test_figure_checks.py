@@ -1,6 +1,5 @@
 """What a machine can check of every figure at both widths; each is drawn once, from what is recorded, and not saved."""
 
-import importlib
 import io
 from functools import cache
 from itertools import combinations
@@ -14,15 +13,15 @@ from matplotlib.collections import LineCollection
 from matplotlib.text import Annotation
 
 from aldsgd.records.listings import load_experiment, write_experiment
-from baselines.discovery import VARIANTS, look
+from baselines.discovery import VARIANTS
 from experiments.report.comparison import select
 from figures import compare, style, theory_common
-from figures.all import figure_of, usual
+from figures.all import SEARCHES, figure_of, usual
+from figures.looks import look
 from tests.experiments.test_tables import network_row, record
 
 ROOT = Path(__file__).resolve().parents[2]
 RESULTS = ROOT / "results"
-THEORY = [path.stem for path in (ROOT / "figures").glob("theory_*.py") if path.stem != "theory_common"]
 #: Curves that leave their panel on purpose: what no longer trains, far below the rest.
 CUT = {
     "who_leads",
@@ -34,7 +33,7 @@ CUT = {
     "field",
 }
 #: One name and different limits on purpose: figures and axes whose panels are of data sets or ranges far apart.
-APART = {("final_accuracy", "test accuracy (%)"), ("faults", "points lost"),
+APART = {("final_accuracy", "test accuracy (%)"), ("faults", "accuracy lost (points)"),
          ("losses", "test accuracy (%)"), ("staleness", "test accuracy (%)")}  # fmt: skip
 
 
@@ -60,8 +59,6 @@ def drawn() -> dict:
         for width in style.WIDTHS:
             for name in usual(RESULTS):
                 figure_of(name)(RESULTS, Path(), width)
-            for name in THEORY:
-                importlib.import_module(f"figures.{name}").draw(RESULTS, Path(), width)
             compare.draw_comparison(pair, Path(), width=width)
     assert len(found) >= 2 * 26
     return found
@@ -72,12 +69,24 @@ def test_committed_figures_show_what_is_recorded(drawn):
     hardly a pixel gets another colour."""
     stale = []
     for (name, width), fig in drawn.items():
-        path = ROOT / "figures" / f"{name}.png"
+        path = ROOT / "figures" / "generated" / f"{name}.png"
         if width == style.PAGE_WIDTH and path.exists():
             committed = matplotlib.image.imread(path)
             same = committed.shape == fig.pixels.shape and (abs(committed - fig.pixels) > 0.5).any(axis=2).mean() < 5e-4
             stale += [] if same else [name]
     assert not stale, f"draw these anew, by python -m figures.NAME or figures.all --only NAME: {stale}"
+
+
+def test_one_command_draws_every_committed_figure(drawn):
+    committed = {path.stem for path in (ROOT / "figures" / "generated").glob("*.pdf") if "." not in path.stem}
+    assert {"theory_floor", "theory_leader_map", "real_links", "tuning_debt"} <= {name for name, _ in drawn}
+    assert committed - {name for name, _ in drawn} <= set(SEARCHES)
+
+
+def test_no_caption_is_drawn_into_an_image(drawn):
+    for key, fig in drawn.items():
+        assert not fig.get_suptitle() and not any(legend.get_title().get_text() for legend in fig.legends), key
+    assert "5 seeds" in style.caption_of(drawn["sensitivity", style.PAGE_WIDTH])
 
 
 def texts(fig):

@@ -205,7 +205,7 @@ def test_the_committed_report_is_what_the_committed_tables_say():
     arguments = ["--results", str(root / "results"), "--out", str(root / "THEORY.md"), "--check"]
     assert theory_report.main(arguments) == 0
     for name in FIGURES:
-        assert (root / "figures" / f"{name}.png").exists()
+        assert (root / "figures" / "generated" / f"{name}.png").exists()
 
 
 def test_a_graph_of_ones_own(monkeypatch, results, tmp_path, capsys):
