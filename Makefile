@@ -12,7 +12,7 @@ OUT    ?= $(if $(filter results,$(RESULTS)),figures/generated,$(RESULTS))
 
 THEORY := $(filter-out __init__,$(basename $(notdir $(wildcard experiments/theory/*.py))))
 
-.PHONY: quickstart experiments theory figures tables test test-all lint format clean
+.PHONY: quickstart experiments theory figures tables api test test-all lint format clean
 
 # Runs of your own, beside the committed ones in results/, which are complete and would not be trained again.
 quickstart: $(VENV)/installed
@@ -52,6 +52,10 @@ test: $(VENV)/installed
 
 test-all: $(VENV)/installed
 	$(BIN)/python -m pytest -n 2 --dist loadfile -m long
+
+# Writes docs/api.md from the signatures and docstrings.
+api: $(VENV)/installed
+	$(BIN)/python -m tests.helpers.api_page
 
 lint: $(VENV)/installed
 	$(BIN)/ruff check .

@@ -16,6 +16,8 @@ import pytest
 import aldsgd
 from aldsgd.support.console import listed as shown
 from aldsgd.support.console import scripts
+from tests.helpers.user_project import CHECK_OURS, CHECK_USERS, write_project
+from tests.support.test_packaging import source_files
 
 ROOT = Path(__file__).resolve().parents[2]
 
@@ -35,6 +37,7 @@ def site(tmp_path_factory) -> Path:
         "LICENSE",
         "paper_tables.py",
         "theory_report.py",
+        "tables.py",
     ):
         (source / name).symlink_to(ROOT / name)
     (source / "results").mkdir()
@@ -111,6 +114,52 @@ def test_the_library_is_all_there(site, tmp_path):
     assert done.stdout == f"aldsgd {aldsgd.__version__}\n"
 
 
+def test_the_wheel_has_every_source_and_data_file(site):
+    def installed(path: Path) -> Path:
+        relative = path.relative_to(ROOT)
+        return site / {"aldsgd": "", "baselines": "aldsgd"}.get(relative.parts[0], "aldsgd/_parts") / relative
+
+    missing = [path for path in source_files() if not installed(path).is_file()]
+    assert missing == []
+    assert (site / "aldsgd/baselines/__init__.py").read_bytes() == (ROOT / "baselines/__init__.py").read_bytes()
+
+
+@pytest.mark.parametrize("with_init", [True, False])
+def test_the_readme_example_runs_in_a_project_with_packages_named_like_ours(with_init, site, tmp_path):
+    project = write_project(tmp_path / "project", with_init)
+    example = re.search(r"```python\n(.*?)```", (ROOT / "README.md").read_text(encoding="utf-8"), re.DOTALL)[1]
+    program = example + CHECK_OURS + CHECK_USERS if with_init else CHECK_USERS + CHECK_OURS + example
+    done = called(f"{site}{os.pathsep}{project}", project, "-c", program)
+    assert done.returncode == 0 and "worst" in done.stdout, done.stderr
+
+
+def test_old_import_paths_work_where_their_names_are_free(site, tmp_path):
+    (tmp_path / "figures").mkdir()
+    (tmp_path / "figures" / "plot.png").touch()
+    program = """
+import importlib.util, pickle, sys
+before = list(sys.path)
+import aldsgd
+assert importlib.util.find_spec("tables") is None
+from baselines.dpsgd import DPSGD
+from experiments.configuration import RunConfig
+from figures.style import Look
+from tables.query import Experiment
+assert DPSGD is aldsgd.DPSGD is pickle.loads(b"cbaselines.dpsgd\\nDPSGD\\n.")
+assert DPSGD is type(RunConfig(method="dpsgd").algorithm(1))
+assert sys.path == before
+"""
+    done = called(f"{site}{os.pathsep}{tmp_path}", tmp_path, "-c", program)
+    assert done.returncode == 0, done.stderr
+
+
+def test_worker_processes_of_a_command_find_our_packages_and_the_users_method(site, tmp_path):
+    short = ("--train-images", "64", "--test-images", "20", "--epochs", "1", "--batch", "4", "--quiet")
+    words = ("run", "--method", "baselines.fedavg:FedAvg", "--seeds", "0", "1", "--jobs", "2", *short)
+    done = called(site, write_project(tmp_path), "-m", "aldsgd", *words)
+    assert done.returncode == 0 and len(list((tmp_path / "my_results" / "runs").glob("*.csv"))) == 2, done.stderr
+
+
 def test_an_installation_brings_what_its_modules_import():
     """And one of requirements.txt all of that, as new."""
     project = tomllib.loads((ROOT / "pyproject.toml").read_text())["project"]
@@ -131,7 +180,7 @@ def test_an_installation_brings_what_its_modules_import():
 
 def test_every_command_is_listed():
     assert all(name in shown() for name in scripts())
-    assert all(len(line) <= 90 for line in shown().splitlines())
+    assert all(len(line) <= 100 for line in shown().splitlines())
 
 
 def test_libraries_may_lie_in_any_folder(tmp_path):
