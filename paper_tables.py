@@ -1,11 +1,14 @@
-"""Every table of this repository, built from the store of runs alone (torch is never imported).
+"""Print or write tables from the recorded runs. Nothing is trained, and no data set is needed.
 
-    python paper_tables.py                                      every table whose experiment has been run
-    python paper_tables.py --table quickstart --format latex --out quickstart.tex
-    python paper_tables.py --claims                             writes CLAIMS.md
-    python paper_tables.py --into README.md                     renews the tables and numbers between a text's marks
+examples:
+  python paper_tables.py --table sparsity                      one table, as Markdown
+  python paper_tables.py --table sparsity.cpu                  from preset cpu instead of the largest recorded preset
+  python paper_tables.py --table sparsity --out sparsity.tex   as LaTeX (needs booktabs), or as numbers with .csv
+  python paper_tables.py --results my_results                  the table of every experiment that you have run
+  python paper_tables.py --into README.md                      update the tables and numbers between a page's markers
+  python paper_tables.py --claims                              write CLAIMS.md
 
-A table is found by the name of its study, experiments/NAME.py.
+An experiment's table has the name of its script. `python -m aldsgd` lists the scripts.
 """
 
 import contextlib
@@ -22,6 +25,7 @@ from aldsgd.records.listings import names
 from aldsgd.support.cache import replace_file
 from aldsgd.support.errors import ConfigError
 from experiments.report import claims_page
+from experiments.report.latex_tables import PAGE_WIDTH, to_latex
 from experiments.report.layouts import FORMATS, LAYOUTS, layout
 from experiments.report.named import NUMBER, Numbers, table
 from experiments.running.command import plain_warnings
@@ -31,7 +35,8 @@ __getattr__ = lost(__name__)
 
 #: Option -> those that it leaves nothing to do.
 WITHOUT = {
-    "into": ("out", "claims", "table", "format", "wide"), "claims": ("table", "format", "wide"),
+    "into": ("out", "claims", "table", "format", "wide", "page_width"),
+    "claims": ("table", "format", "wide", "page_width"),
     "out": ("wide",), "format": ("wide",),
 }  # fmt: skip
 
@@ -57,12 +62,16 @@ GONE = re.compile(
 OWN_RATE = ", each at its own rate"
 
 
-def render(name: str, root: Path | str = "results", layout: str = "markdown") -> str:
+def render(name: str, root: Path | str = "results", layout: str = "markdown", page_width: float = PAGE_WIDTH) -> str:
     """The named table, or "all" whose experiment has been run, as text in one of ``LAYOUTS``.
+
+    ``page_width`` is the text width in inches that LaTeX tables must fit.
 
     Raises ConfigError, naming the command to run, when runs are missing.
     """
     found = names(root) if name == "all" else [name]
+    if layout == "latex":
+        return "\n\n".join(to_latex(table(each, root), each, page_width) for each in found)
     return "\n\n".join(LAYOUTS[layout](table(each, root)) for each in found)
 
 
@@ -114,21 +123,30 @@ def check_out(out: Path) -> None:
 
 
 def main(arguments: list[str] | None = None) -> int:
-    parser = Parser(description="Print the tables made from the recorded runs.")
+    parser = Parser(description=__doc__)
     parser.add_argument("--results", type=Path, default=Path("results"), help="folder of the runs (default: results)")
     parser.add_argument(
         "--table",
-        help="table of an experiment, or another such as primary; a wrong name lists all (default: all that exist)",
+        help="name of an experiment, or of another table such as primary; an unknown name prints the list of tables "
+        "(default: all experiments that have runs)",
     )
     parser.add_argument(
-        "--format", choices=list(FORMATS), help="how to print it (default: as --out ends, .tex or .csv, else markdown)"
+        "--format", choices=list(FORMATS), help="output format (default: latex or csv if --out ends so, else markdown)"
+    )
+    parser.add_argument(
+        "--page-width",
+        type=float,
+        metavar="INCHES",
+        help=f"text width that a LaTeX table must fit (default: {PAGE_WIDTH})",
     )
     add_wide(parser)
-    parser.add_argument("--out", type=Path, help="file to write instead of the standard output")
+    parser.add_argument("--out", type=Path, help="write to this file instead of standard output")
     parser.add_argument(
-        "--claims", action="store_true", default=None, help="write the list of the paper's claims (CLAIMS.md) instead"
+        "--claims", action="store_true", default=None, help="write CLAIMS.md: the paper's claims and our measurements"
     )
-    parser.add_argument("--into", type=Path, metavar="FILE", help="renew tables and numbers between the marks of FILE")
+    parser.add_argument(
+        "--into", type=Path, metavar="FILE", help="update the marked tables and numbers in a Markdown file"
+    )
     out = options = None
     plain_warnings()
     try:
@@ -136,7 +154,7 @@ def main(arguments: list[str] | None = None) -> int:
         for name, others in WITHOUT.items():
             for other in others:
                 if None not in (getattr(options, name), getattr(options, other)):
-                    raise ConfigError(f"--{other} has no effect with --{name}; leave one of them out")
+                    raise ConfigError(f"--{other.replace('_', '-')} has no effect with --{name}; leave one of them out")
         out = options.into or options.out or (Path("CLAIMS.md") if options.claims else None)
         if out is not None:
             check_out(out)
@@ -157,7 +175,9 @@ def main(arguments: list[str] | None = None) -> int:
                     f"no table is written as {kind}: name --out .csv, which a spreadsheet opens, .tex or .md"
                 )
             chosen = options.format or (KINDS.get(out.suffix.lower(), "markdown") if out else layout(options.wide))
-            text = render(named, options.results, chosen) + "\n"
+            if options.page_width is not None and (chosen != "latex" or not 3 <= options.page_width <= 30):
+                raise ConfigError("--page-width is for LaTeX tables, and must be between 3 and 30 inches")
+            text = render(named, options.results, chosen, options.page_width or PAGE_WIDTH) + "\n"
             if (chosen, named) == ("csv", "all") and len(names(options.results)) > 1:
                 print("several tables follow one another: --table NAME gives one to read with pandas", file=sys.stderr)
         if out is None:

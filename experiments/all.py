@@ -1,14 +1,17 @@
-"""Every experiment, or some of them, with one command: trains what the store lacks and says what is left.
+"""Train the missing runs of all experiments, or of some, for one preset.
 
-What:     the runs of all experiments of a preset, each once however many experiments share it, in several processes.
-          Ctrl-C, a crash or a power cut lose only the runs that were in work; the same command goes on with the rest. A
-          run that fails is reported at the end and does not stop the others.
-Command:  python -m experiments.all --preset cpu --jobs 2 --data DIR
-          python -m experiments.all --preset cpu --list        what is complete, what is left, and for how long
-          python -m experiments.all --preset cpu --only sparsity ablation
-Hardware: two CPU cores. Time: smoke 1 minute, cpu and mid hours (docs/rerun.md). The paper preset is GPU years; choose
-          with --only.
-Expect:   runs of which the commands tables and figures then make all that there is to see.
+A run that several experiments share is trained once. If the command is interrupted, only the runs in progress are
+lost, and the same command continues with the rest. A run that fails is reported at the end and does not stop the
+others.
+
+examples:
+  python -m experiments.all --preset cpu --list        show the complete and missing runs, and the time needed
+  python -m experiments.all --preset cpu --data DIR --results my_results --jobs 2
+  python -m experiments.all --preset cpu --data DIR --results my_results --only sparsity ablation
+
+On two CPU cores, preset smoke takes about a minute, and cpu and mid take many hours (see docs/rerun.md). Preset paper
+would take years on a GPU, so choose experiments with --only. Afterwards, paper_tables.py prints the tables and
+figures.all draws the figures.
 """
 
 import argparse
@@ -19,6 +22,7 @@ import numpy as np
 
 from aldsgd.records.listings import write_experiment
 from aldsgd.records.store import RunStore
+from aldsgd.support.commands import find
 from aldsgd.support.errors import ConfigError
 from aldsgd.training.watching import duration
 from experiments.report.discovery import studies
@@ -120,12 +124,18 @@ def summary(entries: dict[str, Runs], tasks: Runs, store: RunStore, clock: Clock
     return "\n".join(line.rstrip() for line in lines)
 
 
+def listed_name(name: str) -> str:
+    """Return the name under which an experiment's runs are listed, given either of its names."""
+    script = find(name)
+    return script.listed_as if script else name
+
+
 def main(session: Session) -> None:
     p = parser(__doc__, None, jobs=True)
     known = list(experiments())
-    p.add_argument("--only", nargs="+", choices=known, default=known, metavar="EXPERIMENT",
-                   help=f"some of: {', '.join(known)} (default: all)")  # fmt: skip
-    p.add_argument("--list", action="store_true", help="say what is complete and what is left, and train nothing")
+    p.add_argument("--only", nargs="+", type=listed_name, choices=known, default=known, metavar="EXPERIMENT",
+                   help=f"train only these (default: all): {', '.join(known)}")  # fmt: skip
+    p.add_argument("--list", action="store_true", help="show the complete and missing runs, and train nothing")
     options = p.parse_args()
     if launched() > 1:
         raise ConfigError("every process of a launcher would train all of this: start it without, with --jobs")

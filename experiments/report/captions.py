@@ -29,6 +29,34 @@ CONDITIONS = {
     "one_peer": "one peer", "equidyn": "EquiDyn", "matching": "random matchings",
 }  # fmt: skip
 DIGITS = "Digits are a small stand-in for the paper's data: this says nothing about the paper's numbers."
+#: Pattern -> replacement, in this order, for a caption in a paper, whose readers know none of this repository's names.
+FOR_PRINT = {
+    r"^[a-z][\w.]*: (preset \w+[,.] )?": "",
+    r"Preset smoke only shows": "This smoke test only shows",
+    r"Preset cpu is": "This setting is",
+    r"Preset paper uses": "These runs use",
+    r"Preset (mid|long): a small": "These runs use a small",
+    r"Preset \w+: ": "Setting: ",
+    r"This preset is": "This is",
+    r"(?<= seeds) \([\d, ]+\)|(?<= seed) \(\d+\)": "",
+    r", model ": ", ",
+    r", graph (?=\w)": ", graph: ",
+    r"\bpaper:([\d.]*\d)": r"the paper's \1 %",
+    r"\bmatcha:(\d)": r"MATCHA's no. \1",
+    r"\bone_peer\b": "one-peer exponential",
+    r"[\w.]+\.four_texts:Pretrained": "Pythia-14M",
+    r"[\w.]+\.four_texts:([a-z]+)\w*": r"four texts as \1",
+    r" \(`experiments\.\w+`\)": "",
+    r": ([\w/]+\.(py|md|toml)|equal_time)(?=\.( |$))": ": see the repository",
+}
+
+
+def for_print(text: str) -> str:
+    """Rewrite a caption for a paper: without names of scripts, presets or files, and with data sets spelled out."""
+    for pattern, replacement in FOR_PRINT.items():
+        text = re.sub(pattern, replacement, text)
+    text = re.sub(r"(?<![\w/.`-])\w+(?![\w/`-])", lambda word: SPOKEN.get(word[0], word[0]), text).strip()
+    return text[:1].upper() + text[1:]
 
 
 def legend(unit: Unit) -> str:

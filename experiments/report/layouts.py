@@ -2,13 +2,13 @@
 
 import csv
 import math
-import re
 import sys
-from textwrap import wrap
 from typing import Any
 
 from aldsgd.support.statistics import Interval
 from experiments.report.cells import Cell, Estimate, Table, escaped
+from experiments.report.latex_tables import latex as latex
+from experiments.report.latex_tables import to_latex
 from experiments.report.terminal import to_terminal
 
 
@@ -19,55 +19,6 @@ def to_markdown(table: Table) -> str:
     rule = ["-" * width[0], *("-" * (w - 1) + ":" for w in width[1:])]
     padded = [[line[0].ljust(width[0]), *map(str.rjust, line[1:], width[1:])] for line in lines]
     return "\n".join([table.caption, "", *("| " + " | ".join(line) + " |" for line in [padded[0], rule, *padded[1:]])])
-
-
-def to_latex(table: Table) -> str:
-    """A ``table*`` for two-column pages; needs the booktabs package. One that is wider than the page is made to fit it
-    where graphicx is loaded."""
-    head, *body = table.text
-    sides = "l" + "r" * (len(head) - 1)
-    heads = [stacked(side, *column) for side, column in zip(sides, zip(*table.text, strict=True), strict=True)]
-    return "\n".join(
-        [
-            r"\begin{table*}", r"\centering", rf"\caption{{{latex(table.caption)}}}",
-            rf"\sbox0{{\begin{{tabular}}{{{sides}}}", r"\toprule", " & ".join(heads) + r" \\",
-            r"\midrule", *(" & ".join(map(latex, line)) + r" \\" for line in body), r"\bottomrule", r"\end{tabular}}",
-            r"\ifdim\wd0>\linewidth\ifdefined\resizebox\sbox0{\resizebox{\linewidth}{!}{\usebox0}}\fi\fi",
-            r"\usebox0", r"\end{table*}",
-        ]
-    )  # fmt: skip
-
-
-def stacked(side: str, title: str, *cells: str) -> str:
-    """A title in LaTeX, in as many lines as keep it from being wider than its column."""
-    lines = wrap(title, max([16, *map(len, cells)]), break_long_words=False, break_on_hyphens=False)
-    return rf"\shortstack[{side}]{{" + r"\\".join(map(latex, lines)) + "}" if len(lines) > 1 else latex(title)
-
-
-#: What LaTeX does not print as it stands -> what does.
-LATEX = {
-    "||X - JX||²/n": r"$\|X-JX\|^2/n$", "10⁶": "$10^6$", "±": r"$\pm$", "²": "$^2$", "⁶": "$^6$",
-    **{character: rf"\{character}" for character in "%&_#${}"},
-    "\\": r"\textbackslash{}", "^": r"\textasciicircum{}", "~": r"\textasciitilde{}", "|": r"\textbar{}",
-    "<": r"\textless{}", ">": r"\textgreater{}", '"': r"\textquotedbl{}", "[": "{[}",  # an option of the \\ before it
-}  # fmt: skip
-#: The same, the sign of a number, a hyphen before another, which would make a dash, and what cells have of Markdown.
-IN_LATEX = re.compile("|".join([
-    r"`(?P<code>[^`]+)`", r"\[(?P<link>[^]]+)\]\([^)\s]+\)", r"\*\*(?P<bold>[^*]+)\*\*",
-    *map(re.escape, LATEX), r"(?P<sign>(?<!\w)-(?=\d))", "-(?=-)",
-]))  # fmt: skip
-
-
-def latex(text: str) -> str:
-    """Text as LaTeX prints it."""
-
-    def printed(found: re.Match) -> str:
-        for name, form in (("code", r"\texttt{%s}"), ("bold", r"\textbf{%s}"), ("link", "%s")):
-            if found[name]:
-                return form % latex(found[name])
-        return LATEX.get(found[0], "$-$" if found["sign"] else "-{}")
-
-    return IN_LATEX.sub(printed, text)
 
 
 def to_csv(table: Table) -> str:

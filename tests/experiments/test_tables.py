@@ -21,7 +21,7 @@ from aldsgd.support.statistics import Interval, verdict
 from baselines.discovery import VARIANTS
 from experiments.report.cells import Estimate, Table, Unit, markdown, number, plus_minus
 from experiments.report.columns import Column, by_label
-from experiments.report.layouts import latex, to_csv, to_latex, to_markdown
+from experiments.report.layouts import latex, to_csv, to_markdown
 from experiments.report.runs import Experiment
 from figures import all as all_figures
 from figures import quickstart
@@ -335,25 +335,15 @@ def test_the_counterpart_is_found_by_fields(tmp_path):
 
 def test_latex(small):
     text = paper_tables.render("all", small, "latex")
-    body = text[text.index(r"\midrule") : text.index(r"\bottomrule")]
-    assert body.count(r" \\") == 3 and body.count("&") == 27
-    assert r"worst worker (\%)" in text and r"$-$5.00 $\pm$ 0.00 worse" in body and "±" not in text
+    assert r"\label{tab:quickstart}" in text and r"$-$5.00 $\pm$ 0.00 worse" in text
     assert not re.search(r"(?<!\\)[%_#]", text) and text.isascii()
-    for environment in ("table*", "tabular"):
-        assert text.count(rf"\begin{{{environment}}}") == text.count(rf"\end{{{environment}}}") == 1
-
-
-def test_a_wide_table_in_latex_fits_its_page():
-    title = "worst, less recorded (smoke), lr 0.1's"
-    text = to_latex(Table.of("", [{"runs": "D-PSGD", "seeds": "5", title: "+16.94 ± 3.89 better"}]))
-    assert r"runs & seeds & \shortstack[r]{worst, less recorded\\(smoke), lr 0.1's} \\" in text
-    assert r"\ifdim\wd0>\linewidth\ifdefined\resizebox\sbox0{\resizebox{\linewidth}{!}{\usebox0}}\fi\fi" in text
+    assert text.count(r"\begin{table*}") == text.count(r"\end{table*}") == 1
 
 
 def test_latex_prints_every_character():
     assert latex(r"a\b^2 {~} <|> #$%&_" + '"') == (
         r"a\textbackslash{}b\textasciicircum{}2 \{\textasciitilde{}\} \textless{}\textbar{}\textgreater{} "
-        r"\#\$\%\&\_\textquotedbl{}"
+        r"\#\$\%\&\_\texttt{\char34}"
     )
     assert latex("`--c1 -1` is 2e-05 ± 3") == r"\texttt{-{}-c1 $-$1} is 2e-05 $\pm$ 3"
     assert latex("**Topic**: [a_b.py](../a_b.py)") == r"\textbf{Topic}: a\_b.py"

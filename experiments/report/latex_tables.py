@@ -1,0 +1,260 @@
+"""Write a table as LaTeX that fits a page at 8 pt. It needs only the booktabs package.
+
+A table is never scaled. Long text is wrapped, columns that do not fit go into further panels below the first, and
+rows that do not fit continue in another float. Widths are estimated from Computer Modern, which is wider than Times.
+"""
+
+import hashlib
+import math
+import re
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass
+
+from experiments.report.captions import for_print
+from experiments.report.cells import Table
+
+#: Text width of a two-column page in inches. Most conference styles have a little more.
+PAGE_WIDTH = 6.5
+# All other lengths are in TeX points.
+POINTS_PER_INCH = 72.27
+PAGE_HEIGHT = 540.0
+FONT_SIZE, LINE_HEIGHT = 8, 9.5
+COLUMN_GAP = 8.0
+#: Indentation of the later lines of a wrapped cell.
+INDENT = 8
+#: Height of a panel's three rules and the space after it.
+RULES_HEIGHT = 22.0
+#: Text that is narrower is never wrapped.
+WRAP_ABOVE = 130.0
+#: A column may be widened to this, so that its title takes fewer lines.
+TITLE_WIDTH = 48.0
+#: Widths of characters at 8 pt, rounded up. Other lower-case letters and digits are 4.3 wide, and the rest is 7.
+CHARACTER_WIDTHS = {
+    **dict.fromkeys(".,:;!'il[]|", 2.4),
+    **dict.fromkeys(" fj", 2.9),
+    **dict.fromkeys("()rstI", 3.4),
+    **dict.fromkeys("cez", 3.8),
+    **dict.fromkeys("bdhknpquvxy", 4.8),
+    **dict.fromkeys("mw", 7.1),
+    **dict.fromkeys("MW", 8.8),
+}
+BOLD = re.compile(r"\*\*[^*]+\*\*")
+
+#: What LaTeX does not print as it stands -> what does.
+LATEX = {
+    "||X - JX||²/n": r"$\|X-JX\|^2/n$", "10⁶": "$10^6$", "±": r"$\pm$", "²": "$^2$", "⁶": "$^6$",
+    "×": r"$\times$", "≤": r"$\leq$", "≥": r"$\geq$", "−": "$-$", "α": r"$\alpha$", "λ": r"$\lambda$", "ρ": r"$\rho$",
+    **{character: rf"\{character}" for character in "%&_#${}"},
+    "\\": r"\textbackslash{}", "^": r"\textasciicircum{}", "~": r"\textasciitilde{}", "|": r"\textbar{}",
+    "<": r"\textless{}", ">": r"\textgreater{}", '"': r"\texttt{\char34}", "[": "{[}",  # an option of the \\ before it
+}  # fmt: skip
+#: The same, the sign of a number, a hyphen before another, which would make a dash, and what cells have of Markdown.
+IN_LATEX = re.compile("|".join([
+    r"`(?P<code>[^`]+)`", r"\[(?P<link>[^]]+)\]\([^)\s]+\)", r"\*\*(?P<bold>[^*]+)\*\*",
+    *map(re.escape, LATEX), r"(?P<sign>(?<!\w)-(?=\d))", "-(?=-)",
+]))  # fmt: skip
+
+
+def latex(text: str) -> str:
+    """Text as LaTeX prints it."""
+
+    def printed(found: re.Match) -> str:
+        for name, form in (("code", r"\texttt{%s}"), ("bold", r"\textbf{%s}"), ("link", "%s")):
+            if found[name]:
+                return form % latex(found[name])
+        return LATEX.get(found[0], "$-$" if found["sign"] else "-{}")
+
+    return IN_LATEX.sub(printed, text)
+
+
+def text_width(text: str) -> float:
+    """Estimate the printed width of a cell, erring on the wide side."""
+    text = re.sub(r"\[([^]]+)\]\([^)\s]+\)", r"\1", text)
+    width = 0.0
+    for index, part in enumerate(text.replace("**", "").split("`")):
+        if index % 2:  # typewriter font
+            width += 4.3 * len(part)
+            continue
+        part = re.sub(r"(?<=\w)-|-(?!\d)", " ", part)  # a hyphen is as wide as a space, a minus sign is wider
+        width += sum(CHARACTER_WIDTHS.get(one, 4.3 if one.islower() or one.isdigit() else 7.0) for one in part)
+    return width * (1.15 if "**" in text else 1.0)
+
+
+def wrap_lines(text: str, width: float) -> list[str]:
+    """Break text at spaces into lines of at most ``width``. A longer word gets a line of its own."""
+    lines: list[str] = []
+    for word in text.split():
+        if lines and text_width(f"{lines[-1]} {word}") <= width:
+            lines[-1] += f" {word}"
+        else:
+            lines.append(word)
+    return lines or [""]
+
+
+def longest_word(texts: Sequence[str]) -> float:
+    """Return the width below which these texts cannot be wrapped."""
+    words = (f"`{word}`" if "`" in text else word for text in texts for word in text.replace("`", "").split())
+    return max(map(text_width, words), default=0.0)
+
+
+@dataclass
+class Column:
+    """A column of the printed table. Its cells are wrapped if ``width`` is less than ``natural_width``."""
+
+    index: int
+    title: str
+    width: float
+    natural_width: float
+    least_width: float
+    left_aligned: bool
+
+    @classmethod
+    def measure(cls, index: int, title: str, cells: Sequence[str]) -> "Column":
+        natural = max(map(text_width, cells), default=0.0)
+        for_title = max(longest_word([title]), min(text_width(title), TITLE_WIDTH))
+        least = max(min(natural, max(WRAP_ABOVE, longest_word(cells) + INDENT + 1)), for_title)
+        has_words = any(re.match(r"[`\[*]*[A-Za-z]{2}", cell) for cell in cells)
+        has_numbers = any(re.match(r"[+-]?\d[\d.,e+-]*( ±|$)", cell) for cell in cells)
+        left_aligned = index == 0 or natural > WRAP_ABOVE or (has_words and not has_numbers)
+        return cls(index, title, max(natural, for_title), natural, least, left_aligned)
+
+    @property
+    def side(self) -> str:
+        return "l" if self.left_aligned else "r"
+
+    def head(self) -> str:
+        """Return the title, in as many lines as the width needs."""
+        lines = [latex(line) for line in wrap_lines(self.title, self.width)]
+        if len(lines) == 1:
+            return lines[0]
+        return rf"\begin{{tabular}}[b]{{@{{}}{self.side}@{{}}}}" + r"\\".join(lines) + r"\end{tabular}"
+
+    def cell(self, text: str) -> str:
+        return paragraph(text, self.width) if text_width(text) > self.width else latex(text)
+
+
+def paragraph(text: str, width: float) -> str:
+    """Return a cell that LaTeX wraps. Later lines are indented, so that it is clear where a row begins."""
+    return rf"\parbox[t]{{{math.floor(width)}pt}}{{\raggedright\hangindent={INDENT}pt {latex(text)}\strut}}"
+
+
+def total_width(widths: Sequence[float]) -> float:
+    return sum(widths) + COLUMN_GAP * (len(widths) - 1)
+
+
+def is_group_heading(row: Sequence[str]) -> bool:
+    """Return whether a row only names the group of rows below it."""
+    return bool(BOLD.fullmatch(row[0])) and not any(row[1:])
+
+
+def split_columns(columns: list[Column], rows: Sequence[Sequence[str]], page_width: float) -> list[list[Column]]:
+    """Divide the columns into panels that fit the page. Each repeats the columns that identify a row."""
+
+    def fits(panel: list[Column]) -> bool:
+        return total_width([column.least_width for column in panel]) <= page_width
+
+    key_count = 1
+    while key_count < min(3, len(columns) - 1) and len({tuple(row[:key_count]) for row in rows}) < len(rows):
+        key_count += 1
+    keys, others = columns[:key_count], columns[key_count:]
+    panels: list[list[Column]] = [[]]
+    for column in others:
+        if panels[-1] and not fits([*keys, *panels[-1], column]):
+            panels.append([])
+        panels[-1].append(column)
+    # Even out the panels, so that the last one does not hold a single column.
+    for earlier, later in reversed(list(zip(panels, panels[1:], strict=False))):
+        while len(earlier) > len(later) + 1 and fits([*keys, earlier[-1], *later]):
+            later.insert(0, earlier.pop())
+    return [[*keys, *panel] for panel in panels]
+
+
+def narrow_to_page(panel: Sequence[Column], page_width: float) -> None:
+    """Narrow the text columns of a panel until it fits, each in proportion to what it can give."""
+    excess = total_width([column.width for column in panel]) - page_width
+    slack = sum(column.width - column.least_width for column in panel)
+    if excess > 0 and slack > 0:
+        for column in panel:
+            column.width -= min(1.0, excess / slack) * (column.width - column.least_width)
+
+
+def row_height(panel: Sequence[Column], row: Sequence[str]) -> float:
+    """Estimate the height of a row."""
+    if is_group_heading(row):
+        return LINE_HEIGHT * len(wrap_lines(row[0], total_width([column.width for column in panel]))) + 5
+    cells = ((row[column.index], column.width) for column in panel)
+    return LINE_HEIGHT * max(
+        len(wrap_lines(text, width - INDENT)) if text_width(text) > width else 1 for text, width in cells
+    )
+
+
+def tabular(panel: Sequence[Column], rows: Sequence[Sequence[str]]) -> list[str]:
+    """Return the lines of one panel."""
+    lines = [rf"\begin{{tabular}}{{@{{}}{''.join(column.side for column in panel)}@{{}}}}", r"\toprule"]
+    lines += [" & ".join(column.head() for column in panel) + r" \\", r"\midrule"]
+    for position, row in enumerate(rows):
+        if is_group_heading(row):
+            width = max(WRAP_ABOVE, total_width([column.width for column in panel]))
+            text = paragraph(row[0], width) if text_width(row[0]) > width else latex(row[0])
+            lines += [r"\addlinespace"] * bool(position) + [
+                rf"\multicolumn{{{len(panel)}}}{{@{{}}l@{{}}}}{{{text}}} \\"
+            ]
+        else:
+            lines.append(" & ".join(column.cell(row[column.index]) for column in panel) + r" \\")
+    return [*lines, r"\bottomrule", r"\end{tabular}\par"]
+
+
+def split_pages(
+    panels: Sequence[Sequence[Column]], rows: Sequence[Sequence[str]], caption_height: float
+) -> Iterator[list[str]]:
+    """Yield the contents of each float. A panel is broken only if it is higher than a page."""
+    page: list[str] = []
+    room = PAGE_HEIGHT - caption_height
+    for panel in panels:
+        head = RULES_HEIGHT + LINE_HEIGHT * max(len(wrap_lines(column.title, column.width)) for column in panel)
+        heights, start = [row_height(panel, row) for row in rows], 0
+        while start < len(rows):
+            if page and head + sum(heights[start:]) > room:
+                yield page
+                page, room = [], PAGE_HEIGHT - 2 * LINE_HEIGHT
+            end, room = start + 1, room - head - heights[start]
+            while end < len(rows) and heights[end] <= room:
+                end, room = end + 1, room - heights[end]
+            if start + 1 < end < len(rows) and is_group_heading(rows[end - 1]):
+                end -= 1
+            page += [r"\medskip"] * bool(page) + tabular(panel, rows[start:end])
+            start = end
+    yield page
+
+
+def to_latex(table: Table, label: str = "", page_width: float = PAGE_WIDTH) -> str:
+    r"""Return a table as one or more ``table*`` floats.
+
+    Args:
+        table: The table.
+        label: Its name, for ``\label{tab:NAME}``. By default it is taken from the caption.
+        page_width: The text width in inches.
+    """
+    named = re.match(r"([a-z][\w.]*): ", table.caption)
+    label = label or (named[1] if named else hashlib.sha256(table.caption.encode()).hexdigest()[:8])
+    titles, *rows = table.text
+    if titles[0] in (label, label.partition(".")[0], named and named[1]):  # an internal name
+        titles[0] = "configuration"
+    cells = [row for row in rows if not is_group_heading(row)]
+    columns = [Column.measure(index, title, [row[index] for row in cells]) for index, title in enumerate(titles)]
+    width = page_width * POINTS_PER_INCH
+    panels = split_columns(columns, cells, width)
+    for panel in panels:
+        narrow_to_page(panel, width)
+    caption = for_print(table.caption)
+    caption_height = 12.0 * math.ceil(1.25 * text_width(f"Table 1: {caption}") / width) + 24
+    reference = "tab:" + re.sub(r"[^A-Za-z0-9_.-]", "-", label)
+    font = rf"\fontsize{{{FONT_SIZE}}}{{{LINE_HEIGHT}}}\selectfont\setlength{{\tabcolsep}}{{{COLUMN_GAP / 2:g}pt}}"
+    floats = []
+    for number, page in enumerate(split_pages(panels, rows, caption_height)):
+        first = [rf"\caption{{{latex(caption)}}}", rf"\label{{{reference}}}"]
+        top = [rf"Table~\ref{{{reference}}}, continued\par"] if number else first
+        floats.append(
+            "\n".join([r"\begin{table*}[tp]", r"\centering", *top, r"\smallskip", font, *page, r"\end{table*}"])
+        )
+    return "\n\n".join(floats)

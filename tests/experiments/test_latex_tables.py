@@ -1,0 +1,64 @@
+"""LaTeX tables fit a page at 8 pt, keep every cell, and have a label and a caption without internal names."""
+
+import re
+import shutil
+import subprocess
+from pathlib import Path
+
+import pytest
+
+import paper_tables
+from aldsgd.records.listings import names
+from experiments.report.captions import for_print
+from experiments.report.cells import Table
+from experiments.report.latex_tables import to_latex
+from experiments.report.named import others
+
+RESULTS = Path(__file__).resolve().parents[2] / "results"
+
+
+def numbered_table(rows, columns):
+    return Table.of(
+        "mine: A caption.",
+        [{"mine": f"row{i}x"} | {f"column {j}": f"{i}.{j:02d} ± 1.00" for j in range(columns)} for i in range(rows)],
+    )
+
+
+@pytest.mark.parametrize("rows, columns, panels, floats", [(3, 4, 1, 1), (3, 12, 2, 1), (80, 4, 2, 2), (80, 12, 4, 4)])
+def test_a_large_table_is_split_and_not_scaled(rows, columns, panels, floats):
+    text = to_latex(numbered_table(rows, columns))
+    assert (text.count(r"\toprule"), text.count(r"\begin{table*}")) == (panels, floats)
+    assert "resizebox" not in text and text.count(r"\fontsize{8}") == floats
+    assert text.count(r"\label{tab:mine}") == text.count(r"\caption{A caption.}") == 1
+    printed = {
+        (line.partition(" &")[0], number) for line in text.splitlines() for number in re.findall(r"(\S+) \$\\pm", line)
+    }
+    assert printed == {(f"row{i}x", f"{i}.{j:02d}") for i in range(rows) for j in range(columns)}
+
+
+def test_a_group_heading_spans_the_table():
+    rows = [{"method": "**On equal terms**", "mean": ""}, {"method": "D-PSGD", "mean": "1.0"}]
+    assert r"\multicolumn{2}{@{}l@{}}{\textbf{On equal terms}} \\" in to_latex(Table.of("", rows))
+
+
+def test_a_printed_caption_has_no_internal_names():
+    caption = (
+        "final_accuracy: preset mid, cifar10, model resnet_small, 8 workers, graph paper:53.8, 20 epochs, 2 seeds "
+        "(0, 1). Preset mid: a small network, and fewer epochs than the paper's. Every measure: CLAIMS.md."
+    )
+    assert for_print(caption) == (
+        "CIFAR-10, small ResNet, 8 workers, graph: the paper's 53.8 %, 20 epochs, 2 seeds. These runs use a small "
+        "network, and fewer epochs than the paper's. Every measure: see the repository."
+    )
+
+
+@pytest.mark.long
+@pytest.mark.skipif(not shutil.which("pdflatex"), reason="needs pdflatex")
+def test_every_recorded_table_compiles_and_fits_its_page(tmp_path):
+    tables = [paper_tables.render(name, RESULTS, "latex") for name in dict.fromkeys([*names(RESULTS), *others()])]
+    body = "\n\\clearpage\n".join(tables)
+    preamble = r"\documentclass[twocolumn]{article}\usepackage{booktabs}"
+    (tmp_path / "all.tex").write_text(preamble + r"\begin{document}" + body + r"\end{document}", encoding="utf-8")
+    done = subprocess.run(["pdflatex", "-halt-on-error", "all.tex"], cwd=tmp_path, capture_output=True, text=True)
+    assert done.returncode == 0, done.stdout[-1000:]
+    assert re.findall(r"Overfull.*|Float too large.*", done.stdout) == []
