@@ -14,6 +14,7 @@ from pathlib import Path
 
 from aldsgd.records.keys import stem
 from aldsgd.records.runs import FORMAT, Run, as_written
+from aldsgd.records.sharing import Forbidden, skip_forbidden, still_forbidden
 from aldsgd.support.errors import checked_format
 from aldsgd.support.paths import user_path
 
@@ -51,6 +52,8 @@ def before(entry: Mapping) -> str:
 
 def instead(root: Path | str, command: str) -> str:
     """What to do where runs below ``root`` are missing: bring an altered file back, or else make them."""
+    if forbidden := still_forbidden(user_path(root)):
+        return str(Forbidden(forbidden[0]))
     altered = sorted(path for path in ALTERED if user_path(root) in path.parents)
     return f"{altered[0]} was altered: bring the old file back" if altered else command
 
@@ -100,6 +103,8 @@ class Log:
             text = "\n".join([",".join(columns or names), *lines, ""])
             if is_recorded(self.path.with_suffix(".csv"), text, meta["csv_sha256"]):
                 return Run(config, meta, self.path, name, text)
+        except PermissionError:
+            skip_forbidden(self.path.with_suffix(".csv"))
         except (OSError, ValueError, LookupError, TypeError, AttributeError, RecursionError):
             pass
         return None

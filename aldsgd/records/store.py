@@ -9,6 +9,7 @@ import json
 import os
 import re
 import time
+import uuid
 import warnings
 from collections.abc import Callable, Collection, Mapping, Sequence
 from pathlib import Path
@@ -17,6 +18,7 @@ from typing import Any, TypeVar
 from aldsgd.records.keys import key, stem
 from aldsgd.records.packed import ALTERED, Log, is_recorded
 from aldsgd.records.runs import FORMAT, Run, as_written
+from aldsgd.records.sharing import Forbidden, skip_forbidden, still_forbidden
 from aldsgd.records.writer import RunWriter, columns
 from aldsgd.support.errors import ConfigError, checked_format, writing
 from aldsgd.support.paths import user_path
@@ -47,6 +49,9 @@ def unchanged(make: Callable[[Path], T], path: Path, beside: Path | None = None,
         if known is not None and known[0] == state:
             return known[1]
         made = make(path)
+    except PermissionError as error:
+        skip_forbidden(Path(error.filename or path))
+        return None
     except OSError:
         return None
     if made is not None and (replaced or time.time_ns() - max(max(times) for _, _, *times in state) > SETTLED):
@@ -76,11 +81,18 @@ class RunStore:
     def load(self, config: Mapping) -> Run | None:
         """The complete run of this configuration, or None (absent, half-written or altered).
 
-        Raises ConfigError when the file of that name belongs to another configuration.
+        Raises ConfigError when the file of that name belongs to another configuration, or may not be read.
         """
         path = self.folder / f"{self.stem(config)}.json"
         run_key = path.stem.rpartition("-")[2]
-        return self._read(path) or self._packed([run_key]).get(run_key)
+        run = self._read(path) or self._packed([run_key]).get(run_key)
+        if run is None and (forbidden := self._forbidden(path)):
+            raise Forbidden(forbidden[0])  # training it again would replace somebody's run
+        return run
+
+    def _forbidden(self, path: Path) -> list[Path]:
+        """Return those of a run's two files that may not be read."""
+        return [file for file in still_forbidden(self.root) if file in (path, path.with_suffix(".csv"))]
 
     def runs(self) -> list[Run]:
         """Every complete run, each once, in the order of the names of their own files; unfinished ones are left out."""
@@ -100,7 +112,7 @@ class RunStore:
         # Asked last, because a run is in its log before its own files go.
         found = self._packed(keys) | loose
         lost = sorted(paths[run_key][0] for run_key in (paths.keys() & keys) - found.keys())
-        if lost := [path for path in lost if path.with_suffix(".csv") not in ALTERED]:
+        if lost := [path for path in lost if path.with_suffix(".csv") not in ALTERED and not self._forbidden(path)]:
             warnings.warn(
                 f"{lost[0]} or its CSV is damaged or gone, and {len(lost)} runs are left out: bring the old files back",
                 stacklevel=2,
@@ -160,7 +172,7 @@ def logs_in(folder: Path) -> dict[str, Path]:
     names = [name for name in files if name.endswith(".jsonl") and name not in copies]
     logs = [log for log in (open_log(folder / name) for name in names) if log]
     named = {entry["record"] for log in logs for entry in log.listed if "record" in entry}
-    if gone := named - {log.path.stem for log in logs}:
+    if gone := named - {log.path.stem for log in logs} - {path.stem for path in still_forbidden(folder)}:
         warnings.warn(f"{folder / min(gone)}.jsonl is not there, which says what runs of other logs were", stacklevel=2)
     return {run_key: log.path for log in logs for run_key in log.keys}
 
@@ -196,7 +208,7 @@ def read_run(path: Path) -> Run | None:
 def check_folder(folder: Path, root: Path, name: str = "results") -> None:
     """Raise ConfigError unless files can be made in ``folder`` (which is created), a part of ``root``, which the option
     ``name`` gives."""
-    probe = folder / f".probe.{os.getpid()}"
+    probe = folder / f".probe.{uuid.uuid4().hex[:12]}"  # jobs on two machines can have the same process number
     with writing(f"the {name} folder {root}", f": choose another with --{name}"):
         folder.mkdir(parents=True, exist_ok=True)
         probe.touch()

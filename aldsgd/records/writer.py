@@ -21,6 +21,7 @@ from aldsgd.records.keys import canonical
 from aldsgd.records.runs import FORMAT, Run
 from aldsgd.support.cache import flush, replace_file
 from aldsgd.support.errors import ConfigError, writing
+from aldsgd.support.paths import permitted
 
 try:
     import fcntl
@@ -90,6 +91,7 @@ class RunWriter:
         self.path = store.folder / f"{store.stem(config)}.csv"
         self.part = self.path.with_suffix(".csv.part")
         self._file: BinaryIO | None = None
+        self._foreign: BinaryIO | None = None
         self._locked = self._begun = False
 
     def __enter__(self) -> "RunWriter":
@@ -99,11 +101,14 @@ class RunWriter:
         for path in (self.path, self.path.with_suffix(".json"), self.part):
             if path.is_dir():
                 raise ConfigError(f"{path} is a folder, where the run's file should be: move it away")
+        foreign = self.part.exists() and not permitted(self.part, os.W_OK)
+        if foreign:
+            self._beside_foreign_part()
         with writing(self.part, MAKE_ROOM):
             self._file = open(self.part, "ab")
         try:
-            self._locked = self._lock()
-            if not self._locked:
+            self._locked = not foreign and self._lock()
+            if not self._locked and not foreign:
                 self._apart()
             if run := self.store.load(self.config):
                 self.part.unlink(missing_ok=True)
@@ -123,6 +128,8 @@ class RunWriter:
                 self.part.unlink(missing_ok=True)
         with contextlib.suppress(OSError):  # a full disk has been reported; what is left is no complete run
             self._file.close()
+        if self._foreign is not None:
+            self._foreign.close()
 
     def append(self, rows: list[dict]) -> None:
         """Add rows: dictionaries of column to number, blank where None. ValueError: no such column."""
@@ -181,6 +188,20 @@ class RunWriter:
         self.part = self.path.with_name(f"{self.path.stem}.{uuid.uuid4().hex[:12]}.csv.part")
         with writing(self.part, MAKE_ROOM):
             self._file = open(self.part, "ab")
+
+    def _beside_foreign_part(self) -> None:
+        """Use another file, because the usual one belongs to another user. Raises Busy if they are still writing it."""
+        try:
+            self._foreign = open(self.part, "rb")
+            if fcntl is not None:  # held until the run ends, so that no third process starts the same run
+                fcntl.flock(self._foreign, fcntl.LOCK_EX | fcntl.LOCK_NB)
+        except BlockingIOError:
+            if self._foreign is not None:
+                self._foreign.close()
+            raise Busy(f"{self.path.stem} is being recorded by another user: wait for it to finish") from None
+        except OSError:  # unreadable, or a file system without such locks
+            pass
+        self.part = self.path.with_name(f"{self.path.stem}.{uuid.uuid4().hex[:12]}.csv.part")
 
     def _lock(self) -> bool:
         """Whether the part is locked now: not where the system, or the file system, has no locks."""

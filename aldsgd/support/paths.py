@@ -40,3 +40,8 @@ def expand_arguments(arguments: list[str]) -> list[str]:
         option, equals, value = argument.partition("=") if argument.startswith("--") else ("", "", argument)
         expanded.append(option + equals + expand_value(value))
     return expanded
+
+
+def permitted(path: str | os.PathLike[str], mode: int) -> bool:
+    """Check whether this process may use a path in ``mode``, such as ``os.R_OK``, by the rights that opening uses."""
+    return os.access(path, mode, effective_ids=os.access in os.supports_effective_ids)

@@ -20,6 +20,7 @@ import numpy as np
 from aldsgd.records.keys import key
 from aldsgd.records.packed import instead
 from aldsgd.records.runs import Run
+from aldsgd.records.same_data import check_same_data
 from aldsgd.records.store import RunStore
 from aldsgd.support.cache import cache_dir
 from aldsgd.support.choices import OF_BATCHNORM, UNNORMALISED
@@ -291,6 +292,7 @@ def compared(
     """One row a selection; differences are to the first, paired by seed. until: of the axis, where not at the end that
     all reach. Raises ConfigError where not all come so far."""
     selections = distinct(selections)
+    check_same_data((run for one in selections for run in one.runs.values()), "compare runs on one copy")
     check_current(run for one in selections for run in one.runs.values())
     if axis == "time" and (real := [one.name for one in selections if one.first.config.get("real")]):
         raise ConfigError(f"{real[0]} ran in real time, of which no modelled seconds are known: name another --at")

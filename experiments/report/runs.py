@@ -11,6 +11,7 @@ import numpy as np
 
 from aldsgd.records.listings import MissingRuns, load_experiment, read_experiment
 from aldsgd.records.runs import Run
+from aldsgd.records.same_data import check_same_data
 from aldsgd.support.errors import ConfigError
 from aldsgd.support.statistics import Interval, by_seed, mean_interval, paired_by_seed
 from baselines.discovery import VARIANTS, method_fields, variant_of
@@ -207,6 +208,7 @@ class Runs(Sequence):
     @remembered
     def values(self, column: str) -> dict[int, float]:
         """seed -> one of ``VALUES``, of the first label among these runs."""
+        check_same_data(entry.run for entry in self.first)
         return by_seed((entry.seed, VALUES[column](entry.run)) for entry in self.first)
 
     @remembered
@@ -225,6 +227,7 @@ class Runs(Sequence):
 
     def minus(self, other: "Runs", column: str) -> dict[int, float]:
         """seed -> one of ``VALUES`` less that of other runs, for the seeds that both have."""
+        check_same_data(entry.run for entry in (*self.first, *other.first))
         ours, theirs = self.values(column), other.values(column)
         return {seed: ours[seed] - theirs[seed] for seed in sorted(ours.keys() & theirs.keys())}
 
@@ -235,6 +238,7 @@ class Runs(Sequence):
             return None
         if several := next((runs.labels for runs in (self, other) if len(runs.labels) > 1), None):
             raise ConfigError(f"{several[0]!r} and {several[1]!r} are not one: select by more, such as variant=")
+        check_same_data(entry.run for entry in (*self, *other))
         return paired_by_seed(self.values(column), other.values(column))
 
     @property

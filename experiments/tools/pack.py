@@ -1,24 +1,30 @@
-"""Pack the runs of finished experiments: for each preset one log to open, and a line that says what each run was.
+"""Pack the runs of finished experiments into one log each, and merge runs from other machines.
 
-What:     experiments/NAME.PRESET.csv has the rows of all runs that the experiment lists, with the label of each;
-          experiments/NAME.PRESET.jsonl has their configurations. The two files that every run had under runs/ are
-          removed once the new ones have been read back: whenever this is stopped, each run is whole in one place or the
-          other, and the same command goes on. Experiments that lack a run stay as they are, and so do unlisted runs.
-          --add takes in the runs of another folder first, such as those of other seeds from another machine.
-Command:  python -m experiments.tools.pack --results my_results
-          python -m experiments.tools.pack --results my_results --add their_results
-Time:     seconds.
+For each experiment and preset, experiments/NAME.PRESET.csv gets the rows of all its runs, and NAME.PRESET.jsonl their
+configurations. The runs' own files under runs/ are removed only after the log has been read back, so the command can be
+interrupted and repeated. Incomplete experiments, and runs that no experiment lists, stay as they are.
+
+    python -m experiments.tools.pack --results my_results
+    python -m experiments.tools.pack --results my_results --archive my_seeds.zip
+    python -m experiments.tools.pack --results results --add their_seeds.zip
+
+--add first checks the other runs: their checksums must be right, and their settings and data must equal those of the
+runs that they join. If a check fails, nothing is changed.
 """
 
 from collections.abc import Mapping
 from pathlib import Path
 
 from aldsgd.records import packed
-from aldsgd.records.listings import joined, lists, names, read_experiment, write_list
+from aldsgd.records.archive import as_folder, write_archive
+from aldsgd.records.listings import add_to_list, joined, lists, names, read_experiment
+from aldsgd.records.packed import instead
 from aldsgd.records.runs import Run, write
+from aldsgd.records.same_data import check_same_data
 from aldsgd.records.store import RunStore
 from aldsgd.support.cache import flush
 from aldsgd.support.errors import ConfigError
+from aldsgd.support.paths import user_path
 from experiments.running.command import Session, command
 from experiments.running.options import Parser
 from experiments.running.outdated import check_current
@@ -26,36 +32,52 @@ from experiments.running.outdated import check_current
 
 def main(session: Session) -> None:
     p = Parser(description=__doc__)
-    p.add_argument("--results", type=Path, help="folder of the runs (default: results; with --add it must be given)")
+    p.add_argument("--results", type=Path, help="results folder (default: results; required with --add)")
     p.add_argument(
-        "--add", type=Path, metavar="FOLDER", help="take in the runs of this folder, too, which stays as it is"
+        "--add",
+        type=Path,
+        metavar="PATH",
+        help="first merge the runs of this folder or zip archive, which is not changed",
     )
+    p.add_argument("--archive", type=Path, metavar="FILE", help="also write all runs to this zip file, for --add")
     options = p.parse_args()
     if options.add and options.results is None:  # else they would come among the committed runs
         p.error("--add needs --results, the folder that takes the runs in")
+    if options.archive and options.archive.suffix.lower() != ".zip":
+        p.error(f"--archive {options.archive} must end in .zip")
     root = options.results or Path("results")
     if options.add:
         print(add(root, options.add))
     print("\n".join(pack(root)))
+    if options.archive:
+        count = write_archive(root, options.archive)
+        print(f"{options.archive}: {count} files, {options.archive.stat().st_size / 1000:,.0f} kB")
 
 
 def add(root: Path, other: Path) -> str:
-    """Copy the runs that another folder has and this one lacks, and join its lists to those here; says what was done.
+    """Copy the new runs of another folder or of a zip archive, and join its lists to those here. Returns a summary.
 
     Raises ConfigError, before anything is written, where the two do not fit together.
     """
-    store, theirs = RunStore(root), RunStore(other).runs()
-    if not theirs:
-        raise ConfigError(f"{other} holds no complete run: --add wants a folder with runs/ or experiments/ in it")
-    listed = joined(root, other) if any((other / "experiments").glob("*.json*")) else {}
-    store.check_writable()
-    known = store.found([run.key for run in theirs])
-    new = [run for run in theirs if run.key not in known]
-    check_current([*theirs, *store.runs()])
-    for run in new:
-        run.lay_out(store.folder)
-    for (name, preset), runs in listed.items():
-        write_list(root, name, preset, runs)
+    store = RunStore(root)
+    with as_folder(user_path(other)) as folder:
+        theirs = RunStore(folder).runs()
+        if not theirs:
+            advice = instead(folder, "--add needs a folder or a zip archive that contains runs/ or experiments/")
+            raise ConfigError(f"{other} holds no complete run: {advice}")
+        has_lists = any((folder / "experiments").glob("*.json*"))
+        listed = joined(store.root, folder) if has_lists else {}
+        known = store.found([run.key for run in theirs])
+        for run in theirs:
+            if run.key in known:
+                check_same_data([known[run.key], run], "keep the folders apart")
+        store.check_writable()
+        check_current([*theirs, *store.runs()])
+        new = [run for run in theirs if run.key not in known]
+        for run in new:
+            run.lay_out(store.folder)
+        for (name, preset), runs in listed.items():
+            add_to_list(store.root, name, preset, runs)
     return f"{len(new)} of the {len(theirs)} runs in {other} are new in {root}"
 
 

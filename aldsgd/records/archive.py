@@ -1,0 +1,64 @@
+"""Put the runs of a results folder into one zip archive, and read such an archive from someone else."""
+
+import re
+import tempfile
+import zipfile
+import zlib
+from collections.abc import Iterator
+from contextlib import contextmanager
+from pathlib import Path
+
+from aldsgd.support.cache import replace_file
+from aldsgd.support.errors import ConfigError, one_line, writing
+
+#: The files of runs and lists, possibly inside other folders. Nothing else is ever extracted.
+MEMBER = re.compile(r"(?:.*/)?(runs|experiments)/(\w[\w.+-]{0,200}\.(?:csv|jsonl?))", re.ASCII)
+#: Limits of an archive that is read. The runs of one seed of the main experiment need less than a megabyte.
+MAX_BYTES, MAX_FILES = 500_000_000, 100_000
+
+
+def write_archive(root: Path, path: Path) -> int:
+    """Write the runs and lists of a results folder, without checkpoints, to a zip file. Returns the number of files."""
+    files = [file for file in sorted(root.glob("*/*")) if MEMBER.fullmatch(file.relative_to(root).as_posix())]
+
+    def write(temporary: Path) -> None:
+        with zipfile.ZipFile(temporary, "w", zipfile.ZIP_DEFLATED, strict_timestamps=False) as archive:
+            for file in files:
+                archive.write(file, file.relative_to(root).as_posix())
+
+    with writing(path, ": name another file with --archive"):
+        replace_file(path, write)
+    return len(files)
+
+
+@contextmanager
+def as_folder(path: Path) -> Iterator[Path]:
+    """Yield a results folder: ``path`` itself, or a temporary one with the contents of a zip archive.
+
+    Error messages that are raised inside name the archive instead of the temporary folder.
+    """
+    if not path.is_file():
+        yield path
+        return
+    with tempfile.TemporaryDirectory() as temporary:
+        _extract(path, Path(temporary))
+        try:
+            yield Path(temporary)
+        except ConfigError as error:
+            raise ConfigError(str(error).replace(temporary, str(path))) from None
+
+
+def _extract(path: Path, folder: Path) -> None:
+    try:
+        with zipfile.ZipFile(path) as archive:
+            members = [(info, match) for info in archive.infolist() if (match := MEMBER.fullmatch(info.filename))]
+            if len(members) > MAX_FILES or sum(info.file_size for info, _ in members) > MAX_BYTES:
+                raise ConfigError(f"{path} is too large for an archive of runs: unpack it, and name the folder")
+            for info, match in members:
+                target = folder / match[1] / match[2]
+                if target.exists():
+                    raise ConfigError(f"{path} contains {match[2]} twice: unpack it, and name one results folder")
+                target.parent.mkdir(exist_ok=True)
+                target.write_bytes(archive.read(info))
+    except (OSError, EOFError, RuntimeError, zipfile.BadZipFile, zlib.error) as error:
+        raise ConfigError(f"{path} is not a readable zip archive ({one_line(error)}): copy it again") from None
