@@ -16,6 +16,7 @@ figures.all draws the figures.
 
 import argparse
 from collections.abc import Iterable
+from dataclasses import replace
 from types import ModuleType
 
 import numpy as np
@@ -155,10 +156,14 @@ def main(session: Session) -> None:
     from aldsgd.network.world import join
     from experiments.running.one_run import check
     from experiments.running.runner import absent, prepare_process
+    from experiments.running.samples import started_in_file_order
 
     with join(how.device, how.timeout) as world:
         prepare_process(how, world)
-    absent(store, [entry for runs in entries.values() for entry in runs], how)
+    planned = [entry for runs in entries.values() for entry in runs]
+    if started_in_file_order(store, planned, how):
+        how = replace(how, file_order=True)
+    absent(store, planned, how)
     for config in {config.dataset: config for _, _, config in tasks}.values():
         check(config, how)
     try:

@@ -1,6 +1,6 @@
 """Data sets as tensors in memory: real images by name, a text file, or a user's arrays.
 
-Files are looked for in torchvision's own layout, then in image folders; torchvision's download comes last.
+``aldsgd.data.public_sets`` finds, checks and downloads the public image data sets.
 Whole sets are held as uint8; ``aldsgd.data.shards`` normalises and augments a batch at a time.
 """
 
@@ -8,7 +8,7 @@ import hashlib
 import os
 import warnings
 from collections.abc import Sequence
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from functools import cache
 from pathlib import Path
 from typing import TYPE_CHECKING
@@ -18,16 +18,17 @@ import torch
 from torch import Tensor
 
 from aldsgd.compat.training import IMAGES, formerly
-from aldsgd.data import shakespeare
+from aldsgd.data import public_sets, shakespeare
 from aldsgd.data.arrays import checked_arrays, columns_of, turns
+from aldsgd.data.origin import Origin, after
+from aldsgd.data.sample_order import fingerprint
 from aldsgd.data.shards import Standardised
 from aldsgd.data.summary import summary
 from aldsgd.data.torch_datasets import numbers_of, read, shared
-from aldsgd.data.torchvision_sets import Source, from_idx, from_torchvision, idx_files
+from aldsgd.data.torchvision_sets import Source
 from aldsgd.files import loading as own_files
 from aldsgd.files.cells import Asked
 from aldsgd.files.data_names import FILES, own_data
-from aldsgd.files.images import from_folders
 from aldsgd.support.choices import OF_TABLES
 from aldsgd.support.errors import ConfigError, brief, whole
 from aldsgd.support.paths import user_path
@@ -48,7 +49,8 @@ class Data:
     target. mean, std: (C,) per channel in 0..1 units, or None (for features, unless the user gives them for (N, C, H,
     W)). vocabulary: different tokens. class_names: of the classes, where they have any. table: what the columns of a
     table are taken for. notes: what else there is to say of how it was read. bits: that a pixel used where
-    images had 16. columns: names of the features, where they came in a frame.
+    images had 16. columns: names of the features, where they came in a frame. origin: for a public data set,
+    where it was loaded from and how these samples were selected.
     """
 
     name: str
@@ -66,6 +68,7 @@ class Data:
     notes: tuple[str, ...] = ()
     bits: int = 16
     columns: tuple[str, ...] | None = None
+    origin: Origin | None = field(default=None, compare=False)
 
     def __repr__(self) -> str:
         return summary(self)
@@ -142,7 +145,7 @@ class Data:
             keep = self._balanced(labels, limit, seed)
             chosen[f"{part}_inputs"] = getattr(self, f"{part}_inputs")[keep]
             chosen[f"{part}_targets"] = labels[keep]
-        return replace(self, **chosen)
+        return replace(self, **chosen, origin=after(self.origin, Data.subset, train_limit, test_limit, seed))
 
     def held_out(self, count: int) -> "Data":
         """Training samples in two parts: ``count`` of them, spread evenly over the classes, take the test set's place.
@@ -160,6 +163,7 @@ class Data:
             train_targets=labels[~held],
             test_inputs=self.train_inputs[held],
             test_targets=labels[held],
+            origin=after(self.origin, Data.held_out, count),
         )
 
     def _balanced(self, targets: Tensor, count: int, seed: int | None = None) -> Tensor:
@@ -176,14 +180,28 @@ class Data:
 # Means and deviations as in public training scripts, MATCHA's released code among them. CIFAR-10's deviations
 # are the mean over images of each image's own deviation; over all pixels it is 0.2470, 0.2435, 0.2616.
 SOURCES = {
-    "mnist": Source("MNIST", "MNIST/raw", (1, 28, 28), 10, (0.1307,), (0.3081,)),
-    "svhn": Source("SVHN", "SVHN", (3, 32, 32), 10, (0.4377, 0.4438, 0.4728), (0.1980, 0.2010, 0.1970)),
-    "fashionmnist": Source("FashionMNIST", "FashionMNIST/raw", (1, 28, 28), 10, (0.2860,), (0.3530,)),
+    "mnist": Source("MNIST", "MNIST/raw", (1, 28, 28), 10, (0.1307,), (0.3081,), (60_000, 10_000)),
+    "svhn": Source(
+        "SVHN", "SVHN", (3, 32, 32), 10, (0.4377, 0.4438, 0.4728), (0.1980, 0.2010, 0.1970), (73_257, 26_032)
+    ),
+    "fashionmnist": Source("FashionMNIST", "FashionMNIST/raw", (1, 28, 28), 10, (0.2860,), (0.3530,), (60_000, 10_000)),
     "cifar10": Source(
-        "CIFAR10", "cifar-10-batches-py", (3, 32, 32), 10, (0.4914, 0.4822, 0.4465), (0.2023, 0.1994, 0.2010)
+        "CIFAR10",
+        "cifar-10-batches-py",
+        (3, 32, 32),
+        10,
+        (0.4914, 0.4822, 0.4465),
+        (0.2023, 0.1994, 0.2010),
+        (50_000, 10_000),
     ),
     "cifar100": Source(
-        "CIFAR100", "cifar-100-python", (3, 32, 32), 100, (0.5071, 0.4867, 0.4408), (0.2675, 0.2565, 0.2761)
+        "CIFAR100",
+        "cifar-100-python",
+        (3, 32, 32),
+        100,
+        (0.5071, 0.4867, 0.4408),
+        (0.2675, 0.2565, 0.2761),
+        (50_000, 10_000),
     ),
 }
 DATASETS = ("digits", *SOURCES, shakespeare.NAME)
@@ -201,23 +219,33 @@ def load(
     no_header: bool | None = None,
     classes: Sequence[str] | None = None,
     table: "Table | None" = None,
+    *,
+    file_order: bool = False,
 ) -> Data:
-    """The data set ``name``: digits, mnist, fashionmnist, svhn, cifar10, cifar100, tinyshakespeare, or files of one's
-    own (``aldsgd.files.loading``): text:PATH, folder:PATH, table:PATH or table:PATH,TARGET.
+    """Load a data set into memory.
 
-    root: the data folder; None takes $ALDSGD_DATA, else ``data``. Understood are torchvision's own layout
-    (ROOT/FashionMNIST/raw, ROOT/cifar-10-batches-py, ROOT/cifar-100-python) and, where that is absent, image
-    folders ROOT/NAME/{train,test}/<class>/*, classes numbered alphabetically, decoded once and cached. With
-    ``download``, torchvision fetches what is in neither form, and completes its own layout. The digits need
-    no folder, tinyshakespeare is ROOT/tinyshakespeare.txt. task: "classification" or "regression", where the target of
-    a table is taken for the wrong one.
-    image_size: side of the squares to which the images of folder:PATH are scaled, where they should not keep their own.
-    decimal, day_first, sheet, no_header: what a table leaves open (``aldsgd.files.cells.Asked``).
-    classes: of files of one's own, all that there are, in their order, where this one may lack some; of a text its
-    letters. table: that of another site's data, by which the columns of this one become the same inputs.
+    CIFAR-10, CIFAR-100 and Fashion-MNIST are recognised by their content, and give the same samples in the same order
+    from every layout: torchvision's, the original archives, the binary version, Hugging Face's Parquet files, and image
+    folders.
 
-    Raises ConfigError where data is missing (says where it looked and how to get it) or damaged (names the
-    file), and for an unknown name.
+    Args:
+        name: digits, mnist, fashionmnist, svhn, cifar10, cifar100 or tinyshakespeare; or your own files, as text:PATH,
+            folder:PATH, table:PATH or table:PATH,TARGET.
+        root: the folder that contains a public data set, directly or in a subfolder. Defaults to $ALDSGD_DATA, else
+            ``data``. The digits need no files; tinyshakespeare is ROOT/tinyshakespeare.txt.
+        download: download a public data set if ``root`` has no complete copy.
+        task: "classification" or "regression", to override the task that is inferred for a table.
+        image_size: scale and crop the images of folder:PATH to squares of this size.
+        decimal: the decimal separator of a table, "." or ",", if it is ambiguous.
+        day_first: whether 01/02/2024 in a table is in February.
+        sheet: the sheet of a workbook to read.
+        no_header: whether the first row of a table is data.
+        classes: for your own files, all class names in order, if these files may lack some; for a text, its characters.
+        table: the ``table`` of another site's data, so that the columns of this table become the same inputs.
+        file_order: keep the samples of a public data set in the order of its files, as earlier versions did.
+
+    Raises:
+        ConfigError: the name is unknown, or the data is missing, incomplete or damaged.
     """
     if task is not None and (task not in OF_TABLES or not name.startswith("table:")):
         raise ConfigError(f"the task {task!r} of {name}: tables have one of their own, classification or regression")
@@ -255,33 +283,34 @@ def load(
         known = ", ".join((*DATASETS, *(f"{kind}:PATH" for kind in FILES)))
         raise ConfigError(f"unknown data set {name!r}: choose one of {known}")
     source = SOURCES[name]
-    folders = root / name
-    # By the names as they are written: where systems ignore case, svhn/ is no SVHN/.
-    own = root.is_dir() and source.torchvision_folder.split("/")[0] in os.listdir(root)
-    own = own and (root / source.torchvision_folder).is_dir()
-    parted = (folders / "train").is_dir() or (folders / "test").is_dir()
-    if own or download and not parted:
-        arrays, class_names = from_torchvision(source, root, download)
-    elif parted:
-        arrays, known = from_folders(name, source, folders)
-        class_names = known["class_names"]
-    elif folders.is_dir() and idx_files(folders):
-        arrays, class_names = from_idx(folders), None
-    else:
-        raise ConfigError(
-            f"no {name} data in {root}: neither {source.torchvision_folder} (torchvision's layout) nor "
-            f"{name}/train and {name}/test (image folders, <class>/* in each) is there; let torchvision "
-            f"fetch it with --download, put images there, or name another folder with --data or $ALDSGD_DATA"
-        )
-    for part, images, labels in (("train", *arrays[:2]), ("test", *arrays[2:])):
-        found = len(np.unique(labels))
-        if found != source.classes or images.shape[1:] != source.shape:
-            raise ConfigError(
-                f"the {part} part of {name} in {root} has {found} classes of images {images.shape[1:]}, not "
-                f"{source.classes} of {source.shape}: replace the data, or remove it and use --download"
-            )
+    copy = public_sets.obtain(name, source, root, download)
+    splits, class_names = (copy.splits, copy.class_names) if file_order else copy.in_standard_order(name)
+    arrays = [array for split in splits for array in (split.images, split.labels)]
     data = Data.from_arrays(*arrays, source.classes, source.mean, source.std, name)
-    return replace(data, class_names=class_names)
+    origin = Origin(name, str(root), fingerprint(splits), reordered=fingerprint(splits) != fingerprint(copy.splits))
+    return replace(data, class_names=class_names, origin=origin)
+
+
+def in_file_order(data: Data) -> Data | None:
+    """Return what earlier versions, which kept the order of the files, made instead of ``data``.
+
+    Returns None if they made the same, or if ``data`` was changed in a way that its origin does not record.
+    """
+    origin = data.origin
+    if origin is None or not origin.reordered:
+        return None
+
+    def rebuild(file_order: bool) -> Data:
+        rebuilt = load(origin.name, origin.root, file_order=file_order)
+        for function, arguments in origin.steps:
+            rebuilt = function(rebuilt, *arguments)
+        return rebuilt
+
+    if content_hash(rebuild(file_order=False)) != content_hash(data):
+        return None
+    earlier = rebuild(file_order=True)
+    changed = ("train_inputs", "train_targets", "test_inputs", "test_targets", "class_names", "origin")
+    return replace(data, **{name: getattr(earlier, name) for name in changed})
 
 
 @cache

@@ -8,6 +8,7 @@ import torch
 from torch import nn
 
 from aldsgd.data.datasets import Data
+from aldsgd.data.origin import after
 from aldsgd.support.errors import ConfigError, whole
 from aldsgd.support.streams import rng
 
@@ -49,4 +50,5 @@ def label_noise(data: Data, shards: Sequence[np.ndarray], noisy: int, share: flo
         draws = rng("wrong labels", seed, worker)
         wrong = draws.permutation(shards[worker])[: round(share * len(shards[worker]))]
         labels[wrong] = (labels[wrong] + draws.integers(1, data.outputs, len(wrong))) % data.outputs
-    return replace(data, train_targets=torch.from_numpy(labels).to(data.train_targets.device))
+    origin = after(data.origin, label_noise, shards, noisy, share, seed)
+    return replace(data, train_targets=torch.from_numpy(labels).to(data.train_targets.device), origin=origin)

@@ -13,6 +13,10 @@ from pathlib import Path
 import numpy as np
 
 from aldsgd.support.errors import ConfigError, one_line
+from aldsgd.support.paths import permitted
+
+#: The four files of MNIST and Fashion-MNIST.
+IDX_FILES = [f"{part}-{what}-ubyte" for part in ("train", "t10k") for what in ("images-idx3", "labels-idx1")]
 
 
 @dataclass(frozen=True)
@@ -25,6 +29,23 @@ class Source:
     classes: int
     mean: tuple[float, ...]
     std: tuple[float, ...]
+    #: The numbers of training and test images; None accepts any.
+    sizes: tuple[int, int] | None = None
+
+    def counted(self, train: int, test: int) -> str:
+        """Describe the sizes of a copy next to the right ones."""
+        expected = f" instead of {self.sizes[0]:,} and {self.sizes[1]:,}" if self.sizes else ""
+        return f"{train:,} training and {test:,} test images{expected}"
+
+    def check_sizes(self, path: Path, train: int, test: int) -> None:
+        """Raise ConfigError unless the copy at ``path`` has all training and test images."""
+        if self.sizes == (test, train) and train != test:
+            raise ConfigError(f"{path} has {self.counted(train, test)}: its training and test sets are swapped")
+        if self.sizes not in (None, (train, test)) or not train or not test:
+            raise ConfigError(
+                f"{path} has {self.counted(train, test)}: replace it, or download the data set with --download "
+                "(to train on other images, use --data folder:PATH)"
+            )
 
 
 @contextmanager
@@ -35,13 +56,25 @@ def fetching(name: str, root: Path) -> Iterator[None]:
 
         root.mkdir(parents=True, exist_ok=True)
         # One process fetches, the others find it there. A folder that nobody can write to holds it already.
-        with FileLock(root / f".{name}.lock") if os.access(root, os.W_OK) else nullcontext():
+        with FileLock(_lock_file(name, root)) if permitted(root, os.W_OK) else nullcontext():
             yield
+    except (PermissionError, FileExistsError, NotADirectoryError) as error:
+        raise ConfigError(
+            f"{name} cannot be downloaded into {root} ({one_line(error)}): name another folder with --data"
+        ) from error
     except (OSError, RuntimeError) as error:
         raise ConfigError(
             f"torchvision could not fetch {name} into {root} ({one_line(error)}): "
             f"check the connection, or bring the data by hand"
         ) from error
+
+
+def _lock_file(name: str, root: Path) -> Path:
+    """Return the lock of a download. In a shared folder, the usual one may belong to another user."""
+    path = root / f".{name}.lock"
+    if path.exists() and not permitted(path, os.R_OK | os.W_OK):
+        return root / f".{name}.{os.getuid() if hasattr(os, 'getuid') else 0}.lock"
+    return path
 
 
 def from_torchvision(source: Source, root: Path, download: bool) -> tuple[list[np.ndarray], tuple[str, ...] | None]:
@@ -104,13 +137,21 @@ def _idx(folder: Path, name: str, again: str) -> np.ndarray:
     if not found:
         raise ConfigError(f"{folder / name} is missing: {again}")
     try:
-        with (gzip.open if found[0].suffix == ".gz" else open)(found[0], "rb") as file:
-            content = file.read()
+        array = idx_array(found[0].read_bytes())
+    except OSError as error:
+        raise ConfigError(f"{found[0]} cannot be read ({error.strerror}): {again}") from None
+    if array is None:
+        raise ConfigError(f"{found[0]} is damaged (not the idx file of bytes its header promises): {again}")
+    return array
+
+
+def idx_array(content: bytes) -> np.ndarray | None:
+    """Parse an idx file of bytes, which may be compressed with gzip. Returns None if it is damaged."""
+    try:
+        content = gzip.decompress(content) if content.startswith(b"\x1f\x8b") else content
         start = 4 + 4 * content[3]
         sizes = struct.unpack(f">{content[3]}I", content[4:start])
-        whole = content[:3] == b"\0\0\x08" and len(content) - start == np.prod(sizes, dtype=np.int64) > 0
     except (OSError, EOFError, zlib.error, IndexError, struct.error):
-        whole = False
-    if not whole:
-        raise ConfigError(f"{found[0]} is damaged (not the idx file of bytes its header promises): {again}")
-    return np.frombuffer(content, np.uint8, offset=start).reshape(sizes)
+        return None
+    whole = content[:3] == b"\0\0\x08" and len(content) - start == np.prod(sizes, dtype=np.int64) > 0
+    return np.frombuffer(content, np.uint8, offset=start).reshape(sizes) if whole else None

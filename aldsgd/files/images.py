@@ -101,13 +101,24 @@ def state_of(files: list[Path], folders: Path, shape: tuple[int, int, int]) -> s
     return found.hexdigest()
 
 
-def from_folders(name: str, source: Source, folders: Path) -> tuple[list[np.ndarray], dict]:
-    """``cached`` of a public data set, whose parts are train and test in ``folders``, with a folder per class."""
-    listed = {part: list_images(folders / part) for part in ("train", "test")}
+def from_folders(
+    name: str, source: Source, folders: Path, parts: tuple[str, str] = ("train", "test")
+) -> tuple[list[np.ndarray], dict]:
+    """Read a public data set from ``folders``, whose two ``parts`` have a folder per class. See ``cached``."""
+    listed = {}
+    for part in parts:
+        with suppress(OSError):  # counted first, because listing a much larger data set would take minutes
+            if (count := sum(entry.is_dir() for entry in os.scandir(folders / part))) > 2 * source.classes:
+                raise ConfigError(f"{folders / part} has {count:,} class folders instead of {source.classes}")
+        listed[part] = list_images(folders / part) if os.path.lexists(folders / part) else {}
+    counts = [sum(map(len, found.values())) for found in listed.values()]
     for part, found in listed.items():
         if len(found) != source.classes:
-            told = f"{folders / part} has {len(found)} class folders with images instead of {source.classes}"
-            raise ConfigError(f"{told}: complete it, one folder of images per class")
+            raise ConfigError(
+                f"{folders / part} has {len(found)} class folders with images instead of {source.classes}, and there "
+                f"are {source.counted(*counts)}: complete it, with one folder of images per class"
+            )
+    source.check_sizes(folders, *counts)
     return cached(name, folders, listed, source.shape)
 
 
@@ -146,8 +157,15 @@ def images_in(folder: Path) -> list[Path]:
     """Image files FOLDER/**, sorted; hidden and other files are passed over.
 
     Raises ConfigError for images of a kind that is not read."""
-    above = len(folder.parts)
-    files = [path for path in sorted(folder.rglob("*")) if not any(part[0] == "." for part in path.parts[above:])]
+
+    def fail(error: OSError) -> None:  # else the images of a folder that may not be read would just be missing
+        raise ConfigError(f"{error.filename} cannot be read ({error.strerror}): make it readable, or move it away")
+
+    files = []
+    for parent, subfolders, names in os.walk(folder, onerror=fail):
+        subfolders[:] = [name for name in subfolders if name[0] != "."]
+        files += [Path(parent, name) for name in names if name[0] != "."]
+    files.sort()
     if unread := [path for path in files if path.suffix.lower() in UNREAD]:
         raise ConfigError(f"{unread[0]} is an image of a kind that is not read: save it as PNG or JPEG")
     found = [path for path in files if path.suffix.lower() in IMAGES]
@@ -165,6 +183,8 @@ def list_images(folder: Path) -> Classes:
             path for path in folder.iterdir() if path.is_dir() and path.name[0] != "." and path.name != "__MACOSX"
         )
         found = {c.name: images_in(c) for c in classes}
+    except PermissionError as error:
+        raise ConfigError(f"{error.filename} cannot be read ({error.strerror}): make it readable") from None
     except OSError as error:
         raise ConfigError(f"{folder} cannot be read ({one_line(error)}): use a folder per class") from error
     return {name: images for name, images in found.items() if images}

@@ -40,6 +40,8 @@ def each(paths: Sequence[Path | Sent], look: Callable[[Any, int], Any]) -> list:
                 return look(image, i)
         except ConfigError:
             raise
+        except PermissionError as error:
+            raise ConfigError(f"{paths[i]} cannot be read ({error.strerror}): make it readable") from None
         except Image.DecompressionBombError:
             raise ConfigError(f"{paths[i]} is far larger than images are meant to be: replace it") from None
         except (OSError, SyntaxError, ValueError) as error:

@@ -25,6 +25,7 @@ from aldsgd.network.nonfinite import name_unsound
 from aldsgd.network.one_process import LocalNetwork
 from aldsgd.support.errors import ConfigError, brief, checked_numbers, whole
 from aldsgd.training.checkpoint import Checkpoints, Snapshot, layout
+from aldsgd.training.file_order import data_for_checkpoint
 from aldsgd.training.gradients import Passes, batch_of
 from aldsgd.training.identity import beginning, common_of, identity_of
 from aldsgd.training.mid_epoch import MidEpoch
@@ -78,6 +79,7 @@ class Trainer(Earlier):
     ):
         self.algorithm, self.settings, self.build = checked(algorithm), settings, build
         warn_of_two_momenta(self.algorithm, settings.momentum if settings.optimizer == "sgd" else 0.0)
+        self._given = data, loss, stepper
         self.samples = Samples(algorithm, data, settings, loss)
         self.data, self.task = self.samples.data, self.samples.task
         self.steps = self.samples.steps
@@ -269,6 +271,7 @@ class Trainer(Earlier):
         never = checkpoints is None or checkpoint_every == 0
         if never and deadline is not None:
             raise ConfigError("a deadline needs checkpoints to stop at; name a folder for them, or leave it out")
+        self._follow_file_order(None if never else getattr(checkpoints, "folder", checkpoints))
         common = {"checkpoint_every": None if never else checkpoint_every, "a deadline": deadline is not None}
         self.network.compare(
             lambda: common | common_of(self),
@@ -410,6 +413,8 @@ class Trainer(Earlier):
 
         Raises ConfigError where it is of another run.
         """
+        if self._follow_file_order(checkpoints.folder):
+            checkpoints.identity = ""
         snapshot = self.newest(checkpoints) if self.network.rank == 0 else None
         progress = snapshot.state if snapshot else {}
         epoch = self.network.agree(progress.get("epoch", 0))
@@ -437,6 +442,20 @@ class Trainer(Earlier):
         step = epoch * self.steps + (0 if self.unfinished is None else self.unfinished.position)
         self.stepper.restore_rules(progress | {"step": step}, optimizers)
         return epoch, progress.get("rows", [])
+
+    def _follow_file_order(self, folder: str | Path | None) -> bool:
+        """Rebuild the run on the samples in the order of their files, if its checkpoint was trained in that order."""
+        data, loss, stepper = self._given
+        if (data := data_for_checkpoint(self, data, folder)) is None:
+            return False
+        if self.network.rank == 0:
+            warnings.warn(
+                f"the checkpoint in {folder} was trained on {data.name} in the order of the files, so this run resumes "
+                "in that order",
+                stacklevel=3,
+            )
+        Trainer.__init__(self, self.algorithm, self.build, data, self.settings, loss, self.network, stepper)
+        return True
 
     def newest(self, checkpoints: Checkpoints) -> Snapshot | None:
         """The newest whole checkpoint of this run, of whatever format."""

@@ -18,6 +18,7 @@ from aldsgd.network.processes import ProcessNetwork
 from aldsgd.network.world import World
 from aldsgd.records.provenance import environment
 from aldsgd.records.runs import Run
+from aldsgd.records.sharing import writable_folder
 from aldsgd.records.store import RunStore
 from aldsgd.records.writer import AlreadyComplete
 from aldsgd.support.errors import ConfigError
@@ -163,6 +164,7 @@ def told(trainer: Trainer, execution: Execution, faults: dict | None) -> dict:
         "steps_per_epoch": trainer.steps,
         "mixing": trainer.algorithm.description(),
         "content": {name: identity[name] for name in ("data", "exchanges")},
+        **({"whole_data": trainer.data.origin.fingerprint} if trainer.data.origin else {}),
         "diverged": trainer.diverged,
         **trainer.stepper.account(),
         **({"unsound": trainer.unsound} if trainer.unsound else {}),
@@ -183,4 +185,4 @@ def save(result: Result, folder: Path, world: World, run: Run | None) -> None:
 
 def checkpoints_of(store: RunStore, config: RunConfig) -> Checkpoints:
     """Where a run that is not complete is kept."""
-    return Checkpoints(store.root / "checkpoints" / store.stem(config.record()))
+    return Checkpoints(writable_folder(store.root / "checkpoints" / store.stem(config.record())))

@@ -63,6 +63,11 @@ class Execution:
     )
     jobs: int = option(1, "runs trained at once, each in a process of its own")
     quiet: bool = option(False, "no bars, and no lines on how far a run is")
+    file_order: bool = option(
+        False,
+        "keep CIFAR and Fashion-MNIST in the order of their files, as earlier versions did; this is chosen "
+        "automatically to continue an experiment that was started that way",
+    )
 
     def __post_init__(self) -> None:
         for name in ("data", "results", "save_models", "tensorboard"):

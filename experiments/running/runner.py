@@ -32,7 +32,7 @@ from experiments.running.one_run import check, checkpoints_of, train_run
 from experiments.running.options import Execution
 from experiments.running.outdated import check_current
 from experiments.running.pool import Pool
-from experiments.running.samples import content, samples_of
+from experiments.running.samples import content, in_other_order, samples_of, started_in_file_order
 
 #: One run of an experiment: the label of its curve or table row, its seed, and its configuration.
 Planned = tuple[str, int, RunConfig]
@@ -78,6 +78,8 @@ def train_missing(
         world.compare(
             digest(entries), "the processes were started with different options: {}; give all the same command"
         )
+        if world.first(lambda: "files" if started_in_file_order(store, entries, execution, name, preset) else ""):
+            execution = replace(execution, file_order=True)
         todo = {*json.loads(world.first(lacking))}
         missing = [entry for i, entry in enumerate(entries) if i in todo]
         world.together(lambda: [check(config, execution) for _, _, config in missing])
@@ -184,7 +186,7 @@ def absent(store: RunStore, entries: list[Planned], execution: Execution) -> lis
                 "to train it again",
                 stacklevel=2,
             )
-        elif now and now != known:
+        elif now and now != known and not in_other_order(config, execution, known):
             raise ConfigError(
                 f"{run.file} was trained on other data than {config.dataset} is now (content {known}, now {now}); name "
                 "another folder with --results, or the data of that run with --data"

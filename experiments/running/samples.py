@@ -3,20 +3,26 @@
 import inspect
 import re
 import sys
+import warnings
+from collections.abc import Sequence
 from contextlib import nullcontext
 from dataclasses import replace
 from functools import lru_cache
 from pathlib import Path
 
-from aldsgd.data.datasets import Data, content_hash, load
+from aldsgd.data.datasets import SOURCES, Data, content_hash, load
 from aldsgd.files.cells import Asked
 from aldsgd.files.data_names import own_data
 from aldsgd.network.faults import taught
+from aldsgd.records.listings import listed_runs
+from aldsgd.records.same_data import data_hash
+from aldsgd.records.store import RunStore
 from aldsgd.support.errors import ConfigError
 from aldsgd.support.streams import FIXED_SEED
+from aldsgd.training.file_order import checkpoint_data_hash
 from aldsgd.workers.virtual_workers import drawing
 from baselines import discovery as registry
-from experiments.running.configuration import RunConfig
+from experiments.running.configuration import RunConfig, from_record
 from experiments.running.options import Execution
 
 #: By which a module of the user's begins random numbers itself.
@@ -31,7 +37,7 @@ def samples_of(config: RunConfig, execution: Execution) -> Data:
 def samples_key(config: RunConfig, execution: Execution) -> tuple:
     """What, of a run, fixes its samples: the arguments of ``chosen``."""
     limits = config.train_images, config.test_images
-    read = config.task, config.image_size, config.asked, config.data_content
+    read = config.task, config.image_size, config.asked, config.data_content, execution.file_order
     drawn = config.seed if config.resample and any(limits) else None
     return (config.dataset, execution.data, execution.download, *read), config.validation, (*limits, drawn)
 
@@ -47,7 +53,7 @@ def chosen(whole: tuple, validation: int | None, subset: tuple) -> Data:
 @lru_cache(maxsize=2)
 def dataset(
     name: str, root: str | None, download: bool, task: str | None = None, side: int | None = None,
-    asked: Asked = Asked(), files: str | None = None,  # noqa: B008
+    asked: Asked = Asked(), files: str | None = None, file_order: bool = False,  # noqa: B008
 ) -> Data:  # fmt: skip
     """A whole data set, loaded once for all runs of a script. files: hash of what it is read from, None where it has
     none. Raises ConfigError where they are others by now."""
@@ -62,7 +68,7 @@ def dataset(
         if not isinstance(data, Data):
             raise ConfigError(f"--data {name} gives a {type(data).__name__}; return a Data, as of Data.from_arrays")
     else:
-        data = load(name, root, download, task, side, **vars(asked))
+        data = load(name, root, download, task, side, **vars(asked), file_order=file_order)
         if files != RunConfig(dataset=name).data_content:
             raise ConfigError(f"{name} was changed after the command began; start it again")
     return data
@@ -85,3 +91,51 @@ def content(config: RunConfig, execution: Execution) -> str | None:
 
 
 _CONTENTS: dict[tuple, str | None] = {}
+
+
+def in_other_order(config: RunConfig, execution: Execution, stored: str) -> bool:
+    """Check whether ``stored`` is the hash that the samples of a run have only in the order of their files."""
+    if config.dataset not in SOURCES or content(config, execution) in (None, stored):
+        return False
+    return content(config, replace(execution, file_order=True)) == stored
+
+
+def started_in_file_order(
+    store: RunStore,
+    entries: Sequence[tuple[str, int, RunConfig]],
+    execution: Execution,
+    name: str | None = None,
+    preset: str | None = None,
+) -> bool:
+    """Check whether an earlier version started this experiment with the samples in the order of their files.
+
+    The remaining runs then need that order too, or they could not be compared with the finished ones.
+
+    Args:
+        store: the results folder, with the finished runs and the checkpoints.
+        entries: the label, seed and configuration of the runs that were asked for.
+        execution: names the data folder.
+        name, preset: the experiment, whose finished runs of other seeds count too.
+    """
+    configs = [config for _, _, config in entries if config.dataset in SOURCES]
+    if not configs or execution.file_order:
+        return False
+    seeds = {seed for _, seed, _ in entries}
+    present = listed_runs(store.root, name, preset) if name and preset else []
+    listed = [run for entry, run in present if entry["seed"] not in seeds]
+    hashes = [(from_record(run.config), data_hash(run)) for run in listed if run.config["dataset"] in SOURCES]
+    for config in configs:
+        run = store.load(record := config.record())
+        checkpoints = store.root / "checkpoints" / store.stem(record)
+        hashes.append((config, data_hash(run) if run else checkpoint_data_hash(checkpoints)))
+    if not any(stored and in_other_order(config, execution, stored) for config, stored in hashes):
+        return False
+    in_files = replace(execution, file_order=True)
+    if any(stored and content(config, execution) == stored != content(config, in_files) for config, stored in hashes):
+        return False  # other runs already have the standard order
+    warnings.warn(
+        f"the runs in {store.root} were started with the images in the order of their files, so the remaining runs use "
+        "that order too; a new --results folder uses the order of the recorded runs",
+        stacklevel=2,
+    )
+    return True

@@ -74,13 +74,14 @@ def unpack(folder: Path) -> Path | None:
 
 
 def files_of(dataset: str, root: Path) -> dict[str, Path]:
-    """Every file of a data set, in either layout that ``aldsgd.load`` reads. Raises ConfigError where there is none."""
+    """Return the files of a data set, by their paths in a load. Raises ConfigError where there are none."""
+    from aldsgd.data.copies import find_copies
     from aldsgd.data.datasets import SOURCES
 
-    for name in (SOURCES[dataset].torchvision_folder, dataset):
-        if (root / name).is_dir():
-            paths = sorted(path for path in (root / name).rglob("*") if path.is_file())
-            return {f"data/{path.relative_to(root)}": path for path in paths}
+    if copy := next((copy for copy in find_copies(dataset, SOURCES[dataset], root, []) if copy.named), None):
+        paths = [copy.path] if copy.path.is_file() else sorted(path for path in copy.path.rglob("*") if path.is_file())
+        above = root.parent if copy.path == root else root
+        return {f"data/{path.relative_to(above).as_posix()}": path for path in paths}
     raise ConfigError(f"no {dataset} data in {root}: name another folder with --data or $ALDSGD_DATA")
 
 

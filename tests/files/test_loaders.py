@@ -23,11 +23,14 @@ from aldsgd.files import images as image_files
 from aldsgd.files.loading import CONTEXT
 from aldsgd.support.errors import ConfigError
 from tests.data.test_datasets import arrays
+from tests.helpers.public_sets import accept_any_images
 
 
 @pytest.fixture(autouse=True)
 def own_cache(tmp_path, monkeypatch):
     monkeypatch.setenv("ALDSGD_CACHE", str(tmp_path / "cache"))
+    accept_any_images(monkeypatch, tmp_path)  # tests/data/test_public_sets.py tests the checks of size and content
+    monkeypatch.setenv("HF_HUB_OFFLINE", "1")
     return tmp_path / "cache"
 
 
@@ -293,7 +296,7 @@ def test_torchvisions_cifar_layout(tmp_path, monkeypatch, name):
 
     file = folder / ("data_batch_3" if name == "cifar10" else "train")
     file.write_bytes(file.read_bytes()[:-1])
-    damaged(tmp_path, name, file, "MD5", "--download")
+    damaged(tmp_path, name, file, "damaged", "--download")
     file.unlink()
     damaged(tmp_path, name, file, "missing")
 

@@ -20,6 +20,7 @@ from aldsgd.support.errors import ConfigError
 from experiments import run
 from experiments.running.configuration import RunConfig
 from tests.helpers.calling import SHORT, call
+from tests.helpers.public_sets import accept_any_images
 
 OPTIONS = ("--workers", "2", "--graph", "complete", "--quiet", "--epochs", "1", "--threads", "1", "--batch", "4")
 
@@ -272,7 +273,8 @@ def test_files_that_make_no_data_are_one_sentence(name, message, tmp_path):
 
 @pytest.mark.parametrize(("folder", "name"), [("MNIST/raw", "mnist"), ("mnist", "mnist"), ("mine", "folder:{}/mine")])
 @pytest.mark.parametrize("form", ["{}-{}-ubyte", "{}-{}-ubyte.gz", "{}-{}.ubyte"])
-def test_mnists_files_packed_or_not(folder, name, form, tmp_path):
+def test_mnists_files_packed_or_not(folder, name, form, tmp_path, monkeypatch):
+    accept_any_images(monkeypatch, tmp_path)
     (tmp_path / folder).mkdir(parents=True)
     draws = np.random.default_rng(0)
     for part, count in (("train", 30), ("t10k", 20)):
@@ -294,6 +296,7 @@ def test_svhn_in_torchvisions_layout(tmp_path, monkeypatch):
     from scipy.io import savemat
     from torchvision.datasets import SVHN
 
+    accept_any_images(monkeypatch, tmp_path)
     draws, folder, known = np.random.default_rng(0), tmp_path / "SVHN", {}
     folder.mkdir()
     for part, count in (("train", 20), ("test", 10)):
