@@ -19,11 +19,11 @@ from experiments.shared.theory_common import Frame, Series
 BELOW_ONE = 1 - 1e-9
 CONFIRMED, REFUTED, OPEN = "confirmed", "refuted", "no difference found"
 UNTESTED = "not testable at this scale"
-#: A cell with more words is not read.
-MOST_WORDS = 20
+#: A verdict names up to this many exceptions. cases.csv lists every case.
+NAMED_CASES = 9
 #: Gossip methods under leaders, as tables and figures call them.
 CORES = {"dpsgd": "D-PSGD", "matcha": "MATCHA", "dpsgd_released": "D-PSGD (released schedule)"}
-DIGITS = "MLP on the digits"
+DIGITS = "An MLP trained on the digits data set"
 
 
 class Case(NamedTuple):
@@ -46,17 +46,20 @@ class Statement(NamedTuple):
 
     @property
     def verdict(self) -> str:
-        """One word where all cases agree; else how many say what, and the fewer by name, where there is room."""
+        """The common verdict of all cases, or the most frequent verdict followed by the exceptions."""
         names: dict[str, list[str]] = defaultdict(list)
         for case in self.cases:
             names[case.word].append(case.name)
         if len(names) < 2:
             return next(iter(names), "not measured")
         most, *others = sorted(names, key=lambda word: -len(names[word]))
-        head = f"{most} in {len(names[most])} of {len(self.cases)}"
-        named = ". ".join([head, *(f"{word.capitalize()}: {'; '.join(names[word])}" for word in others)])
-        counted = ", ".join([head, *(f"{word} in {len(names[word])}" for word in others)])
-        return named if len(named.split()) <= MOST_WORDS else counted
+        sentences = [f"{most} in {len(names[most])} of {len(self.cases)} cases"]
+        for word in others:
+            if len(names[word]) <= NAMED_CASES:
+                sentences.append(f"{word.capitalize()} for: {'; '.join(names[word])}")
+            else:
+                sentences.append(f"{word.capitalize()} in {len(names[word])}, listed in cases.csv")
+        return ". ".join(sentences)
 
     @property
     def number(self) -> str:
@@ -184,22 +187,33 @@ def by_chance(rows: Frame) -> list[Case]:
     return each(outside.mean().where(tested), outside.sum().combine(outside.size(), few_enough), tested)
 
 
+def graph_name(graph: str) -> str:
+    """Name one of the paper's graphs by its level, such as "53.8 %", and any other graph as on the command line."""
+    level = graph.removeprefix("paper:")
+    return f"{level} %" if level[0].isdigit() else graph
+
+
+def method_name(method: str) -> str:
+    """The name that pages use for a method of the recorded tables."""
+    return "AL-DSGD on D-PSGD, second mini-batch" if method == SECOND else method
+
+
 def label(row: Series | dict) -> str:
     """The graph or level of a row, how many in turn, and their order, and the core where there is one."""
     graphs = int(row["graphs"])
-    name = row["graph"] if "graph" in row else f"{row['level']} %" if str(row["level"])[0].isdigit() else row["level"]
-    order = " (released order)" if row.get("order") == "released" else ""
+    name = graph_name(str(row["graph"] if "graph" in row else row["level"]))
+    order = " (authors' rotation)" if row.get("order") == "released" else ""
     core = f"{CORES[row['core']]}, " if row.get("core") in CORES else ""
-    return f"{core}{name}{f' x {graphs}' if graphs > 1 else ''}{order}".replace("paper:", "")
+    return f"{core}{name}{f' × {graphs}' if graphs > 1 else ''}{order}"
 
 
-ANY = "Any losses"
-RANKS = "Any losses, whose order is random"
+ANY = "For any losses"
+RANKS = "With random leaders"
 PLACE = ["core", "level", "graphs"]
 
 
 ADDITIVE = "Quadratics with additive noise"
-PROBLEMS = f"{ADDITIVE}; non-convex logistic regression"
+PROBLEMS = f"{ADDITIVE} and non-convex logistic regression"
 PLAIN, LED, SECOND = "D-PSGD", "AL-DSGD on D-PSGD", "AL-DSGD, losses of a second draw"
 
 

@@ -43,12 +43,12 @@ def parser(study: Mapping[str, Any]) -> Parser:
     """
     p, seeds = Parser(description=study["__doc__"]), study.get("SEEDS", range(5))
     p.add_argument("--preset", choices=PRESETS, default="cpu",
-                   help="smoke: seconds, to see that it runs; cpu: what THEORY.md shows (default: cpu)")  # fmt: skip
+                   help="smoke is a quick test run; cpu gives the results in THEORY.md (default: cpu)")  # fmt: skip
     if seeds:
         p.add_argument("--seeds", type=int, nargs="+", default=list(seeds), metavar="SEED",
-                       help=f"independent runs (default: {' '.join(map(str, seeds))})")  # fmt: skip
-    p.add_argument("--results", metavar="DIR", help="where theory/ is kept (default: results; for seeds or graphs of "
-                   "your own: my_results; preset smoke: a cache folder)")  # fmt: skip
+                       help=f"seeds of the independent runs (default: {' '.join(map(str, seeds))})")  # fmt: skip
+    p.add_argument("--results", metavar="DIR", help="folder for the tables (default: results; my_results with custom "
+                   "seeds or graphs; a cache folder for preset smoke)")  # fmt: skip
     if "OPTIONS" in study:
         study["OPTIONS"](p)
     return p
@@ -108,7 +108,7 @@ def main(study: Mapping[str, Any]) -> None:
     rows = ", ".join(f"{name}.csv ({len(frame)} rows)" for name, frame in frames.items())
     print(f"{script}: {rows} in {configuration['seconds']} s, in {options.results}/{records.FOLDER}")
     command = shlex.join(["python", "theory_report.py", "--only", script, "--results", str(options.results)])
-    print(f"what they say: {command}", file=sys.stderr)
+    print(f"to see the verdicts, run: {command}", file=sys.stderr)
 
 
 @cache

@@ -1,19 +1,20 @@
-"""Claim: what the theorems assume of the losses, and what AL-DSGD assumes of a mini-batch, measured while training.
+"""Measure the assumptions of the theory during real AL-DSGD training.
 
-What:     along real AL-DSGD runs (8 workers, the paper's 53.8 % graph), with IID and Dirichlet shards: smoothness by
-          Hessian-vector power iteration and by gradient differences, mini-batch gradient variance, dissimilarity
-          zeta^2; the rank correlation between the workers' mini-batch losses (16 samples) and their losses on the whole
-          training set and test accuracies; how often the chosen leader is the truly best neighbour, and how often the
-          largest-degree one is, against chance. At every step, the longest way ||x_i - x_leader|| over which the
-          corrective force pulls.
-Data:     digits with logistic regression and an MLP; Fashion-MNIST, else CIFAR-10, with the small ResNet where --data
-          (or $ALDSGD_DATA) has it. The CSV says what was used.
+Eight workers train on the paper's 53.8 % graph, with IID and with Dirichlet shards. The script measures the
+smoothness (by power iteration on Hessian-vector products and by gradient differences), the variance of a mini-batch
+gradient, and the dissimilarity zeta^2. It also measures how well the loss on 16 samples ranks the workers, how often
+each leader is the truly best neighbour, and the largest distance between a worker and its leader.
+
+It trains logistic regression and an MLP on the digits data set. If --data or $ALDSGD_DATA contains Fashion-MNIST (or
+else CIFAR-10), it also trains the small ResNet. The CSV files name the data that was used.
+
+Expected result: after the first exchange, a mini-batch loss ranks the workers little better than chance. With
+Dirichlet shards it does worse than chance, because it shows whose data is easy. The highest-degree candidate is the
+best one more often than the lowest-loss candidate, and the pull stays bounded.
+
 Command:  python -m experiments.theory.assumptions [--data DIR]
-          Stopped, it goes on where it was with the same command.
+          An interrupted run resumes when you repeat the command.
 Hardware: two CPU cores. Time: about fifteen minutes with images, one without.
-Expect:   once they have exchanged models, a loss of 16 samples ranks workers little better than chance, and worse
-          than chance under Dirichlet shards, where it tells whose data are easy; the largest-degree candidate is the
-          best one more often than the one with the smallest loss. The force stays bounded.
 """
 
 from __future__ import annotations
@@ -171,7 +172,7 @@ def tables(options) -> dict[str, list[dict]]:
     return rows
 
 
-ALONG = "Logistic regression and MLP on the digits; network on images"
+ALONG = "Logistic regression and an MLP on the digits data set, and a small ResNet on images"
 KIND = "{dataset} {model}, {split}"
 
 
@@ -182,20 +183,49 @@ def statements(frames: Frames) -> list[Statement]:
     later = rows[rows["epoch"] > 0].groupby(["name", "seed"], sort=False)["variance"].max()
     last = rows[rows["epoch"] == rows.groupby("name")["epoch"].transform("max")]
     found = [
-        Statement("F is smooth where training goes: no gradient difference exceeds the curvature measured",
-                  "largest difference quotient over the curvature", at_most(rows["quotient"] / sampled, 1), ALONG),
-        Statement("The learning rate satisfies ηL ≤ 1, with the L of F", "largest ηL", at_most(steep, 1), ALONG),
-        Statement("It satisfies the condition of the bound for the graph used", "largest ηL over what is allowed",
-                  at_most(steep / allowed_step(), 1), ALONG),
-        Statement("The variance of a gradient is largest at the start", "largest later, over that at the start",
-                  intervals(later / start).below(1), ALONG),
-        Statement("At the end local gradients differ from the gradient of F by less than its norm",
-                  "ζ² minus the squared norm", gaps(last, "zeta2", "gradient2").below(0), ALONG),
+        Statement(
+            "F is smooth along the training path: no difference quotient of the gradient exceeds the measured "
+            "curvature",
+            "largest ratio of quotient to curvature",
+            at_most(rows["quotient"] / sampled, 1),
+            ALONG,
+        ),
+        Statement(
+            "The learning rate satisfies ηL ≤ 1, where L is the measured curvature of F",
+            "largest ηL",
+            at_most(steep, 1),
+            ALONG,
+        ),
+        Statement(
+            "The learning rate satisfies the step-size condition of the bound for this graph",
+            "largest ratio of ηL to its limit",
+            at_most(steep / allowed_step(), 1),
+            ALONG,
+        ),
+        Statement(
+            "The gradient variance is largest at the start of training",
+            "largest later variance relative to the initial one",
+            intervals(later / start).below(1),
+            ALONG,
+        ),
+        Statement(
+            "At the end of training, ζ² is smaller than ‖∇F‖²",
+            "ζ² minus ‖∇F‖²",
+            gaps(last, "zeta2", "gradient2").below(0),
+            ALONG,
+        ),
         *leaders_in_training(named(frames["assumptions_leaders"], KIND)),
-    ]  # fmt: skip
+    ]
     if "assumptions_force" in frames:  # not in earlier tables
-        found.append(Statement("The largest distance to a leader falls from the second quarter to the last", "change",
-                               distances(named(frames["assumptions_force"], KIND)), ALONG))  # fmt: skip
+        found.append(
+            Statement(
+                "The largest distance from a worker to its leader falls between the second and the last quarter of "
+                "training",
+                "change in distance",
+                distances(named(frames["assumptions_force"], KIND)),
+                ALONG,
+            )
+        )
     return found
 
 
@@ -205,12 +235,19 @@ def leaders_in_training(probes: Frame) -> list[Statement]:
     seeds = probes[probes["step"] > 0].groupby(["name", "seed"], sort=False).mean(numeric_only=True)
     loss, accuracy = (intervals(seeds[column]).above(0) for column in ("with_loss", "with_accuracy"))
     best, degree = (gaps(seeds, column, "chance").above(0) for column in ("best_hits", "degree_hits"))
-    ranks, share = "mean rank correlation", "share minus that of chance"
+    ranks, share = "mean rank correlation", "hit rate minus chance level"
     return [
-        Statement("A loss of 16 samples ranks workers by their training loss over all data", ranks, loss, ALONG),
-        Statement("and by their test accuracy", ranks, accuracy, ALONG),
-        Statement("The chosen best leader is the best candidate more often than chance", share, best, ALONG),
-        Statement("and so is the largest-degree leader", share, degree, ALONG),
+        Statement(
+            "The loss on a mini-batch of 16 samples ranks the workers like their loss on the full training set",
+            ranks,
+            loss,
+            ALONG,
+        ),
+        Statement(
+            "The loss on a mini-batch of 16 samples ranks the workers like their test accuracy", ranks, accuracy, ALONG
+        ),
+        Statement("The lowest-loss leader is the truly best candidate more often than chance", share, best, ALONG),
+        Statement("The highest-degree leader is the truly best candidate more often than chance", share, degree, ALONG),
     ]
 
 

@@ -1,17 +1,21 @@
-"""Claim: leaders whose coefficients follow the rate become their core, in contraction, in drift, and in where it rests.
+"""Test whether AL-DSGD behaves like its base algorithm when the coefficients fade with the learning rate.
 
-What:     aldsgd/theory/fading.py. Exact rates under random loss ranks as coefficients are scaled by s from 1 to 0.001,
-          on the paper's graphs (D-PSGD on one and on three, MATCHA), with the bound that is derived; by how much the
-          mean moves. One run whose rate falls to 0.3, 0.1 and 0.03 of the first (float64, eight workers, batches of
-          16): D-PSGD, AL-DSGD with constant coefficients and with fading ones, judged by its own batch and by the
-          receiver, the same samples for all; on quadratics with additive noise, and on logistic regression with a rare
-          class, where the leaders of ``theory_selection`` rest elsewhere than their core.
+All four coefficients are multiplied by s, the current learning rate divided by the initial one (see
+aldsgd/theory/fading.py). The first part computes the exact contraction rate, its bound and the drift of the mean
+model for s from 1 to 0.001, on the paper's graphs with D-PSGD (one and three graphs) and with MATCHA.
+
+The second part simulates eight workers with mini-batches of 16 while s falls to 0.3, 0.1 and 0.03. It compares
+D-PSGD with constant and fading leaders, chosen by their own mini-batch loss or evaluated by the receiver. All
+methods see the same samples. The problems are quadratics with additive noise and logistic regression with a rare
+class.
+
+Expected result, written before the run: the contraction rate approaches that of the base algorithm, but not always
+from one side. The drift divided by the learning rate stays constant with constant coefficients and falls with s with
+fading ones. At the lowest learning rate, AL-DSGD keeps more than half of its bias and fading leaders keep less than
+a quarter. If they keep more, or if AL-DSGD's bias disappears by itself, fading is not the cause.
+
 Command:  python -m experiments.theory.fading
 Hardware: one CPU core. Time: two minutes.
-Expect:   written before the run. The rate goes to the core's, but not always from one side. The force on the mean, over
-          the rate, stays with constant coefficients and falls with s with fading ones. At the lowest rate AL-DSGD keeps
-          more than half of its distance from where its core rests, fading leaders less than a quarter of it. If they
-          keep more, or AL-DSGD's goes away by itself, fading is not what brings them there.
 """
 
 from itertools import product
@@ -156,17 +160,38 @@ def contraction(rows: Frame) -> list[Statement]:
     core, most, ends, steps = rates[0.0], rates.max(axis=1), rates.iloc[:, [0, -1]].max(axis=1), np.diff(rates)
     tight = named(rows, "every schedule and s").eval("one_step / bound")
     return [
-        Statement("As leaders fade, the rate of agreement goes to the core's", "difference at the smallest s",
-                  at_most(abs(rates.iloc[:, 1] - core), 0.01), RANKS),
-        Statement("On the way the workers agree, where the core's do", "largest rate",
-                  at_most(most[core < BELOW_ONE], BELOW_ONE), RANKS),
-        Statement("It goes there monotonically", "least rate over the core's",
-                  each(rates.min(axis=1) / core, (steps <= 1e-9).all(axis=1) | (steps >= -1e-9).all(axis=1)), RANKS),
-        Statement("It is never slower than at both ends", "largest rate over that of the slower end",
-                  each(most / ends, most <= ends + 1e-9), RANKS),
-        Statement("One step contracts no worse than its bound", "largest norm over the bound",
-                  at_most(tight, 1 + 1e-12), RANKS, True),
-    ]  # fmt: skip
+        Statement(
+            "As s goes to zero, r approaches the r of the base algorithm",
+            "difference at the smallest s",
+            at_most(abs(rates.iloc[:, 1] - core), 0.01),
+            RANKS,
+        ),
+        Statement(
+            "The workers reach consensus at every s if they do so without leaders",
+            "largest r",
+            at_most(most[core < BELOW_ONE], BELOW_ONE),
+            RANKS,
+        ),
+        Statement(
+            "r changes monotonically with s",
+            "smallest r relative to the base algorithm",
+            each(rates.min(axis=1) / core, (steps <= 1e-9).all(axis=1) | (steps >= -1e-9).all(axis=1)),
+            RANKS,
+        ),
+        Statement(
+            "r never exceeds the larger of its values at s = 0 and s = 1",
+            "largest r relative to that value",
+            each(most / ends, most <= ends + 1e-9),
+            RANKS,
+        ),
+        Statement(
+            "The one-step norm stays within its derived bound",
+            "largest ratio to the bound",
+            at_most(tight, 1 + 1e-12),
+            RANKS,
+            True,
+        ),
+    ]
 
 
 def moved_means(rows: Frame, rest: Frame) -> list[Statement]:
@@ -176,16 +201,34 @@ def moved_means(rows: Frame, rest: Frame) -> list[Statement]:
     over = (alone / alone.where(led["s"] == 1).groupby("name").transform("max")).groupby("name", sort=False)
     fading, constant = (by_rule(rest, rules, "{problem}, {graph}, {method}", "force") for rules in (FADES, CONSTANT))
     most = max(float((led["drift"] / led["drift_bound"]).max()), float(rest["largest"].max()))
-    both = "Quadratics with additive noise; logistic regression with a rare class"
+    both = "Quadratics with additive noise and logistic regression with a rare class"
     return [
-        Statement("The mean moves in proportion to the weight of the leaders", "move over that weight, at s = 1 one",
-                  each(over.min(), (over.min() >= 0.9) & (over.max() <= 1.1)), RANKS),
-        Statement("Over the rate, the force of fading leaders falls with s", "log-log slope",
-                  fading.above(0.5), both),
-        Statement("and that of constant ones stays", "log-log slope", constant.judged(within, 0.5), both),
-        Statement("The mean moves by no more than its bound",
-                  "largest share of the bound", [Case("every schedule and run", said(most <= 1), most)], ANY, True),
-    ]  # fmt: skip
+        Statement(
+            "The mean model drifts in proportion to the leaders' total weight ω",
+            "drift divided by ω, relative to s = 1",
+            each(over.min(), (over.min() >= 0.9) & (over.max() <= 1.1)),
+            RANKS,
+        ),
+        Statement(
+            "With fading leaders, the drift of the mean model divided by η falls with s",
+            "log-log slope",
+            fading.above(0.5),
+            both,
+        ),
+        Statement(
+            "With constant leaders, the drift of the mean model divided by η stays constant",
+            "log-log slope",
+            constant.judged(within, 0.5),
+            both,
+        ),
+        Statement(
+            "The drift of the mean model stays within its derived bound",
+            "largest ratio to the bound",
+            [Case("every schedule and run", said(most <= 1), most)],
+            ANY,
+            True,
+        ),
+    ]
 
 
 def within(found: Interval, limit: float) -> str:
@@ -201,16 +244,29 @@ def by_rule(rest: Frame, rules: tuple[str, ...], name: str, column: str) -> Mean
 def at_low_rates(rest: Frame) -> list[Statement]:
     """Where additive noise leaves the squared gradient as the rate falls."""
     own = rest[rest["problem"] == "quadratics"]
-    fading, constant, receiver = (by_rule(own, rules, "{graph}, {method}", "gradient2")
-                                  for rules in ((PLAIN, *FADES), CONSTANT[:1], CONSTANT[1:]))  # fmt: skip
+    fading, constant, receiver = (
+        by_rule(own, rules, "{graph}, {method}", "gradient2") for rules in ((PLAIN, *FADES), CONSTANT[:1], CONSTANT[1:])
+    )
     return [
-        Statement("The squared gradient falls faster than the root of the rate where leaders fade, as without leaders",
-                  "log-log slope", fading.above(0.5), ADDITIVE),
-        Statement("With constant ones, judged by their own batch, it falls more slowly than the root of the rate",
-                  "log-log slope", constant.below(0.5), ADDITIVE),
-        Statement("Judged by the receiver it falls faster even with constant ones", "log-log slope",
-                  receiver.above(0.5), ADDITIVE),
-    ]  # fmt: skip
+        Statement(
+            "With fading leaders or no leaders, the squared gradient falls faster than √η",
+            "log-log slope",
+            fading.above(0.5),
+            ADDITIVE,
+        ),
+        Statement(
+            "With constant leaders chosen by their own mini-batch loss, the squared gradient falls more slowly than √η",
+            "log-log slope",
+            constant.below(0.5),
+            ADDITIVE,
+        ),
+        Statement(
+            "With constant leaders evaluated by the receiver, the squared gradient falls faster than √η",
+            "log-log slope",
+            receiver.above(0.5),
+            ADDITIVE,
+        ),
+    ]
 
 
 def bias(rest: Frame, targets: Frame) -> list[Statement]:
@@ -220,18 +276,36 @@ def bias(rest: Frame, targets: Frame) -> list[Statement]:
     last = {method: intervals(shares) for method, shares in lowest.groupby("method")["share"]}
     on_the_way = intervals(named(own[own["method"] == "AL-DSGD, fading"], stage)["share"])
     aims = named(targets, stage).groupby("name")["share"].mean()
-    share = "share of the way at the lowest rate"
+    share = "relative bias at the lowest η"
     return [
-        Statement("At the lowest rate AL-DSGD keeps more than half of its bias", share,
-                  last["AL-DSGD"].above(0.5), RARE),
-        Statement("Fading leaves less than a quarter of it", share, last[FADES[0]].judged(within, 0.25), RARE),
-        Statement("and so does the repository's own rule, judged by the receiver as well", share,
-                  last[FADES[1]].judged(within, 0.25), RARE),
-        Statement("On the way it rests where the mixture of s is least", "share of the way", on_the_way.at(aims),
-                  RARE),
-        Statement("Judged by the receiver with constant leaders there is no bias", share,
-                  last[CONSTANT[1]].at(0), RARE),
-    ]  # fmt: skip
+        Statement(
+            "At the lowest learning rate, AL-DSGD keeps more than half of its bias",
+            share,
+            last["AL-DSGD"].above(0.5),
+            RARE,
+        ),
+        Statement(
+            "With fading leaders, less than a quarter of the bias remains",
+            share,
+            last[FADES[0]].judged(within, 0.25),
+            RARE,
+        ),
+        Statement(
+            "With fading leaders evaluated by the receiver, less than a quarter of the bias remains",
+            share,
+            last[FADES[1]].judged(within, 0.25),
+            RARE,
+        ),
+        Statement(
+            "At each s, training settles at the minimum of the mixture for that s",
+            "relative bias",
+            on_the_way.at(aims),
+            RARE,
+        ),
+        Statement(
+            "With constant leaders evaluated by the receiver, there is no bias", share, last[CONSTANT[1]].at(0), RARE
+        ),
+    ]
 
 
 if __name__ == "__main__":

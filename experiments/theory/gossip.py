@@ -1,14 +1,18 @@
-"""Claim: what today's schedules and drift correctors promise, with and without leaders.
+"""Test newer gossip schedules and drift corrections, with and without leaders.
 
-What:     exact agreement after finitely many steps (hypercube, one peer, Base-(k+1)), how fast every schedule agrees
-          for each model that a worker sends, and what AL-DSGD's leaders leave of that; 8, 12 and 16 workers. Where
-          drift correctors, momentum on gossip and AL-DSGD rest at a constant rate without noise: quadratics whose
-          workers differ in minima and curvatures, on the paper's 53.8 % graph and a ring, equal and Metropolis weights.
-          Every step is the library's own, in float64.
+For 8, 12 and 16 workers, the script checks whether the hypercube, one-peer and Base-(k+1) schedules average exactly
+after one period, how fast each schedule reaches consensus per model sent, and how leaders change that.
+
+It then checks where drift corrections, momentum methods and AL-DSGD converge at a constant learning rate without
+noise. The problems are quadratics whose minima and curvatures differ between workers, on the paper's 53.8 % graph
+and on a ring, with equal and with Metropolis weights. All steps use the library's own code in float64.
+
+Expected result: each schedule averages exactly where its paper says so (Base-(k+1) only from the start of its
+period), and leaders destroy this property. Only gradient tracking, exact diffusion, D2 and momentum tracking
+converge to the minimum.
+
 Command:  python -m experiments.theory.gossip
 Hardware: one CPU core. Time: about a minute.
-Expect:   exact averaging where the schedule's paper says so, from the start of its period for Base-(k+1); leaders undo
-          it. Gradient tracking, exact diffusion, D2 and momentum tracking rest at the minimiser; no other does.
 """
 
 from collections.abc import Callable, Iterator
@@ -152,7 +156,7 @@ FINITE = ("hypercube", "one_peer", "base:2", "base:3")
 CORRECTORS = ("gradient tracking", "gradient tracking, adapt then combine", "exact diffusion",
               "exact diffusion with momentum", "D2", "momentum tracking")  # fmt: skip
 OTHERS = (PLAIN, "QG-DSGDm", "DecentLaM", "AL-DSGD", "AL-DSGD, printed order")
-UNLIKE = "Quadratics without noise, workers that differ in minima and curvatures"
+UNLIKE = "Noise-free quadratics whose minima and curvatures differ between workers, at a constant learning rate"
 
 
 def agreeing(rows: Frame) -> list[Statement]:
@@ -167,43 +171,69 @@ def agreeing(rows: Frame) -> list[Statement]:
     # From it, at 0, to 1/2, at 1; a norm of few draws is too large.
     place = (drawn["rate"] - expected) / (0.5 - expected)
     return [
-        *(Statement(f"A period from {begun} averages exactly: hypercube, one peer, Base-2, Base-3",
-                    "squared norm that is left", at_most(exact[column], EXACT), ANY)
-          for column, begun in (("start", "its start"), ("worst", "any step"))),
-        Statement("They and random matchings agree faster for each model sent than a tree, ring or torus",
-                  "disagreement left, over the fixed graph's", cases, ANY),
-        Statement("Random matchings of n workers leave 1/2 − 1/(2(n − 1)) of the squared disagreement",
-                  "left, over the predicted",
-                  each(drawn["rate"] / expected, abs(place) < 0.5, ~place.between(0.5, 1.5)), ANY, True),
-    ]  # fmt: skip
+        *(
+            Statement(
+                f"The hypercube, one-peer, Base-2 and Base-3 schedules average exactly in one period from {begun}",
+                "remaining squared norm",
+                at_most(exact[column], EXACT),
+                ANY,
+            )
+            for column, begun in (("start", "its first step"), ("worst", "any step"))
+        ),
+        Statement(
+            "Per model sent, these schedules and random matchings reach consensus faster than a fixed tree, "
+            "ring or torus",
+            "remaining consensus distance relative to the fixed graph",
+            cases,
+            ANY,
+        ),
+        Statement(
+            "A random matching of n workers multiplies the consensus distance by 1/2 − 1/(2(n − 1))",
+            "measured factor relative to the prediction",
+            each(drawn["rate"] / expected, abs(place) < 0.5, ~place.between(0.5, 1.5)),
+            ANY,
+            True,
+        ),
+    ]
 
 
 def with_leaders(rows: Frame) -> list[Statement]:
     """What AL-DSGD leaves of a schedule's exactness, and how far it moves the mean."""
     led, plain = rows[rows["method"] == "AL-DSGD"], rows[rows["method"] == PLAIN].groupby("name")["left"].mean()
     return [
-        Statement("With leaders a period leaves less disagreement than without", "share left",
-                  intervals(led["left"]).below(plain), RANKS),
-        Statement("and keeps the mean of the workers", "squared move of its weights",
-                  intervals(led["moved"]).below(EXACT), RANKS),
-    ]  # fmt: skip
+        Statement(
+            "One period ends with a smaller consensus distance with leaders than without",
+            "remaining fraction",
+            intervals(led["left"]).below(plain),
+            RANKS,
+        ),
+        Statement(
+            "One period with leaders preserves the mean model",
+            "squared change in the workers' weights",
+            intervals(led["moved"]).below(EXACT),
+            RANKS,
+        ),
+    ]
 
 
 def resting(rows: Frame) -> list[Statement]:
     """Where methods rest at a constant rate; the largest distance over seeds, infinite where one diverges. A run that
     still moved when it was stopped shows nothing."""
-    rows = named(rows, "{graph}, {weights} weights, eta {eta:g}")
+    rows = named(rows, "{graph}, {weights} weights, η = {eta:g}")
     settings, rows = rows.index.nunique(), rows[~rows["refused"].astype(bool)]
     found = []
-    for methods, column, who in ((CORRECTORS, "worst", "every worker rests"), (OTHERS, "mean", "the mean rests")):
+    for methods, column, who in (
+        (CORRECTORS, "worst", "every worker converges"),
+        (OTHERS, "mean", "the mean model converges"),
+    ):
         for method in methods:
             own = rows[rows["method"] == method]
             far = own[column].groupby("name", sort=False).max()
             ended = (own["rested"].eq(True) | np.isinf(own[column])).groupby("name", sort=False).all()
             cases = each(far, far < EXACT, ended | (far < EXACT))
-            allowed = f", where weights allow it ({len(cases)} of {settings})" * (len(cases) < settings)
-            text = f"{method}{allowed}: {who} at the minimum of F at a constant rate"
-            found.append(Statement(text, "squared distance", cases, UNLIKE))
+            allowed = f" (applicable in {len(cases)} of {settings} settings)" * (len(cases) < settings)
+            text = f"{method}{allowed}: {who} to the minimum of F"
+            found.append(Statement(text, "squared distance to the minimum", cases, UNLIKE))
     return found
 
 

@@ -1,15 +1,22 @@
-"""Claim: AL-DSGD's mixing matrices bring the workers together although their columns do not sum to one.
+"""Test whether AL-DSGD's mixing matrices lead to consensus although their columns do not sum to one.
 
-What:     for the paper's graphs, on every core: column sums, one-step norm, the per-step rate that decides, the norm
-          over a period, drift of the mean, and how many workers' noise the consensus averages, by three models of who
-          leads. Random loss ranks: exact, in closed form. Adversarial: all 8! loss orders, with certified bounds
-          from both sides (n = 16: a sample of orders, and marked). Observed: the leaders of real runs on digits.
-          Then a map of the rate over the weight on both leaders and alpha.
+For the paper's graphs and every base algorithm, the script computes the column sums, the one-step norm, the
+contraction rate, the norm over a period, the drift of the mean model, and the number of workers whose noise is
+averaged. It also maps the contraction rate over alpha and the weights of the two leaders. Leaders are modelled in
+three ways:
+
+    random      the losses are in random order; the result is exact
+    worst case  proved bounds from all 8! orders of the losses (a marked sample of orders for 16 workers)
+    observed    the leaders of real runs on the digits data set
+
+With --graph, your graph gets a row in every table. For a quick answer, use experiments.check_assumptions instead.
+
+Expected result: some columns sum to several times one, and one-step norms exceed one on sparse graphs. The
+contraction rate is still below one whenever the edges of a period connect all workers, even for worst-case leaders.
+The consensus model averages fewer than n workers.
+
 Command:  python -m experiments.theory.leader_mixing [--graph file:PATH ...]
-          (theory_spectrum --graph prints the two rates of a graph within seconds; here it gets a row in every table)
-Hardware: two CPU cores. Time: about three minutes, most of it certifying the adversarial bounds.
-Expect:   columns up to several times one, one-step norms above one on sparse graphs, yet rates below one wherever the
-          edges of a period connect all workers, even against an adversary; consensus averages fewer workers than n.
+Hardware: two CPU cores. Time: about three minutes, mostly for the worst-case bounds.
 """
 
 from collections.abc import Iterator, Sequence
@@ -197,27 +204,58 @@ def statements(frames: Frames) -> list[Statement]:
     connected, agreed = led[led["low"] < BELOW_ONE], readme[readme["low"] < BELOW_ONE]
     own = connected[connected["coefficients"] == "README"]
     return [
-        Statement("Columns of C_t sum to one", "root mean square error of a column sum",
-                  at_most(readme["column_rms"], 1e-8), RANKS),
-        Statement("AL-DSGD's workers agree exactly where its core's do", "rate per step",
-                  each(led["low"], (led["low"] < BELOW_ONE) == (led["alone"] < BELOW_ONE)), RANKS),
-        Statement("Leaders make them agree faster than the core alone", "rate over the core's",
-                  each(own["low"] / own["alone"], own["low"] < own["alone"] - 1e-9), RANKS),
-        Statement("Where they agree, each single step contracts: norm of E[Cᵀ(I − J)C] below one", "norm",
-                  each(connected["one_step"], connected["one_step"] < 1), RANKS),
-        Statement("and twelve steps together do", "norm", each(connected["norm_12"], connected["norm_12"] < 1), RANKS),
-        Statement("Every sequence of leaders agrees, however losses are ordered (D-PSGD core)",
-                  "least rate of the worst leaders",
-                  each(bad["low"], bad["high"] < 1, (bad["high"] < 1) | (bad["low"] >= BELOW_ONE)), ANY),
-        Statement("The same for Metropolis weights, whatever losses depend on", "bound on the rate",
-                  at_most(sure["high"], BELOW_ONE), ANY),
-        Statement("What they agree on averages the noise of all 8 to 16 workers", "workers averaged",
-                  each(agreed["averaged"], agreed["averaged"] > agreed["workers"] * (1 - 1e-6)), RANKS),
-        Statement("On the released schedule the maximum-degree leader is always the worker itself",
-                  "share of workers led by another",
-                  at_most(readme[readme["core"] == "dpsgd_released"]["degree_leads"], 0), ANY, True),
+        Statement("The columns of C sum to 1", "RMS error of a column sum", at_most(readme["column_rms"], 1e-8), RANKS),
+        Statement(
+            "AL-DSGD reaches consensus if and only if its base algorithm does",
+            "r",
+            each(led["low"], (led["low"] < BELOW_ONE) == (led["alone"] < BELOW_ONE)),
+            RANKS,
+        ),
+        Statement(
+            "AL-DSGD reaches consensus faster than its base algorithm",
+            "r relative to the base algorithm",
+            each(own["low"] / own["alone"], own["low"] < own["alone"] - 1e-9),
+            RANKS,
+        ),
+        Statement(
+            "If r < 1, every single step contracts: the one-step norm ‖E[Cᵀ(I − J)C]‖ is below 1",
+            "norm",
+            each(connected["one_step"], connected["one_step"] < 1),
+            RANKS,
+        ),
+        Statement(
+            "If r < 1, twelve consecutive steps contract",
+            "norm",
+            each(connected["norm_12"], connected["norm_12"] < 1),
+            RANKS,
+        ),
+        Statement(
+            "AL-DSGD on D-PSGD reaches consensus for every sequence of leaders",
+            "lower bound on the worst-case r",
+            each(bad["low"], bad["high"] < 1, (bad["high"] < 1) | (bad["low"] >= BELOW_ONE)),
+            ANY,
+        ),
+        Statement(
+            "With Metropolis weights, AL-DSGD reaches consensus for every sequence of leaders",
+            "upper bound on the worst-case r",
+            at_most(sure["high"], BELOW_ONE),
+            ANY,
+        ),
+        Statement(
+            "The consensus model averages the noise of all workers (8 or 16)",
+            "effective number of workers",
+            each(agreed["averaged"], agreed["averaged"] > agreed["workers"] * (1 - 1e-6)),
+            RANKS,
+        ),
+        Statement(
+            "With the authors' schedule, the highest-degree leader is always the worker itself",
+            "fraction of workers led by another",
+            at_most(readme[readme["core"] == "dpsgd_released"]["degree_leads"], 0),
+            ANY,
+            True,
+        ),
         *observed(named(frames["leader_runs"], label)),
-    ]  # fmt: skip
+    ]
 
 
 def observed(runs: Frame) -> list[Statement]:
@@ -227,14 +265,30 @@ def observed(runs: Frame) -> list[Statement]:
     faster = rates.under(runs.groupby("name")["random_rate"].mean()) if "random_rate" in runs else []
     whole = averaged.at({name: max(8, one.mean) for name, one in averaged.items()})
     return [
-        Statement("In real runs the workers agree", "rate per step", rates.below(1), DIGITS),
-        Statement("faster than runs in which the order of losses is random", "rate over theirs", faster, DIGITS),
-        Statement("What they agree on averages the noise of all 8 workers", "workers averaged", whole, DIGITS),
-        Statement("C_t keeps the mean of the workers", "largest move in roots of the consensus distance",
-                  at_most(runs["drift"], 1e-6), DIGITS),
-        Statement("The mean moves by no more than proposition 2 allows", "largest share of the bound",
-                  at_most(runs["worst_ratio"], 1 + 1e-6), DIGITS, True),
-    ]  # fmt: skip
+        Statement("In real training, the workers reach consensus", "r", rates.below(1), DIGITS),
+        Statement(
+            "Real training reaches consensus faster than runs with random leaders",
+            "r relative to random leaders",
+            faster,
+            DIGITS,
+        ),
+        Statement(
+            "The consensus model averages the noise of all 8 workers", "effective number of workers", whole, DIGITS
+        ),
+        Statement(
+            "C preserves the mean model",
+            "largest drift relative to √(consensus distance)",
+            at_most(runs["drift"], 1e-6),
+            DIGITS,
+        ),
+        Statement(
+            "The drift of the mean model stays within the bound of proposition 2",
+            "largest ratio to the bound",
+            at_most(runs["worst_ratio"], 1 + 1e-6),
+            DIGITS,
+            True,
+        ),
+    ]
 
 
 if __name__ == "__main__":

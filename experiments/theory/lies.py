@@ -1,13 +1,17 @@
-"""Claim: a worker that lies about its loss gains influence over its neighbours, by a factor that can be worked out.
+"""Measure how much influence a worker gains by lying about its loss.
 
-What:     on each of the paper's graphs, for every worker as the attacker: by what share of its deviation it moves the
-          honest mean in one step, with D-PSGD and with AL-DSGD that it tells the truth or a lie, derived in
-          aldsgd/theory/lies.py and measured with steps of the library; how many steps an attacker that always sends
-          the same row needs to draw the honest half the way, and to reach everybody; how many faulty neighbours each
-          defence withstands there.
+On each of the paper's graphs, each worker in turn is the attacker and sends a wrong model. Its influence is the
+fraction of its deviation by which one step moves the mean of the honest workers. The script compares the formulas in
+aldsgd/theory/lies.py with the library's own steps, for D-PSGD and for AL-DSGD with a true and with a false loss. It
+also counts the steps until the attacker has pulled the honest workers halfway and until it has reached all of them,
+and the number of faulty neighbours that each defence withstands.
+
+Expected result: lying always gives more influence than reporting the true loss. It gives more than under D-PSGD if b
++ c s > (1 - a) alpha, where s is the fraction of the attacker's neighbours that have it as their highest-degree
+leader.
+
 Command:  python -m experiments.theory.lies
 Hardware: one CPU core. Time: under a minute.
-Expect:   the lie is worth more than the truth everywhere, and more than D-PSGD where B + C s > (1 - A) alpha.
 """
 
 import numpy as np
@@ -105,8 +109,8 @@ def tables(options) -> dict[str, list[dict]]:
     return {"lies_attacks": attacks(options), "lies_breakdown": breakdowns(options)}
 
 
-GRAPHS = "The paper's graphs, every worker as the attacker"
-HONEST = "Coordinates within the range of the honest, with clipping moved within a bound"
+GRAPHS = "The paper's graphs, with each worker in turn as the attacker"
+HONEST = "Defences: trimmed mean, median and clipping"
 
 
 def statements(frames: Frames) -> list[Statement]:
@@ -121,20 +125,51 @@ def statements(frames: Frames) -> list[Statement]:
     sooner = (lie["half"] / plain["half"]).groupby("name", sort=False).max()
     missed = named(attacks, "every attacker").eval("abs(hops - hops_measured)")
     return [
-        Statement("The lie gains influence over D-PSGD, whoever lies", "least factor in one step", each(gain, gain > 1),
-                  GRAPHS),
-        Statement("and over the truth", "least factor in one step", each(over_truth, over_truth > 1), GRAPHS),
-        Statement("An attacker that always sends the same draws the honest half the way sooner than under D-PSGD",
-                  "largest ratio of steps", each(sooner, sooner < 1), GRAPHS),
-        Statement("It reaches the farthest worker after as many steps as there are links between", "largest difference",
-                  at_most(missed, 0), GRAPHS),
-        Statement("Trimmed mean, median and clipping: every worker withstands one faulty neighbour",
-                  "workers that do, of 8", each(points["withstand_1"], points["withstand_1"] == points["workers"]),
-                  HONEST),
-        Statement("and still receives from others", "workers that do not", at_most(points["alone"], 0), HONEST),
-        Statement("One step moves the honest mean by the share that is derived", "largest difference",
-                  [Case("every attacker", said(error < 1e-12 and closed < 1e-8), error)], GRAPHS, True),
-    ]  # fmt: skip
+        Statement(
+            "A lying attacker has more influence under AL-DSGD than under D-PSGD",
+            "smallest ratio of influence in one step",
+            each(gain, gain > 1),
+            GRAPHS,
+        ),
+        Statement(
+            "Under AL-DSGD, an attacker has more influence if it lies about its loss than if it reports the true loss",
+            "smallest ratio of influence in one step",
+            each(over_truth, over_truth > 1),
+            GRAPHS,
+        ),
+        Statement(
+            "An attacker that always sends the same model pulls the honest workers halfway to it in fewer steps"
+            " than under D-PSGD",
+            "largest ratio of steps",
+            each(sooner, sooner < 1),
+            GRAPHS,
+        ),
+        Statement(
+            "The attack reaches the farthest worker after as many steps as there are edges on the shortest path",
+            "largest difference",
+            at_most(missed, 0),
+            GRAPHS,
+        ),
+        Statement(
+            "With a defence, every worker withstands one faulty neighbour",
+            "workers (of 8) that withstand it",
+            each(points["withstand_1"], points["withstand_1"] == points["workers"]),
+            HONEST,
+        ),
+        Statement(
+            "With a defence, every worker still uses the models of its neighbours",
+            "isolated workers",
+            at_most(points["alone"], 0),
+            HONEST,
+        ),
+        Statement(
+            "The measured influence equals the derived formula",
+            "largest difference",
+            [Case("every attacker", said(error < 1e-12 and closed < 1e-8), error)],
+            GRAPHS,
+            True,
+        ),
+    ]
 
 
 if __name__ == "__main__":

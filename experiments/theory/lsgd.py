@@ -1,15 +1,22 @@
-"""Claim: the four advantages over elastic averaging that LSGD's abstract (arXiv 1905.10395) states.
+"""Test the four advantages over elastic averaging (EASGD) that LSGD's abstract states (arXiv 1905.10395).
 
-What:     L1 stationary points stay where they are, L2 no deceleration by a pull to the average, L3 the curse of
-          symmetry is broken, L4 less communication. Batch versions on landscapes with known minima
-          (``aldsgd.theory.landscapes``): LGD beside EASGD and beside workers that never meet, from random starts, and
-          from exactly mirrored ones whose mean, and EASGD's centre, is a saddle, with and without a small
-          disturbance; strengths from weak to about the largest curvature. L4 from the library's own steps: models
-          sent, and modelled time, of one exchange.
+    L1  stationary points stay where they are
+    L2  no pull toward the average slows training down
+    L3  symmetric starts do not trap the workers
+    L4  less communication
+
+L1 to L3 use full gradients on functions with known minima (aldsgd.theory.landscapes). LGD, which is LSGD with full
+gradients, is compared with EASGD and with workers that never communicate. The starts are random, or mirrored so that
+their mean and EASGD's centre lie on a saddle point, with and without a small disturbance. The pull ranges from weak
+to about the largest curvature. L4 counts the models sent and the modelled time of one exchange in the library's own
+steps.
+
+Expected result: the leader stops at stationary points, the other workers do not if the pull is weak, and EASGD's
+centre does not. Mirrored workers hold EASGD's centre at the saddle point. Whether LGD's mean leaves it depends on
+the pull.
+
 Command:  python -m experiments.theory.lsgd
 Hardware: one CPU core. Time: about half a minute.
-Expect:   the leader rests at stationary points and the others, where the pull is weak, do not; EASGD's centre rests off
-          them. Mirrored workers hold EASGD's centre at the saddle; whether LGD's mean leaves it depends on the pull.
 """
 
 import numpy as np
@@ -29,7 +36,7 @@ STRENGTHS = {"smoke": (0.3, 3.0), "cpu": (0.1, 0.3, 1.0, 3.0)}
 MOST = {"smoke": 400, "cpu": 4000}
 WORKERS, ETA = 4, 0.05
 #: Of EASGD. Its authors begin at the first worker, which is no saddle.
-CENTRED = ", centre at their mean"
+CENTRED = " with the centre at their mean"
 NEAR, STILL = 1e-3, 1e-5  # of f or of a distance; of a gradient or a speed at rest
 TRAPPED = 0.5  # of the saddle's excess over the minimum
 SIZES = {"smoke": (4, 8), "cpu": (2, 4, 8, 16, 64)}
@@ -155,28 +162,36 @@ def tables(options) -> dict[str, list[dict]]:
     }
 
 
-FLOW = "Gradient flow with forces on two wells, an egg box and matrix factorisation"
+FLOW = "Gradient flow on a double well, an egg-box function and matrix factorisation"
 CASE = "{landscape}, {strength:g}"
 
 
 def stationary(rest: Frame) -> list[Statement]:
     """L1: the objective does not move stationary points; of the cases in which anything rested."""
-    norm, share = "gradient norm", "share of workers that do not"
+    norm, share = "gradient norm", "fraction of workers that do not"
     return [
-        Statement(f"L1, {method}: {who} rests at a stationary point of f", measured,
-                  at_most(rest[rest["method"] == method][column].dropna(), limit), FLOW)
+        Statement(
+            f"L1, {method}: {who} stops at a stationary point of f",
+            measured,
+            at_most(rest[rest["method"] == method][column].dropna(), limit),
+            FLOW,
+        )
         for method, who, column, measured, limit in (
             ("LGD", "the leader", "best_gradient", norm, STILL),
-            ("LGD", "the mean, which its code tests,", "mean_gradient", norm, STILL),
+            ("LGD", "the mean model, which LSGD's code evaluates,", "mean_gradient", norm, STILL),
             ("LGD", "every worker", "off", share, 1e-12),
             ("EASGD", "the best worker", "best_gradient", norm, STILL),
-            ("EASGD", "the centre, which is tested,", "centre_gradient", norm, STILL),
+            ("EASGD", "the centre, which EASGD evaluates,", "centre_gradient", norm, STILL),
             ("EASGD", "every worker", "off", share, 1e-12),
         )
     ] + [
-        Statement("L1, both: workers that all start at a stationary point of f stay there", "speed there",
-                  at_most(rest["kept"].dropna(), STILL), FLOW)
-    ]  # fmt: skip
+        Statement(
+            "L1, both methods: if all workers start at a stationary point of f, they stay there",
+            "speed at that point",
+            at_most(rest["kept"].dropna(), STILL),
+            FLOW,
+        )
+    ]
 
 
 def decelerated(speed: Frame) -> list[Statement]:
@@ -186,11 +201,19 @@ def decelerated(speed: Frame) -> list[Statement]:
         rows = speed[speed["method"] == method]
         reached = rows.groupby("name", sort=False)["reached"]
         found += [
-            Statement(f"L2, {method}: some worker gets as low as the best would alone", "share of runs",
-                      each(reached.mean(), reached.min() > 1 - 1e-9), FLOW),
-            Statement(f"L2, {method}: it comes there later", "median ratio of times",
-                      intervals(rows["ratio"]).above(1), FLOW),
-        ]  # fmt: skip
+            Statement(
+                f"L2, {method}: some worker reaches the loss that the best worker would reach alone",
+                "fraction of runs",
+                each(reached.mean(), reached.min() > 1 - 1e-9),
+                FLOW,
+            ),
+            Statement(
+                f"L2, {method}: reaching that loss takes longer than without communication",
+                "median ratio of the times",
+                intervals(rows["ratio"]).above(1),
+                FLOW,
+            ),
+        ]
     return found
 
 
@@ -199,15 +222,23 @@ def symmetric(rows: Frame) -> list[Statement]:
     rows = named(rows, lambda row: CASE.format_map(row) + ", disturbed" * bool(row["disturbed"]))
     shares = {method: own.groupby("name", sort=False).mean(numeric_only=True) for method, own in rows.groupby("method")}
     return [
-        Statement(f"L3, {method}, mirrored starts{CENTRED * (method == 'EASGD')}: "
-                  f"{who} ends below half of the saddle's height",
-                  "share of runs that do not", at_most(shares[method][f"{column}_trapped"], 0), FLOW)
-        for method, column, who in (
-            ("LGD", "best", "the leader"), ("LGD", "mean", "the mean"), ("LGD", "worst", "every worker"),
-            ("EASGD", "best", "the best worker"), ("EASGD", "centre", "the centre"),
-            ("no exchange", "best", "the best worker"), ("no exchange", "mean", "the mean"),
+        Statement(
+            f"L3, {method}, mirrored starts{CENTRED * (method == 'EASGD')}: "
+            f"{who} ends below half of the saddle's height",
+            "fraction of runs that do not",
+            at_most(shares[method][f"{column}_trapped"], 0),
+            FLOW,
         )
-    ]  # fmt: skip
+        for method, column, who in (
+            ("LGD", "best", "the leader"),
+            ("LGD", "mean", "the mean model"),
+            ("LGD", "worst", "every worker"),
+            ("EASGD", "best", "the best worker"),
+            ("EASGD", "centre", "the centre"),
+            ("no exchange", "best", "the best worker"),
+            ("no exchange", "mean", "the mean model"),
+        )
+    ]
 
 
 def communicated(traffic: Frame) -> list[Statement]:
@@ -215,9 +246,15 @@ def communicated(traffic: Frame) -> list[Statement]:
     found = []
     for column, text in (("models", "sends fewer models"), ("seconds", "takes less modelled time")):
         table = named(traffic, "{workers} workers").pivot_table(column, "name", "method", sort=False)
-        found += [Statement(f"L4, one exchange of LSGD {text} than one of {other}", "ratio",
-                            at_most(table["LSGD"] / table[other], 1 - 1e-3), "The cost of a message by its size")
-                  for other in ("all-reduce", "EASGD, server")]  # fmt: skip
+        found += [
+            Statement(
+                f"L4: one exchange of LSGD {text} than one exchange of {other.replace(', server', ' with a server')}",
+                "ratio",
+                at_most(table["LSGD"] / table[other], 1 - 1e-3),
+                "Communication, with a cost proportional to message size",
+            )
+            for other in ("all-reduce", "EASGD, server")
+        ]
     return found
 
 

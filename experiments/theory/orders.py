@@ -1,15 +1,21 @@
-"""Claim: what the theory says of the released order, at every step, holds for the printed order and for longer periods.
+"""Test whether the results for the released order also hold for the printed order and for less frequent leaders.
 
-What:     both orders (the printed one with its force as it is and times eta = 0.1), leaders at every, every second and
-          every fortieth step (the released code's default), on the paper's graphs and every core: agreement, drift of
-          the mean and the noise averaged, exact under random loss ranks. The same of real runs on the digits, with how
-          far the leaders are, over which the force pulls. Slopes in K and the bound, quadratics with additive noise and
-          non-convex logistic regression, own losses and a second draw. Where they stop with additive noise, on complete
-          graphs and on the paper's 53.8 % graph. Exact moments against simulation.
+The variants are the released order and the printed order (with the pull unscaled, and scaled by a learning rate of
+0.1), with leaders at every step, every second step and every fortieth step (the default of the authors' code). For
+the paper's graphs and every base algorithm, the script computes the exact contraction rate with random leaders, the
+drift of the mean model and the number of workers whose noise is averaged. It measures the same in real runs on the
+digits data set, along with the distance to the leaders.
+
+On quadratics with additive noise and on non-convex logistic regression, it compares the convergence rate with the
+bound, with leaders chosen on their own and on a second mini-batch. It also measures the gradient floor on complete
+graphs and the paper's 53.8 % graph, and compares exact moments with simulation.
+
+Expected result: every variant reaches consensus when its base algorithm does. With a scaled pull or infrequent
+leaders, it behaves almost like the base algorithm. The floor depends on the weight of the lowest-loss leader in C
+(w_N in the printed order), divided by the number of steps between leader updates.
+
 Command:  python -m experiments.theory.orders
 Hardware: one CPU core. Time: about a minute.
-Expect:   all agree where their core does; with the force times eta or a long period nearly as the core alone. The floor
-          follows the weight of the best worker in C: c1 in the printed order, over the period of the leaders.
 """
 
 import math
@@ -154,38 +160,80 @@ def statements(frames: Frames) -> list[Statement]:
     # Earlier tables have no rate of random orders.
     faster = intervals(runs["rate"]).below(runs.groupby("name")["random_rate"].mean()) if "random_rate" in runs else []
     return [
-        Statement("In every order and period the workers agree exactly where the released order's do", "rate per step",
-                  each(rows["rate"], (rows["rate"] < BELOW_ONE) == (rows["rate_released"] < BELOW_ONE)), RANKS),
-        Statement("The printed order agrees no slower than the released one", "rate over the released order's",
-                  each(rate / released, rate <= released + 1e-9), RANKS),
-        Statement("Where it agrees, each single step contracts", "norm",
-                  each(printed["one_step"], printed["one_step"] < 1), RANKS),
-        Statement("It averages the noise of no fewer workers than the released one", "workers averaged, of 8",
-                  each(printed["averaged"], printed["averaged"] >= printed["averaged_released"] - 1e-9), RANKS),
-        Statement("The mean of the workers is kept, in every order and period",
-                  "largest move in roots of the consensus distance", at_most(rows["drift"], 1e-7), RANKS),
-        Statement("In real runs they agree faster than in runs in which the order of losses is random", "rate per step",
-                  faster, DIGITS),
-        Statement("The largest distance to a leader falls from the second quarter to the last", "change",
-                  gaps(runs, "distance_late", "distance_early").below(0), DIGITS),
+        Statement(
+            "Whether the workers reach consensus depends neither on the order of the update nor on how often "
+            "leaders act",
+            "r",
+            each(rows["rate"], (rows["rate"] < BELOW_ONE) == (rows["rate_released"] < BELOW_ONE)),
+            RANKS,
+        ),
+        Statement(
+            "The printed order reaches consensus at least as fast as the released order",
+            "r relative to the released order",
+            each(rate / released, rate <= released + 1e-9),
+            RANKS,
+        ),
+        Statement(
+            "If r < 1 in the printed order, every single step contracts",
+            "one-step norm",
+            each(printed["one_step"], printed["one_step"] < 1),
+            RANKS,
+        ),
+        Statement(
+            "The printed order averages the noise of at least as many workers as the released order",
+            "effective number of workers (of 8)",
+            each(printed["averaged"], printed["averaged"] >= printed["averaged_released"] - 1e-9),
+            RANKS,
+        ),
+        Statement(
+            "Each variant preserves the mean model",
+            "largest drift relative to √(consensus distance)",
+            at_most(rows["drift"], 1e-7),
+            RANKS,
+        ),
+        Statement("Real training reaches consensus faster than runs with random leaders", "r", faster, DIGITS),
+        Statement(
+            "The largest distance from a worker to its leader falls between the second and the last quarter of "
+            "training",
+            "change in distance",
+            gaps(runs, "distance_late", "distance_early").below(0),
+            DIGITS,
+        ),
         *rates_of_orders(frames["orders_rate"]),
-        Statement("The squared gradient stops at the floor that `selection_floor` predicts for the order and period",
-                  "limit over the floor", limits_of_orders(named(frames["orders_floor"], "{graph}, {way}")), ADDITIVE),
-        Statement("Exact moments are what simulation shows", "share of intervals that miss them",
-                  by_chance(named(frames["orders_exact"], "{way}")), ADDITIVE, True),
-    ]  # fmt: skip
+        Statement(
+            "The squared gradient stops at the floor that `selection_floor` predicts for each variant",
+            "limit relative to the prediction",
+            limits_of_orders(named(frames["orders_floor"], "{graph}, {way}")),
+            ADDITIVE,
+        ),
+        Statement(
+            "The exact moments agree with simulation",
+            "fraction of intervals that miss the exact value",
+            by_chance(named(frames["orders_exact"], "{way}")),
+            ADDITIVE,
+            True,
+        ),
+    ]
 
 
 def rates_of_orders(rate: Frame) -> list[Statement]:
     """Slopes in the number of steps, and the bound of the core."""
     rate = named(rate.assign(judge=rate["judge"].map(JUDGES)), "{problem}, {way}, {judge}")
-    bounded = named(rate.dropna(subset="bound"), "{name}, K {K}")
+    bounded = named(rate.dropna(subset="bound"), "{name}, K = {K}")
     return [
-        Statement("In short runs the squared gradient falls faster than K^(-1/4)", "log-log slope, -0.5 for 1/√K",
-                  slopes(rate, "K", "seed", "value").below(-0.25), PROBLEMS),
-        Statement("They obey the bound that is proved for their core alone", "mean over the bound",
-                  intervals(bounded["value"]).under(bounded.groupby("name")["bound"].first()), PROBLEMS),
-    ]  # fmt: skip
+        Statement(
+            "In short runs, the squared gradient falls faster than K^(-1/4)",
+            "log-log slope (1/√K has -0.5)",
+            slopes(rate, "K", "seed", "value").below(-0.25),
+            PROBLEMS,
+        ),
+        Statement(
+            "The variants stay within the bound that is proved for their base algorithm",
+            "ratio to the bound",
+            intervals(bounded["value"]).under(bounded.groupby("name")["bound"].first()),
+            PROBLEMS,
+        ),
+    ]
 
 
 def limits_of_orders(floor: Frame) -> list[Case]:

@@ -1,16 +1,18 @@
-"""Claim: D-PSGD obeys its bound with every constant known, at the predicted slopes; AL-DSGD stops at a floor instead.
+"""Compare the convergence of D-PSGD, MATCHA and AL-DSGD with the bound, on problems whose constants are known.
 
-What:     quadratics with a common Hessian and chosen L, mu, sigma and zeta (1 and 0), and non-convex logistic
-          regression with bounds on its constants; eta = c sqrt(n/K). Measured: (1/K) sum ||grad F(mean)||^2 for n = 1
-          to 64 and a range of K, its slope in K and in n, the bound of aldsgd.theory.bounds.rate_bound. D-PSGD, MATCHA
-          and AL-DSGD on exponential graphs and on the paper's 53.8 % graph; AL-DSGD also with leaders by the losses of
-          a second, independent draw, which the method does not take. The floor at which AL-DSGD stops on complete
-          graphs, against aldsgd.theory.selection.selection_floor. Exact moments against simulation, step by step.
+The problems are quadratics with a common Hessian and chosen L, mu, sigma and zeta (1 and 0), and non-convex logistic
+regression with bounds on its constants. The learning rate is c sqrt(n/K). The script measures the average squared
+gradient at the mean model for 1 to 64 workers and several K, its slopes in K and in n, and the bound of
+aldsgd.theory.bounds.rate_bound. It uses exponential graphs and the paper's 53.8 % graph, and includes a variant of
+AL-DSGD that chooses its leaders on a second, independent mini-batch. It also compares AL-DSGD's gradient floor on
+complete graphs with aldsgd.theory.selection.selection_floor, and exact moments with simulation.
+
+Expected result: D-PSGD has slopes near -1/2 in K and in n, and D-PSGD and MATCHA never exceed the bound. AL-DSGD's
+slope in K goes to zero, because the mini-batch that selects a leader also produces its gradient. With a second mini-
+batch and identical objectives, the slope returns. Exact and simulated moments agree.
+
 Command:  python -m experiments.theory.rate
 Hardware: two CPU cores. Time: about five minutes.
-Expect:   slopes near -1/2 in K and in n for D-PSGD, the bound never exceeded by D-PSGD and MATCHA. AL-DSGD's slope in K
-          goes to zero: the draw that elects a leader also makes its gradient, and lucky draws mislead. With losses of a
-          second draw and equal objectives the slope returns. Exact and simulated moments agree.
 """
 
 import math
@@ -40,6 +42,7 @@ from experiments.report.statements import (
     Statement,
     at_most,
     by_chance,
+    method_name,
     named,
     slope,
     step_limits,
@@ -168,8 +171,8 @@ def tables(options) -> dict[str, list[dict]]:
 
 
 def statements(frames: Frames) -> list[Statement]:
-    rows = named(frames["rate"], "{problem}, {method}, {graph}, n {n}, K {K}")
-    known, floor = named(frames["rate_slopes"], "{problem}, {fixed} {at}"), named(frames["rate_floor"], "n {n}")
+    rows = named(frames["rate"], "{problem}, {method}, {graph}, n = {n}, K = {K}")
+    known, floor = named(frames["rate_slopes"], "{problem}, {fixed} = {at}"), named(frames["rate_floor"], "n = {n}")
     claimed, led = (rows[rows["bound"].notna() & (rows["claimed"] == core)] for core in (True, False))
 
     def recorded(part: Frame, mean: str) -> Means:
@@ -187,26 +190,66 @@ def statements(frames: Frames) -> list[Statement]:
         return recorded(known[(known["along"] == along) & (known["method"] == method)], "slope").below(-0.25)
 
     kept, kept_too = (recorded(part, "mean").under(part["bound"]) for part in (claimed, led))
-    share, limit, misses = "mean over the bound", "limit over the floor", "share of intervals that miss them"
+    share, limit, misses = (
+        "ratio to the bound",
+        "limit relative to the predicted floor",
+        "fraction of intervals that miss the exact value",
+    )
     return [
-        Statement("D-PSGD and MATCHA obey the bound", share, kept, PROBLEMS, True),
-        Statement("and their consensus distance obeys the bound that the last term is made of", share,
-                  together(claimed), PROBLEMS, True),
-        Statement("AL-DSGD obeys the bound too, although it is proved for its core alone", share, kept_too, PROBLEMS),
-        Statement("and its consensus distance that of the core", share, together(led), PROBLEMS),
-        *(Statement(f"{method}: in short runs the squared gradient falls faster than {along}^(-1/4)",
-                    f"log-log slope, -0.5 for 1/√{along}", falling(method, along), PROBLEMS)
-          for method in dict.fromkeys(known["method"]) for along in "Kn"),
+        Statement("D-PSGD and MATCHA stay within the convergence bound", share, kept, PROBLEMS, True),
+        Statement(
+            "The consensus distance of D-PSGD and MATCHA stays within its bound (the last term of the "
+            "convergence bound)",
+            share,
+            together(claimed),
+            PROBLEMS,
+            True,
+        ),
+        Statement("AL-DSGD stays within the convergence bound of its base algorithm", share, kept_too, PROBLEMS),
+        Statement(
+            "The consensus distance of AL-DSGD stays within the bound of its base algorithm",
+            share,
+            together(led),
+            PROBLEMS,
+        ),
+        *(
+            Statement(
+                f"{method_name(method)}: in short runs, the squared gradient falls faster than {along}^(-1/4)",
+                f"log-log slope (1/√{along} has -0.5)",
+                falling(method, along),
+                PROBLEMS,
+            )
+            for method in dict.fromkeys(known["method"])
+            for along in "Kn"
+        ),
         *beside_the_core(rows[rows["graph"] == "exponential"]),
-        Statement("AL-DSGD's squared gradient stops at the floor that `selection_floor` predicts", limit,
-                  step_limits(floor[~floor["second_draw"]]).at(1), ADDITIVE),
-        Statement("It goes to zero with the step when leaders are judged by a second draw", limit,
-                  step_limits(floor[floor["second_draw"]]).at(0), ADDITIVE),
-        Statement("D-PSGD's exact slopes lie in the intervals measured", misses,
-                  by_chance(named(known.dropna(subset="exact"), "in {along}")), ADDITIVE, True),
-        Statement("Exact moments are what simulation shows", misses,
-                  by_chance(named(frames["rate_exact"], "{method}, {quantity}")), ADDITIVE, True),
-    ]  # fmt: skip
+        Statement(
+            "AL-DSGD's squared gradient stops at the floor that `selection_floor` predicts",
+            limit,
+            step_limits(floor[~floor["second_draw"]]).at(1),
+            ADDITIVE,
+        ),
+        Statement(
+            "The squared gradient goes to zero with the learning rate if leaders are chosen on a second mini-batch",
+            limit,
+            step_limits(floor[floor["second_draw"]]).at(0),
+            ADDITIVE,
+        ),
+        Statement(
+            "D-PSGD's exact slopes lie in the measured intervals",
+            misses,
+            by_chance(named(known.dropna(subset="exact"), "in {along}")),
+            ADDITIVE,
+            True,
+        ),
+        Statement(
+            "The exact moments agree with simulation",
+            misses,
+            by_chance(named(frames["rate_exact"], "{method}, {quantity}")),
+            ADDITIVE,
+            True,
+        ),
+    ]
 
 
 def beside_the_core(rows: Frame) -> list[Statement]:
@@ -222,9 +265,12 @@ def beside_the_core(rows: Frame) -> list[Statement]:
         word = CONFIRMED if smaller else REFUTED if larger else OPEN
         if own["high"][LED].isna().any():  # one seed
             word = UNTESTED
-        cases.append(Case(f"{problem}, n {n}", word, float((own["mean"][LED] / own["mean"][PLAIN]).max())))
-    return [Statement("AL-DSGD's average squared gradient is smaller than D-PSGD's, at every K",
-                      "largest ratio", cases, PROBLEMS)]  # fmt: skip
+        cases.append(Case(f"{problem}, n = {n}", word, float((own["mean"][LED] / own["mean"][PLAIN]).max())))
+    return [
+        Statement(
+            "AL-DSGD's average squared gradient is smaller than D-PSGD's at every K", "largest ratio", cases, PROBLEMS
+        )
+    ]
 
 
 if __name__ == "__main__":

@@ -1,14 +1,15 @@
-"""Claim: the code's step costs what its edges cost, up to 4096 workers; what more workers do depends on the graph.
+"""Measure how D-PSGD and AL-DSGD scale from 8 to 4,096 workers.
 
-What:     D-PSGD and AL-DSGD (the library's own algorithms and exchange) with n = 8 to 4096 virtual workers on rings,
-          tori, exponential and random graphs, Metropolis weights. Iterations until exchanges alone (random leaders)
-          leave a hundredth of the disagreement; until the workers' mean excess loss is a hundredth of the start's on
-          noisy quadratics, and a tenth on logistic regression; each censored at K_max, and marked. Consensus distance.
-          Seconds per exchange against n and edges.
+The library's own algorithms run on rings, tori, exponential graphs and random graphs with Metropolis weights. The
+script counts the steps until averaging alone (with random leaders) reduces the consensus distance to 1 %, and until
+the workers' mean excess loss falls to 1 % on noisy quadratics and to 10 % on logistic regression. A run that reaches
+the step limit first is marked as censored. It also records the consensus distance and the time per exchange.
+
+Expected result: the time per exchange is proportional to the number of edges. The steps to consensus hardly depend
+on n on exponential graphs, and exceed the limit on rings. AL-DSGD needs more steps when noise has to be averaged.
+
 Command:  python -m experiments.theory.scaling
-Hardware: two CPU cores. Time: three to ten minutes, by the processor.
-Expect:   seconds per exchange in proportion to edges; iterations to agree hardly depend on n on exponential graphs and
-          grow beyond K_max on rings; AL-DSGD needs more iterations where noise must be averaged.
+Hardware: two CPU cores. Time: three to ten minutes, depending on the processor.
 """
 
 import math
@@ -99,7 +100,7 @@ def tables(options) -> dict[str, list[dict]]:
     return {"scaling": rows, "scaling_cost": costs}
 
 
-GOSSIP = "Exchanges alone, leaders at random"
+GOSSIP = "Averaging without gradients, with random leaders"
 
 
 def statements(frames: Frames) -> list[Statement]:
@@ -109,31 +110,54 @@ def statements(frames: Frames) -> list[Statement]:
     if len(large) > 3:
         own = named(large, "{method}").groupby("name", sort=False)[["entries", "seconds"]]
         powers = own.apply(lambda g: np.polyfit(np.log(g["entries"]), np.log(g["seconds"]), 1)[0])
-        found.append(Statement("Seconds per exchange grow no faster than edges, from 128 workers on", "log-log slope",
-                               at_most(powers, 1), GOSSIP, True))  # fmt: skip
+        found.append(
+            Statement(
+                "From 128 workers on, the time per exchange grows no faster than the number of edges",
+                "log-log slope",
+                at_most(powers, 1),
+                GOSSIP,
+                True,
+            )
+        )
     gossip = rows[(rows["problem"] == "agreement") & (rows["method"] == PLAIN) & rows["rho"].between(1e-12, BELOW_ONE)]
-    gossip = named(gossip, "{graph}, n {n}, seed {seed}")
+    gossip = named(gossip, "{graph}, n = {n}, seed {seed}")
     needed = np.ceil(math.log(0.01) / np.log(gossip["rho"]))
     shares = (gossip["iterations"] / needed)[~gossip["censored"] | (needed <= gossip["k_max"])]
-    found.append(Statement("D-PSGD agrees to 1 % within log(0.01) / log(ρ) iterations", "iterations over these",
-                           at_most(shares, 1), GOSSIP, True))  # fmt: skip
+    found.append(
+        Statement(
+            "D-PSGD reduces the consensus distance to 1 % within log(0.01) / log(ρ) steps",
+            "steps relative to this limit",
+            at_most(shares, 1),
+            GOSSIP,
+            True,
+        )
+    )
     for problem, what, on in (
-        ("agreement", "agrees to 1 %", GOSSIP),
-        ("quadratics", "comes to an excess loss of 1 %", ADDITIVE),
-        ("logistic", "comes to an excess loss of 10 %", "Logistic regression"),
+        ("agreement", "reduces the consensus distance to 1 %", GOSSIP),
+        ("quadratics", "reduces the excess loss to 1 %", ADDITIVE),
+        ("logistic", "reduces the excess loss to 10 %", "Logistic regression"),
     ):
         part = rows[rows["problem"] == problem].assign(taken=lambda frame: frame["iterations"].fillna(np.inf))
         taken = part.pivot_table(index=["graph", "n", "seed"], columns="method", values="taken", sort=False)
         if {PLAIN, LED} <= set(taken.columns):
-            found.append(Statement(f"AL-DSGD {what} in fewer iterations than D-PSGD",
-                                   "iterations minus D-PSGD's", sooner(taken), on))  # fmt: skip
+            found.append(
+                Statement(
+                    f"AL-DSGD {what} in fewer steps than D-PSGD", "AL-DSGD's steps minus D-PSGD's", sooner(taken), on
+                )
+            )
     noisy = named(rows[rows["problem"] == "quadratics"], "{graph}, {method}")
     changes = Means()
     for name, own in noisy.groupby("name", sort=False):
         values = own.pivot_table(index="seed", columns="n", values="consensus")
         changes[name] = paired_interval(values.iloc[:, -1], values.get(32, values.iloc[:, 0]))
-    found.append(Statement("Workers are closer together the more they are, from 32 on", "change of consensus distance",
-                           changes.below(0), ADDITIVE))  # fmt: skip
+    found.append(
+        Statement(
+            "From 32 workers on, adding workers lowers the consensus distance",
+            "change in consensus distance",
+            changes.below(0),
+            ADDITIVE,
+        )
+    )
     return found
 
 
@@ -145,9 +169,9 @@ def sooner(taken: Frame) -> list[Case]:
         core, led = own[PLAIN], own[LED]
         ended = np.isfinite(core).all(), np.isfinite(led).all()
         if all(ended):
-            found[f"{graph}, n {n}"] = paired_interval(led, core)
+            found[f"{graph}, n = {n}"] = paired_interval(led, core)
         elif any(ended):
-            found[f"{graph}, n {n}"] = Interval(math.inf if ended[0] else -math.inf, math.nan, len(own))
+            found[f"{graph}, n = {n}"] = Interval(math.inf if ended[0] else -math.inf, math.nan, len(own))
     return found.below(0)
 
 

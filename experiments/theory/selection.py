@@ -1,16 +1,21 @@
-"""Claim: AL-DSGD minimises a mixture of F and of the expected smallest of the neighbours' batch losses, not F.
+"""Test whether AL-DSGD minimises a mixture of the mean loss F and the expected smallest mini-batch loss.
 
-What:     logistic regression on two classes of which one is rare (float64, eight workers with the same samples, batches
-          of 16): where the mean of the workers settles, against the minimiser of F and that of the mixture of
-          aldsgd.theory.selection, on a complete graph, the paper's 53.8 % graph with D-PSGD and with MATCHA, and three
-          rotating 38.5 % graphs; both orders, leaders at every second step; leaders judged by their own batch (the
-          method), by a second one, by a running average (0.9), at random; for small and large steps. The mean's
-          trajectory against SGD on the mixture and on F with the same batches. How often the rare class is found on
-          ten data sets. Least squares, where all minimisers are one.
+Eight workers with the same data and mini-batches of 16 solve a logistic regression with one rare class. The script
+compares where the mean model settles with the minimum of F and with the minimum of the mixture
+(aldsgd.theory.selection). It covers the complete graph, the paper's 53.8 % graph with D-PSGD and with MATCHA, and
+three rotating 38.5 % graphs, both orders of the update, leaders at every second step, and small and large learning
+rates. Leaders are chosen by their own mini-batch loss (as in AL-DSGD), by a second mini-batch, by a running average
+(0.9), or at random.
+
+It also compares the trajectory of the mean model with SGD on the mixture and on F, measures the recall of the rare
+class on ten data sets, and runs least squares, where all these minima coincide.
+
+Expected result: AL-DSGD settles at the minimum of the mixture, where the recall of the rare class is lower. With a
+second mini-batch or random leaders it settles at the minimum of F, and with a running average between the two. Least
+squares converges to its minimum.
+
 Command:  python -m experiments.theory.selection
 Hardware: one CPU core. Time: about a minute.
-Expect:   AL-DSGD settles at the mixture's minimiser, where the rare class is found less often; with a second draw or
-          random leaders at that of F; with a running average between the two. Least squares go to their minimum.
 """
 
 from pathlib import Path
@@ -171,32 +176,61 @@ FOLLOWS = ("AL-DSGD", "printed order", "printed order, force times eta", "every 
 
 
 def statements(frames: Frames) -> list[Statement]:
-    points = named(frames["selection_points"], "{method}, {graph}, eta {eta:g}")
+    points = named(frames["selection_points"], "{method}, {graph}, η = {eta:g}")
     largest, follows = points["eta"].max(), points[points["method"].isin(FOLLOWS)]
     small, large = follows[follows["eta"] < largest], follows[follows["eta"] == largest]
     blind = points[points["method"].isin(("second draw", "random leaders", "D-PSGD"))]
-    paths = named(frames["selection_trajectory"], "{graph}, eta {eta:g}").groupby("name", sort=False)
+    paths = named(frames["selection_trajectory"], "{graph}, η = {eta:g}").groupby("name", sort=False)
     mixture, plain = paths["AL-DSGD to mixture"].max(), paths["AL-DSGD to F"].max()
     squares = slopes(named(frames["selection_squares"], lambda row: JUDGES[row["judge"]]), "eta", "seed", "gradient2")
-    share = "share of the way from the minimum of F to the mixture's"
+    share = "relative bias"
     return [
-        Statement("AL-DSGD settles at the minimum of the mixture of proposition 3, small steps", share,
-                  intervals(small["share"]).at(1), RARE),
-        Statement("and single runs lie beside that way by less than a fifth of it", "distance over the way",
-                  intervals(small["off"]).below(0.2), RARE),
-        Statement(f"It settles there at the largest step, too, η = {largest:g}", share,
-                  intervals(large["share"]).at(1), RARE),
-        Statement("With leaders by a second draw, at random, or none, it settles at the minimum of F", share,
-                  intervals(blind["share"]).at(0), RARE),
-        Statement("and so it does with leaders by a running average of losses", share,
-                  intervals(points[points["method"] == "running average"]["share"]).at(0), RARE),
+        Statement(
+            "With a small learning rate, AL-DSGD settles at the minimum of the mixture of proposition 3",
+            share,
+            intervals(small["share"]).at(1),
+            RARE,
+        ),
+        Statement(
+            "Single runs end near the line between the two minima, within a fifth of its length",
+            "distance from the line relative to its length",
+            intervals(small["off"]).below(0.2),
+            RARE,
+        ),
+        Statement(
+            f"AL-DSGD also settles at that minimum with the largest learning rate, η = {largest:g}",
+            share,
+            intervals(large["share"]).at(1),
+            RARE,
+        ),
+        Statement(
+            "Training settles at the minimum of F with leaders chosen on a second mini-batch, with random "
+            "leaders, and without leaders",
+            share,
+            intervals(blind["share"]).at(0),
+            RARE,
+        ),
+        Statement(
+            "Training settles at the minimum of F with leaders chosen by a running average of the losses",
+            share,
+            intervals(points[points["method"] == "running average"]["share"]).at(0),
+            RARE,
+        ),
         *(rare_class(frames["selection_sets"]) if "selection_sets" in frames else ()),  # earlier tables have none
-        Statement("SGD on the mixture stays nearer to AL-DSGD's mean trajectory than SGD on F does",
-                  "largest distance over that of SGD on F", each(mixture / plain, mixture < plain), RARE),
+        Statement(
+            "SGD on the mixture follows AL-DSGD's mean trajectory more closely than SGD on F does",
+            "largest distance relative to SGD on F",
+            each(mixture / plain, mixture < plain),
+            RARE,
+        ),
         # A slope nearer to 1, in proportion, than to 0, a floor.
-        Statement("The squared gradient falls in proportion to η, although leaders follow their own draw",
-                  "log-log slope", squares.above(0.5), "Least squares with label noise"),
-    ]  # fmt: skip
+        Statement(
+            "The squared gradient falls in proportion to η, even with leaders chosen by their own mini-batch loss",
+            "log-log slope",
+            squares.above(0.5),
+            "Least squares with label noise",
+        ),
+    ]
 
 
 def rare_class(sets: Frame) -> list[Statement]:
@@ -204,9 +238,11 @@ def rare_class(sets: Frame) -> list[Statement]:
     table = named(sets, "{graph}").pivot_table(["recall", "rare_loss"], ["name", "data_set"], "method", sort=False)
     recall, loss = (gaps(table[column], "AL-DSGD", "D-PSGD") for column in ("recall", "rare_loss"))
     return [
-        Statement("AL-DSGD finds the rare class less often than D-PSGD", "difference in recall", recall.below(0), RARE),
-        Statement("and its loss on the rare class is larger", "difference in loss", loss.above(0), RARE),
-    ]  # fmt: skip
+        Statement(
+            "AL-DSGD has a lower recall on the rare class than D-PSGD", "difference in recall", recall.below(0), RARE
+        ),
+        Statement("AL-DSGD has a higher loss on the rare class than D-PSGD", "difference in loss", loss.above(0), RARE),
+    ]
 
 
 def found_rare_class(root: Path) -> Table:
@@ -216,14 +252,16 @@ def found_rare_class(root: Path) -> Table:
     for graph, own in sets.groupby("graph", sort=False):
         recall = 100 * own.pivot(index="data_set", columns="method", values="recall")
         lost = recall["AL-DSGD"] - recall["D-PSGD"]
-        rows.append({
-            "graph": graph if graph == "complete" else f"{graph} %",
-            **{f"{who} finds (%)": Cell(recall[who].mean(), "{:.1f}".format) for who in ("D-PSGD", "AL-DSGD")},
-            "difference (points)": Estimate(mean_interval(list(lost)), lambda i: plus_minus(i, "+")),
-            "on each data set": f"{lost.max():.1f} to {lost.min():.1f}",
-        })  # fmt: skip
+        rows.append(
+            {
+                "graph": graph if graph == "complete" else f"{graph} %",
+                **{f"{who} finds (%)": Cell(recall[who].mean(), "{:.1f}".format) for who in ("D-PSGD", "AL-DSGD")},
+                "difference (points)": Estimate(mean_interval(list(lost)), lambda i: plus_minus(i, "+")),
+                "on each data set": f"{lost.max():.1f} to {lost.min():.1f}",
+            }
+        )
     count = sets["data_set"].nunique()
-    return Table.of(f"Share of a rare class that is found: logistic regression, {count} synthetic data sets.", rows)
+    return Table.of(f"Recall of a rare class in logistic regression, on {count} synthetic data sets.", rows)
 
 
 #: Further tables by name.

@@ -1,13 +1,18 @@
-"""Claim: which graphs, schedules and budgets can agree at all, and how fast, from their spectra.
+"""Compute from their spectra which graphs, schedules and budgets reach consensus, and how fast.
 
-What:     Laplacian spectra of the paper's graphs, MATCHA's graphs and the usual ones; rho of D-PSGD, of the released
-          two-matching schedule, of rotating sets over their period, and of MATCHA for budgets 0.1 to 1; effective
-          number of neighbours. Where a schedule never agrees: which workers are cut off from which.
-          With --graph only the rates of agreement on graphs of yours are printed, D-PSGD's and AL-DSGD's (random loss
-          ranks), with the best alpha and the spectral gap; of several with as many workers also those of all in turn.
+The script covers the paper's graphs, MATCHA's graphs and common families. It computes the Laplacian spectra, the
+contraction rates of D-PSGD, of the authors' schedule and of rotating graphs, MATCHA's rho for budgets from 0.1 to 1,
+and the effective number of neighbours. If a schedule never reaches consensus, it lists the disconnected workers.
+
+With --graph, it only prints the contraction rates of D-PSGD and AL-DSGD, the best alpha and the spectral gap for
+your graphs, and for their rotation if they have the same number of workers. experiments.check_assumptions gives a
+fuller answer.
+
+Expected result: the authors' schedule never reaches consensus on a single one of the paper's graphs, and the 38.5 %
+graphs reach it only when they rotate.
+
 Command:  python -m experiments.theory.spectrum [--graph file:PATH --graph torus:4x4 ...]
-Hardware: one CPU core. Time: ten seconds, most of it solving for MATCHA's probabilities.
-Expect:   the released schedule never agrees on one of the paper's graphs; those of 38.5 % only agree in rotation.
+Hardware: one CPU core. Time: ten seconds, mostly to solve for MATCHA's probabilities.
 """
 
 import numpy as np
@@ -21,7 +26,7 @@ from aldsgd.theory.leaders import (
     released_schedule,
 )
 from aldsgd.theory.spectra import effective_neighbours, period_contraction, spectrum
-from experiments.report.statements import ANY, BELOW_ONE, Case, Statement, at_most, each, label, named
+from experiments.report.statements import ANY, BELOW_ONE, Case, Statement, at_most, each, graph_name, label, named
 from experiments.running.command import Session, command
 from experiments.shared import theory_common
 from experiments.shared.theory.graphs import MOST_NEIGHBOURS, add_graph, cut_off, rates, usable
@@ -125,7 +130,7 @@ def statements(frames: Frames) -> list[Statement]:
     rows = named(frames["spectrum_schedules"], label)
     one, turns = (rows[(rows["graphs"] > 1) == several] for several in (False, True))
     static, errors = one[one["method"] == "dpsgd"], named(rows, "every schedule")["row_error"]
-    budgets = named(frames["spectrum_budgets"], lambda row: row["graph"].removeprefix("paper:"))
+    budgets = named(frames["spectrum_budgets"], lambda row: graph_name(row["graph"]))
     rho = budgets.pivot_table("rho", "name", "budget", sort=False).sort_index(axis=1)
     agree = rho[(1e-12 < rho[1.0]) & (rho[1.0] < BELOW_ONE)]
     kept = np.log(agree[0.5]) / np.log(agree[1.0])
@@ -134,22 +139,48 @@ def statements(frames: Frames) -> list[Statement]:
         return at_most(part[part["method"] == method]["rho"], BELOW_ONE)
 
     return [
-        Statement("D-PSGD's W_t is symmetric and doubly stochastic, with all edges or one matching",
-                  "largest error of a column sum", at_most(errors, 1e-8), ANY, True),
-        Statement("Entries of W_t are nonnegative (one graph, best equal weights)", "smallest entry",
-                  each(static["smallest_entry"], static["smallest_entry"] > -1e-9), ANY),
-        Statement("D-PSGD on one graph: the workers agree", "ρ", agreeing("dpsgd", one), ANY),
-        Statement("D-PSGD on two or three graphs in turn: they agree", "ρ", agreeing("dpsgd", turns), ANY),
-        Statement("Released two-matching schedule, one graph: they agree", "ρ", agreeing("dpsgd_released", one), ANY),
-        Statement("Released two-matching schedule, two or three graphs in turn: they agree", "ρ",
-                  agreeing("dpsgd_released", turns), ANY),
-        Statement("MATCHA at budget 1 is D-PSGD with the best α", "difference in ρ",
-                  at_most(abs(rho[1.0] - static["rho"]), 1e-6), ANY, True),
-        Statement("A larger budget never raises MATCHA's ρ", "largest rise between budgets",
-                  at_most(rho.diff(axis=1).max(axis=1), 1e-6), ANY),
-        Statement("At half the budget MATCHA keeps half of D-PSGD's rate log(1/ρ)", "share kept",
-                  each(kept, kept >= 0.5), ANY),
-    ]  # fmt: skip
+        Statement(
+            "W is symmetric and its rows and columns sum to 1, for D-PSGD and the authors' schedule",
+            "largest error of a column sum",
+            at_most(errors, 1e-8),
+            ANY,
+            True,
+        ),
+        Statement(
+            "D-PSGD's W with the default α is doubly stochastic, which also requires that no entry is negative",
+            "smallest entry",
+            each(static["smallest_entry"], static["smallest_entry"] > -1e-9),
+            ANY,
+        ),
+        Statement("D-PSGD reaches consensus on one graph", "r", agreeing("dpsgd", one), ANY),
+        Statement("D-PSGD reaches consensus on two or three rotating graphs", "r", agreeing("dpsgd", turns), ANY),
+        Statement("The authors' schedule reaches consensus on one graph", "r", agreeing("dpsgd_released", one), ANY),
+        Statement(
+            "The authors' schedule reaches consensus on two or three rotating graphs",
+            "r",
+            agreeing("dpsgd_released", turns),
+            ANY,
+        ),
+        Statement(
+            "MATCHA with budget 1 equals D-PSGD with the best α",
+            "difference in ρ",
+            at_most(abs(rho[1.0] - static["rho"]), 1e-6),
+            ANY,
+            True,
+        ),
+        Statement(
+            "A larger budget never raises MATCHA's ρ",
+            "largest rise between budgets",
+            at_most(rho.diff(axis=1).max(axis=1), 1e-6),
+            ANY,
+        ),
+        Statement(
+            "With budget 0.5, MATCHA keeps at least half of D-PSGD's speed of consensus, log(1/ρ)",
+            "fraction kept",
+            each(kept, kept >= 0.5),
+            ANY,
+        ),
+    ]
 
 
 def main(_session: Session) -> None:
@@ -160,7 +191,7 @@ def main(_session: Session) -> None:
     for spec, graph in own.items():
         print(rates(spec, graph), flush=True)
     if len(own) > 1 and len({graph.n for graph in own.values()}) == 1:
-        print(rates("these in turn", *own.values()))
+        print(rates("these graphs in rotation", *own.values()))
 
 
 if __name__ == "__main__":

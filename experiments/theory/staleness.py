@@ -1,13 +1,15 @@
-"""Claim: staleness is what queues say, and a rule of age bounds how far old leaders drag the mean of the models back.
+"""Test the formulas for staleness, and the bound on how far stale leaders pull the mean model back.
 
-What:     (1) the closed forms of queues in aldsgd/theory/staleness.py, staleness at a server, gradients beside workers
-          that wait, and the time of a step, against the engine of virtual time; (2) the bound that is derived there on
-          how far an event of asynchronous AL-DSGD moves the mean of the models beyond its gradient, in every event of
-          runs of the engine on quadratics, for every rule of age, slow workers and links with latency.
+The first part compares the closed forms in aldsgd/theory/staleness.py with the virtual-time simulator: the staleness
+at a parameter server, the number of gradients relative to synchronous training, and the duration of a step. The
+second part checks the bound on how far one update of asynchronous AL-DSGD moves the mean model beyond its gradient.
+It does so for every update of runs on quadratics, with each age rule, slow workers and link latency.
+
+Expected result: the closed forms hold exactly when nothing is random, and the bound holds for every update. Without
+an age rule, the drag grows as a worker gets slower.
+
 Command:  python -m experiments.theory.staleness
 Hardware: one CPU core. Time: 3 minutes.
-Expect:   the forms hold exactly where nothing is drawn, the bound in every event; without a rule of age the drag grows
-          with the slowness of a worker.
 """
 
 from functools import partial
@@ -146,8 +148,8 @@ def tables(options) -> dict[str, list[dict]]:
 
 #: What counts as equal, and as no more than a bound, in float64.
 EXACT = 1e-9
-QUEUE = "A server and n workers, in the engine of virtual time"
-GOSSIP = "Quadratics whose workers differ, D-PSGD core"
+QUEUE = "A parameter server and n workers, simulated in virtual time"
+GOSSIP = "Asynchronous AL-DSGD on D-PSGD, on quadratics that differ between workers"
 
 
 def queues(rows: Frame) -> list[Statement]:
@@ -156,11 +158,19 @@ def queues(rows: Frame) -> list[Statement]:
     drawn = rows[rows["seed"].notna()].groupby(["name", "n"], sort=False)
     ends = {end: ("measured", lambda seen, end=end: getattr(mean_interval(seen), end)) for end in ("low", "high")}
     return [
-        Statement("Constant times: staleness and gradients are those of the closed forms", "largest difference",
-                  at_most(rows[rows["seed"].isna()]["difference"].abs(), EXACT), QUEUE),
-        Statement("Exponential times: staleness is geometric, and a step that waits takes H_n units",
-                  "share of intervals that miss it", by_chance(drawn.agg(exact=("form", "first"), **ends)), QUEUE),
-    ]  # fmt: skip
+        Statement(
+            "With constant step times, the staleness and the number of gradients match the closed forms",
+            "largest difference",
+            at_most(rows[rows["seed"].isna()]["difference"].abs(), EXACT),
+            QUEUE,
+        ),
+        Statement(
+            "With exponential step times, the staleness is geometric and a synchronous step takes H_n time units",
+            "fraction of intervals that miss the exact value",
+            by_chance(drawn.agg(exact=("form", "first"), **ends)),
+            QUEUE,
+        ),
+    ]
 
 
 def bounds(rows: Frame) -> list[Statement]:
@@ -172,14 +182,25 @@ def bounds(rows: Frame) -> list[Statement]:
     drag = drag[drag["rule"] != "none"].sort_values(["slower", "latency"])
     less = gaps(named(drag, "{rule}, {slower:g} times slower, latency {latency:g}"), "led", "led_none")
     return [
-        Statement("An event moves the mean by no more than the bound for old copies", "largest share of the bound",
-                  at_most(named(rows, "{rule}, {times} times")["ratio"], 1 + EXACT), GOSSIP),
-        Statement("However slow a worker is, leaders drag the mean back by no more than their rule of age allows",
-                  "largest share of the bound",
-                  each(regular["rule_ratio"].max(), regular["excess"].max() <= EXACT), f"{GOSSIP}, constant times"),
-        Statement("With one slow worker a rule of age lowers the leaders' drag",
-                  "change, over what gradients move the mean by", less.below(0), f"{GOSSIP}, constant times"),
-    ]  # fmt: skip
+        Statement(
+            "Each update moves the mean model by no more than the bound for stale copies",
+            "largest ratio to the bound",
+            at_most(named(rows, "{rule}, {times} times")["ratio"], 1 + EXACT),
+            GOSSIP,
+        ),
+        Statement(
+            "However slow a worker is, the leaders' drag stays within the bound for the age rule",
+            "largest ratio to the bound",
+            each(regular["rule_ratio"].max(), regular["excess"].max() <= EXACT),
+            f"{GOSSIP}, with constant step times",
+        ),
+        Statement(
+            "With one slow worker, an age rule lowers the leaders' drag",
+            "change in drag relative to a gradient step",
+            less.below(0),
+            f"{GOSSIP}, with constant step times",
+        ),
+    ]
 
 
 def statements(frames: Frames) -> list[Statement]:
@@ -190,11 +211,14 @@ def statements(frames: Frames) -> list[Statement]:
     return [
         *queues(frames["staleness_forms"]),
         *bounds(drift),
-        Statement("The engine's weights are the derived ones, and leaders are within the limit of age",
-                  "largest difference",
-                  [Case("every event", said(unlike < 1e-12 and (young["oldest"] <= young["limit"]).all()), unlike)],
-                  GOSSIP, True),
-    ]  # fmt: skip
+        Statement(
+            "The simulator uses the derived weights, and no leader exceeds the age limit",
+            "largest difference",
+            [Case("every event", said(unlike < 1e-12 and (young["oldest"] <= young["limit"]).all()), unlike)],
+            GOSSIP,
+            True,
+        ),
+    ]
 
 
 if __name__ == "__main__":

@@ -6,7 +6,7 @@ from aldsgd.theory.orders import CORE, Leading
 GROUPS = {"smoke": 500, "cpu": 20_000}
 PARAMETERS = ("along", "across", "intercept")
 #: Two judges of who leads, as cases call them.
-JUDGES = {"own": "own losses", "second": "a second draw"}
+JUDGES = {"own": "own mini-batch", "second": "second mini-batch"}
 
 
 def leading_of(order: str, period: int, eta: float) -> Leading:
