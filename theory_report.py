@@ -1,16 +1,17 @@
-"""THEORY.md and the pages of docs/theory, from the committed tables.
+"""Generate THEORY.md and the pages in docs/theory from the recorded tables.
 
-    python theory_report.py            write them from results/theory
-    python theory_report.py --check    fail unless they are exactly what the tables say (the check of CI)
-    python theory_report.py --only theory_floor --results my_results    print what the tables of one script say
+    python theory_report.py            write the pages from results/theory
+    python theory_report.py --check    fail if a page is out of date (CI runs this)
+    python theory_report.py --only theory_floor --results my_results    print the verdicts of one script
 
-Verdicts are computed by ``statements`` of each script, experiments/theory/*.py, nowhere else; torch is never imported.
-The text of the pages is in experiments/report/pages.
+The verdicts come from the ``statements`` function of each script in experiments/theory, and the text from the templates
+in experiments/report/pages. This script does not import torch.
 """
 
 import difflib
 import re
 import sys
+from argparse import HelpFormatter
 from collections.abc import Mapping
 from pathlib import Path
 
@@ -57,8 +58,8 @@ def shown(text: str) -> list[str]:
 PLACE = Path("docs", "theory")
 SMOKE = " Preset smoke only shows that the code runs; no conclusion may be drawn from it."
 HEAD = (
-    "Notation: [THEORY.md](../../THEORY.md). What verdicts mean: [docs/theory.md](../theory.md). Every case of each "
-    "line: [cases.csv](cases.csv)."
+    "[THEORY.md](../../THEORY.md) defines the symbols, and [docs/theory.md](../theory.md) explains the verdicts and "
+    "terms. A measurement gives the range over all cases, which [cases.csv](cases.csv) lists one by one."
 )
 
 
@@ -67,15 +68,15 @@ def made_by(script: str, record: dict) -> str:
     configuration = record["configuration"]
     seeds = configuration.get("seeds")
     made = [f"preset {record['preset']}"] + ([f"{len(seeds)} seeds"] if seeds else [])
-    made.append(f"{configuration['cpu_seconds']:.0f} s of one core")
-    return f"`{call(script)}` ({', '.join(made)})." + SMOKE * (record["preset"] == "smoke")
+    made.append(f"{configuration['cpu_seconds']:.0f} s on one core")
+    return f"Computed by `{call(script)}` ({', '.join(made)})." + SMOKE * (record["preset"] == "smoke")
 
 
 def listed(statements: list[Statement]) -> str:
     """A table for each problem."""
     found: dict[str, list[list[str]]] = {}
     for one in statements:
-        rows = found.setdefault(one.on, [["statement", "verdict", "measured"]])
+        rows = found.setdefault(one.on, [["Statement", "Verdict", "Measurement"]])
         rows.append([one.text, one.verdict + " (proved)" * one.proved, one.number])
     return "\n\n".join(f"**{problem}**\n\n" + "\n".join(markdown(rows)) for problem, rows in found.items())
 
@@ -131,13 +132,19 @@ def verdicts(results: Path, script: str) -> str:
 
 
 def main(arguments: list[str] | None = None) -> int:
-    parser = Parser(description="Write THEORY.md and docs/theory from the tables of the theory scripts.")
-    parser.add_argument("--results", type=Path, default=Path("results"), help="folder of the tables (default: results)")
+    parser = Parser(
+        formatter_class=HelpFormatter,
+        description="Generate THEORY.md and docs/theory from the tables that the scripts in experiments/theory have "
+        "recorded. To check a graph of your own, use python -m experiments.check_assumptions.",
+    )
+    parser.add_argument(
+        "--results", type=Path, default=Path("results"), help="results folder to read (default: results)"
+    )
     parser.add_argument("--out", type=Path, default=Path("THEORY.md"),
-                        help="file to write (default: THEORY.md); the others go to docs/theory beside it")  # fmt: skip
-    parser.add_argument("--check", action="store_true", help="write nothing; fail unless all of them are up to date")
+                        help="main page (default: THEORY.md); the others go to docs/theory next to it")  # fmt: skip
+    parser.add_argument("--check", action="store_true", help="fail if a page is out of date, and write nothing")
     parser.add_argument("--only", choices=list(SCRIPTS), metavar="SCRIPT",
-                        help="write nothing; print what the tables of one script say")  # fmt: skip
+                        help="print the verdicts of one script, such as theory_floor, and write nothing")  # fmt: skip
     try:
         options = parser.parse_args(arguments)
         if options.only:
@@ -161,7 +168,7 @@ def main(arguments: list[str] | None = None) -> int:
             lines = found.decode(errors="replace").splitlines()
             lines = list(difflib.unified_diff(lines, text.splitlines(), str(out), "from the tables", n=0))
             print("\n".join(lines[:20]), file=sys.stderr)
-            print(f"theory_report.py: {out} is not what the tables say; run python theory_report.py", file=sys.stderr)
+            print(f"theory_report.py: {out} is out of date; run python theory_report.py", file=sys.stderr)
             return 1
     return 0
 

@@ -175,7 +175,9 @@ class Setting:
     def describe(self) -> list[str]:
         """Describe the setting with every default filled in, one line per topic."""
         names = ", ".join(plain(graph.name) for graph in self.topologies)
-        rotation = f", rotating in {self.rotation_name} order" if len(self.topologies) > 1 else ""
+        rotation = ""
+        if len(self.topologies) > 1:
+            rotation = ", rotating as in the authors' code" if self.rotation_name == "released" else ", rotating"
         alphas = ", ".join(dict.fromkeys(f"{step.alpha:.4g}" for step in distinct(self.schedule)))
         base = BASES[self.base_name]
         if self.base_name == "matcha":

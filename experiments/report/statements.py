@@ -22,7 +22,7 @@ UNTESTED = "not testable at this scale"
 #: A verdict names up to this many exceptions. cases.csv lists every case.
 NAMED_CASES = 9
 #: Gossip methods under leaders, as tables and figures call them.
-CORES = {"dpsgd": "D-PSGD", "matcha": "MATCHA", "dpsgd_released": "D-PSGD (released schedule)"}
+CORES = {"dpsgd": "D-PSGD", "matcha": "MATCHA", "dpsgd_released": "authors' schedule"}
 DIGITS = "An MLP trained on the digits data set"
 
 

@@ -2,13 +2,17 @@
 
 import math
 from collections.abc import Callable, Iterable, Mapping
+from functools import cache
 
 import pandas as pd
 
 from aldsgd.graphs import paper_graph
 from aldsgd.support.commands import call
 from aldsgd.support.statistics import Interval, mean_interval
+from aldsgd.theory.assumptions import check_assumptions
 from aldsgd.theory.leaders import README, pulls
+from aldsgd.theory.setting import Setting
+from experiments.report.assumptions_table import as_text
 from experiments.report.cells import markdown
 from experiments.report.pages import filled, template
 from experiments.report.statements import (
@@ -22,7 +26,7 @@ from experiments.report.statements import (
     spread,
     step_limits,
 )
-from experiments.report.tables.theory_floor import statements as floor_statements
+from experiments.report.tables.theory_floor import floor_rows, floor_summary
 from experiments.shared.theory_common import Frames
 
 #: Table that this page needs -> the script that makes it.
@@ -55,7 +59,7 @@ def over(rows: pd.DataFrame, column: str) -> str:
 def agreement(rows: pd.DataFrame) -> str:
     """The rates of the paper's graphs."""
     rows = pick(rows, core="dpsgd", graphs=1)
-    lines = [["graph", "D-PSGD: ρ", "AL-DSGD: r", "norm of a step", "r, worst leaders"]]
+    lines = [["Graph", "r for D-PSGD", "r with random leaders", "One-step norm", "r with worst-case leaders"]]
     for level in [level for level in dict.fromkeys(rows["level"]) if level[0].isdigit()]:
         own = pick(rows, level=level)
         led, worst = pick(own, coefficients="README", leaders="random ranks"), pick(own, leaders="adversarial")
@@ -81,33 +85,72 @@ def assumptions(frames: Mapping[str, Frames], limits: dict[tuple[str, str], Inte
     chance = float((1 / (paper_graph("100").degrees + 1)).mean())
     equal = "quadratics, zeta = 0"
     second = limits[equal, SECOND]
-    without = "none" if at(second, 0) == CONFIRMED else number(second.mean)
+    without = "there is none" if at(second, 0) == CONFIRMED else f"it is {number(second.mean)}"
+    repeats_by_chance = at(mean_interval(seen["repeats"].to_numpy()), chance) == CONFIRMED
+    sparse_rho = one(pick(mixing, core="dpsgd", graphs=1, level="53.8", coefficients="core alone"), "low")
     rows = [
-        ["the proof needs", "met by AL-DSGD", "why", "measured"],
-        ["rows of C_t sum to one", "yes", "a + b + c = 1", f"{sum(pulls(*README)):g}"],
-        ["columns sum to one, so that the mean is kept", "no", "a worker that leads many counts more often",
-         f"typical error of a column sum on the 100 % graph: {number(one(own, 'column_rms'))}"],
-        ["C_t is independent of the past", "no", "models determine the losses, and losses the leaders",
-         f"{'not seen: ' * (at(mean_interval(seen['repeats'].to_numpy()), chance) == CONFIRMED)}workers with the best "
-         f"leader of the step before, at 100 %: {over(seen, 'repeats')}; by chance {number(chance)}"],
-        ["C_t is independent of the gradients that it mixes", "no", "loss and gradient are of the same mini-batch",
-         f"floor on quadratics, workers alike: {interval(limits[equal, LED])}; {without} if another makes the loss"],
-        ["each graph connects all workers: ρ < 1", "as D-PSGD", "leaders are neighbours",
-         f"ρ {number(one(pick(mixing, core='dpsgd', graphs=1, level='53.8', coefficients='core alone'), 'low'))} "
-         "at 53.8 %"],
-        ["L-smooth losses and a small step", "not at usual rates", "the condition is strict on sparse graphs",
-         f"ηL up to {number(steep)}; allowed {number(allowed_step())}"],
-        ["σ² is bounded", "not testable at this scale", "runs are finite",
-         f"at most {number(grown)} times that at the start"],
-        ["ζ² is bounded", "as D-PSGD", "a matter of the data",
-         f"at most {number(spread_out)} times that at the start"],
-    ]  # fmt: skip
+        ["Assumption", "Met by AL-DSGD?", "Reason", "Measurement"],
+        ["The rows of C sum to 1.", "yes", "a + b + c = 1", f"The sum is {sum(pulls(*README)):g}."],
+        [
+            "The columns of C sum to 1, so the mean model is preserved.",
+            "no",
+            "A worker that leads many others counts more.",
+            f"On the 100 % graph, the RMS error of a column sum is {number(one(own, 'column_rms'))}.",
+        ],
+        [
+            "C is independent of earlier steps.",
+            "no",
+            "The models determine the losses, and the losses determine the leaders.",
+            "Leaders repeat no more often than chance. "
+            * repeats_by_chance
+            + f"On the 100 % graph, a fraction {over(seen, 'repeats')} of the workers keep their leader from one step "
+            f"to the next (chance: {number(chance)}).",
+        ],
+        [
+            "C is independent of the gradients that it mixes.",
+            "no",
+            "The loss and the gradient come from the same mini-batch.",
+            f"On quadratics with ζ = 0, the gradient floor is {interval(limits[equal, LED])}. With leaders chosen on a "
+            f"second mini-batch, {without}.",
+        ],
+        [
+            "Every step connects all workers, so ρ < 1.",
+            "same as D-PSGD",
+            "Leaders are neighbours, so they add no edges.",
+            f"D-PSGD has ρ = {number(sparse_rho)} on the 53.8 % graph.",
+        ],
+        [
+            "The losses are L-smooth and η is small enough.",
+            "not at usual learning rates",
+            "The condition on η is strict on sparse graphs.",
+            f"In training, ηL reaches {number(steep)}, while the bound allows {number(allowed_step())}.",
+        ],
+        [
+            "σ² is bounded.",
+            "not testable",
+            "A finite run cannot show it.",
+            f"In training, σ² reaches at most {number(grown)} times its initial value.",
+        ],
+        [
+            "ζ² is bounded.",
+            "same as D-PSGD",
+            "It depends on the data.",
+            f"In training, ζ² reaches at most {number(spread_out)} times its initial value.",
+        ],
+    ]
     return "\n".join(markdown(rows))
+
+
+@cache
+def default_check() -> str:
+    """The output of ``experiments.check_assumptions`` without options."""
+    setting = Setting()
+    return as_text(setting, check_assumptions(setting))
 
 
 def lacking(script: str) -> str:
     """What stands in the place of numbers that no script has made."""
-    return f"not measured (`{call(script)}` does it)"
+    return f"not measured (run `{call(script)}`)"
 
 
 def render(frames: Mapping[str, Frames], more: Iterable[tuple[str, str]]) -> str:
@@ -121,9 +164,9 @@ def render(frames: Mapping[str, Frames], more: Iterable[tuple[str, str]]) -> str
 
     limits = step_limits(tables["floor"], ["problem", "method"]) if "floor" in tables else {}
 
-    def answer() -> str:
-        words = {one.verdict for one in floor_statements(frames["theory_floor"]) if one.text.startswith(f"{LED}: ")}
-        return f"{' or '.join(sorted(words)).capitalize()} on logistic regression and noisy quadratics"
+    def floors() -> str:
+        rows = floor_rows(tables, "**{}**")
+        return "\n".join(markdown([list(rows[0]), *(list(row.values()) for row in rows)]))
 
     def share(method: str) -> str:
         return over(pick(tables["selection_points"], graph="complete", eta=0.4, method=method), "share")
@@ -135,7 +178,8 @@ def render(frames: Mapping[str, Frames], more: Iterable[tuple[str, str]]) -> str
 
     return filled(
         template("THEORY.md"),
-        answer=said(answer, "floor"),
+        output=default_check(),
+        answer=floor_summary(tables),
         weights=", ".join(map("{:.2g}".format, pulls(*README))),
         assumptions=said(lambda: assumptions(frames, limits), "leader_mixing", "leader_runs", "assumptions", "floor"),
         agreement=said(lambda: agreement(tables["leader_mixing"]), "leader_mixing"),
@@ -144,6 +188,6 @@ def render(frames: Mapping[str, Frames], more: Iterable[tuple[str, str]]) -> str
         second=said(lambda: share("second draw"), "selection_points"),
         recall=said(recall, "selection_sets"),
         steps=math.ceil(8 / allowed_step() ** 2),
-        floor=said(lambda: interval(limits["logistic", LED]), "floor"),
+        floors=said(floors, "floor"),
         more=more,
     )

@@ -200,7 +200,7 @@ def statements(frames: Frames) -> list[Statement]:
     random, bad, sure = (rows[rows["leaders"] == kind] for kind in ("random ranks", "adversarial", "any"))
     readme, alone = (random[random["coefficients"] == name] for name in ("README", "core alone"))
     led = random[random["coefficients"] != "core alone"].assign(alone=alone["low"])
-    led = named(led, "{name}, coefficients {coefficients}")
+    led = named(led, "{name}, {coefficients} coefficients")
     connected, agreed = led[led["low"] < BELOW_ONE], readme[readme["low"] < BELOW_ONE]
     own = connected[connected["coefficients"] == "README"]
     return [

@@ -6,8 +6,8 @@ aldsgd/theory/lies.py with the library's own steps, for D-PSGD and for AL-DSGD w
 also counts the steps until the attacker has pulled the honest workers halfway and until it has reached all of them,
 and the number of faulty neighbours that each defence withstands.
 
-Expected result: lying always gives more influence than reporting the true loss. It gives more than under D-PSGD if b
-+ c s > (1 - a) alpha, where s is the fraction of the attacker's neighbours that have it as their highest-degree
+Expected result: lying always gives more influence than reporting the true loss. It gives more than under D-PSGD if
+b + c s > (1 - a) alpha, where s is the fraction of the attacker's neighbours that have it as their highest-degree
 leader.
 
 Command:  python -m experiments.theory.lies

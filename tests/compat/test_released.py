@@ -604,7 +604,7 @@ def test_theory_that_a_version_did_not_measure_is_called_so(tmp_path, capsys):
     assert theory_report.main(["--results", str(tmp_path), "--out", str(tmp_path / "THEORY.md")]) == 0
     text = "".join(path.read_text() for path in (tmp_path / "docs" / "theory").glob("*.md"))
     for script in theory_report.SCRIPTS:
-        assert (f"not measured (`{commands.call(script)}` does it)" in text) == (script not in measured)
-    assert "at not measured (`python -m experiments.theory.floor`" in (tmp_path / "THEORY.md").read_text()
+        assert (f"not measured (run `{commands.call(script)}`)" in text) == (script not in measured)
+    assert "not measured (run `python -m experiments.theory.floor`" in (tmp_path / "THEORY.md").read_text()
     assert theory_report.main(["--results", str(tmp_path / "docs")]) == 2
     assert "make it with python -m experiments.theory_" in capsys.readouterr().err

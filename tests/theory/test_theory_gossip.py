@@ -69,15 +69,15 @@ def test_the_script_and_its_verdicts(tmp_path, monkeypatch):
     theory_common.main(vars(theory_gossip))
     _, frames = records.read(tmp_path, "theory_gossip")
     found = {s.text: s.verdict for s in gossip_statements(frames)}
-    exact = "A period from its start averages exactly: hypercube, one peer, Base-2, Base-3"
+    exact = "The hypercube, one-peer, Base-2 and Base-3 schedules average exactly in one period from its first step"
     assert found[exact] == "confirmed"
     frames["gossip_agreement"].loc[lambda rows: rows["schedule"] == "one_peer", "start"] = 1e-3
     assert {s.text: s.verdict for s in gossip_statements(frames)}[
         exact
-    ] == "confirmed in 3 of 4. Refuted: one_peer, 8 workers"
+    ] == "confirmed in 3 of 4 cases. Refuted for: one_peer, 8 workers"
     rest_ = frames["gossip_rest"]
     assert rest_[rest_["refused"].astype(bool)]["method"].unique().tolist() == ["D2"]
-    aldsgd = "AL-DSGD: the mean rests at the minimum of F at a constant rate"
+    aldsgd = "AL-DSGD: the mean model converges to the minimum of F"
     assert found[aldsgd] == "refuted"
     rest_.loc[rest_["method"] == "AL-DSGD", "mean"] = 0.0
     assert {s.text: s.verdict for s in gossip_statements(frames)}[aldsgd] == "confirmed"

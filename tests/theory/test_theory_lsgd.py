@@ -124,13 +124,13 @@ def traffic(models: float, seconds: float) -> pd.DataFrame:
 @pytest.mark.parametrize(
     "name, bad, said, word",
     [
-        ("lsgd_rest", rest(best_gradient=0.1), "the leader rests", "refuted"),
-        ("lsgd_rest", rest(mean_gradient=0.1), "the mean, which", "refuted"),
+        ("lsgd_rest", rest(best_gradient=0.1), "the leader stops", "refuted"),
+        ("lsgd_rest", rest(mean_gradient=0.1), "the mean model, which", "refuted"),
         ("lsgd_rest", rest(centre_gradient=0.1), "the centre, which", "refuted"),
-        ("lsgd_rest", rest(off=0.1), "every worker rests", "refuted"),
+        ("lsgd_rest", rest(off=0.1), "every worker stops", "refuted"),
         ("lsgd_rest", rest(kept=0.1), "stay there", "refuted"),
-        ("lsgd_speed", speed(reached=0.9), "as low as the best", "refuted"),
-        ("lsgd_speed", speed(ratio=1.5), "comes there later", "confirmed"),
+        ("lsgd_speed", speed(reached=0.9), "the best worker would reach alone", "refuted"),
+        ("lsgd_speed", speed(ratio=1.5), "takes longer", "confirmed"),
         ("lsgd_symmetry", symmetry(best_trapped=0.1), "the leader ends", "refuted"),
         ("lsgd_symmetry", symmetry(centre_trapped=0.1), "the centre ends", "refuted"),
         ("lsgd_traffic", traffic(1.5, 0.5), "sends fewer models", "refuted"),
@@ -141,7 +141,8 @@ def test_a_verdict_follows_the_numbers(name, bad, said, word):
     good = {"lsgd_rest": rest(), "lsgd_speed": speed(), "lsgd_symmetry": symmetry(), "lsgd_traffic": traffic(0.5, 0.5)}
     before = {s.text: s.verdict for s in lsgd_statements(good)}
     assert {text: verdict for text, verdict in before.items() if verdict != "confirmed"} == {
-        f"L2, {method}: it comes there later": "no difference found" for method in ("LGD", "EASGD")
+        f"L2, {method}: reaching that loss takes longer than without communication": "no difference found"
+        for method in ("LGD", "EASGD")
     }
     found = {s.text: s.verdict for s in lsgd_statements(good | {name: bad})}
     assert {verdict for text, verdict in found.items() if said in text} == {word}

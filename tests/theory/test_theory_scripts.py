@@ -43,6 +43,7 @@ from experiments.report.statements import (
     spread,
     step_limits,
 )
+from experiments.report.tables.theory_floor import floor_cases
 from experiments.running.command import command
 from experiments.shared import theory_common
 from experiments.shared.theory import graphs
@@ -135,7 +136,7 @@ def test_the_report_is_a_function_of_the_tables(results, tmp_path, capsys, monke
         for other in (whole.replace(b"confirmed", b"refuted", 1) + b" ", b"\xff" + whole):
             path.write_bytes(other)
             assert theory_report.main([*arguments, "--check"]) == 1
-            assert f"{path} is not what the tables say; run python theory_report.py" in capsys.readouterr().err
+            assert f"{path} is out of date; run python theory_report.py" in capsys.readouterr().err
         path.write_bytes(whole)
     assert theory_report.main([*arguments[:3], str(tmp_path)]) == 2 and "cannot be used" in capsys.readouterr().err
 
@@ -146,7 +147,7 @@ def test_one_script_is_judged_by_itself(results, tmp_path, capsys):
         (tmp_path / "theory" / name).write_bytes((results / "theory" / name).read_bytes())
     assert theory_report.main(["--only", "theory_floor", "--results", str(tmp_path)]) == 0
     told = capsys.readouterr().out
-    assert "| D-PSGD: the squared gradient goes to zero with the step | confirmed |" in told
+    assert "| D-PSGD: the squared gradient goes to zero with the learning rate | confirmed |" in told
     assert theory_report.main(["--only", "theory_rate", "--results", str(tmp_path)]) == 2
     assert "make it with python -m experiments.theory.rate" in capsys.readouterr().err
 
@@ -167,6 +168,34 @@ def test_the_listing_prints_the_numbers_of_the_page(capsys):
     exec(re.search(r"```python\n(.*?)```", text, re.DOTALL).group(1), {})
     core, led = map(float, capsys.readouterr().out.split())
     assert f"| 100 % | {number(core)} | {number(led)} |" in text
+
+
+def test_the_example_of_the_page_runs_as_written(tmp_path):
+    example = re.search(r"```sh\n(.*?)```", PAGES[0].read_text(encoding="utf-8"), re.DOTALL).group(1)
+    example = example.replace("python ", f"'{sys.executable}' ")
+    environment = os.environ | {"PYTHONPATH": str(ROOT)}
+    done = subprocess.run(["sh", "-ec", example], cwd=tmp_path, env=environment, capture_output=True, check=True)
+    assert "mean ‖∇F‖² ≤" in done.stdout.decode() and (tmp_path / "contraction_rate.png").exists()
+
+
+def test_a_floor_needs_an_interval_above_zero_and_a_control_without_one():
+    def verdicts(control: float, method: float) -> list[str]:
+        rows = pd.DataFrame(
+            {"problem": "p", "method": name, "eta": eta, "mean": limit + eta, "high": limit + eta + 0.001}
+            for name, limit in (("control", control), ("method", method))
+            for eta in (0.03, 0.01)
+        )
+        return [cases[0].word for cases in floor_cases(rows, "control").values()]
+
+    assert verdicts(0, 0.01) == [CONFIRMED, REFUTED] and verdicts(0.01, 0.02) == [REFUTED, UNTESTED]
+    assert verdicts(0, 0.001) == verdicts(-0.005, -0.005) == [CONFIRMED, CONFIRMED]
+
+
+def test_w_is_not_called_doubly_stochastic_where_it_has_negative_entries():
+    statements = SCRIPTS["theory_spectrum"].statements(records.read(ROOT / "results", "theory_spectrum")[1])
+    (cases,) = [statement.cases for statement in statements if "doubly stochastic" in statement.text]
+    refuted = {case.name: round(case.value, 2) for case in cases if case.word == REFUTED}
+    assert [refuted[f"{level} %"] for level in ("100", "84.6", "69.2", "53.8")] == [-0.43, -0.33, -0.13, -0.33]
 
 
 def test_a_table_that_was_altered_is_refused(results, tmp_path, capsys):
@@ -217,26 +246,26 @@ def test_a_graph_of_ones_own(monkeypatch, results, tmp_path, capsys):
     leaders = records.read(results, "theory_leader_mixing")[1]["leader_mixing"]
     led = leaders[(leaders["level"] == OWN) & (leaders["coefficients"] == "README")]["low"].iloc[0]
     core = fastest_rho(spectrum(torus(3, 3)))
-    assert "never agree" in cut and cut.endswith("0 1 | 2 3")
+    assert "no consensus" in cut and cut.endswith("0 1 | 2 3")
     # L of the torus of 3 x 3 has the eigenvalues 0, 3 and 6.
-    told = f"leaves {core:.3g} of the workers' squared distance from their mean under D-PSGD (best alpha 0.222, "
-    assert f"{told}spectral gap 0.667), {led:.3g} under AL-DSGD" in own
+    told = f"rate is {core:.3g} for D-PSGD (best alpha 0.222, "
+    assert f"{told}spectral gap 0.667), {led:.3g} for AL-DSGD" in own
     assert "up to 32 workers" in large
 
 
 def test_graphs_of_ones_own_in_turn():
     pairs, path = Topology.from_edges(4, [(0, 1), (2, 3)]), Topology.from_edges(4, [(0, 1), (1, 2)])
     # The product of (I - L / 2) of both has 1/2 for its second eigenvalue, and a squared one is for two steps.
-    assert "workers: in the long run a step leaves 0.5 of" in graphs.rates("both", pairs, path)
-    assert "never agree, since no link joins 0 1 | 2 3" in graphs.rates("one", pairs)
+    assert "workers: the contraction rate is 0.5 for" in graphs.rates("both", pairs, path)
+    assert "no edge joins these groups of workers: 0 1 | 2 3" in graphs.rates("one", pairs)
 
 
 def test_a_graph_by_name_has_as_many_workers_as_asked_for(monkeypatch, capsys):
     call(monkeypatch, "theory_spectrum", "--graph", "star", "--graph", "ring", "--workers", 5)
     # L of the star has the eigenvalues 1 and 5, that of the ring (5 -+ sqrt 5) / 2.
     star, ring = capsys.readouterr().out.splitlines()[:2]
-    assert "star, 5 workers: in the long run a step leaves 0.444 of" in star and "gap 0.333" in star
-    assert "ring, 5 workers: in the long run a step leaves 0.2 of" in ring
+    assert "star, 5 workers: the contraction rate is 0.444 for" in star and "gap 0.333" in star
+    assert "ring, 5 workers: the contraction rate is 0.2 for" in ring
 
 
 @pytest.mark.parametrize("script, arguments, message", [
@@ -374,8 +403,8 @@ def test_verdicts():
         return Statement("", "", [Case(f"on {word}{k}", word) for k, word in enumerate(words)], "").verdict
 
     assert verdict(CONFIRMED, CONFIRMED) == "confirmed" and verdict() == "not measured"
-    assert verdict(REFUTED, CONFIRMED, REFUTED) == "refuted in 2 of 3. Confirmed: on confirmed1"
-    assert verdict(*[CONFIRMED] * 9, *[REFUTED] * 8) == "confirmed in 9 of 17, refuted in 8"
+    assert verdict(REFUTED, CONFIRMED, REFUTED) == "refuted in 2 of 3 cases. Confirmed for: on confirmed1"
+    assert verdict(*[CONFIRMED] * 11, *[REFUTED] * 10).endswith("11 of 21 cases. Refuted in 10, listed in cases.csv")
     assert number(1e-15) == "0" and number(12345.6) == "12346" and number(0.01234) == "0.0123"
     assert (
         spread([0.1, math.nan, 2]) == "0.1 to 2" and spread([]) == "none" and spread([1, math.inf]).endswith("infinite")
@@ -446,19 +475,19 @@ def test_smaller_gradients_are_said_where_intervals_are_apart_at_every_number_of
     frames = records.read(ROOT / "results", "theory_rate")[1]
     start = "AL-DSGD's average squared gradient is smaller"
     found = words_of(rate_statements(frames), start)
-    assert {name for name, word in found.items() if word == CONFIRMED} == {"logistic, n 2", "logistic, n 4"}
+    assert {name for name, word in found.items() if word == CONFIRMED} == {"logistic, n = 2", "logistic, n = 4"}
     rows = frames["rate"].copy()
     led = (rows["method"] == "AL-DSGD on D-PSGD") & (rows["graph"] == "exponential") & (rows["problem"] == "logistic")
     last = led & (rows["n"] == 4) & (rows["K"] == rows.loc[led, "K"].max())
     rows.loc[last, "high"] = rows["high"].max()
     spoilt = words_of(rate_statements(frames | {"rate": rows}), start)
-    assert spoilt == found | {"logistic, n 4": OPEN}
+    assert spoilt == found | {"logistic, n = 4": OPEN}
 
 
 def test_a_bound_that_workers_exceed_is_refuted():
     """The gradient at the mean would not show it."""
     _, frames = records.read(ROOT / "results", "theory_rate")
-    start = "and their consensus distance obeys"
+    start = "The consensus distance of D-PSGD and MATCHA"
     assert {*words_of(rate_statements(frames), start).values()} == {CONFIRMED}
     frames["rate"]["consensus"] *= 4
     assert REFUTED in words_of(rate_statements(frames), start).values()
@@ -468,13 +497,13 @@ def test_one_seed_tests_no_interval():
     frames = records.read(ROOT / "results", "theory_rate")[1]
     for name in ("rate", "rate_slopes", "rate_exact"):
         frames[name] = frames[name].assign(low=math.nan, high=math.nan)
-    for start in ("AL-DSGD's average", "D-PSGD's exact slopes", "Exact moments"):
+    for start in ("AL-DSGD's average", "D-PSGD's exact slopes", "The exact moments"):
         assert {*words_of(rate_statements(frames), start).values()} == {UNTESTED}
 
 
 def test_a_consensus_distance_that_grows_in_one_seed_is_not_said_to_fall():
     frames = records.read(ROOT / "results", "theory_scaling")[1]
-    start = "Workers are closer together"
+    start = "From 32 workers on"
     assert words_of(scaling_statements(frames), start)["exponential, D-PSGD"] == CONFIRMED
     rows = frames["scaling"].copy()
     one = (rows["graph"] == "exponential") & (rows["method"] == "D-PSGD") & (rows["problem"] == "quadratics")

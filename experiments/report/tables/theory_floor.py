@@ -1,4 +1,4 @@
-"""What the recorded results of ``theory_floor`` say about the paper's convergence rate (claim C4)."""
+"""What the two experiments on the gradient floor say about the paper's convergence rate (claim C4)."""
 
 from __future__ import annotations
 
@@ -6,13 +6,55 @@ import math
 from collections.abc import Mapping
 from dataclasses import dataclass
 from pathlib import Path
+from typing import NamedTuple
 
+from aldsgd.support.statistics import Interval
 from aldsgd.theory import records
+from experiments.report.cells import Table
 from experiments.report.claims import Claim, Measure
-from experiments.report.primary_comparisons import ONE
 from experiments.report.runs import Unmeasured
-from experiments.report.statements import CONFIRMED, PROBLEMS, REFUTED, UNTESTED, Case, Statement, step_limits
+from experiments.report.statements import (
+    CONFIRMED,
+    LED,
+    PLAIN,
+    PROBLEMS,
+    REFUTED,
+    SECOND,
+    UNTESTED,
+    Case,
+    Statement,
+    interval,
+    method_name,
+    step_limits,
+)
 from experiments.shared.theory_common import Frame, Frames
+
+
+class FloorTest(NamedTuple):
+    """One experiment: its setting in words, its script, its table, and the methods with and without leaders."""
+
+    setting: str
+    script: str
+    table: str
+    method: str
+    control: str
+
+
+FLOOR_TESTS = (
+    FloorTest("the authors' code", "theory_floor", "floor", LED, PLAIN),
+    FloorTest("the theorem's setting", "theory_floor_matcha", "floor_matcha", "AL-DSGD on MATCHA", "MATCHA"),
+)
+#: The problems of the recorded tables, in words.
+IN_WORDS = {
+    "quadratics": "quadratics with additive noise",
+    "quadratics, zeta = 0": "such quadratics, equal for all workers",
+    "logistic": "non-convex logistic regression",
+}
+PROBLEM_HEADINGS = {
+    "quadratics": "Quadratics, ζ = 1",
+    "quadratics, zeta = 0": "Quadratics, ζ = 0",
+    "logistic": "Logistic regression",
+}
 
 
 def floor_cases(rows: Frame, control: str) -> dict[str, list[Case]]:
@@ -34,65 +76,119 @@ def floor_cases(rows: Frame, control: str) -> dict[str, list[Case]]:
 
 def floor_statements(rows: Frame, control: str) -> list[Statement]:
     return [
-        Statement(f"{method}: the squared gradient goes to zero with the learning rate", "limit", cases, PROBLEMS)
+        Statement(
+            f"{method_name(method)}: the squared gradient goes to zero with the learning rate", "limit", cases, PROBLEMS
+        )
         for method, cases in floor_cases(rows, control).items()
     ]
 
 
 def statements(frames: Frames) -> list[Statement]:
-    return [Statement(f"{method}: the squared gradient goes to zero with the step", "limit",
-                      step_limits(own, "problem").at(0), PROBLEMS)
-            for method, own in frames["floor"].groupby("method", sort=False)]  # fmt: skip
+    return floor_statements(frames["floor"], control=PLAIN)
 
 
-#: Problems of ``theory_floor``, in words.
-IN_WORDS = {
-    "quadratics": "quadratics with additive noise",
-    "quadratics, zeta = 0": "such quadratics, equal for all workers",
-    "logistic": "non-convex logistic regression",
-}
+def recorded_floors(root: Path) -> Frames:
+    """The tables of the floor experiments that a results folder has, without those of smoke runs."""
+    tables: Frames = {}
+    for test in FLOOR_TESTS:
+        if records.described(root, test.script) is not None:
+            record, frames = records.read(root, test.script)
+            tables |= frames if record["preset"] != "smoke" else {}
+    return tables
+
+
+def count_floors(cases: list[Case]) -> str:
+    """Say on how many of the problems that could be decided there is a floor, such as "2 of 3"."""
+    return f"{sum(case.word == REFUTED for case in cases)} of {sum(case.word != UNTESTED for case in cases)}"
+
+
+def floor_summary(tables: Frames) -> str:
+    """One sentence per setting on how often AL-DSGD and its base algorithm have a floor."""
+    sentences = []
+    for test in FLOOR_TESTS:
+        if test.table in tables:
+            cases = floor_cases(tables[test.table], test.control)
+            sentences.append(
+                f"With {test.setting}, {test.method} has a gradient floor on {count_floors(cases[test.method])} test "
+                f"problems, and {test.control} alone on {count_floors(cases[test.control])}."
+            )
+        else:
+            sentences.append(f"With {test.setting}, the gradient floor is not measured.")
+    return " ".join(sentences).replace("With the theorem's", "In the theorem's")
+
+
+def floor_rows(tables: Frames, emphasis: str = "{} (floor)") -> list[dict[str, str]]:
+    """One row per setting and method, with the limit on each problem. ``emphasis`` formats a limit that is a floor."""
+    rows = []
+    for test in FLOOR_TESTS:
+        for method, cases in floor_cases(tables[test.table], test.control).items() if test.table in tables else ():
+            row = {"Method": method_name(method), "Setting": test.setting.removeprefix("the ")}
+            for case in cases:
+                limit = interval(case.value) if isinstance(case.value, Interval) else ""
+                row[PROBLEM_HEADINGS[case.name]] = emphasis.format(limit) if case.word == REFUTED else limit
+            rows.append(row)
+    return rows
+
+
+def gradient_floor(root: Path) -> Table:
+    caption = (
+        "The squared gradient at the mean model, extrapolated to a learning rate of zero, with 95 % intervals. It is a "
+        "floor if the interval lies above zero. THEORY.md describes the two settings."
+    )
+    return Table.of(caption, floor_rows(recorded_floors(root)))
 
 
 @dataclass(frozen=True)
 class Theory:
-    """What a theory script recorded, in the place of an experiment."""
+    """The recorded floor experiments, which take the place of training runs for claim C4."""
 
     frame: Frame
     about: str
     preset: str = "theory"
+    matcha: Frame | None = None
 
     @classmethod
     def of(cls, root: Path) -> Theory | Unmeasured:
-        """Where training settles, of ``theory_floor``."""
-        if records.described(root, "theory_floor") is None:
+        tables = recorded_floors(root)
+        if "floor" not in tables:
             return Unmeasured("theory_floor")
-        record, frames = records.read(root, "theory_floor")
-        about = "8 workers on the exponential graph; more in [docs/theory/rates.md](docs/theory/rates.md)."
-        return cls(frames["floor"], about) if record["preset"] != "smoke" else Unmeasured("theory_floor")
+        return cls(tables["floor"], "8 workers, three synthetic problems", matcha=tables.get("floor_matcha"))
 
 
 def floors(runs: Mapping) -> list[Measure]:
-    """Whether the squared gradient goes to zero with the step, in runs that go on until it no longer falls."""
+    """For each method and problem, whether the squared gradient goes to zero with the learning rate."""
     source = runs["theory_floor"]
     if not isinstance(source, Theory):
         return []
-    found = []
-    limits = step_limits(source.frame, ["method", "problem"])
-    settled = source.frame.set_index(["method", "problem"])
-    for method in (ONE, "AL-DSGD, losses of a second draw", "D-PSGD"):
-        for problem, shown in IN_WORDS.items():
-            own, limit = settled.loc[(method, problem)], limits[method, problem]
-            steps = ", ".join(f"{row.mean:.2g} at {row.eta:g}" for row in own.itertuples())
-            text = f"squared gradient {steps}; limit {limit.mean:.2g} ± {limit.half_width:.1g}"
-            found.append(Measure(f"{method}, {shown}", None, None, shown=text, counted=bool(limit.low <= 0)))
-    return found
+    measures = []
+    for test, rows in zip(FLOOR_TESTS, (source.frame, source.matcha), strict=True):
+        if rows is None:
+            continue
+        cases, limits = floor_cases(rows, test.control), step_limits(rows, ["method", "problem"])
+        for method in sorted(cases, key=lambda name: (name != test.method, name != SECOND)):
+            for case in cases[method]:
+                points, limit = (
+                    rows[(rows["method"] == method) & (rows["problem"] == case.name)],
+                    limits[method, case.name],
+                )
+                values = ", ".join(f"{point.mean:.2g} at {point.eta:g}" for point in points.itertuples())
+                text = f"squared gradient {values}; limit {limit.mean:.2g} ± {limit.half_width:.1g}"
+                counted = None if case.word == UNTESTED else case.word == CONFIRMED
+                name = f"{method}, {IN_WORDS[case.name]}"
+                measures.append(Measure(name, None, None, shown=text, counted=counted, experiment=test.script))
+    return measures
 
 
 PAPER_CLAIMS = (
-    Claim("C4", "The convergence rate is sublinear and matches the best known for decentralized SGD.",
-          "abstract, public summary", "theory_floor", floors,
-          "the squared gradient at the mean model for smaller and smaller steps, in runs that go on until it no longer "
-          "falls, and its limit as the step goes to zero. A limit above zero is a floor: no number of iterations gets "
-          "below it. These are problems from theory, not networks. The paper's theorem and its assumptions could not "
-          "be opened, and may exclude them"),
-)  # fmt: skip
+    Claim(
+        "C4",
+        "AL-DSGD converges at a sublinear rate that matches the best known for decentralized SGD.",
+        "Public summaries. The abstract says only that convergence is proved.",
+        "theory_floor",
+        floors,
+        "the squared gradient at the mean model once it has stopped falling, at three learning rates, and its limit as "
+        "the learning rate goes to zero. A limit above zero is a floor. We could not read the paper's theorem, whose "
+        "assumptions may exclude these problems",
+    ),
+)
+TABLES = {"gradient_floor": gradient_floor}

@@ -20,17 +20,17 @@ MOST_NEIGHBOURS = 32  # workers whose effective neighbours, spectra of n^2 x n^2
 def add_graph(p: Parser) -> None:
     """The option for graphs of one's own."""
     p.add_argument("--graph", action="append", default=[], metavar="SPEC",
-                   help="a graph of yours, such as file:edges.txt; repeatable")  # fmt: skip
+                   help="a custom graph, such as file:edges.txt; can be repeated")  # fmt: skip
     p.add_argument("--workers", type=int, metavar="N",
-                   help="how many workers these graphs have, where their names do not say it, as of star")  # fmt: skip
+                   help="number of workers, for a graph such as star whose name does not fix it")  # fmt: skip
 
 
 def usable(spec: str, workers: int | None = None, most: int = MOST_WORKERS) -> Topology:
     """The graph of a name. Raises ConfigError for a schedule, and for one without a link or with too many workers."""
     if spec.partition(":")[0] in KINDS:
         raise ConfigError(
-            f"--graph {spec} is a schedule, not one graph: docs/theory/schedules.md says how fast it agrees, and "
-            "aldsgd.theory.gossip.products for any number of workers"
+            f"--graph {spec} is a schedule, not one graph: docs/theory/schedules.md gives its contraction rate, and "
+            "aldsgd.theory.gossip.products computes it for any number of workers"
         )
     graph = parse(spec, workers)
     if not 2 <= graph.n <= most or not graph.edges:
@@ -48,14 +48,14 @@ def rates(spec: str, *graphs: Topology) -> str:
     """What a step leaves of the disagreement, with which alpha, in a line; of several graphs in turn."""
     schedule, n = dpsgd_schedule(graphs), graphs[0].n
     if cut := cut_off(schedule):
-        return f"{spec}: the workers never agree, since no link joins {cut}"
+        return f"{spec}: no consensus, because no edge joins these groups of workers: {cut}"
     core = period_contraction([step.gossip(step.events[0][1]) for step in schedule])["radius"]
     alphas = ", ".join(f"{step.alpha:.3g}" for step in schedule)
     told = (
-        f"{spec}, {n} workers: in the long run a step leaves {core:.3g} of the workers' squared distance from "
-        f"their mean under D-PSGD (best alpha {alphas}, spectral gap {1 - core**0.5:.3g})"
+        f"{spec}, {n} workers: the contraction rate is {core:.3g} for D-PSGD "
+        f"(best alpha {alphas}, spectral gap {1 - core**0.5:.3g})"
     )
     if n > MOST_NEIGHBOURS:
-        return f"{told}; AL-DSGD's share is computed for up to {MOST_NEIGHBOURS} workers"
+        return f"{told}; AL-DSGD's rate is computed for up to {MOST_NEIGHBOURS} workers"
     led = agreement_rate(schedule, pulls(*README))
-    return f"{told}, {led:.3g} under AL-DSGD with losses in random order; below 1 the workers agree"
+    return f"{told}, {led:.3g} for AL-DSGD with random leaders; a rate below 1 means consensus"
