@@ -171,6 +171,7 @@ GIVEN = {
     "experiments.communication": "experiments.report.tables.communication experiments.shared.setups.paper",
     "experiments.convergence": "experiments.report.tables.convergence",
     "experiments.final_accuracy": "experiments.report.tables.final_accuracy",
+    "experiments.paper_grid": "experiments.running.paper_plan experiments.report.paper.grid experiments.shared.scales",
     "experiments.published": "experiments.report.tables.published",
     "experiments.sparsity": "experiments.report.tables.sparsity experiments.shared.setups.paper",
     "experiments.compression": "experiments.shared.setups.compression",

@@ -2,8 +2,10 @@
 
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, replace
+from importlib import import_module
 from pathlib import Path
 
+from aldsgd.support.commands import registry
 from experiments.report.cells import Table
 from experiments.report.columns import Maker
 from experiments.report.paper.results import Results, load_rows
@@ -89,3 +91,9 @@ class Study:
     def recorded_table(self, folder: Path) -> Table:
         """Return the table of a results folder, for ``paper_tables.py``."""
         return self.table(self.load(folder))
+
+
+def load_study(name: str) -> Study:
+    """Return the study that the registered script of this name declares."""
+    study: Study = import_module(registry()[name].module).STUDY
+    return study

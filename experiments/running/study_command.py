@@ -12,21 +12,17 @@ from pathlib import Path
 from aldsgd.records.listings import shown, write_experiment
 from aldsgd.support.commands import call
 from aldsgd.support.errors import ConfigError
-from experiments.report.paper.results import Results, find_runs, load_rows
+from experiments.report.paper.results import Planned, Results, as_stored, load_rows
 from experiments.report.paper.wording import group_name
 from experiments.running import study_output
 from experiments.running.command import Session, command
-from experiments.running.configuration import RunConfig
 from experiments.running.options import OWN, RECORDED, Execution, Parser, add_wide, execution, parser, positive
 from experiments.running.overrides import Overrides, add_override_options, read_overrides
 from experiments.running.script import print_recorded, print_table
 from experiments.running.study import Details, Study
 from experiments.shared.scales import conditions_of, entries_of, resized
-from experiments.shared.trials import equivalent_configs
 
 COMMITTED = "results"
-#: (label, seed, configuration) of a run, as the runner takes it.
-Planned = tuple[str, int, RunConfig]
 
 
 @dataclass(frozen=True)
@@ -158,16 +154,6 @@ def should_train(request: Request, results: Results) -> bool:
         return True
     # Runs of preset long take hours, so a data folder that merely exists does not start them.
     return data_is_available(options) and (request.preset != "long" or bool(options.results))
-
-
-def as_stored(entries: Sequence[Planned], folder: str) -> list[Planned]:
-    """Replace each configuration by an equivalent one, if that is what the folder has a run of."""
-    resolved = []
-    for (label, seed, config), run in zip(entries, find_runs([entry[2] for entry in entries], [folder]), strict=True):
-        if run is not None:
-            config = next(equivalent for equivalent in equivalent_configs(config) if equivalent.key == run.key)
-        resolved.append((label, seed, config))
-    return resolved
 
 
 def trial_entries(results: Results, folder: str) -> list[Planned]:

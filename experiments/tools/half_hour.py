@@ -18,9 +18,9 @@ from importlib.util import find_spec
 from pathlib import Path
 
 from aldsgd.support.errors import ConfigError
-from experiments.paper_grid import STAGES
 from experiments.running.command import Session, command
 from experiments.running.options import Parser
+from experiments.running.paper_plan import cifar10_stages
 from experiments.shared.offline_machines import LOADS, prepare, unpack
 
 TESTS = ("tests/workers/test_stacked.py", "tests/training/test_replayed.py", "tests/experiments/test_paper_grid.py")
@@ -36,7 +36,7 @@ def steps(folder: Path, data: Path | None, pretend: bool) -> dict[str, list[str]
     chosen += ["-n", "4"] if find_spec("xdist") and not pretend else []
     case = [*(SMALL if pretend else CASE), "--results", str(folder)]
     grid = ["experiments.paper_grid", "--device", "cuda", "--results", str(folder), "--quiet"]
-    there = [stage.number for stage in STAGES if "dataset" not in stage.changes]  # CIFAR-10, which is all that travels
+    there = cifar10_stages()  # CIFAR-10, which is all that travels
     grid += ["--preset", "smoke", "--stages", "1"] if pretend else ["--stages", *map(str, there)]
     return {
         "checks": ["pytest", "-q", *TESTS, *chosen],

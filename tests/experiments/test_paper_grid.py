@@ -1,14 +1,12 @@
 """The grid of the paper's runs: what it holds, that it goes on after a stop, needs few packages; and the GPU bench."""
 
 import csv
-import json
 import os
 import re
 import subprocess
 import sys
 import tomllib
 import weakref
-from itertools import product
 from pathlib import Path
 
 import pytest
@@ -20,9 +18,13 @@ from aldsgd.support.errors import ConfigError
 from aldsgd.training.trainer import Trainer
 from aldsgd.workers import models
 from experiments import paper_grid
+from experiments.report.paper import grid as grid_report
+from experiments.report.paper.results import find_runs
+from experiments.running import paper_plan
 from experiments.running.command import Session
-from experiments.shared import scales
+from experiments.running.study import load_study
 from tests.helpers.calling import call
+from tests.helpers.made_up_runs import write_run
 from tests.helpers.pretended_gpu import GPU
 
 ROOT = Path(__file__).parents[2]
@@ -52,38 +54,53 @@ def script(*arguments: str, missing=(), cache=None, folder=ROOT) -> subprocess.C
     )
 
 
-def test_the_grid_is_the_papers_setting_most_telling_first(monkeypatch):
+def test_the_grid_has_each_run_of_the_six_scripts_once_and_the_preregistered_ones_first(monkeypatch):
     lines = paper_grid.grid("paper")
-    first = [(number, config.graph, config.method, config.graphs, config.seed) for number, _, config in lines[:14]]
-    assert first == [
-        *((8, "paper:100", method, graphs, 0) for method in ("dpsgd_released", "aldsgd") for graphs in (1, 2, 3)),
-        (1, "paper:53.8", "dpsgd_released", 1, 0), (1, "paper:53.8", "dpsgd", 1, 0),
-        (1, "paper:53.8", "aldsgd", 1, 0), (1, "paper:53.8", "aldsgd", 3, 0),
-        (2, "paper:100", "dpsgd", 1, 0),
-        (2, "paper:100", "aldsgd", 1, 0), (2, "paper:100", "aldsgd", 3, 0), (2, "paper:100", "matcha", 1, 0),
-    ]  # fmt: skip
-    # Leaders and rotation are told apart on one schedule, with all seeds.
-    apart = [config for number, _, config in lines if number in (8, 9)]
-    assert {config.record()["core"] for config in apart if config.method == "aldsgd"} == {"dpsgd_released"}
-    assert {(c.method, c.graphs, c.seed) for c in apart} == set(
-        product(("dpsgd_released", "aldsgd"), (1, 2, 3), range(5))
-    )
-    # Five settings with five methods and seeds; of the six here one is among them.
-    assert len(lines) == len({json.dumps(config.record()) for _, _, config in lines}) == 5 * 5 * 5 + 5 * 5
-    assert len({(label, config.seed) for _, label, config in lines}) == len(lines)
-    # The same setting as that of the experiments, but for the epochs between tests.
-    assert paper_grid.CIFAR10.but(eval_every=scales.PAPER_CIFAR10.eval_every) == scales.PAPER_CIFAR10
+    keys = [config.key for _, _, config in lines]
+    assert keys[:3] == ["808db88a413f", "b989406a4139", "0188a46d9320"]
+    assert len(keys) == len(set(keys)) == len({(label, config.seed) for _, label, config in lines})
+    declared = {
+        trial.config.but(seed=seed).key
+        for name in ("main_result", "final_accuracy", "convergence", "sparsity", "communication", "ablation")
+        for trial, seeds in load_study(name).plan("paper")
+        for seed in seeds
+    }
+    assert set(keys[: len(declared)]) == declared
+    on_cifar10 = paper_grid.grid("paper", stages=paper_plan.cifar10_stages())
+    assert on_cifar10 == [line for line in lines[: len(declared)] if line[2].dataset == "cifar10"]
     for _, _, config in lines:
         assert (config.workers, config.batch, config.epochs, config.lr) == (8, 16, 200, 0.4)
-        assert config.eval_every == 1 and config.precision == "float32"
-        if config.seed == 0:
+        assert config.eval_every == 5 and config.precision == "float32"
+        if config.seed == 0 and "matcha" not in (config.method, config.core):
             assert config.algorithm(steps_per_epoch=391).n == 8
-    for other in ("cpu", "mid"):
-        with pytest.raises(ConfigError, match=f"no preset {other}; use smoke or paper"):
-            paper_grid.grid(other)
-    monkeypatch.setattr(sys, "argv", ["paper_grid", "--stages", "10"])
-    with pytest.raises(ConfigError, match="1 to 9"):
+    with pytest.raises(ConfigError, match="no preset cpu; use smoke, mid or paper"):
+        paper_grid.grid("cpu")
+    monkeypatch.setattr(sys, "argv", ["paper_grid", "--stages", "15"])
+    with pytest.raises(ConfigError, match="1 to 14"):
         paper_grid.main(Session())
+
+
+def test_runs_that_earlier_versions_of_the_grid_stored_count_and_are_not_trained_again(tmp_path):
+    """They were evaluated after every epoch, and at 38.5 % all allowed a disconnected graph."""
+    lines = [line for line in paper_grid.grid("paper", stages=[5]) if line[2].seed == 0]
+    for _, _, config in lines:
+        write_run(tmp_path, config.but(eval_every=1, disconnected=True), [0.9] * 8)
+    ended = call(paper_grid, "--stages", "5", "--seeds", "0", "--results", tmp_path)
+    assert ended.code == 0 and "5 runs: 5 recorded, 0 missing" in ended.out, ended.err
+    assert len(read_experiment(tmp_path, "paper_grid")["runs"]) == len(RunStore(tmp_path).runs()) == 5
+    found = [row for row in load_study("sparsity").load(tmp_path, "paper").rows if row.runs]
+    assert {(row.config.method, row.config.graphs) for row in found} == {
+        ("dpsgd_released", 1),
+        ("matcha", 1),
+        ("aldsgd", 3),
+    }
+
+
+def test_the_runs_that_preset_mid_lacks_fit_into_ten_hours():
+    """At five minutes per run of the small ResNet for 20 epochs."""
+    configs = [config for _, _, config in paper_grid.grid("mid")]
+    assert {(config.model, config.epochs, config.lr) for config in configs} == {("resnet_small", 20, 0.4)}
+    assert sum(run is None for run in find_runs(configs, [ROOT / "results"])) <= 120
 
 
 def test_it_goes_on_after_its_time_limit_and_lists_what_it_knows(tmp_path, monkeypatch):
@@ -109,10 +126,10 @@ def test_it_goes_on_after_its_time_limit_and_lists_what_it_knows(tmp_path, monke
 
     # On a GPU the minutes are those of the run's own clocks.
     run = runs[0]
-    assert paper_grid.minutes(run) is None and paper_grid.minutes(None) is None
+    assert grid_report.minutes(run) is None and grid_report.minutes(None) is None
     run.meta["environment"]["hardware"]["device"] = "some GPU"
     clocks = [run.network[name].iloc[-1] for name in run.network if name.startswith("seconds_")]
-    assert len(clocks) == 3 and paper_grid.minutes(run) == pytest.approx(sum(clocks) / 60)
+    assert len(clocks) == 3 and grid_report.minutes(run) == pytest.approx(sum(clocks) / 60)
 
 
 #: A run of the grid's MATCHA through the same parts as the script, on random images.
@@ -122,7 +139,7 @@ from aldsgd.data.datasets import Data
 from aldsgd.training.trainer import Trainer
 from experiments.paper_grid import grid
 
-config = next(c for _, _, c in grid("paper") if c.method == "matcha" and c.graph == "paper:100")
+config = next(c for _, _, c in grid("paper") if c.method == "matcha" and c.graph == "paper:100" and c.graphs == 1)
 config = config.but(model="resnet_small", epochs=1)
 images, labels = torch.randint(256, (160, 3, 8, 8), dtype=torch.uint8), torch.arange(160) % 10
 data = Data.from_arrays(images, labels, images, labels)
@@ -171,7 +188,7 @@ def test_comparison_of_precisions_needs_three_pairs(tmp_path):
     lines = [(1, lines[0][1], lines[0][2].but(seed=seed)) for seed in range(3)]
     for _, _, config in lines:
         for precision, shift in (("float32", 0.0), ("bf16", 0.2)):
-            row = {name: 0.5 + shift + 0.01 * config.seed * (1 + shift) for name in paper_grid.COMPARED}
+            row = {name: 0.5 + shift + 0.01 * config.seed * (1 + shift) for name in grid_report.COMPARED}
             with store.writer(config.but(precision=precision).record(), {"hardware": {"device": None}}) as writer:
                 writer.append([{"epoch": 1, "step": 1, "worker": None, **row}])
                 writer.finish({})

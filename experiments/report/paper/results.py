@@ -13,6 +13,8 @@ from experiments.shared.trials import Trial, equivalent_configs
 
 #: Reads one number from a run.
 Measure = Callable[[Run], float]
+#: (label, seed, configuration) of a run, as the runner takes it.
+Planned = tuple[str, int, RunConfig]
 
 
 def worst_worker(run: Run) -> float:
@@ -115,6 +117,16 @@ def find_runs(configs: Sequence[RunConfig], folders: Sequence[Path | str]) -> li
     for folder in reversed(folders):
         recorded |= RunStore(folder).found({key for candidates in keys for key in candidates})
     return [next((recorded[key] for key in candidates if key in recorded), None) for candidates in keys]
+
+
+def as_stored(entries: Sequence[Planned], folder: str) -> list[Planned]:
+    """Replace each configuration by an equivalent one, if that is what the folder has a run of."""
+    resolved = []
+    for (label, seed, config), run in zip(entries, find_runs([entry[2] for entry in entries], [folder]), strict=True):
+        if run is not None:
+            config = next(equivalent for equivalent in equivalent_configs(config) if equivalent.key == run.key)
+        resolved.append((label, seed, config))
+    return resolved
 
 
 def load_rows(planned: Iterable[tuple[Trial, Sequence[int]]], folders: Sequence[Path | str]) -> list[Row]:
