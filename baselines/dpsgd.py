@@ -26,22 +26,23 @@ First = Annotated[int, Option("matching that comes first on one graph; 1: as rel
 
 
 class DPSGD(Algorithm):
-    """D-PSGD over one graph, or over a set of graphs in turn.
+    """D-PSGD: each worker takes an SGD step and averages with its neighbours, on one graph or on rotating graphs.
 
     Args:
-        graphs: a Topology, or several with the same number of workers, or a ``Schedule`` (``aldsgd.graphs.schedules``),
-            which has weights of its own. rotation: which graph is used when; by default a uniform cycle over the global
-            step.
-        form: "adapt_then_combine" (step, then mix: released code) or "combine_while_adapt" (the original: the
-            gradient is taken at the model before mixing).
-        weights: "equal", W = I - alpha L with alpha = 2 / (lambda_2 + lambda_max), or "metropolis",
-            W_ij = 1 / (1 + max(d_i, d_j)). matrix: a W of one's own, (n, n), on one graph, instead of ``weights``;
-            symmetric, rows sum to one, zero between workers without an edge.
-        alpha_rule: "nonzero" or "released", for disconnected graphs (``aldsgd.graphs.weights``).
-        allow_disconnected: accept a graph (or a union of graphs, or a matrix) by which the workers cannot agree.
+        graphs: A ``Topology``, several with the same number of workers, or a ``Schedule``, which has its own weights
+            (``aldsgd.graphs.schedules``).
+        rotation: Which graph is used at each step. The default cycles through them.
+        form: "adapt_then_combine" steps and then mixes, as the authors' code does. "combine_while_adapt" is the
+            original form, which takes the gradient at the model before mixing.
+        weights: "equal" is W = I - alpha L with alpha = 2 / (lambda_2 + lambda_max). "metropolis" is
+            W_ij = 1 / (1 + max(d_i, d_j)).
+        alpha_rule: How alpha is chosen on a disconnected graph: "nonzero" or "released" (``aldsgd.graphs.weights``).
+        allow_disconnected: Accept graphs, or a matrix, on which the workers cannot reach consensus.
+        matrix: A custom mixing matrix (n, n) for one graph, instead of ``weights``. It must be symmetric, have rows
+            that sum to one, and be zero between workers without an edge.
 
     Raises:
-        ConfigError: unknown option, graphs that do not fit each other, a disconnected graph, or a matrix that is no W.
+        ConfigError: An option is unknown, the graphs do not fit together or are disconnected, or the matrix is invalid.
     """
 
     def __init__(

@@ -21,15 +21,18 @@ Active = Annotated[
 
 
 class MATCHA(Algorithm):
-    """MATCHA over one graph, or over a set of graphs in turn, each with its own probabilities.
+    """MATCHA: D-PSGD in which each matching of the graph is active with an optimised probability.
 
     Args:
-        graphs: a Topology, or several with the same number of workers. seed: of the activations; all workers share it.
-        rotation: as for ``DPSGD``. weight_rule: "nonzero" or "released", for disconnected graphs.
-        allow_disconnected: accept a graph (or a union of graphs) on which the workers cannot agree.
+        graphs: A ``Topology``, or several with the same number of workers. Each gets its own probabilities.
+        budget: The expected fraction of the matchings that are active in a step.
+        seed: The seed of the activations, which all workers share.
+        rotation: Which graph is used at each step. The default cycles through them.
+        weight_rule: How the weights are chosen on a disconnected graph: "nonzero" or "released".
+        allow_disconnected: Accept graphs on which the workers cannot reach consensus.
 
     Raises:
-        ConfigError: a budget outside (0, 1], a graph too large to solve, or a disconnected graph.
+        ConfigError: The budget is outside (0, 1], or a graph is disconnected or too large for the solver.
     """
 
     def __init__(

@@ -8,7 +8,7 @@ from aldsgd.method.catalogue import Look, Method
 
 
 class Single(Algorithm):
-    """n workers that never meet."""
+    """Independent training: n workers that never communicate."""
 
     def __init__(self, n: int):
         self.n = n
@@ -22,7 +22,7 @@ class Single(Algorithm):
 
 
 class Apart(Asynchronous):
-    """The same in virtual time, in which none of them waits for a slower one."""
+    """Independent training in virtual time, in which no worker waits for a slower one."""
 
     meets_nobody = True
 

@@ -32,7 +32,10 @@ MOST_GRAPHS = 64  # of a set in turn; each is the best of 64 trials
 
 
 def paper_graph(level: float | str, which: str = "A") -> Topology:
-    """Graph A, B or C of the AL-DSGD paper's 8 workers at a level in percent (released code)."""
+    """Return graph A, B or C of the AL-DSGD paper's 8 workers, as defined in the authors' code.
+
+    ``level`` is the density in percent: 100, 84.6, 69.2, 53.8 or 38.5.
+    """
     try:
         key = f"{float(str(level).removesuffix('%')):g}"
     except ValueError:
@@ -45,21 +48,21 @@ def paper_graph(level: float | str, which: str = "A") -> Topology:
 
 
 def paper_set(level: float | str, count: int = 3) -> tuple[Topology, ...]:
-    """The first ``count`` of the paper's graphs A, B, C at this level, the ones used in turn."""
+    """Return the first ``count`` of the paper's rotating graphs A, B and C at this density."""
     if count not in (1, 2, 3):
         raise ConfigError(f"the paper's sets have graphs A, B and C: ask for 1 to 3 graphs, not {brief(count)}")
     return tuple(paper_graph(level, which) for which in "ABC"[:count])
 
 
 def matcha_graph(k: int) -> Topology:
-    """Graph k = 1..4 of MATCHA's 16 workers (released code)."""
+    """Return graph k = 1..4 of MATCHA's 16 workers, as defined in the authors' code."""
     if k not in tuple(MATCHA):
         raise ConfigError(f"unknown MATCHA graph {brief(k)}: use 1, 2, 3 or 4")
     return Topology(MATCHA_WORKERS, matchings_from_text(MATCHA[k]), f"matcha:{k}")
 
 
 def ring(n: int) -> Topology:
-    """A cycle; at n = 8 with the matchings of the released code. An odd ring needs a third matching."""
+    """Return a cycle of n workers. For n = 8 it has the matchings of the authors' code. An odd ring has three."""
     if worker_count(n) < 3:
         raise ConfigError(f"a ring needs at least 3 workers, not {n}: use line")
     steps = [(i, (i + 1) % n) for i in range(n)]
@@ -68,17 +71,18 @@ def ring(n: int) -> Topology:
 
 
 def line(n: int) -> Topology:
+    """Return a path of n workers."""
     steps = [(i, i + 1) for i in range(worker_count(n) - 1)]
     return Topology(n, tuple(tuple(part) for part in (steps[0::2], steps[1::2]) if part), "line")
 
 
 def star(n: int) -> Topology:
-    """Worker 0 in the middle: n - 1 matchings of one edge, which no schedule can run in parallel."""
+    """Return a star around worker 0. It has n - 1 matchings of one edge each, so no edges can be used in parallel."""
     return Topology(n, tuple(((0, i),) for i in range(1, worker_count(n))), "star")
 
 
 def complete(n: int) -> Topology:
-    """All pairs, by the round-robin tournament: n - 1 matchings for even n, n for odd n."""
+    """Return the complete graph, decomposed as a round-robin tournament: n - 1 matchings for even n, n for odd n."""
     n = worker_count(n)
     edge_count(n * (n - 1) // 2)
     seats = n + n % 2
@@ -91,7 +95,7 @@ def complete(n: int) -> Topology:
 
 
 def torus(rows: int, cols: int) -> Topology:
-    """A rows x cols grid that wraps around; worker r * cols + c. Sides of 1 or 2 give no double edges."""
+    """Return a grid that wraps around, with worker r * cols + c in row r and column c. No edge is doubled."""
     rows, cols = (whole(side, "a side of a torus") for side in (rows, cols))
     if rows < 1 or cols < 1:
         raise ConfigError(f"a torus needs at least one row and one column, not {brief(rows)}x{brief(cols)}")
@@ -102,7 +106,7 @@ def torus(rows: int, cols: int) -> Topology:
 
 
 def erdos_renyi(n: int, p: float, seed: int = 0) -> Topology:
-    """Each pair is an edge with probability p; may come out disconnected."""
+    """Return a random graph in which each pair is an edge with probability p. It may be disconnected."""
     n, rng = worker_count(n), _graph_stream(seed)
     if not (isinstance(p, numbers.Real) and 0 <= p <= 1):
         raise ConfigError(f"the edge probability of erdos_renyi must be between 0 and 1, not {brief(p)}")
@@ -111,7 +115,10 @@ def erdos_renyi(n: int, p: float, seed: int = 0) -> Topology:
 
 
 def geometric(n: int, radius: float, seed: int = 0) -> Topology:
-    """Uniform points in the unit square, joined up to a distance of ``radius``; may come out disconnected."""
+    """Return a random geometric graph: uniform points in the unit square, joined within ``radius``.
+
+    It may be disconnected.
+    """
     n, rng = worker_count(n), _graph_stream(seed)
     if not (isinstance(radius, numbers.Real) and 0 < radius < np.inf):
         raise ConfigError(f"the radius of a geometric graph must be positive and finite, not {brief(radius)}")
@@ -139,19 +146,19 @@ def _simple(pairs: Iterable[Edge]) -> list[Edge]:
 
 
 def exponential(n: int) -> Topology:
-    """The static exponential graph: i and i + 2^k (mod n), k = 0, 1, ..., links used in both directions."""
+    """Return the static exponential graph, with an undirected edge between i and i + 2^k (mod n) for k = 0, 1, ..."""
     n = worker_count(n)
     pairs = [(i, (i + 2**k) % n) for k in range((n - 1).bit_length()) for i in range(n)]
     return Topology.from_edges(n, _simple(pairs), "exponential")
 
 
 def dynamic_set(topology: Topology, count: int) -> tuple[Topology, ...]:
-    """``count`` graphs to use in turn: the topology, then isomorphic copies with workers exchanged.
+    """Return ``count`` rotating graphs: the given graph, followed by copies with the workers permuted.
 
-    The paper (AL-DSGD, dynamic graphs) moves low-degree workers to high-degree places; how it chose among
-    such moves is not known. Here each copy gives the workers with the smallest total degree so far the places
-    of largest degree, and among 64 ways of breaking ties keeps the one whose union with the graphs before has
-    the fewest components, then the most edges, so that workers meet new neighbours. Deterministic.
+    The paper's dynamic graphs move low-degree workers to high-degree positions, but how the authors chose among such
+    permutations is not known. Here each copy gives the positions of highest degree to the workers with the lowest total
+    degree so far. Of 64 ways to break ties, it keeps the one whose union with the earlier graphs has the fewest
+    components, and then the most edges, so that workers meet new neighbours. The result is deterministic.
     """
     graphs, total, n = [topology], topology.degrees.copy(), topology.n
     edges = np.array(topology.edges, dtype=np.int64).reshape(-1, 2)
@@ -188,12 +195,16 @@ def _set_size(count: int) -> int:
 
 
 def parse(spec: str, workers: int | None = None, seed: int = 0) -> Topology:
-    """A graph from its name on the command line (`KNOWN` lists the names).
+    """Return the graph with this command-line name, such as "ring" or "paper:53.8". ``KNOWN`` lists the names.
 
-    workers: how many workers the run has; None takes the graph's own count where it has one. A random graph may
-    name its seed after another colon, as in ``erdos_renyi:0.4:7``; without one it is that of seed 0.
-    seed: of a random graph, as earlier versions took it.
-    Raises ConfigError for an unknown name, a count that does not match, or a graph that is too large.
+    Args:
+        spec: The name. A random graph may give its seed after another colon, as in ``erdos_renyi:0.4:7``; the default
+            is 0.
+        workers: The number of workers. None uses the graph's own number, if it has one.
+        seed: The seed of a random graph. Deprecated: put it into the name.
+
+    Raises:
+        ConfigError: The name is unknown, the number of workers does not match, or the graph is too large.
     """
     if not isinstance(spec, str):
         raise ConfigError(f"a graph is given by its name, not {brief(spec)}: known are {KNOWN}")
@@ -238,7 +249,7 @@ def parse(spec: str, workers: int | None = None, seed: int = 0) -> Topology:
 
 
 def parse_set(spec: str, count: int, workers: int | None = None, seed: int = 0) -> tuple[Topology, ...]:
-    """``count`` graphs to use in turn: the paper's own A, B, C for ``paper:LEVEL``, else `dynamic_set`."""
+    """Return ``count`` rotating graphs: the paper's A, B and C for ``paper:LEVEL``, and otherwise ``dynamic_set``."""
     _set_size(count)
     first = parse(spec, workers, seed)
     if spec.startswith("paper:") and spec.count(":") == 1:
@@ -287,11 +298,15 @@ def as_graphs(graphs: Topology | Sequence[Topology], allow_disconnected: bool = 
 
 @dataclass(frozen=True)
 class Rotation:
-    """Which graph of a set is used at which global step.
+    """The order in which a set of rotating graphs is used.
 
-    uniform: 0, 1, ..., count - 1 and again, over the global step (the natural reading of the paper).
-    released: the authors' code, by the batch number within the epoch; two graphs: even B, odd A; three:
-    even B, else divisible by 3 C, else A. Needs steps_per_epoch with more than one graph, else ConfigError.
+    Args:
+        count: The number of graphs.
+        order: "uniform" cycles through 0, 1, ..., count - 1 by the global step, which is the natural reading of the
+            paper. "released" follows the authors' code, which uses the batch number within the epoch. With two graphs,
+            even batches use B and odd batches A. With three, even batches use B, other multiples of 3 use C, and the
+            rest A.
+        steps_per_epoch: Required by "released" if there is more than one graph; ConfigError is raised without it.
     """
 
     count: int

@@ -62,7 +62,7 @@ def frozen_edges(groups, what: str) -> tuple[tuple[tuple[int, int], ...], ...]:
 
 @dataclass(frozen=True)
 class Arcs:
-    """Directed links: ``rounds`` of (sender, hearer), in each of which a worker sends once and hears once at most."""
+    """Directed edges, as ``rounds`` of (sender, receiver). In a round a worker sends and receives at most once."""
 
     rounds: tuple[tuple[Arc, ...], ...]
 
@@ -84,7 +84,7 @@ class Arcs:
 
 @dataclass(frozen=True)
 class Pairs:
-    """Undirected links: matchings, whose edges share no worker; both ends of an edge send."""
+    """Undirected edges, given as matchings. The edges of a matching share no worker, and both ends of an edge send."""
 
     matchings: tuple[Matching, ...]
 
@@ -128,10 +128,10 @@ def among(links: Arcs | Pairs, workers: Sequence[int]) -> Arcs | Pairs:
 
 @dataclass(frozen=True)
 class Broadcast:
-    """One worker to all others of its group, down a binomial tree; several groups side by side.
+    """One worker sends to all others in its group, down a binomial tree. Several groups do so in parallel.
 
-    roots: the sender of each group, or None: whoever has the smallest loss in it (ties: the first), which needs the
-    losses of all.
+    ``roots`` holds the sender of each group. None selects the worker with the lowest loss in each group, the first one
+    in a tie, which requires the losses of all workers.
     """
 
     groups: tuple[tuple[int, ...], ...]
@@ -165,7 +165,7 @@ class Broadcast:
 
 @dataclass(frozen=True)
 class Reduce(Broadcast):
-    """The way back of a broadcast: a weighted sum of the group's rows at its root, up a binomial tree."""
+    """The reverse of a broadcast: the root of each group receives a weighted sum of its rows, up a binomial tree."""
 
     @property
     def rounds(self) -> tuple[tuple[Arc, ...], ...]:
@@ -175,7 +175,7 @@ class Reduce(Broadcast):
 
 @dataclass(frozen=True)
 class AllReduce:
-    """Every worker gets the mean of all n, by a ring: 2 (n - 1) rounds of 1/n of a message each."""
+    """Every worker gets the mean of all n workers, by a ring all-reduce: 2 (n - 1) rounds of 1/n of a message."""
 
     n: int
 

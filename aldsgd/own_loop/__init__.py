@@ -48,24 +48,29 @@ SENDING: dict["DecentralizedOptimizer", Any] = {}
 
 
 class DecentralizedOptimizer(OptimizerProxy):
-    """``optimizer`` with what ``algorithm`` exchanges around its steps.
+    """Wrap a torch optimizer so that each step also exchanges models as a decentralized method prescribes.
 
-    Every process of the job makes one, for its own model and batches, and takes the same number of steps. A process
-    group that exists is used; else the launcher's processes meet here. What ``optimizer`` trains is exchanged.
+    Every process is one worker: it creates this optimizer for its own model and batches, and all processes take the
+    same number of steps. An existing process group is used; otherwise the launcher's processes connect here. Only the
+    parameters that ``optimizer`` trains are exchanged.
 
     Args:
-        optimizer: any of ``torch.optim``. Schedulers and scalers take this object in its place. model: what
-            ``evaluate`` tests. algorithm: a synchronous method with as many workers as there are processes.
-        synchronise: begin with the model of rank 0, buffers included, as DistributedDataParallel does; False: each with
-            its own; None: with that of rank 0 unless the model was trained in this way before, by another optimizer.
-        timeout: seconds to wait for another process; None: as the process group does, or 300. elastic: go on where
-            workers are lost, and take in those that come; ``algorithm`` is then a function of their number. wait:
-            seconds that these wait for a slow one, which then leaves out its local steps; None: until it comes.
+        optimizer: Any ``torch.optim`` optimizer. Give the wrapper, not this, to schedulers and gradient scalers.
+        model: The model, which ``evaluate`` and ``averaged`` use.
+        algorithm: A synchronous method with as many workers as there are processes.
+        synchronise: True starts every worker from rank 0's model, including its buffers, as DistributedDataParallel
+            does. False lets each start from its own. None means True, unless another ``DecentralizedOptimizer`` has
+            already trained this model.
+        timeout: Seconds to wait for another process. None uses the timeout of the process group, or 300.
+        elastic: Continue when workers are lost, and admit new ones. ``algorithm`` must then be a function that takes
+            the number of workers and returns the method.
+        wait: In elastic training, the seconds to wait for a slow worker, which then skips its local steps. None waits
+            until it arrives.
 
     Raises:
-        ConfigError: a method that does not fit one worker a process, a model that cannot travel, parameters of another
-            model.
-        PeerError: from ``step`` and ``evaluate``, where another process is lost or does not answer in time.
+        ConfigError: The method does not fit one worker per process, the model cannot be sent, or the optimizer holds
+            parameters of another model.
+        PeerError: Raised by ``step`` and ``evaluate`` if another process is lost or does not answer in time.
     """
 
     taken = evaluating = 0
@@ -196,8 +201,10 @@ class DecentralizedOptimizer(OptimizerProxy):
         return torch.cat([p.detach().reshape(-1) for p in self.parameters])[None]
 
     def observe(self, loss: Tensor | float) -> None:
-        """Say the mini-batch loss of the next step, where a framework's loop calls ``step`` without it. Losses of
-        several parts, as where gradients accumulate, add up."""
+        """Report the mini-batch loss for the next step, if a framework calls ``step`` without it.
+
+        Several calls before one step add up, as needed for gradient accumulation.
+        """
         loss = loss.detach() if isinstance(loss, Tensor) else loss
         self.observed = loss if self.observed is None else self.observed + loss
 
@@ -205,9 +212,11 @@ class DecentralizedOptimizer(OptimizerProxy):
     # torch.compiler.disable would load the compiler with this module.
     @torch._disable_dynamo
     def step(self, closure: Callable[[], Any] | None = None, *, loss: Tensor | float | None = None) -> Any:
-        """One step of the method. loss: the mini-batch loss, which only methods with leaders need.
+        """Take one step of the method: the optimizer's update and the exchanges.
 
-        closure: as for any optimizer; it gives the loss.
+        Args:
+            closure: As for any torch optimizer. It returns the loss.
+            loss: The mini-batch loss. Only methods with leaders need it.
         """
         if closure is not None and not callable(closure):
             raise ConfigError("step takes a closure first; give the loss by its name: step(loss=loss)")
@@ -295,18 +304,21 @@ class DecentralizedOptimizer(OptimizerProxy):
             self.exchanged.sent = False
 
     def averaged(self, calibration: Iterable | None = None) -> AbstractContextManager[nn.Module]:
-        """Within the block the model is the average of all workers', to be saved or tested; every process takes part.
+        """Return a context in which the model is the average of all workers' models, to save or evaluate it.
 
-        That costs as much as two all-reduces of the model. calibration: batches from which its BatchNorm statistics are
-        estimated anew; else it has the mean of the workers', which fits none of them.
+        Every process must enter it. It costs as much as two all-reduces of the model.
+
+        Args:
+            calibration: Batches from which the BatchNorm statistics are re-estimated. Without them the model has the
+                mean of the workers' statistics, which does not match the averaged weights.
         """
         self.exchanged.check(self.model, removed=True)
         return in_place(self, calibration)
 
     def evaluate(self, function: Callable[[nn.Module], float], calibration: Iterable | None = None) -> Evaluation:
-        """``function(model)`` of every worker's model and of their average (``averaged``); every process takes part.
+        """Apply ``function`` to every worker's model and to the averaged model. Every process must call this.
 
-        It gives one number, and is called in evaluation mode.
+        ``function`` gets a model in evaluation mode and returns one number. For ``calibration``, see ``averaged``.
         """
         own = said(function, self.model)
         self._tell_unsound()
@@ -319,7 +331,7 @@ class DecentralizedOptimizer(OptimizerProxy):
         return Evaluation(everyone, averaged, self.distance, self.meter.bytes, self.evaluating, happened)
 
     def state_dict(self) -> dict[str, Any]:
-        """The optimizer's own, and what the method remembers of this worker; the model's is kept apart, as ever."""
+        """Return the wrapped optimizer's state and this worker's state of the method. Save the model separately."""
         found = self.optimizer.state_dict()
         if self._network is not None:
             self._tell_unsound()
@@ -328,7 +340,7 @@ class DecentralizedOptimizer(OptimizerProxy):
         return joined(found, remembered(self))
 
     def load_state_dict(self, state_dict: Mapping[str, Any]) -> None:
-        """Go on from there; every process takes part. Raises ConfigError where they stand at different steps."""
+        """Resume from a saved state. Every process must call this. Raises ConfigError if their steps differ."""
         kept = parted(state_dict)[1]
         if missing := {"taken", "meter"} - set(kept):
             raise ConfigError(

@@ -9,8 +9,10 @@ from aldsgd.network.world import World
 
 
 def one_table(world: World, table: Any) -> Any:
-    """The first site's ``table`` with the categories of all; each gives its own, as ``load`` makes it. Of the others
-    nothing is sent but these, with the names of their columns."""
+    """Return the first site's ``table``, extended by the categories of all sites.
+
+    Each site passes its own ``data.table`` from ``load``. The other sites send only their categories and column names.
+    """
     own = {column.name: column.values for column in table.columns if column.kind == "text"}
     told = world.everyone(own)
     first = type(table).restored(json.loads(world.first(lambda: json.dumps(asdict(table)))))

@@ -15,9 +15,9 @@ HASH = re.compile("'[0-9a-f]{16}'")
 
 
 class ConfigError(ValueError):
-    """What the user asked for cannot be done; the message is one line: what is wrong and what to do.
+    """An invalid argument or input. The message is one line that says what is wrong and what to do.
 
-    Scripts print the message and exit with code 2; library users see an ordinary ``ValueError``.
+    Scripts print the message and exit with code 2. In a program it is an ordinary ``ValueError``.
     """
 
 

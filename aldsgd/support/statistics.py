@@ -91,8 +91,11 @@ def by_seed(pairs: Iterable[tuple[int, T]]) -> dict[int, T]:
 
 
 def paired_by_seed(a: Mapping[int, float], b: Mapping[int, float], level: float = 0.95) -> Interval | None:
-    """``paired_interval`` over the seeds that both hold (seed to value); None when they share none. Raises ConfigError
-    for values without seeds."""
+    """Return the confidence interval of the mean of a minus b, over the seeds that both have.
+
+    ``a`` and ``b`` map seeds to values; ConfigError is raised for values without seeds. Returns None if they have no
+    seed in common.
+    """
     if not (isinstance(a, Mapping) and isinstance(b, Mapping)):
         raise ConfigError("paired_by_seed takes {seed: value, ...}; for lists in the same order take paired_interval")
     seeds = sorted(set(a) & set(b))
@@ -122,7 +125,7 @@ def position(
 
 
 def verdict(difference: Interval | None, higher_is_better: bool = True) -> str:
-    """ "better", "worse", or "" for a paired difference."""
+    """Return "better" or "worse" if the interval of a paired difference excludes zero, and "" otherwise."""
     words = ("better", "worse") if higher_is_better else ("worse", "better")
     return dict(zip(("above", "below"), words, strict=True)).get(position(difference), "")
 

@@ -22,12 +22,17 @@ def shown(value: float, metric: str) -> str:
 
 @dataclass(repr=False)
 class Result:
-    """What a run leaves: ``rows``, its records (``results/README.md``), and ``workers``, the trained models; printed,
-    it says how the run ended.
+    """The log and the trained models of a run. Printing it shows the final metrics.
 
-    Between processes every rank has the models that it hosts, and rank 0 the rows; ``train`` gives them to all. build:
-    what made a model. average: ``state_dict`` of the averaged model, None on ranks above 0. about: what
-    ``aldsgd.workers.saved_models.describe`` says of the run's data and model.
+    In a job with several processes, each rank has the models of the workers that it hosts. Only rank 0 gets the rows
+    from ``Trainer.run``; ``train`` gives them to every rank.
+
+    Attributes:
+        rows: The log, as one dict per row. ``results/README.md`` describes the columns.
+        workers: The trained workers. ``workers.modules`` are their models.
+        build: The function that built each model.
+        average: The ``state_dict`` of the averaged model. It is None on ranks other than 0.
+        about: A description of the data and the model (``aldsgd.workers.saved_models.describe``).
     """
 
     rows: list[dict]
@@ -46,13 +51,15 @@ class Result:
 
     @property
     def final(self) -> dict:
-        """The row of the whole network at the last epoch."""
+        """The log row of the last epoch for the network as a whole, with keys such as "worst_accuracy"."""
         return next(row for row in reversed(self.rows) if row["worker"] is None)
 
     def averaged_model(self) -> nn.Module:
-        """The model whose parameters are the mean of the workers', with statistics of BatchNorm by the run's policy, in
-        evaluation mode; its outputs are in the units of the targets. Raises ConfigError on ranks above 0, which do not
-        have it."""
+        """Return the model whose parameters are the mean of the workers' parameters, in evaluation mode.
+
+        Its BatchNorm statistics follow the ``batchnorm`` setting of the run. Its outputs are in the units of the
+        targets. Raises ConfigError on ranks other than 0, which do not have this model.
+        """
         if self.average is None:
             raise ConfigError("the averaged model is on rank 0 alone; ask for it there")
         model = initial_model(self.build, self.workers.seed, 0).to(self.workers.dtype)
@@ -61,8 +68,7 @@ class Result:
         return model.eval()
 
     def save(self, folder: str | Path) -> Path:
-        """Write the models of this process (``aldsgd.workers.saved_models``), and on rank 0 the averaged one. Returns
-        the folder."""
+        """Write this process's models, and on rank 0 also the averaged model, for ``load_model``. Return the folder."""
         hosted = zip(self.workers.hosted, self.workers.modules, strict=True)
         states = {worker: module.state_dict() for worker, module in hosted}
         if self.average is not None:

@@ -26,20 +26,30 @@ OPTIMIZER_DEFAULTS = frozenset({"lr", "weight_decay"})
 
 @dataclass(frozen=True)
 class Settings(TrainingOptions, RecordsGiven):
-    """How a run trains, checked.
+    """The hyperparameters of a run. ``train`` takes the same fields as keyword arguments.
 
-    In the library ``lr`` may be any sequence with a rate for each worker; ``optimizer`` also what makes a
-    ``torch.optim`` optimizer from the parameters of one worker's model and ``lr``, which is called for each worker, and
-    whose own weight decay counts, zero included, unless it has none and ``weight_decay`` is given, but for the classes
-    ``SGD`` and ``Adam`` themselves, which are the optimizers of these names; ``schedule`` also what makes a scheduler
-    from that optimizer, stepped once per ``schedule_per`` ("step" or "epoch"); ``split`` also a list of index arrays.
-    link: the modelled one. clock: train in virtual time (``aldsgd.asynchronous.virtual_time``), as asynchronous methods
-    do. device, engine (``aldsgd.workers.engines``): where and how the workers of a process run.
+    Some fields accept more in Python than on the command line, and some exist only in Python:
+
+    Args:
+        lr: One learning rate, or a sequence with one per worker.
+        optimizer: A name, or a function (parameters, lr) -> ``torch.optim.Optimizer`` that is called once per worker.
+            Such an optimizer keeps its own weight decay; if that is zero, a ``weight_decay`` that you pass applies.
+            The classes ``SGD`` and ``Adam`` themselves mean the same as "sgd" and "adam".
+        schedule: A name, or a function that takes the optimizer and returns a learning-rate scheduler.
+        schedule_per: Whether that scheduler is stepped once per "step" or once per "epoch".
+        split: A name, or a list with one array of sample indices per worker.
+        link: The latency and bandwidth from which communication time is modelled.
+        clock: Train in virtual time, as the asynchronous methods do (``aldsgd.asynchronous.virtual_time``).
+        device: The torch device on which this process trains.
+        engine: How the workers of one process are computed (``aldsgd.workers.engines``).
 
     ``given`` holds the names of the fields that the caller passed. It survives ``pickle``, ``copy`` and
     ``dataclasses.replace``, and two settings are equal only if they leave the same choices to a custom optimizer.
 
-    Raises ConfigError for a value that makes no sense. All others, with their defaults:
+    Raises:
+        ConfigError: A value is invalid.
+
+    The fields that the command line also has, with their defaults:
     """
 
     schedule_per: str = "epoch"

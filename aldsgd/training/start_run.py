@@ -101,14 +101,24 @@ def train(
     on_record: Watcher | None = None,
     **settings: Any,
 ) -> Result:
-    """Train the workers of ``algorithm``, each with a model from ``build``, on ``data``; returns a ``Result``.
+    """Train the workers of a method on a data set, and return a ``Result``.
 
-    build: a function that makes a model, or the name of one of this package (``aldsgd.workers.models``), such as "mlp".
+    Under a launcher such as torchrun, the workers are spread over the processes. Every process gets the same log rows,
+    and the models of the workers that it hosts.
 
-    Under a launcher such as torchrun the workers are spread over its processes, each of which gets the same rows, and
-    the models that it hosts. loss: (outputs, targets) -> scalar, instead of that of the data's task. on_record: gets
-    the rows of each tested epoch, on rank 0, such as ``aldsgd.training.watching.TensorBoard("runs/mine")``. Other
-    keyword arguments are those of ``Settings``. Raises ConfigError for an argument that ``Settings`` does not have.
+    Args:
+        algorithm: The method, such as ``ALDSGD(DPSGD(ring(8)))``. It determines the number of workers.
+        build: A function that returns a new model, or the name of a built-in model such as "mlp"
+            (``aldsgd.workers.models``).
+        data: The training and test sets, from ``load``, ``Data.from_arrays`` or ``Data.from_dataset``.
+        progress: Whether to show the progress of training.
+        loss: A function (outputs, targets) -> scalar. The default is the usual loss for the task of the data.
+        on_record: Called on rank 0 with the log rows of each evaluated epoch. An example is
+            ``aldsgd.training.watching.TensorBoard("runs/mine")``.
+        **settings: Any fields of ``Settings``, such as ``epochs``, ``batch`` and ``lr``.
+
+    Raises:
+        ConfigError: A setting is unknown or invalid.
     """
     if unknown := set(settings) - {f.name for f in fields(Settings)}:
         known = ", ".join(f.name for f in fields(Settings))

@@ -58,7 +58,7 @@ def save_state(path: Path, state: Mapping[str, Tensor]) -> None:
 
 
 def load_state(path: str | Path) -> dict[str, Tensor]:
-    """The tensors of a file. Raises ConfigError where it is none, or damaged."""
+    """Read a ``state_dict`` from a safetensors file. Raises ConfigError if the file is missing or damaged."""
     safetensors = package("safetensors", "loading a model")
     try:
         return package("safetensors.torch", "loading a model").load_file(user_path(path))
@@ -67,7 +67,7 @@ def load_state(path: str | Path) -> dict[str, Tensor]:
 
 
 def describe(data: Data, model: str | None) -> dict:
-    """What ``model.json`` says of the data that a model was built for, and its name if it has one."""
+    """Return the contents of ``model.json``: the data that a model was built for, and its name if it has one."""
     return {
         "format": FORMAT,
         "model": model,
@@ -113,9 +113,10 @@ def _unscaled(mean: float, std: float, module: nn.Module, inputs: tuple, outputs
 
 
 def save_models(folder: str | Path, described: Mapping, states: Mapping[str | int, Mapping[str, Tensor]]) -> Path:
-    """Write the folder: ``states`` are ``state_dict``s of "averaged" and of workers by number. Returns the folder.
+    """Write models for ``load_model`` and return the folder.
 
-    Raises ConfigError where it cannot be written.
+    ``states`` maps "averaged" and the numbers of workers to ``state_dict``s. ``described`` comes from ``describe``.
+    Raises ConfigError if the folder cannot be written.
     """
     folder = user_path(folder)
     with writing(folder, "; name another folder"):
@@ -130,9 +131,11 @@ def save_models(folder: str | Path, described: Mapping, states: Mapping[str | in
 
 @dataclass
 class Saved:
-    """A loaded model, in evaluation mode. Call it on inputs as they came: it makes of them what training did.
+    """A loaded model in evaluation mode. Call it on raw inputs; it preprocesses them as training did.
 
-    model: the module, which takes inputs as training gave them. about: what ``model.json`` says.
+    Attributes:
+        model: The module itself, which takes preprocessed inputs.
+        about: The contents of ``model.json``.
     """
 
     model: nn.Module
@@ -173,8 +176,10 @@ class Saved:
         return tested(lambda: self.model(given.clone(memory_format=torch.contiguous_format)))
 
     def predict(self, inputs, **asked: Any) -> list:
-        """What the model says of each sample: the name of a class, or a number; a list of them where there are several.
-        inputs, asked: as in a call."""
+        """Return the prediction for each sample: a class name, a number, or a list if there are several targets.
+
+        The arguments are the same as for calling the model.
+        """
         outputs = self(inputs, **asked)
         if outputs.ndim < 2:
             raise ConfigError(f"outputs of shape {tuple(outputs.shape)} are of no samples: give inputs (b, ...)")
@@ -241,10 +246,15 @@ def checked_pixels(images: Tensor, channels: int) -> Tensor:
 
 
 def load_model(folder: str | Path, which: str | int = AVERAGED, build: Callable[[], nn.Module] | None = None) -> Saved:
-    """The averaged model of a folder, or that of a worker by number.
+    """Load a model that ``Result.save`` or ``--save-models`` wrote.
 
-    build: makes the module, where ``model.json`` names none that can be imported. Raises ConfigError for a folder
-    without models, a worker that is not there, or a module that does not fit.
+    Args:
+        folder: The folder of saved models.
+        which: "averaged", or the number of a worker.
+        build: A function that returns the module. It is needed unless ``model.json`` names one that can be imported.
+
+    Raises:
+        ConfigError: The folder has no models, the worker does not exist, or the weights do not fit the module.
     """
     path = user_path(folder) / "model.json"
     try:
@@ -280,7 +290,7 @@ def load_model(folder: str | Path, which: str | int = AVERAGED, build: Callable[
 
 
 def fitted(model: nn.Module, state: Mapping[str, Tensor], source) -> nn.Module:
-    """``model`` with these tensors. Raises ConfigError, naming the first that does not fit."""
+    """Load a ``state_dict`` into the model and return it. Raises ConfigError for the first tensor that does not fit."""
     own = model.state_dict()
     for name in sorted({*own, *state}):
         if name not in own or name not in state:

@@ -21,14 +21,14 @@ INTRODUCTION = """\
 # API reference
 
 This page lists the public API of the library. Anything that is not listed here is internal and may move in a later
-version. [Use the library](library.md) has examples.
+version; the import paths of released versions [keep working](upgrading.md). [Use the library](library.md) has examples.
 
 `make api` generates this page from the source code, and a test fails when it is out of date.
 """
 
 #: Heading -> the names under it. A name without a module is imported from ``aldsgd``.
 SECTIONS = {
-    "Training": "train Settings Result Trainer load_model ConfigError",
+    "Training": "train Settings Result Trainer load_model workers.saved_models.Saved ConfigError",
     "Data": "load Data",
     "Graphs": "Topology Rotation graphs.ring graphs.line graphs.star graphs.complete graphs.exponential graphs.torus "
     "graphs.erdos_renyi graphs.geometric graphs.paper_graph graphs.paper_set graphs.matcha_graph graphs.dynamic_set "
@@ -44,6 +44,7 @@ MEMBERS = {
     "DecentralizedOptimizer": "step observe averaged evaluate state_dict load_state_dict",
     "Result": "final averaged_model save",
     "Rotation": "at period",
+    "Saved": "predict",
     "Topology": "from_edges from_networkx from_file to_networkx edges degrees is_connected",
     "Trainer": "run train_epoch record save resume",
 }

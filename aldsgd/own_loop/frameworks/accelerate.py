@@ -11,9 +11,10 @@ from aldsgd.support.errors import ConfigError
 
 
 class GossipAccelerator(Accelerator):
-    """An ``Accelerator`` whose processes exchange models as ``algorithm`` says. Other arguments: of ``Accelerator``.
+    """An ``Accelerator`` whose processes exchange models as ``algorithm`` prescribes.
 
-    ``save_state`` keeps the model and the optimizer of every worker that calls it; ``load_state`` goes on from them.
+    The other arguments are those of ``Accelerator``. ``save_state`` saves the model and the optimizer of every worker
+    that calls it, and ``load_state`` resumes from them.
     """
 
     def __init__(self, algorithm: Algorithm, *given: Any, **named: Any):

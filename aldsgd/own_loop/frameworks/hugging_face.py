@@ -12,11 +12,11 @@ from aldsgd.own_loop.frameworks import ToldOptimizer, check_processes, go_on, ke
 
 
 class GossipTrainer(Trainer):
-    """A ``Trainer`` whose workers, one a process, exchange models as ``algorithm`` says.
+    """A Hugging Face ``Trainer`` with one worker per process, which exchange models as ``algorithm`` prescribes.
 
-    What is saved is rank 0's model; a checkpoint holds the others as well, and each goes on from its own. The loss is
-    the mean over a worker's own tokens, whatever ``average_tokens_across_devices`` says. Other arguments: of
-    ``Trainer``.
+    The other arguments are those of ``Trainer``. The saved model is rank 0's. A checkpoint also holds the other
+    workers' models, and each worker resumes from its own. The loss is the mean over a worker's own tokens, regardless
+    of ``average_tokens_across_devices``.
     """
 
     optimizer: Any  # said here too, for a type check without transformers

@@ -16,10 +16,10 @@ from aldsgd.own_loop.model_row import begun
 
 
 class GossipStrategy(DDPStrategy):
-    """Processes, devices and samples as with ``DDPStrategy``, but workers that exchange models as ``algorithm`` says.
+    """A Lightning strategy like ``DDPStrategy``, whose workers exchange models as ``algorithm`` prescribes.
 
-    Each optimizer of the module becomes a ``DecentralizedOptimizer``. Checkpoints are those of rank 0; every
-    other worker keeps its own beside them, in files that end with its number. Other arguments: of ``DDPStrategy``.
+    The other arguments are those of ``DDPStrategy``. Each optimizer of the module becomes a ``DecentralizedOptimizer``.
+    A checkpoint is rank 0's; every other worker saves its own beside it, in a file whose name ends with its number.
     """
 
     optimizers: Any  # both said here too, for a type check without Lightning
