@@ -23,7 +23,7 @@ def lines(axes: Axes, title: str, rows, column: str, label: str, length, log: bo
 
     log: intervals of the logarithm, as wide above as below on this axis.
     """
-    axes.set(title=title, xlabel="share of the run", ylabel=label, xlim=(-0.06, 1.14))
+    axes.set(title=title, xlabel="fraction of the run", ylabel=label, xlim=(-0.06, 1.14))
     axes.set_yscale("log" if log else "linear")
     for k, (key, model) in enumerate(rows.groupby(KINDS, sort=False)):
         for j, (split, own) in enumerate(model.groupby("split", sort=False)):
@@ -61,7 +61,7 @@ def hits(axes: Axes, probes) -> None:
         names.append(f"{key[1].partition('_')[0]}, {'IID' if key[2] == 'iid' else 'Dir.'}")
     axes.set_yticks(range(len(names)), names)
     axes.set_title("(e) the leader is truly the best")
-    axes.set(xlabel="share of workers", xlim=(0, 1), ylim=(len(names) - 0.5, -0.5))
+    axes.set(xlabel="fraction of workers", xlim=(0, 1), ylim=(len(names) - 0.5, -0.5))
     axes.grid(False, axis="y")
 
 

@@ -53,9 +53,9 @@ def maps(area: SubFigure, rows) -> None:
                 axes.set_title(f"{level} %")
         line[0].set_ylabel(f"{CORES[core]}{f' ×{count}' if count > 1 else ''}\nc (degree)")
     for axes in grid[-1]:
-        axes.set_xlabel("b (best)")
+        axes.set_xlabel("b (loss)")
     where = {"location": "bottom", "aspect": 40} if style.narrow() else {"pad": 0.01}
-    bar = area.colorbar(image, ax=grid, shrink=0.6, label="per-step rate (red: 1 or more)", extend="max", **where)
+    bar = area.colorbar(image, ax=grid, shrink=0.6, label="contraction rate r (red: 1 or more)", extend="max", **where)
     bar.outline.set_linewidth(0.5)
 
 
@@ -74,9 +74,9 @@ def alphas(area: SubFigure, rows) -> None:
         axes.axhline(1, color="0.4", linewidth=0.8, linestyle=":")
         axes.set_ylim(0.1, 1.2)
     for axes in panels[-1]:
-        axes.set_xlabel("alpha / the core's")
+        axes.set_xlabel("α / default α")
     for axes in panels[:, 0]:
-        axes.set_ylabel("per-step rate")
+        axes.set_ylabel("contraction rate r")
     note = "at the cell nearest to the README's coefficients; dotted: at the best b and c"
     style.key(area.figure, panels[0, 0].get_legend_handles_labels()[0], 5, note)
 

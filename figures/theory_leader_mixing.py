@@ -42,7 +42,7 @@ def values(rows, shown, column: str) -> np.ndarray:
 
 
 def decides(axes: Axes, rows, shown) -> None:
-    axes.set_title("(a) what decides (D-PSGD core)")
+    axes.set_title("(a) contraction rate on D-PSGD")
     own = rows[(rows["core"] == "dpsgd") & (rows["leaders"] == "random ranks")]
     readme, alone = own[own["coefficients"] == "README"], own[own["coefficients"] == "core alone"]
     worst = rows[rows["leaders"] == "adversarial"]
@@ -56,24 +56,24 @@ def decides(axes: Axes, rows, shown) -> None:
         look = style.look(method)
         axes.plot(values(own, shown, "low"), y, look.marker, color=look.color, markersize=4)
     axes.axvline(1, color="0.4", linewidth=0.8, linestyle=":")
-    axes.set_xlabel("per-step rate (squared)")
+    axes.set_xlabel("contraction rate r")
     rows_of(axes, shown)
 
 
 def averaged(axes: Axes, rows, shown) -> None:
-    axes.set_title("(b) workers averaged by consensus")
+    axes.set_title("(b) effective number of workers")
     own = rows[(rows["leaders"] == "random ranks") & (rows["coefficients"] == "README")]
     for (core, method), up in zip(LEADERS.items(), (-0.15, 0.15), strict=True):
         look = style.look(method)
         axes.plot(values(own[own["core"] == core], shown, "averaged"), np.arange(len(shown)) + up, linestyle="none",
                   marker=look.marker, color=look.color, markersize=4)  # fmt: skip
     axes.axvline(8, color="0.4", linewidth=0.8, linestyle=":")
-    axes.set(xlabel="workers (of 8)", xlim=(0, 8.6), ylabel="level, ×3: three graphs in turn")
+    axes.set(xlabel="workers (of 8)", xlim=(0, 8.6), ylabel="graph (×3: three rotating graphs)")
     rows_of(axes, shown)
 
 
 def observed(axes: Axes, rows, runs) -> None:
-    axes.set_title("(c) real runs against the model")
+    axes.set_title("(c) real runs and random leaders")
     readme = rows[(rows["leaders"] == "random ranks") & (rows["coefficients"] == "README")]
     for core, method in LEADERS.items():
         own = runs[runs["core"] == core]
@@ -90,7 +90,7 @@ def observed(axes: Axes, rows, runs) -> None:
                           fontsize=style.SMALLEST, color="0.3")  # fmt: skip
     ends = (0.3, 1.0)
     axes.plot(ends, ends, color="0.4", linewidth=0.8, linestyle=":", zorder=0)
-    axes.set(xlabel="rate, random ranks", ylabel="rate of the product that occurred")
+    axes.set(xlabel="r with random leaders", ylabel="r in real training")
 
 
 @figure("theory_leader_mixing", frames)
@@ -105,8 +105,8 @@ def draw(tables: Frames) -> Figure:
     shared: dict[str, Any] = {"linestyle": "none", "markersize": 4.5}
     worst = looks[LEADERS["dpsgd"]].color
     handles = [
-        Line2D([], [], color=worst, linewidth=4, alpha=0.35, label="worst leaders, between (a)"),
-        Line2D([], [], color=worst, marker="|", markeredgecolor=worst, label="worst leaders, at least (a)", **shared),
+        Line2D([], [], color=worst, linewidth=4, alpha=0.35, label="worst case, both bounds (a)"),
+        Line2D([], [], color=worst, marker="|", markeredgecolor=worst, label="worst case, lower bound (a)", **shared),
         Line2D([], [], color="0.3", marker="x", markeredgecolor="0.3", label="one-step norm (a)", **shared),
     ]
     names = ("core alone: D-PSGD (a)", "random ranks: AL-DSGD on D-PSGD", "random ranks: AL-DSGD on MATCHA (b, c)")

@@ -51,7 +51,7 @@ def against_steps(axes: Axes, rows, workers: list[int]) -> None:
 
 def against_workers(axes: Axes, rows) -> None:
     axes.set_title(r"(d) speed-up with n, $\zeta = 0$")
-    axes.set(xscale="log", xlabel="n", ylabel=r"$\|\nabla F(\bar x)\|^2$, n = 1 is 1")
+    axes.set(xscale="log", xlabel="n", ylabel=r"$\|\nabla F(\bar x)\|^2$ relative to n = 1")
     last = rows[(rows["K"] == rows["K"].max()) & (rows["problem"] == "quadratics, zeta = 0")]
     one = last[(last["n"] == 1) & (last["method"] == "D-PSGD")]["mean"].iloc[0]
     for method, line in COMPARED.items():

@@ -19,7 +19,7 @@ METHODS = (("D-PSGD", "--"), ("AL-DSGD on D-PSGD", "-"))
 
 def iterations(axes: Axes, title: str, rows, graphs: list[str]) -> None:
     k_max = rows["k_max"].max()
-    axes.set(title=title, xscale="log", yscale="log", xlabel="n", ylabel="iterations")
+    axes.set(title=title, xscale="log", yscale="log", xlabel="n", ylabel="steps")
     axes.axhline(k_max, color="0.4", linewidth=0.8, linestyle=":")
     axes.set_ylim(1, 1.6 * k_max)
     workers_axis(axes, rows)
@@ -88,7 +88,7 @@ def draw(tables: Frames) -> Figure:
                for k, graph in enumerate(graphs)]  # fmt: skip
     handles += [Line2D([], [], color="0.3", linestyle=line, label=method) for method, line in METHODS]
     handles.append(Line2D([], [], color="0.3", marker="o", linestyle="none", fillstyle="none",
-                          markeredgecolor="0.3", markeredgewidth=0.8, label="censored"))  # fmt: skip
+                          markeredgecolor="0.3", markeredgewidth=0.8, label="target not reached"))  # fmt: skip
     style.key(fig, handles, len(handles), columnspacing=1)
     return fig
 

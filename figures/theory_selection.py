@@ -3,7 +3,7 @@
 python -m figures.theory_selection
 
 Logistic regression with a rare class. (a) The plane of two parameters, complete graph: minima of the loss and of the
-mixture (crosses), and where the mean of the workers settles, one mark a run; (b) the share of the way from the one
+mixture (crosses), and where the mean of the workers settles, one mark a run; (b) the relative bias from the one
 minimum to the other against the learning rate, a line a graph, 95 % intervals over runs; (c) distance of mean
 trajectories to AL-DSGD's, rate 0.4, in units of that between the minima, a line a graph.
 """
@@ -57,7 +57,7 @@ def plane(axes: Axes, points: pd.DataFrame, targets: pd.DataFrame) -> None:
 
 def share(axes: Axes, points: pd.DataFrame) -> None:
     axes.set_title("(b) minimum of the loss: 0, of the mixture: 1")
-    axes.set(xscale="log", xlabel="learning rate", ylabel="share of the way")
+    axes.set(xscale="log", xlabel="learning rate", ylabel="relative bias")
     for level in (0, 1):
         axes.axhline(level, color="0.4", linewidth=0.8, linestyle=":")
     for place, graph in enumerate(dict.fromkeys(points["graph"])):
@@ -74,7 +74,7 @@ def share(axes: Axes, points: pd.DataFrame) -> None:
 
 
 def trajectory(axes: Axes, paths: pd.DataFrame) -> None:
-    axes.set_title("(c) AL-DSGD goes the way of SGD on the mixture")
+    axes.set_title("(c) AL-DSGD follows SGD on the mixture")
     axes.set(yscale="log", xlabel="step", ylabel="distance to AL-DSGD's mean")
     own = paths[(paths["eta"] == ETA) & (paths["step"] > 0)]
     for color, (name, shown) in zip(COLORS, {"mixture": "mixture", "F": "loss"}.items(), strict=False):

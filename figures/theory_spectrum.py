@@ -19,9 +19,9 @@ SHOWN = ("paper:100", "paper:69.2", "paper:53.8", "matcha:1", "matcha:3", "ring"
 SCHEDULES = (
     ("dpsgd", 1, "D-PSGD, 1 graph", "D-PSGD", "o"),
     ("dpsgd", 3, "D-PSGD, 3 graphs", "D-PSGD, three graphs", "^"),
-    ("dpsgd_released", 1, "released, 1 graph", CORES["dpsgd_released"], "o"),
-    ("dpsgd_released", 2, "released, 2 graphs", CORES["dpsgd_released"], "s"),
-    ("dpsgd_released", 3, "released, 3 graphs", CORES["dpsgd_released"], "^"),
+    ("dpsgd_released", 1, "authors', 1 graph", CORES["dpsgd_released"], "o"),
+    ("dpsgd_released", 2, "authors', 2 graphs", CORES["dpsgd_released"], "s"),
+    ("dpsgd_released", 3, "authors', 3 graphs", CORES["dpsgd_released"], "^"),
 )
 
 
@@ -43,18 +43,18 @@ def name(graph: str) -> str:
 
 
 def budgets(axes: Axes, rows) -> None:
-    axes.set(title="(a) MATCHA: budget and rate", xlabel="budget", ylabel=r"$\rho$")
+    axes.set(title="(a) MATCHA's ρ by budget", xlabel="budget", ylabel=r"$\rho$")
     for k, graph in enumerate(graph for graph in SHOWN if (rows["graph"] == graph).any()):
         own = rows[rows["graph"] == graph].sort_values("budget")
         axes.plot(own["budget"], own["rho"], **plain(k), label=name(graph))
 
 
 def schedules(axes: Axes, rows) -> None:
-    axes.set_title("(b) per-step rate of schedules")
+    axes.set_title("(b) contraction rate of schedules")
     levels = [graph for graph in dict.fromkeys(rows["graph"]) if graph.startswith("paper:")]
-    axes.set(ylabel=r"rate ($\rho$ for one graph)", xticks=range(len(levels)), xlim=(-0.5, len(levels) - 0.5))
+    axes.set(ylabel="contraction rate r", xticks=range(len(levels)), xlim=(-0.5, len(levels) - 0.5))
     axes.set_xticklabels([graph.removeprefix("paper:") for graph in levels])
-    axes.set_xlabel("level (%)")
+    axes.set_xlabel("graph density (%)")
     axes.grid(False, axis="x")
     for k, (method, count, label, known, marker) in enumerate(SCHEDULES):
         color = style.look(known).color

@@ -22,7 +22,7 @@ UNTESTED = "not testable at this scale"
 #: A verdict names up to this many exceptions. cases.csv lists every case.
 NAMED_CASES = 9
 #: Gossip methods under leaders, as tables and figures call them.
-CORES = {"dpsgd": "D-PSGD", "matcha": "MATCHA", "dpsgd_released": "authors' schedule"}
+CORES = {"dpsgd": "D-PSGD", "matcha": "MATCHA", "dpsgd_released": "D-PSGD (released schedule)"}
 DIGITS = "An MLP trained on the digits data set"
 
 
@@ -204,6 +204,7 @@ def label(row: Series | dict) -> str:
     name = graph_name(str(row["graph"] if "graph" in row else row["level"]))
     order = " (authors' rotation)" if row.get("order") == "released" else ""
     core = f"{CORES[row['core']]}, " if row.get("core") in CORES else ""
+    core = core.replace(CORES["dpsgd_released"], "authors' schedule")
     return f"{core}{name}{f' × {graphs}' if graphs > 1 else ''}{order}"
 
 
