@@ -121,6 +121,10 @@ class ALDSGD(al_dsgd.ALDSGD):
         share: step -> factor of all coefficients; None: 1.
     """
 
+    # For instances that a subclass of the paper's method made before it was given a variant (aldsgd.compat.al_dsgd).
+    share: Callable[[int], float] | None = None
+    parts: dict[str, Any] = {}
+
     def __init__(
         self, core: Algorithm, c1: C1 = 0.3, c2: C2 = 0.1, p1: P1 = 0.2, p2: P2 = 0.2, order: Order = "released",
         force_scale: Scale = "one", period: Period = 1, steps_per_epoch: int | None = None,
@@ -129,7 +133,7 @@ class ALDSGD(al_dsgd.ALDSGD):
         shared: Shared = 64,
     ):  # fmt: skip
         self.judge, self.seed, self.share, self.tells_time = judge, seed, share, share is not None
-        self.parts: dict[str, Any] = {}
+        self.parts = {}
         if selection != "argmin" or shift:
             self.parts = dict(selection=selection, sharpness=sharpness if selection != "argmin" else 0.0, shift=shift)
         if order == "printed" and (self.parts or share):
@@ -165,18 +169,24 @@ class ALDSGD(al_dsgd.ALDSGD):
 
     def remembering(self, step: Step, state: SimpleNamespace, gradients: "Tensor", local: Any) -> Iterator[Exchange]:
         """The step of the core, around which a judge takes note of losses or gradients."""
+        self._note_losses(state)
+        own = type(self).update  # of a derived class, or that which leaves the step to the core
+        exchanges = own(self, step, state, gradients, local)
+        yield from islice(exchanges, len(step.before))  # judged by the gradient of the step before
+        self._note_gradients(state, gradients)
+        yield from exchanges
+
+    def _note_losses(self, state: SimpleNamespace) -> None:
         if self.judge == "average":
             losses = state.losses
             total, weight, average = (getattr(state, name)[: len(losses), 0] for name in self.own)
             total.mul_(MEMORY).add_(losses, alpha=1 - MEMORY)
             weight.mul_(MEMORY).add_(1 - MEMORY)
             average.copy_(total / weight)
-        own = type(self).update  # of a derived class, or that which leaves the step to the core
-        exchanges = (own if callable(own) else al_dsgd.ALDSGD.update)(self, step, state, gradients, local)
-        yield from islice(exchanges, len(step.before))  # judged by the gradient of the step before
+
+    def _note_gradients(self, state: SimpleNamespace, gradients: "Tensor") -> None:
         if self.judge == "gradient":
             state.gradient[: len(gradients)] = gradients.norm(dim=1, keepdim=True)
-        yield from exchanges
 
     def description(self) -> dict:
         if self.share is None:

@@ -47,6 +47,7 @@ class DeMo(Algorithm):
         self.codec = replace(self.codec, shapes=state.shapes)
 
     def update(self, step: Step, state: Any, gradients: Any, local: Any) -> Iterator[Exchange]:
+        yield from step.before
         eta = local.lr[:, None] if getattr(local.lr, "ndim", 0) == 1 else local.lr
         q, sent = state.q.chunk(2, dim=1)
         state.m.mul_(self.beta).add_(self.codec.dct(eta * gradients))

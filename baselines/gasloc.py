@@ -39,6 +39,7 @@ class GASLoC(Wrapper):
         state.y_old.copy_(state.x)
 
     def update(self, step: Step, state: Any, gradients: Any, local: Any) -> Iterator[Exchange]:
+        yield from step.before
         local(gradients)
         if step.after:
             y = state.z.lerp(state.x, self.nu)

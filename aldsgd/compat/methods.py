@@ -1,5 +1,5 @@
-"""Methods written for earlier versions. ``translated`` gives such a class, once, where it is defined, the ``update`` of
-its hooks (``aldsgd.compat.hooks``) or the ``step`` that functions of the first version describe.
+"""Methods written for earlier versions. ``translated`` gives such a class, once, where it is defined, the ``step`` that
+functions of the first version describe. The hooks of later versions are in ``aldsgd.compat.hooks``.
 
 In the first version one iteration was ``X <- C_t (B_t X - eta G)``. Over the edges of ``matchings(t)``,
 ``before(t, hood, lr)`` gave the rows of B_t and ``after(t, hood)`` those of C_t, or ``AVERAGE`` for the mean of all, or
@@ -16,7 +16,7 @@ from functools import lru_cache
 from itertools import takewhile
 from typing import TYPE_CHECKING, Any, cast
 
-from aldsgd.compat.hooks import BY_HOOKS, HOOKS, Hooks
+from aldsgd.compat.hooks import calls, names_in
 from aldsgd.graphs.links import AllReduce, Arcs, Pairs
 from aldsgd.graphs.matchings import Matching
 from aldsgd.method.step import Exchange, Step, by_entry
@@ -44,7 +44,7 @@ class Read:
         return self if owner is None else self.found(owner)
 
 
-class Earlier(Hooks):
+class Earlier:
     """What an ``Algorithm`` had: a class of earlier versions overrides it, and calls it of other methods."""
 
     mixes_first = Read(lambda method: getattr(method, "first", False))
@@ -52,6 +52,9 @@ class Earlier(Hooks):
     force_scale = Read(lambda method: "lr" if method.scaled else "one")
     #: Steps of the core so far: a wrapper over fixed links refuses a second one.
     _known = Read(lambda method: range(method.changed.cache_info().currsize))
+
+    #: Whether ``update`` is the name of a helper of the user's (``aldsgd.compat.hooks``).
+    _update_is_helper = False
 
     def kind(self, t: int) -> None:
         """Equal steps had equal ones."""
@@ -83,7 +86,7 @@ class Earlier(Hooks):
 
 
 def translated(method: Any) -> None:
-    """Give a class the ``update`` or the ``step`` that functions of earlier versions describe.
+    """Give a class the ``step`` that functions of the first version describe.
 
     Raises ConfigError where they would change a method that does not call them.
     """
@@ -91,13 +94,8 @@ def translated(method: Any) -> None:
     above = takewhile(lambda kind: not ours(kind), method.__mro__)
     bodies = [method, *(kind for kind in above if not issubclass(kind, Earlier))]
     given = {name for kind in bodies for name, part in vars(kind).items() if callable(part)}
-    own = [name for name in (*ROWS, *HOOKS) if name in given and not calls(method, name)]
-    if ours(method) or method.asynchronous or not own:
-        return
-    if "update" not in given and {*own} & {*HOOKS}:
-        method.update = BY_HOOKS
-    rows = [name for name in own if name in ROWS]
-    if not rows or "step" in given or method.step is by_rows:
+    rows = [name for name in ROWS if name in given and not calls(method, name)]
+    if ours(method) or method.asynchronous or not rows or "step" in given or method.step is by_rows:
         return
     owner = next(kind.__name__ for kind in method.__mro__ if "step" in vars(kind))
     if owner not in FIRST:
@@ -115,11 +113,16 @@ def translated(method: Any) -> None:
     )
 
 
-def calls(method: type, name: str) -> bool:
-    """Whether other functions of a class, or of one of the user's that it is derived from, use one of this name, which
-    then is a helper of their own."""
-    functions = (part for kind in method.__mro__ if not ours(kind) for key, part in vars(kind).items() if key != name)
-    return any(name in part.__code__.co_names for part in functions if hasattr(part, "__code__"))
+def untranslated(method: Any) -> list[str]:
+    """Return the functions of the first version that were attached after the class was defined and are never called."""
+    kind = type(method)
+    if method.asynchronous or kind.step is by_rows:
+        return []
+    bodies = [vars(base) for base in kind.__mro__ if not ours(base)]
+    if any("step" in body for body in bodies):
+        return []
+    used = {name for body in bodies for key, part in body.items() if key != "__init__" for name in names_in(part)}
+    return [name for name in ROWS if name not in used and any(callable(b.get(name)) for b in (vars(method), *bodies))]
 
 
 @dataclass(frozen=True)

@@ -16,7 +16,8 @@ from inspect import stack
 from types import SimpleNamespace
 from typing import TYPE_CHECKING, Any
 
-from aldsgd.compat.methods import Earlier, translated
+from aldsgd.compat import hooks
+from aldsgd.compat.methods import Earlier, translated, untranslated
 from aldsgd.graphs import Topology
 from aldsgd.graphs.links import AllReduce
 from aldsgd.method.catalogue import remembers
@@ -80,6 +81,7 @@ class Algorithm(Earlier):
         super().__init_subclass__(**options)
         if "__init__" in vars(cls):
             cls.__init__ = remembers(cls.__init__)  # type: ignore[method-assign]
+        hooks.install(cls)
         translated(cls)
 
     def __repr__(self) -> str:
@@ -119,9 +121,26 @@ class Algorithm(Earlier):
         return self
 
 
-def is_plain(method: Algorithm) -> bool:
-    """Whether workers move by the local rule along their gradients, and nothing but models is kept."""
-    return not method.state and type(method).update is Algorithm.update
+hooks.install(Algorithm)
+
+
+def is_plain(method: Algorithm, *, may_observe: bool = False) -> bool:
+    """Whether workers move by the local rule along their gradients, and nothing but models is kept.
+
+    may_observe: whether the method may have the old hook ``observe``, because the caller passes that on.
+    """
+    inherits_update = next(hooks.updates(method)).owner is Algorithm and hooks.instance_update(method) is None
+    old_hooks = set(hooks.attached(method)) - ({"observe"} if may_observe else set())
+    return not method.state and inherits_update and not old_hooks
+
+
+def check_core(wrapper: "Wrapper", core: Algorithm) -> None:
+    """Raise ConfigError if a wrapper would skip the way in which its core moves the workers, or overwrite its state."""
+    skipped = wrapper.moves and not is_plain(core, may_observe=hooks.has_released_hooks(wrapper))
+    if skipped or set(core.state) & set(wrapper.own):
+        raise ConfigError(
+            f"{type(core).__name__} moves workers by a rule of its own, as {type(wrapper).__name__} does; take another"
+        )
 
 
 class Averaged(Algorithm):
@@ -160,8 +179,7 @@ class Wrapper(Algorithm):
         if not isinstance(core, Algorithm):
             raise ConfigError(f"the core is a {type(core).__name__}; wrap a gossip method, as in {name}(DPSGD(graph))")
         check_names(core)
-        if self.moves and not is_plain(core) or set(core.state) & set(self.own):
-            raise ConfigError(f"{type(core).__name__} moves workers by a rule of its own, as {name} does; take another")
+        check_core(self, core)
         self.core, self.n, self.centres = core, core.n, core.centres
         self.state = {**core.state, **self.own}
         self.lasting = (*core.lasting, *self.lasting)
@@ -188,6 +206,8 @@ class Wrapper(Algorithm):
 
     def __setstate__(self, state: dict) -> None:
         vars(self).update(state)
+        if "core" in state:  # 3b9a5476 did not store this
+            vars(self).setdefault("remembers_place", self.remembers_place or self.core.remembers_place)
         self.changed = lru_cache(MOST_STEPS)(self.around)
 
     def step(self, t: int) -> Step:
@@ -275,6 +295,7 @@ def checked(algorithm: Algorithm | AllReduce) -> Algorithm:
             f"{type(algorithm).__name__} is no method; pass an instance of an aldsgd.Algorithm, such as DPSGD(graph)"
         )
     check_names(algorithm)
+    check_old_hooks(algorithm)
     n = scalar(getattr(algorithm, "n", None))
     if isinstance(n, int) and type(algorithm.n) is not type(n):
         algorithm.n = n  # counted by another library
@@ -290,6 +311,18 @@ def checked(algorithm: Algorithm | AllReduce) -> Algorithm:
             )
     check_step(algorithm, algorithm.step(0))
     return algorithm
+
+
+def check_old_hooks(algorithm: Algorithm) -> None:
+    """Warn, or raise ConfigError, if a hook was attached after the method was built and would not be called."""
+    for method in hooks.nested(algorithm):
+        for name in untranslated(method):
+            warn_caller(
+                f"{type(method).__name__}.{name} is not called, because it was attached after the class was defined. "
+                "Define it in the class body, or override step(t), which returns an aldsgd.Step"
+            )
+        if isinstance(method, Wrapper) and hasattr(method, "core") and hooks.attached(method.core):
+            check_core(method, method.core)
 
 
 def check_names(method: Algorithm) -> None:

@@ -189,6 +189,8 @@ class Step:
     acting: tuple[int, ...] | None = None
     #: The step of the method inside, where one around it has added exchanges of its own (``then``).
     inner: "Step | None" = field(default=None, repr=False, compare=False, kw_only=True)
+    #: The exchanges that ``then`` added to it.
+    appended: tuple[Exchange, ...] | None = field(default=None, repr=False, compare=False, kw_only=True)
 
     def __post_init__(self):
         object.__setattr__(self, "before", in_order(self.before))
@@ -213,7 +215,24 @@ class Step:
 
     def then(self, *exchanges: Exchange) -> "Step":
         """This step, followed by exchanges of a method around the one that takes it."""
-        return replace(self, after=(*self.after, *exchanges), inner=self)
+        return replace(self, after=(*self.after, *exchanges), inner=self, appended=exchanges)
+
+    def split(self, is_added: Callable[[Exchange], bool]) -> tuple["Step", tuple[Exchange, ...]]:
+        """Undo ``then``: return the step of the method inside, and the exchanges that the method around it added.
+
+        A subclass or a wrapper may have changed or rebuilt the step since. The added exchanges are then the last ones
+        for which ``is_added`` holds.
+        """
+        inner = self.inner
+        appended = self.added if self.appended is None else self.appended
+        if inner is not None and self.before == inner.before and self.after == (*inner.after, *appended):
+            return inner, appended
+        end = len(self.after)
+        while end and is_added(self.after[end - 1]):
+            end -= 1
+        if inner is None and end == len(self.after):
+            return self, ()
+        return replace(self, after=self.after[:end], inner=None, appended=None), self.after[end:]
 
     @cached_property
     def added(self) -> tuple[Exchange, ...]:

@@ -15,7 +15,7 @@ from aldsgd.method.step import Step
 from aldsgd.support.as_python import ours, plain
 
 #: What a state holds for itself, in a loop of one's own and for old hooks too.
-ITS_OWN = {"placed", "waiting updates", "_model", "_look", "_losses"}
+ITS_OWN = {"placed", "waiting updates", "ended cores", "_model", "_look", "_losses"}
 GENERATORS = (np.random.Generator, np.random.RandomState, random.Random, torch.Generator)
 
 
