@@ -40,5 +40,5 @@ class AsynchronousServer(Asynchronous):
 
 
 METHOD = Method.of(
-    "async_server", "asynchronous server", AsynchronousServer, look=Look("#A50F15", "X", ":"), standard=False, place=220
+    "async_server", "asynchronous server", AsynchronousServer, look=Look("#A50F15", "p", ":"), standard=False, place=220
 )

@@ -30,6 +30,7 @@ def delay(config: Mapping) -> str:
 
 #: Experiments that use a general plot or another experiment's. All others without a figure get ``overview``.
 ALIKE = {
+    "ablation": overview,
     **dict.fromkeys(("compression", "local_steps"), against_bytes),
     **dict.fromkeys(
         ("leaders", "leaders_cifar10", "equal_time", "proposal", "who_leads"), partial(judges.draw, lowest=-10)
@@ -68,9 +69,10 @@ def figures_of(name: str) -> list[Draw]:
     """Return the functions that draw the figures of a script, or the one figure in the module ``figures.NAME``."""
     entry = find(name)
     modules = entry.figures if entry else [f"figures.{name}"] * bool(script_drawn_by(name))
-    if modules:
-        return [import_module(module).draw for module in modules]
-    return [partial(ALIKE.get(name, overview), name=entry.listed_as if entry else name)]
+    functions = [import_module(module).draw for module in modules]
+    if name in ALIKE or not functions:
+        functions.append(partial(ALIKE.get(name, overview), name=entry.listed_as if entry else name))
+    return functions
 
 
 def figure_of(name: str) -> Draw:

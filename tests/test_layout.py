@@ -118,3 +118,17 @@ def test_old_names_of_moved_scripts_give_the_same_module_and_all_that_it_held():
     assert import_module("experiments.field") is import_module("experiments.studies.other_methods.field")
     with pytest.warns(DeprecationWarning, match="experiments.report.tables.field.at_budget"):
         assert import_module("experiments.field").at_budget is at_budget
+
+
+def test_no_script_is_imported_except_through_the_registry():
+    """Neither by another script, nor by a figure, a report or shared code."""
+    scripts = {script.module for script in registry().values()} - {"experiments.tools.bench"}
+    assert {"experiments.sparsity", "experiments.theory.rate"} <= scripts
+    found = [edge for edge in imports().edges if edge[1] in scripts and edge[0] != studies.__module__]
+    assert found == []
+
+
+def test_the_top_level_of_experiments_stays_short():
+    own_studies = {f"{script.name}.py" for script in registry().values() if not script.registered}
+    entries = {path.name for path in (ROOT / "experiments").iterdir() if not path.name.startswith(".")}
+    assert len(entries - own_studies - {"__pycache__"}) <= 24

@@ -15,7 +15,7 @@ from aldsgd.method.catalogue import GIVEN
 from aldsgd.records.listings import lists, names, read_experiment
 from aldsgd.records.runs import Run
 from aldsgd.records.store import RunStore
-from aldsgd.support.commands import call, topics
+from aldsgd.support.commands import call, registry, topics
 from aldsgd.support.errors import ConfigError
 from aldsgd.theory import records
 from aldsgd.training.watching import duration
@@ -93,10 +93,11 @@ def commands(root: Path) -> Table:
         rows.append({"question": f"**{topic}**", "command": "", "time": ""})
         for name, about in scripts.items():
             command = f"`{call(name)}{WORDS.get(name, '')}`"
-            rows.append({"question": about, "command": command, "time": taken(root, name)})
+            rows.append({"question": about, "command": command, "time": taken(root, registry()[name].listed_as)})
     caption = (
-        "Time: what the recorded runs of a preset took together, each on one core that others shared; of a theory "
-        "script its processor time. Each run: `python paper_tables.py --table cost`."
+        "The time is the total that the recorded runs took, each on one shared CPU core: first for preset cpu, then "
+        "for preset mid. For a theory script it is processor time. `python paper_tables.py --table cost` gives the "
+        "time of single runs."
     )
     return Table.of(caption, rows)
 

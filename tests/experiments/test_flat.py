@@ -31,5 +31,5 @@ def test_the_script_and_its_table(tmp_path, monkeypatch):
     theory_common.main(vars(flat))
     found = table(tmp_path)
     assert found.rows["flat"].tolist() == ["D-PSGD"] and "no conclusion" in found.caption
-    with pytest.raises(ConfigError, match=r"python -m experiments\.flat"):
+    with pytest.raises(ConfigError, match=r"python -m experiments\.studies\.robustness\.flat"):
         table(tmp_path / "nothing")

@@ -63,5 +63,5 @@ def test_rates_are_the_best_that_were_found():
 
 
 def test_a_preset_without_rates_names_the_search_that_chooses_them():
-    with pytest.raises(NoRate, match=r"experiments\.language_rates --preset mid,"):
+    with pytest.raises(NoRate, match=r"experiments\.searches\.language_rates --preset mid,"):
         language.configurations("mid", 0)

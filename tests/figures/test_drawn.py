@@ -140,13 +140,13 @@ def test_a_row_is_styled_by_its_configuration_and_not_by_its_label(tmp_path, mon
 
 
 def test_a_preset_can_be_chosen_and_the_caption_is_a_file(tmp_path):
-    for preset, epochs in (("cpu", 3), ("mid", 20)):
-        done = record(tmp_path, "D-PSGD", 0, [network_row(0.5, 0.6, 0.7, 1.0, 1)], epochs=epochs)
+    for preset, workers in (("cpu", 4), ("mid", 16)):
+        done = record(tmp_path, "D-PSGD", 0, [network_row(0.5, 0.6, 0.7, 1.0, 1)], workers=workers)
         write_experiment(tmp_path, "alone", preset, [done, ("never run", 0, done[2] | {"lr": 7})])
     written = all_figures.draw(tmp_path, tmp_path, only=["alone.cpu"])
     assert [path.name for path in written] == ["alone.cpu.pdf", "alone.cpu.png"]
     caption = (tmp_path / "alone.cpu.caption.txt").read_text(encoding="utf-8")
-    assert "3 epochs" in caption and "1 of 2 runs measured" in caption
+    assert "4 workers" in caption and "1 of 2 runs measured" in caption
     with pytest.raises(ConfigError, match="no runs of preset paper .* it has: cpu, mid"):
         all_figures.draw(tmp_path, tmp_path, only=["alone.paper"])
 
