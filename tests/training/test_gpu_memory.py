@@ -1,0 +1,144 @@
+"""Every run of preset paper fits into 12 GiB of GPU memory, counted on the meta device.
+
+The count is an upper bound with three parts: the data set, the activations of the real network in training and in
+evaluation, and everything that has the size of the parameters (models, gradients, the method's state, the copies of the
+self-check, temporary results). The last part is counted in a whole run of a three-layer stand-in that has as many
+parameters as the real network.
+"""
+
+import math
+from collections import defaultdict
+from contextlib import suppress
+from functools import partial
+from unittest.mock import patch
+
+import pytest
+import torch
+from torch import nn
+
+from aldsgd.data.datasets import Data
+from aldsgd.data.tasks import TASKS
+from aldsgd.method.neighbourhood import Neighbourhood
+from aldsgd.support.errors import ConfigError
+from aldsgd.training.start_run import trainer_for
+from aldsgd.workers import evaluation, models
+from aldsgd.workers.engines import StackedGroups
+from aldsgd.workers.evaluation import Evaluator, mean_statistics
+from aldsgd.workers.virtual_workers import Workers
+from experiments.paper_grid import grid
+from experiments.report.discovery import studies
+from tests.helpers.meta_gpu import counting
+
+pytestmark = [pytest.mark.long, pytest.mark.filterwarnings("ignore")]
+
+GIB = 2**30
+#: Name -> number of images, shape of one, number of classes.
+DATA_SETS = {
+    "cifar10": (60_000, (3, 32, 32), 10),
+    "cifar100": (60_000, (3, 32, 32), 100),
+    "fashionmnist": (70_000, (1, 28, 28), 10),
+    "digits": (1_797, (1, 8, 8), 10),
+}
+#: Runs whose models together are this small are not counted one by one, but allowed 100 copies of them.
+SMALL = 75 * 2**20
+
+
+@pytest.fixture(autouse=True)
+def skip_checks_of_values():
+    with (
+        patch.object(Workers, "_check"),
+        patch.object(Workers, "probe"),
+        patch.object(Neighbourhood, "check"),
+        patch("aldsgd.training.trainer.beginning", return_value={}),
+    ):
+        yield
+
+
+def paper_runs():
+    runs = [config for _, _, config in grid("paper")]
+    for study in studies().values():
+        if hasattr(study, "configurations"):
+            with suppress(KeyError, ConfigError):  # it has no such preset
+                runs += [entry[1] for entry in study.configurations("paper", 0)]
+    return runs
+
+
+def build_on_meta(config):
+    _, shape, classes = DATA_SETS[config.dataset]
+    with torch.device("meta"):
+        return models.build(config.model, classes, shape)
+
+
+def blank_data(train, test, shape, classes):
+    images, labels = torch.zeros(train + test, *shape, dtype=torch.uint8), torch.arange(train + test) % classes
+    statistics = torch.zeros(shape[0]), torch.ones(shape[0])
+    return Data("blank", images[:train], labels[:train], images[train:], labels[train:], classes, *statistics)
+
+
+def activation_bytes(config):
+    """Memory of a captured training step plus that of an evaluation, without the models and their gradients."""
+    _, shape, classes = DATA_SETS[config.dataset]
+    n = min(config.workers, StackedGroups.GROUP)  # larger runs take one such group after another
+    data = blank_data(evaluation.STATISTICS_BATCH, evaluation.GPU_IMAGES, shape, classes)
+    one_batch = data.subset(test_limit=evaluation.GPU_IMAGES // n)
+    with counting() as memory:
+        data, one_batch = data.to("cuda"), one_batch.to("cuda")
+        workers = Workers(partial(build_on_meta, config), range(n), n, device="cuda", precision=config.precision)
+        assert workers.engine == "stacked"
+        images = torch.zeros(n, config.batch, *shape, device="cuda")
+        labels = torch.zeros(n, config.batch, dtype=torch.int64, device="cuda")
+        memory.peak = resident = memory.live
+        with torch.cuda.graph(None):
+            workers.compute_gradients(images, labels, 0)
+        statistics = mean_statistics(workers.modules)
+        Evaluator(one_batch, TASKS["classification"]).workers(workers, statistics)
+        Evaluator(data, TASKS["classification"]).averaged(workers, workers.parameters[0], statistics)
+    return memory.peak - resident
+
+
+def parameter_bytes(config, parameters):
+    """Peak memory of a short run, with its self-check and evaluation, of a stand-in with so many parameters."""
+    width = math.ceil(parameters / (1024 + 10))
+    steps, n = 9, config.workers  # three of each rotating graph: warm-up, capture and replay
+
+    def build():
+        layers = nn.Linear(1024, width, device="meta"), nn.Linear(width, 10, device="meta")
+        return nn.Sequential(nn.Flatten(), *layers)
+
+    config = config.but(epochs=1, batch=1, lr_drops=(), augment=False)
+    algorithm, data = config.algorithm(steps), blank_data(steps * n, 10, (1, 32, 32), 10)
+    with counting() as memory:
+        trainer = trainer_for(algorithm, build, data, config.settings("cuda"))
+        trainer.record(1, trainer.train_epoch(0))
+        assert trainer.workers.engine == "stacked", trainer.workers.engine_reason
+    return memory.peak
+
+
+def test_the_count_adds_live_tensors_and_keeps_the_memory_of_graphs():
+    with counting() as memory:
+        x = torch.zeros(1000, device="cuda")
+        assert x.is_cuda and x.view(10, 100).numel() == 1000 and memory.peak == 4000
+        with torch.cuda.graph(None):
+            x.add_(x * 2)
+        assert (memory.live, memory.pool) == (4000, 4000)
+        x.double()
+    assert memory.peak == 16_000
+
+
+def test_every_run_of_preset_paper_needs_less_than_12_gib():
+    settings = defaultdict(dict)
+    for config in sorted(paper_runs(), key=lambda config: config.workers):
+        setting = config.dataset, config.model, min(config.workers, StackedGroups.GROUP), config.batch, config.precision
+        # Of runs that differ only in the number of workers, the largest stays.
+        settings[setting][config.method, config.optimizer, config.momentum > 0, config.workers > 32] = config
+    assert {"wrn28_10", "resnet50_narrow"} <= {model for _, model, *_ in settings}
+    for runs in settings.values():
+        first = next(iter(runs.values()))
+        images, shape, _ = DATA_SETS[first.dataset]
+        parameters = sum(p.numel() for p in build_on_meta(first).parameters())
+        shared = 4 * images * math.prod(shape) + activation_bytes(first)  # as if the images were kept as floats
+        for config in runs.values():
+            all_models = 4 * parameters * config.workers
+            needed = shared + (100 * all_models if all_models < SMALL else parameter_bytes(config, parameters))
+            print(f"{config.model}, {config.workers} workers, {config.method}: {needed / GIB:.1f} GiB")
+            assert needed < 12 * GIB, config
