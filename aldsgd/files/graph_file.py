@@ -15,13 +15,14 @@ import networkx as nx
 from aldsgd.files import table_formats
 from aldsgd.files.cells import Asked, same
 from aldsgd.files.encodings import content_of, text_of
+from aldsgd.files.graph_damage import check_cells, check_names
 from aldsgd.files.graph_layouts import read_table
-from aldsgd.files.graph_reading import NONE, Link, Reading, graph_of
-from aldsgd.files.graph_table import NoLinkError, table_of
+from aldsgd.files.graph_printed import holds_groups, parse_printed, read_matchings
+from aldsgd.files.graph_reading import NONE, Link, Reading, as_number, graph_of
+from aldsgd.files.graph_table import BY_LINE_HEADING, HEADING, NoLinkError, table_of, table_of_items
 from aldsgd.files.text_rows import SEPARATORS
 from aldsgd.graphs.matchings import MOST_EDGES, Edge, edge_count, worker_count
 from aldsgd.support.errors import ConfigError, brief, one_line, plain
-from aldsgd.support.paths import user_path
 
 MOST_BYTES = 32 * MOST_EDGES
 
@@ -33,26 +34,68 @@ def read_edges(path: str | Path) -> tuple[int | None, dict[int, Edge], tuple[str
 
     Raises ConfigError for a file that cannot be read, or holds no graph.
     """
-    shown, text = plain(str(path)), _text(user_path(path))
-    read = next((FORMATS[form] for form in FORMATS if re.search(form, text[:10_000], re.I | re.M)), None)
+    return read_graph(path)[:3]
+
+
+def read_graph(path: str | Path) -> Reading:
+    """Read the graph in a file, and warn about whatever was left out or assumed.
+
+    Raises ConfigError for a file that cannot be read, holds no graph, or can be read as two different graphs.
+    """
+    shown, text = plain(str(path)), _text(Path(path))
     try:
-        if isinstance(read, str):
-            raise ValueError(read)
-        n, edges, names, notes, *_ = read and read(text) or read_table(table_of(text, shown))
+        reading = _read_printed(text, shown) or _read_text(text, shown)
     except ConfigError:
         raise
     except (NoLinkError, csv.Error) as error:
         odd = error if isinstance(error, NoLinkError) else NoLinkError(1)
-        line = next(iter(text.split("\n")[odd.line - 1 :]), text)  # a list may have all its rows in one
+        line = next(iter(text.split("\n")[odd.line - 1 :]), text)
         raise ConfigError(f"line {odd.line} of {shown} is not {odd.wanted}: {brief(line.strip())}") from None
     except Exception as error:  # each format has errors of its own
         raise ConfigError(f"cannot read the graph in {shown} ({one_line(error)}): give 'i j' lines") from None
-    edge_count(len(edges))
-    if n is None and not edges:
+    edge_count(len(reading.edges))
+    if reading.n is None and not reading.edges:
         raise ConfigError(f"the edge list {shown} is empty: write 'i j' lines, or 'n COUNT' for no edges")
-    for note in filter(None, notes):
+    check_names(reading, text.split("\n"), shown, declared=reading.sure > 0)
+    for note in filter(None, reading.notes):
         warnings.warn(f"the graph's file: {note}", stacklevel=3)
-    return n, edges, names
+    return reading
+
+
+def _read_printed(text: str, shown: str) -> Reading | None:
+    """Read a list or a dictionary in the syntax of JSON or Python. Return None for any other text."""
+    heading, _, rest = text.lstrip().partition("\n")
+    if not (HEADING.fullmatch(heading.strip()) or BY_LINE_HEADING.fullmatch(heading)):
+        heading, rest = "", text
+    value = parse_printed(rest, shown)
+    if value is None:
+        return None
+    if isinstance(value, dict):
+        return _of_json(json.dumps(value))._replace(sure=2)
+    if holds_groups(value):
+        return read_matchings(value, shown)
+    table = table_of_items(value, shown, heading.strip())
+    check_cells(table)
+    try:
+        return read_table(table)
+    except NoLinkError as error:
+        number = max(error.line, 1)
+        raise ConfigError(
+            f"item {number} of the list in {shown} is neither an edge (i, j) nor a row like the other items: "
+            f"{brief(value[number - 1])}"
+        ) from None
+
+
+def _read_text(text: str, shown: str) -> Reading:
+    """Read one of ``FORMATS``, or else rows of cells."""
+    read = next((FORMATS[form] for form in FORMATS if re.search(form, text[:10_000], re.I | re.M)), None)
+    if isinstance(read, str):
+        raise ValueError(read)
+    if read and (reading := read(text)):
+        return reading._replace(sure=2)
+    table = table_of(text, shown)
+    check_cells(table)
+    return read_table(table)
 
 
 def _text(path: Path) -> str:
@@ -152,7 +195,11 @@ def _of_names(found: dict) -> Reading:
         for other, weight in near.items() if isinstance(near, dict) else [(other, 1) for other in others]:
             if isinstance(other, dict | list) or isinstance(weight, list):
                 raise odd
-            if None not in (other, weight) and str(weight).lower() not in NONE:
+            if (
+                None not in (other, weight)
+                and str(weight).lower() not in NONE
+                and (isinstance(weight, dict) or as_number(weight) != 0)
+            ):
                 links.append((names[same(name)], names.setdefault(same(str(other)), str(other)), {"weight": weight}))
     if len(found) > 1 and {*map(same, found)}.isdisjoint(same(other) for _, other, _ in links):
         raise odd
@@ -173,8 +220,8 @@ def _of_pajek(text: str) -> Reading:
             named = re.findall(r'\n\s*(\d+)[ \t]+(?:"(.*?)"|(\S+))', section)
             names = {int(number): quoted or bare for number, quoted, bare in named}
         elif kind == "matrix":
-            entries = ((i, j) for i, row in enumerate(rows, 1) for j, word in enumerate(row, 1 + others) if float(word))
-            links += [(i, j, {}) for i, j in entries if i != j]
+            entries = ((i, j, float(w)) for i, row in enumerate(rows, 1) for j, w in enumerate(row, 1 + others))
+            links += [(i, j, {"weight": weight}) for i, j, weight in entries if weight and i != j]
         elif kind in ("edges", "arcs", "edgeslist", "arcslist"):
             last, weight = (None, 2) if kind.endswith("list") else (2, 3)
             own = [(int(row[0]), int(other), {"weight": row[2:weight]}) for row in rows for other in row[1:last]]
@@ -225,7 +272,7 @@ FORMATS: dict[str, Callable[[str], Reading | None] | str] = {
         "a printed sparse matrix may lack lines; scipy.io.mmwrite writes all"
     ),
     r"\A(?:\d+[ \t]+[^\d\s#][^\n]*\n)+#[ \t]*\n": "TGF is not read; yEd saves GraphML, too",
-    r"\A\s*<": _of_xml,
+    r"\A\s*<(?!NA>)": _of_xml,
     r"\A\s*\{": _of_json,
     r"^\s*\*vertices": _of_pajek,
     r"\A>>graph6<<": lambda text: _of_networkx(nx.from_graph6_bytes(text.strip().encode())),

@@ -10,14 +10,17 @@ import numpy as np
 
 from aldsgd.files import graph_reading as said
 from aldsgd.files.cells import GAPS, is_date, number, same
+from aldsgd.files.graph_lines import ambiguity, may_be_directed, read_by_line
 from aldsgd.files.graph_reading import FLAGS, LINK, NONE, ZERO, Reading, ends_of, graph_of, is_name, worker_number
-from aldsgd.files.graph_table import NEAR, PAIR, NoLinkError, Row, Table
+from aldsgd.files.graph_table import BY_LINE, NEAR, PAIR, NoLinkError, Row, Table
 from aldsgd.files.headings import counts_up
 from aldsgd.graphs.matchings import MOST_WORKERS, Edge, is_number
 from aldsgd.support.errors import ConfigError, amount, brief
 
 ARROWS = frozenset("-- -> --> <-> => → ↔".split())
 WRITE_ENDS = "write 'source' and 'target' above the two that hold the ends of a link"
+#: Headings of columns that hold weights; other columns, such as a loss rate, may well hold tiny numbers.
+WEIGHT_COLUMNS = frozenset("weight weights w wij w_ij value val data x".split())
 #: What entries mean, beside numbers; and letters, where names above and beside a matrix tell that it is one.
 MARKS = dict.fromkeys(NONE | GAPS | {"inf", "infinity", "∞"}, 0.0) | dict.fromkeys(LINK | {"✓", "✔"}, 1.0)
 LETTERS = {"x": 1.0, "y": 1.0, "t": 1.0, "n": 0.0, "f": 0.0}
@@ -29,6 +32,37 @@ def read_table(table: Table) -> Reading:
     table = _below_titles(table)
     if not table.rows:
         return Reading(table.n, {}, notes=table.notes)
+    # 'n COUNT' above pairs is this package's own way to write an edge list.
+    explicit = table.lists or table.n is not None and not table.by_line and max(map(len, table.cells)) == 2
+    by_line = None if explicit else read_by_line(table)
+    if by_line is not None:
+        by_line = by_line._replace(notes=table.notes + by_line.notes)
+    if table.by_line:
+        if by_line is None:
+            raise ConfigError(
+                f"below '{BY_LINE}' in {table.shown}, every edge must be listed on the lines of both its workers: "
+                "correct the lines, or remove the heading and begin each line with its worker, as in '0: 1 2 4'"
+            )
+        return by_line
+    try:
+        reading = _best_reading(table)
+    except NoLinkError:
+        if by_line is None:
+            raise
+        return by_line
+    except ConfigError:
+        if by_line is None and (explicit or not may_be_directed(table)):
+            raise
+        raise ambiguity(table, symmetric=by_line is not None) from None
+    if by_line is not None and by_line.links() != reading.links():
+        raise ambiguity(table, symmetric=True)
+    if by_line is None and not explicit and not reading.sure and may_be_directed(table):
+        raise ambiguity(table, symmetric=False)
+    return reading
+
+
+def _best_reading(table: Table) -> Reading:
+    """Try every layout in which the rows name their workers, and return the one graph that they agree on."""
     found: list[Reading] = []
     asked: list[ConfigError] = []
     odd = [NoLinkError(table.rows[0][0])]
@@ -74,6 +108,9 @@ def neighbours(table: Table) -> Reading | None:
     """A worker and its neighbours in each row, all names or all numbers."""
     headed, (rows, told) = table.names_neighbours, _spread(table.rows)
     rows, told = rows[headed:], told or table.lists or headed
+    # pandas and R fill short rows with a missing value.
+    padding = said.MISSING - {words[0] for _, words in rows}
+    rows = [(line, ["" if word in padding else word for word in words]) for line, words in rows]
     widths = {len([*filter(None, words)]) for _, words in rows}
     if not rows or not told and max(widths) < 3:
         return None
@@ -186,6 +223,9 @@ def matrix(table: Table) -> Reading | None:
         raise ConfigError(
             f"the last row of the matrix in {shown}, {brief(names[-1])}, is the sum of the others: remove it"
         )
+    off_diagonal = entries[~np.eye(len(entries), dtype=bool)]
+    if not question:
+        said.check_weights(np.unique(off_diagonal), f"the matrix in {shown}")
     np.fill_diagonal(entries, 0)
     largest, *smaller = sorted({*entries.flat}, reverse=True)
     if re.fullmatch("9{3,}|10{8,}", f"{largest:.0f}") and smaller and largest > 10 * smaller[0]:
@@ -290,6 +330,9 @@ def links(table: Table, ends: Edge | None = None) -> Reading:
     columns = dict(enumerate(zip(*(words for _, words in rows), strict=True)))
     if ends is None and not known:
         _check_others(columns, (one, other), heading, table.shown)
+    for column, cells in columns.items():
+        if column > max(one, other) and (not heading or heading[column].lower() in WEIGHT_COLUMNS):
+            said.check_weights({*cells}, table.shown)
     missing, notes = _missing(_beside(columns, (one, other), heading), pairs, table.shown)
     n, workers, names = len(called) or table.n, {*chain(*pairs.values())}, tuple(name for _, name in called.values())
     alone = missing or any(i == j for i, j in pairs.values())
@@ -349,7 +392,9 @@ def _missing(beside: list[Sequence[str]], pairs: Mapping[int, Edge], shown: str)
     every = len({frozenset((i, j)) for i, j in pairs.values() if i != j}) == workers * (workers - 1) / 2
     missing, notes = set(), []
     for column in beside:
-        cells = [cell.lower() for cell in column]
+        # "0.000000e+00" and "-0.0" are 0, too.
+        spelled = {cell: "0" if said.as_number(cell) == 0 and cell not in ZERO else cell.lower() for cell in {*column}}
+        cells = ["1" if re.fullmatch(r"1\.0+(e[-+]?0+)?", spelled[cell]) else spelled[cell] for cell in column]
         values, none = {*cells}, {*cells} & NONE
         notes.append(said.ONE_WAY * ("directed" in values))
         clear = values & (LINK | NONE - ZERO)

@@ -1,16 +1,18 @@
 """What the words of a graph's file mean, and what the file is read as: links between numbered workers, their names,
 and what the user is told of it."""
 
+import math
 import re
 import textwrap
 from collections import Counter
 from collections.abc import Iterable, Mapping, Sequence
+from contextlib import suppress
 from itertools import chain, product
 from typing import Any, NamedTuple
 
 from aldsgd.files.cells import same
 from aldsgd.graphs.matchings import Edge, is_number
-from aldsgd.support.errors import amount
+from aldsgd.support.errors import ConfigError, amount
 
 #: What says of a pair that it has no link: in numbers, also in words.
 ZERO = frozenset(("0", "0.0", "", "nan"))
@@ -18,6 +20,16 @@ NONE = ZERO.union("false no off down inactive disabled".split())
 #: Numbers that mean no or yes of a link, and words that mean yes.
 FLAGS = ZERO.union(("1", "1.0"))
 LINK = frozenset("true yes on up active enabled".split())
+#: How programs write a missing value. In other letter cases these are ordinary names, such as "Nan".
+MISSING = frozenset("nan NaN NAN NA N/A n/a <NA> NaT None none null NULL nil undefined missing ? (blank) \\N".split())
+#: A spreadsheet's error value: in English, in other languages, in LibreOffice, and in a column that is too narrow.
+ERROR_CELL = re.compile(
+    r"#(?:(?:REF|VALUE|NUM|NULL|DIV/0|SPILL|CALC|ERROR|FIELD|BEZUG|WERT|ZAHL|VALEUR|NOMBRE|RIF|VALORE?|VERW|WAARDE)!"
+    r"|(?:NAME|NOME?|NAAM)\?|(?:N/[ABD]|NV|NA|Н/Д)(?![\w/])|[¡¿]\w{2,12}[!?]|[^\W\d_a-z]{3,12}[!?](?=[,;\t|]|$))"
+    r"|\bErr:5\d\d\b|(?<!#)#{3,}+(?=[,;\t|]\w)"
+)
+#: A weight below both limits, the second relative to the largest weight, may be a solver's approximation of zero.
+TINY_WEIGHT, TINY_SHARE = 1e-4, 1e-3
 #: Names of the columns that hold the one and the other end of a link, or words in them, in lower case, clearest first;
 #: those below each other go together.
 ENDS = (
@@ -48,6 +60,8 @@ class Reading(NamedTuple):
     sure: int = 0
     #: What the user is asked where another layout gives another graph.
     question: str = ""
+    #: If the file groups its edges into matchings, the number of edges in each, in the order of ``edges``.
+    matching_sizes: tuple[int, ...] = ()
 
     def links(self) -> frozenset[frozenset[str]]:
         """The same for equal graphs, whichever numbers their workers begin with."""
@@ -129,6 +143,29 @@ def has_weights(links: Iterable[Link]) -> bool:
     return len({str([data.get(key) for key in ("weight", "value")]) for *_, data in links}) > 1
 
 
+def as_number(value: Any) -> float | None:
+    """Return the finite number that a weight spells, or None. Some formats wrap it in a list or a dictionary."""
+    while isinstance(value, Mapping):
+        value = value.get("weight", value.get("value"))
+    if isinstance(value, list) and value:
+        value = value[0]
+    with suppress(ValueError, TypeError, OverflowError):
+        number = float(re.sub(r"^\{'weight'|\}$", "", value).replace(",", ".") if isinstance(value, str) else value)
+        return number if math.isfinite(number) else None
+    return None
+
+
+def check_weights(weights: Iterable[Any], where: str = "the graph's file") -> None:
+    """Raise ConfigError if some weights are so small beside the others that they may be a solver's zeros."""
+    sizes = [abs(number) for number in map(as_number, weights) if number]
+    limit = min(TINY_WEIGHT, TINY_SHARE * max(sizes, default=0.0))
+    if tiny := [size for size in sizes if size < limit]:
+        raise ConfigError(
+            f"{where} has tiny weights (up to {max(tiny):.1e}, beside {max(sizes):.3g}), which may be weak edges or a "
+            "solver's rounding of zero: remove them (in a matrix, write 0) if they are no edges, or write 1 if they are"
+        )
+
+
 def once(pairs: Mapping[int, Edge], directed: bool = False) -> tuple[dict[int, Edge], tuple[str, ...]]:
     """Each link by its first line, without those of a worker to itself, and what is said of that: nothing of links that
     are there once in each direction, if all are, or have one."""
@@ -153,6 +190,7 @@ def graph_of(nodes: Iterable, links: Sequence[Link], directed: bool = False, n: 
     attributes = nodes if isinstance(nodes, Mapping) else {node: {} for node in nodes}
     if not all(a in attributes and b in attributes for a, b, _ in links):
         raise ValueError("its links name workers that are not among its nodes")
+    check_weights(data for *_, data in links)
     numbers = all(str(node).isdecimal() for node in attributes)
     order, stated = sorted(attributes, key=int) if numbers else [*attributes], numbers and n is not None
     place = {node: int(node) if stated else i for i, node in enumerate(order)}

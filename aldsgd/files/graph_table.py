@@ -1,16 +1,14 @@
 """The rows of a graph's file, and what their heading and their signs say."""
 
-import ast
-import json
 import re
 from collections import Counter
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from functools import cached_property
 
 import pandas as pd
 
 from aldsgd.files.cells import same, when
-from aldsgd.files.graph_reading import ENDS, WEIGHTS, are_alike, ends_of, is_name
+from aldsgd.files.graph_reading import ENDS, ERROR_CELL, WEIGHTS, are_alike, check_weights, ends_of, is_name
 from aldsgd.files.headings import counts_up
 from aldsgd.files.text_rows import DRAWN, SEPARATORS, cut, joined, split
 from aldsgd.graphs.matchings import Edge, edge_count
@@ -24,6 +22,9 @@ NEAR = "'i j k', a worker and its neighbours, as those above it are"
 #: A comment: what follows such a mark at the start of a line or after a blank, unless it numbers something ("Pump #2");
 #: and a link that is commented out.
 COMMENT = re.compile(r"^\s*%.*|^\s*(?:#|//)[\d\s,;|.]+$|(?:^|\s)(?:#|//)(?!\d).*|^([\d\s,;|.]+)(?:#|//).*")
+#: The heading that says that line i lists the neighbours of worker i.
+BY_LINE = "neighbours by line"
+BY_LINE_HEADING = re.compile(r"^[ \t\"]*+neighbou?rs by line[ \t\",;]*+$", re.I | re.M)
 #: Names of columns with commas, as messages ask for them, whatever separates the cells below.
 HEADING = re.compile(r"[^\W\d]\w*(?:,[^\W\d]\w*)+")
 #: What stands behind a neighbour for its weight, as in "b:2" and "b (2)".
@@ -49,13 +50,15 @@ class NoLinkError(Exception):
 @dataclass(frozen=True)
 class Table:
     """Rows as they stand in a file. n: the worker count that it states. lists: whether its signs say that each row
-    holds a worker and its neighbours. notes: what is said of it before training."""
+    holds a worker and its neighbours. notes: what is said of it before training. by_line: whether it has the heading
+    ``BY_LINE``."""
 
     shown: str
     rows: list[Row]
     n: int | None = None
     lists: bool = False
     notes: tuple[str, ...] = ()
+    by_line: bool = False
 
     @cached_property
     def cells(self) -> list[list[str]]:
@@ -116,31 +119,47 @@ class Table:
         return heading, rows, *ends_of(["" if dates else name for name, dates in zip(heading, dated, strict=True)])
 
 
+def table_of_items(items: list, shown: str, heading: str = "") -> Table:
+    """Return a table with one row for each item of a list. ``heading`` is a line that stood above the list."""
+    # The neighbours of worker 0, of 1, and so on; where each list may be a link, if all say so of each other.
+    ends = [(i, j) for i, own in enumerate(items) for j in (own if isinstance(own, list) else [None])]
+    near = bool(ends) and not heading and all(type(j) is int and j != i and 0 <= j < len(items) for i, j in ends)
+    if near and (min(map(len, items)) < 2 or {*ends} == {(j, i) for i, j in ends}):
+        note = "item i is read as the neighbours of worker i; if the items are edges, write 'source,target' above them"
+        rows = [(i + 1, [*map(str, (i, *own))]) for i, own in enumerate(items)]
+        return Table(shown, rows, lists=True, notes=(note * all(len(own) == 2 for own in items),))
+    records = bool(items) and isinstance(items[0], dict)
+    text = pd.DataFrame(items, dtype=object).to_csv(sep="\t", index=False, header=records, lineterminator="\n")
+    table = table_of(f"{heading}\n{text}", shown)
+    return replace(table, rows=[(line - 1 - records, words) for line, words in table.rows])
+
+
+def without_comment(line: str) -> str:
+    """Remove a comment from a line. A spreadsheet's error value also begins with #, but is a cell."""
+    if "#" in line and ERROR_CELL.match(line, line.index("#")) and not line.lstrip().startswith(("%", "//")):
+        return line
+    return COMMENT.sub(r"\1", line)
+
+
 def table_of(text: str, shown: str) -> Table:
-    """The rows of a text; a list as Python or JSON writes it has its items as rows."""
+    """The rows of a text."""
     edge_count(text.count("\n") // 2)  # a link has a row, or one for each direction
-    if text.lstrip().startswith("["):
-        try:
-            items = json.loads(text)
-        except ValueError:
-            items = ast.literal_eval(text.strip())
-        # The neighbours of worker 0, of 1, and so on; where each list may be a link, if all say so of each other.
-        ends = [(i, j) for i, own in enumerate(items) for j in (own if isinstance(own, list) else [None])]
-        near = bool(ends) and all(type(j) is int and j != i and 0 <= j < len(items) for i, j in ends)
-        if near and (min(map(len, items)) < 2 or {*ends} == {(j, i) for i, j in ends}):
-            return Table(shown, [(i + 1, [*map(str, (i, *own))]) for i, own in enumerate(items)], lists=True)
-        text = pd.DataFrame(items, dtype=object).to_csv(sep="\t", index=False, header=isinstance(items[0], dict))
+    text, by_line = BY_LINE_HEADING.subn("", text, count=1)
     # What networkx writes of an edge's data is one cell.
     text = re.sub(r"\{(?:[^{}\n]*:[^{}\n]*)?\}", lambda data: re.sub(r"[\s:,;|\"]", "", data[0]), text)
     text = re.sub(r"^\s*\((.*)\)\s*$", r"\1", text, flags=re.M)  # printed pairs
-    signless, lists, weighed = _by_signs([COMMENT.sub(r"\1", line) for line in text.split("\n")])
+    signless, lists, weighed = _by_signs([without_comment(line) for line in text.split("\n")])
     spaced, separator, *_ = cut("\n".join(signless), words=True)
+    for mark in ",;":  # rows of very different lengths have no common width from which to tell their separator
+        if mark in text and all(re.fullmatch(rf"\s*+(?:\d++ *+(?:{mark} *+|$))*+", line) for line in signless):
+            spaced, separator = "\n".join(signless), mark
     lines = joined(spaced, separator, shown).split("\n")
     if separator == "\t":  # some lines of numbers may have been typed with blanks, or cut where they have none
         typed = re.compile(r"\s*\d+( +\d+)+\s*" if "\t" in text else r"[\d.\s]+").fullmatch
         lines = [re.sub(" +", "\t", line.strip(" ")) if typed(line) else line for line in lines]
     rows = ((number, split([line], separator)[0]) for number, line in enumerate(lines, 1) if line.strip(DRAWN))
-    return Table(shown, [(number, row) for number, row in rows if any(row)], lists=lists, notes=(WEIGHTS * weighed,))
+    filled = [(number, row) for number, row in rows if any(row)]
+    return Table(shown, filled, lists=lists, notes=(WEIGHTS * weighed,), by_line=bool(by_line))
 
 
 def _by_signs(lines: list[str]) -> tuple[list[str], bool, bool]:
@@ -173,6 +192,7 @@ def _by_signs(lines: list[str]) -> tuple[list[str], bool, bool]:
             near = [re.sub(r"^[\[({]|[\])}][,;]?$", "", others) for others in near]
             near = [re.sub(r"(?<!\w)'([^']*)'(?!\w)", r'"\1"', others) for others in near]
         if fits:
+            check_weights(weight.strip(" :=()") for weight in weights)
             for i, worker, others in zip(rows, workers, near, strict=True):
                 lines[i] = (f'"{worker}"' if " " in worker else worker) + mark + others
             return lines, form is not ARROW and not headed, len(weights) > 1

@@ -118,9 +118,10 @@ class Topology:
         numbers stay as they are, and where there are so many different ones, they are taken in their order. Raises
         ConfigError also for a file that leaves most numbers up to its largest without an edge.
         """
-        from aldsgd.files.graph_file import read_edges  # which needs this package
+        from aldsgd.files.graph_file import read_graph  # which needs this package
 
-        n, edges, names = read_edges(path)
+        reading = read_graph(path)
+        n, edges, names = reading.n, reading.edges, reading.names
         ids = sorted(set(itertools.chain.from_iterable(edges.values())))
         in_a_row = bool(ids) and ids[0] > 0 and ids == [*range(ids[0], ids[0] + len(ids))] and workers != ids[-1] + 1
         if n is None and (in_a_row or workers == len(ids) and ids[-1] >= len(ids)):
@@ -144,7 +145,12 @@ class Topology:
                 f"line {place} of {plain(str(path))} names worker {largest}, but {found - len(ids)} numbers below it "
                 "have no edge: renumber the workers from 0, or start the file with 'n COUNT'"
             )
-        graph = cls.from_edges(found, edges.values(), f"file:{path}", names)
+        if reading.matching_sizes:  # the schedules depend on the file's own grouping
+            remaining = iter(edges.values())
+            matchings = tuple(tuple(itertools.islice(remaining, size)) for size in reading.matching_sizes)
+            graph = cls(found, matchings, f"file:{path}", names)
+        else:
+            graph = cls.from_edges(found, edges.values(), f"file:{path}", names)
         if n is None and found > len(ids):
             lonely = brief([worker for worker, links in enumerate(graph.degrees) if not links])
             warnings.warn(

@@ -2,13 +2,15 @@
 
 import contextlib
 from collections.abc import Iterator
+from typing import Any
 
 import torch
 
 
 def tf32_switches() -> tuple[tuple, str, tuple]:
     """(what decides on TensorFloat-32, by which attribute, its values for no and for yes)."""
-    products, cudnn = torch.backends.cuda.matmul, torch.backends.cudnn
+    products = torch.backends.cuda.matmul
+    cudnn: Any = torch.backends.cudnn  # torch's types lack its newer switches
     if hasattr(products, "fp32_precision"):  # since torch 2.9, where reading the older switches can raise
         return (products, cudnn.conv, cudnn.rnn), "fp32_precision", ("ieee", "tf32")
     return (products, cudnn), "allow_tf32", (False, True)

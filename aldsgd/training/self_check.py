@@ -88,14 +88,13 @@ def check_update(
         precision: that of the passes, which some methods run again inside their update.
     """
     before = [_sample(tensor) for tensor in tensors]
+    failure = None
     try:
         with _restored(tensors, owners):
             replay()
             replayed = [_sample(tensor) for tensor in tensors]
     except Exception as error:  # an error of the method itself is raised again by the plain update
         failure = f"the CUDA graph of the update raised {type(error).__name__}: {one_line(error)}"
-    else:
-        failure = None
     update()
     if failure:
         return failure

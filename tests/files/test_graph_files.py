@@ -126,7 +126,7 @@ def test_any_table_is_a_graph_or_one_sentence(tmp_path_factory, text, workers):
         ("  (0, 1)\t1.0\n  (1, 0)\t1.0\n", "a printed sparse matrix may lack lines; scipy.io.mmwrite writes all"),
         ("0 1 2 3\n1 2 3 0\n", "may hold two links with weights, or the ends of all links in two rows"),
         ("cable,device1,device2\nL1,a,b\nL2,b,c\nL3,c,a\n", "is a heading, or a link"),
-        ("[[0, 1], [1, 2], [2]]", "line 3 of .* is not 'i j'"),
+        ("[[0, 1], [1, 2], [2]]", r"item 3 of the list in .* is neither an edge .*: \[2\]"),
         ("1 Oslo\n2 Rome\n#\n1 2 fibre\n", "TGF is not read; yEd saves GraphML, too"),
     ],
     ids=shortened,

@@ -41,7 +41,7 @@ class CudaIsMeta(TorchFunctionMode):
 
 
 class Memory(TorchDispatchMode):
-    """live: bytes of the tensors that exist. pool: bytes reserved for CUDA graphs. peak: the largest sum of both."""
+    """live: bytes of all tensors. peak: its largest value outside of captures. pool: bytes reserved for graphs."""
 
     def __init__(self):
         super().__init__()
@@ -74,10 +74,9 @@ class Memory(TorchDispatchMode):
         self.live += storage.nbytes()
         weakref.finalize(storage, self.free, storage.nbytes())
         if self.before_capture is None:
-            self.peak = max(self.peak, self.live + self.pool)
+            self.peak = max(self.peak, self.live)
         else:
             self.pool = max(self.pool, self.live - self.before_capture)
-            self.peak = max(self.peak, self.before_capture + self.pool)
 
     def free(self, size):
         self.live -= size

@@ -20,6 +20,7 @@ from aldsgd.data.datasets import Data
 from aldsgd.data.tasks import TASKS
 from aldsgd.method.neighbourhood import Neighbourhood
 from aldsgd.support.errors import ConfigError
+from aldsgd.training.gradients import READY
 from aldsgd.training.start_run import trainer_for
 from aldsgd.workers import evaluation, models
 from aldsgd.workers.engines import StackedGroups
@@ -39,7 +40,7 @@ DATA_SETS = {
     "fashionmnist": (70_000, (1, 28, 28), 10),
     "digits": (1_797, (1, 8, 8), 10),
 }
-#: Runs whose models together are this small are not counted one by one, but allowed 100 copies of them.
+#: Runs whose models together are this small are not counted one by one, but allowed 50 copies of them.
 SMALL = 75 * 2**20
 
 
@@ -76,7 +77,7 @@ def blank_data(train, test, shape, classes):
 
 
 def activation_bytes(config):
-    """Memory of a captured training step plus that of an evaluation, without the models and their gradients."""
+    """Return the bytes of a captured training step and of an evaluation, without models and their gradients."""
     _, shape, classes = DATA_SETS[config.dataset]
     n = min(config.workers, StackedGroups.GROUP)  # larger runs take one such group after another
     data = blank_data(evaluation.STATISTICS_BATCH, evaluation.GPU_IMAGES, shape, classes)
@@ -93,11 +94,11 @@ def activation_bytes(config):
         statistics = mean_statistics(workers.modules)
         Evaluator(one_batch, TASKS["classification"]).workers(workers, statistics)
         Evaluator(data, TASKS["classification"]).averaged(workers, workers.parameters[0], statistics)
-    return memory.peak - resident
+    return memory.pool, memory.peak - resident
 
 
 def parameter_bytes(config, parameters):
-    """Peak memory of a short run, with its self-check and evaluation, of a stand-in with so many parameters."""
+    """Return the bytes of the graphs, of training with its self-check, and of evaluation, for a stand-in model."""
     width = math.ceil(parameters / (1024 + 10))
     steps, n = 9, config.workers  # three of each rotating graph: warm-up, capture and replay
 
@@ -109,9 +110,11 @@ def parameter_bytes(config, parameters):
     algorithm, data = config.algorithm(steps), blank_data(steps * n, 10, (1, 32, 32), 10)
     with counting() as memory:
         trainer = trainer_for(algorithm, build, data, config.settings("cuda"))
-        trainer.record(1, trainer.train_epoch(0))
+        losses = trainer.train_epoch(0)
+        training, memory.peak = memory.peak, memory.live
+        trainer.record(1, losses)
         assert trainer.workers.engine == "stacked", trainer.workers.engine_reason
-    return memory.peak
+    return memory.pool, training, memory.peak
 
 
 def test_the_count_adds_live_tensors_and_keeps_the_memory_of_graphs():
@@ -122,7 +125,7 @@ def test_the_count_adds_live_tensors_and_keeps_the_memory_of_graphs():
             x.add_(x * 2)
         assert (memory.live, memory.pool) == (4000, 4000)
         x.double()
-    assert memory.peak == 16_000
+    assert memory.peak == 12_000
 
 
 def test_every_run_of_preset_paper_needs_less_than_12_gib():
@@ -136,9 +139,13 @@ def test_every_run_of_preset_paper_needs_less_than_12_gib():
         first = next(iter(runs.values()))
         images, shape, _ = DATA_SETS[first.dataset]
         parameters = sum(p.numel() for p in build_on_meta(first).parameters())
-        shared = 4 * images * math.prod(shape) + activation_bytes(first)  # as if the images were kept as floats
+        data = images * (math.prod(shape) + 8) + READY  # uint8 pixels and int64 labels; small sets also as floats
+        step, evaluation_step = activation_bytes(first)
         for config in runs.values():
             all_models = 4 * parameters * config.workers
-            needed = shared + (100 * all_models if all_models < SMALL else parameter_bytes(config, parameters))
+            small = all_models < SMALL
+            graphs, training, evaluating = [50 * all_models] * 3 if small else parameter_bytes(config, parameters)
+            # All graphs of a run share one pool, which stays reserved.
+            needed = data + max(step, graphs) + max(training, evaluating + evaluation_step)
             print(f"{config.model}, {config.workers} workers, {config.method}: {needed / GIB:.1f} GiB")
             assert needed < 12 * GIB, config

@@ -1,0 +1,99 @@
+"""Read a graph that Python printed, or that was copied from source code: nested lists, tuples, sets and dictionaries.
+
+The text is parsed, never executed. NumPy arrays, torch tensors and the views of networkx count as the lists they show.
+"""
+
+import ast
+import json
+import math
+import re
+from contextlib import suppress
+from itertools import chain
+from typing import Any
+
+from aldsgd.files.graph_reading import Reading
+from aldsgd.graphs.matchings import edge_count
+from aldsgd.support.errors import ConfigError, brief
+
+#: Comments, then perhaps "name =" and a call such as "array(", then a bracket that does not open a single printed pair.
+START = re.compile(r"(?:\s|#[^\n]*\n)*+(?:[\w.]++\s*+=\s*+)?(?:[\w.]++\(\s*+)?(?:[\[{]|\(\s*+[\[(]|\([^()]*+\)\s*+,)")
+#: Calls that only wrap their first argument.
+WRAPPERS = re.compile(r"array|matrix|tensor|list|tuple|(frozen)?set|\w*[dD]ict\w*|\w+View|u?int\d*|float\d*|str_")
+CONSTANTS = {"nan": math.nan, "inf": math.inf, "true": True, "false": False, "null": None}
+
+
+def parse_printed(text: str, shown: str) -> list | dict | None:
+    """Return the list or dictionary that ``text`` spells in JSON or Python, or None if it spells none."""
+    text = re.sub(r"(?<=defaultdict\()(?:<class '\w+'>|\w+),", "", text.strip())
+    if not START.match(text):
+        return None
+    with suppress(ValueError):
+        return json.loads(text)
+    if re.search(r"[\s\[]\.\.\.[\s,\]]", text):
+        raise ConfigError(f"'...' in {shown} stands for entries that were not printed: save all, as numpy.savetxt does")
+    edge_count(text.count(",") // 4)  # before the syntax tree is built, which is large
+    if "," not in text:  # NumPy prints arrays without commas
+        text = re.sub(r"(?<=[\w.\]'])\s++(?=[-\w.\['])", ",", text)
+    try:
+        statements = ast.parse(text).body
+        values = [_value_of(getattr(statement, "value", statement)) for statement in statements]
+    except (SyntaxError, ValueError, TypeError):
+        return None
+    if len(values) > 1:  # one item on each line, perhaps followed by a comma
+        if any(isinstance(statement, ast.Assign) for statement in statements):
+            raise ConfigError(f"{shown} defines several variables: keep only the one that holds the graph")
+        return [value[0] if isinstance(value, tuple) and len(value) == 1 else value for value in values]
+    value = values[0]
+    if isinstance(value, dict) and value and all(isinstance(key, tuple) for key in value):  # edge -> weight
+        return [(*edge, weight) for edge, weight in value.items()]
+    return value if isinstance(value, dict) else list(value)
+
+
+def _value_of(node: ast.AST) -> Any:
+    """Return the value of a literal, with a tuple in place of each set. Raises ValueError for anything else."""
+    match node:
+        case ast.List(elts=items):
+            return [_value_of(item) for item in items]
+        case ast.Tuple(elts=items) | ast.Set(elts=items):
+            return tuple(_value_of(item) for item in items)
+        case ast.Dict(keys=keys, values=values):
+            return {_value_of(key): _value_of(value) for key, value in zip(keys, values, strict=True) if key}
+        case ast.Call(func=ast.Name(id=name) | ast.Attribute(attr=name), args=arguments) if WRAPPERS.fullmatch(name):
+            return _value_of(arguments[0]) if arguments else ()
+        case ast.Name(id=name) if name in CONSTANTS:
+            return CONSTANTS[name]
+        case ast.Constant() | ast.UnaryOp():
+            return ast.literal_eval(node)
+    raise ValueError("not a literal")
+
+
+def holds_groups(items: list) -> bool:
+    """Return whether every item is itself a list of lists, as a matching is."""
+    is_list = [isinstance(item, list | tuple) for item in items]
+    return all(is_list) and any(items) and all(isinstance(part, list | tuple) for part in chain(*items))
+
+
+def read_matchings(groups: list, shown: str) -> Reading:
+    """Read a list of matchings, as MATCHA's code writes a graph, and keep their grouping and order.
+
+    Raises ConfigError if the groups are not the matchings of one graph.
+    """
+    advice = "give the matchings of one graph, or all of its edges in one flat list"
+    seen: set[frozenset[int]] = set()
+    for number, group in enumerate(groups, start=1):
+        busy: set[int] = set()
+        for edge in group:
+            where = f"{brief(edge)} in group {number} of {shown}"
+            if len(edge) != 2 or not all(type(end) is int and end >= 0 for end in edge) or edge[0] == edge[1]:
+                raise ConfigError(f"{where} is not a pair of two worker numbers: {advice}")
+            if frozenset(edge) in seen:
+                raise ConfigError(f"{where} appears twice, so this may be a list of several graphs: {advice}")
+            if busy.intersection(edge):
+                raise ConfigError(
+                    f"{where} shares a worker with another edge, so the group is not a matching and may be a whole "
+                    f"graph: {advice}"
+                )
+            busy.update(edge)
+            seen.add(frozenset(edge))
+    edges = {number: (i, j) for number, (i, j) in enumerate(chain(*groups), start=1)}
+    return Reading(None, edges, matching_sizes=tuple(len(group) for group in groups if group))
