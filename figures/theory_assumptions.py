@@ -74,7 +74,7 @@ def draw(tables: Frames) -> Figure:
     lines(one, "(a) smoothness", rows, "curvature", "curvature of $F$", length)
     lines(two, "(b) noise", rows, "variance", "mini-batch gradient variance", length)
     lines(three, "(c) dissimilarity", rows, "zeta2", r"$\zeta^2$", length)
-    lines(four, "(d) losses on 16 and on all", smooth, "with_loss", "rank correlation", length, log=False)
+    lines(four, "(d) mini-batch loss against full loss", smooth, "with_loss", "rank correlation", length, log=False)
     four.axhline(0, color="0.4", linewidth=0.8, linestyle=":")
     low, high = four.get_ylim()
     four.set_ylim(max(low, -1.05), min(high, 1.05))

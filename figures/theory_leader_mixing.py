@@ -109,7 +109,7 @@ def draw(tables: Frames) -> Figure:
         Line2D([], [], color=worst, marker="|", markeredgecolor=worst, label="worst case, lower bound (a)", **shared),
         Line2D([], [], color="0.3", marker="x", markeredgecolor="0.3", label="one-step norm (a)", **shared),
     ]
-    names = ("core alone: D-PSGD (a)", "random ranks: AL-DSGD on D-PSGD", "random ranks: AL-DSGD on MATCHA (b, c)")
+    names = ("D-PSGD without leaders (a)", "random leaders on D-PSGD", "random leaders on MATCHA (b, c)")
     handles += [Line2D([], [], color=look.color, marker=look.marker, label=name, **shared)
                 for look, name in zip(looks.values(), names, strict=True)]  # fmt: skip
     style.key(fig, handles, 3)

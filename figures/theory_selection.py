@@ -23,7 +23,7 @@ SHOWN = {
     "AL-DSGD": "AL-DSGD on D-PSGD",
     "printed order": "AL-DSGD, printed order",
     "running average": "AL-DSGD, running average",
-    "second draw": "AL-DSGD, second draw",
+    "second draw": "AL-DSGD, second mini-batch",
     "D-PSGD": "D-PSGD",
 }
 ETA = 0.4

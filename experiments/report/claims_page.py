@@ -1,8 +1,6 @@
-"""CLAIMS.md: each claim of the paper, what was measured about it, and how far that carries. No number by hand.
+"""CLAIMS.md and the tables on the paper's claims, computed from the recorded results.
 
-The claims C1 to C8 and their sources are those of abstracts, an author's CV and public summaries; the paper's own
-tables could not be read. A difference confirms or refutes a claim in preset paper alone. In preset mid eight
-comparisons, named before the runs, decide (``report.primary``); all that is here beside them is exploratory.
+The claims C1 to C8 come from the abstract, an author's CV and public summaries, because the paper could not be read.
 """
 
 from collections.abc import Mapping
@@ -13,14 +11,14 @@ from typing import Any
 from aldsgd.support.commands import call
 from aldsgd.support.paths import user_path
 from aldsgd.support.statistics import MIN_PAIRS, Interval, verdict
+from experiments.report import claim_verdicts
 from experiments.report.captions import brief, trained_on
 from experiments.report.cells import Cell, Estimate, Table, Unit, markdown, plus_minus, scaled
 from experiments.report.claims import Claim, Measure, judge
 from experiments.report.discovery import report_modules
 from experiments.report.pages import ANSWERS, filled, template
 from experiments.report.paper_numbers import from_tables
-from experiments.report.primary_comparisons import LEVEL, NO_DIFFERENCE, NO_GAIN, THREE, points, primary
-from experiments.report.primary_comparisons import needed as primary_needs
+from experiments.report.primary_comparisons import THREE, points
 from experiments.report.runs import REFERENCE, Runs, experiment
 from experiments.report.tables.final_accuracy import gained, headline, parts
 from experiments.report.tables.published import against_margin
@@ -37,7 +35,7 @@ def on(runs: Any) -> str:
     if not runs:
         return "nothing yet"
     share = "" if len(runs) == runs.listed else f" {len(runs)} of {runs.listed} runs are complete."
-    return f"preset {runs.preset}: {brief(runs.by_label.values())}.{share}"
+    return f"{brief(runs.by_label.values())} (preset {runs.preset}).{share}"
 
 
 @cache
@@ -76,27 +74,6 @@ def commands(claim: Claim, first: Measure | None, preset: str | None) -> str:
     return f"`{call(name)}{options}`"
 
 
-def section(claim: Claim, runs: Mapping[str, Any]) -> dict[str, str]:
-    """What the page says of one claim: its verdict, on what it was measured, the command, and a table of measures."""
-    source = runs[claim.experiment]
-    preset, measures = source.preset, claim.measure(runs)
-    first = leading(measures)
-    found = {"verdict": "not measured"}
-    if first is not None and preset is not None:
-        outside = "; the claimed gain lies outside the interval" * (covers(first) == "no")
-        found["verdict"] = f"{judge(first, first.real, preset)} ({first.what}){outside}"
-    shown = {
-        "measured": [m.what for m in measures],
-        "found": [m.shown or str(cell_of(m, m.real)) for m in measures],
-        "claimed points in the interval": [covers(m) for m in measures],
-        "verdict": [judge(m, m.real, preset).removeprefix(f"at {preset} scale: ") for m in measures],
-        "difference to the released schedule": [str(cell_of(m, m.released)) for m in measures],
-    }
-    told = {head: column for head, column in shown.items() if set(column) != {"-"}}
-    rows = "\n".join(markdown([list(told), *map(list, zip(*told.values(), strict=True))]))
-    return found | {"on": on(source), "command": commands(claim, first, preset), "table": rows}
-
-
 def needed(root: Path) -> dict[str, Any]:
     """The runs of every experiment that some claim needs, by name."""
     found = {
@@ -123,42 +100,72 @@ def overview(root: Path) -> Table:
         )
     caption = (
         "The paper's claims. Differences in percentage points of test accuracy where no unit is named, paired by seed, "
-        "mean ± half-width of the 95 % Student-t interval. Every measure of each claim: CLAIMS.md."
+        "mean ± half-width of the 95 % Student-t interval. Each verdict is for the measure shown. CLAIMS.md has the "
+        "verdict on each claim, and the table claim_evidence has every measure."
     )
     return Table.of(caption, rows)
 
 
-#: Columns of the eight comparisons that are shown.
-DECIDING = (
-    "comparison",
-    "difference",
-    "claimed",
-    "all-reduce",
-    "corrected p",
-    "verdict",
-    "by the rule before the runs",
-)
+def finding(claim: Claim, root: Path, runs: Mapping[str, Any]) -> claim_verdicts.Finding:
+    if claim.name in ("C1", "C2"):
+        return claim_verdicts.accuracy_gain(root, "mean" if claim.name == "C1" else "worst")
+    if claim.name == "C4":
+        return claim_verdicts.convergence_rate(root)
+    source = runs[claim.experiment]
+    measures = claim_verdicts.Measures(claim.measure(runs), source.preset)
+    names = dict.fromkeys(measure.experiment or claim.experiment for measure in measures.taken) or [claim.experiment]
+    command = ", ".join(f"`{call(name)} --details`" for name in names)
+    return claim_verdicts.from_measures(claim.name, measures, on(source), command)
+
+
+def verdict_table(root: Path) -> Table:
+    """The table of CLAIMS.md, with one row per claim."""
+    runs, rows = needed(root), []
+    for claim in claims():
+        verdict, evidence, command = finding(claim, root, runs)
+        text = f"**{claim.name}.** {claim.text}"
+        rows.append(
+            {"Claim": text, "Source": claim.source, "Verdict": verdict, "Evidence": evidence, "Command": command}
+        )
+    return Table.of("The paper's claims. Gains are in percentage points of test accuracy, with 95 % intervals.", rows)
+
+
+def evidence_table(root: Path) -> Table:
+    """Every measure of every claim."""
+    runs, rows, methods = needed(root), [], []
+    for claim in claims():
+        source = runs[claim.experiment]
+        methods.append(f"{claim.name} measures {claim.how}. Setting: {on(source).rstrip('.')}.")
+        rows += [
+            {
+                "measured": f"{claim.name}: {measure.what}",
+                "result": measure.shown or cell_of(measure, measure.real),
+                "claimed gain in the interval": covers(measure),
+                "verdict": judge(measure, measure.real, source.preset),
+                "against the authors' schedule": cell_of(measure, measure.released),
+            }
+            for measure in claim.measure(runs)
+        ]
+    caption = (
+        "Every measurement for the paper's claims, paired by seed, with 95 % intervals and no correction for multiple "
+        "comparisons. D-PSGD means standard D-PSGD; the last column compares with the schedule of the authors' code, "
+        f"which alternates between two matchings and disconnects some workers. Better and worse need {MIN_PAIRS} seeds "
+        "and an interval that excludes zero. Confirmed and refuted are used only in the paper's setting, for counts, "
+        "and for one named problem."
+    )
+    return Table.of(" ".join([caption, *methods]), rows)
 
 
 def render(root: Path | str = "results") -> str:
-    """CLAIMS.md as text, from the store alone. Claims without complete runs are called not measured."""
+    """CLAIMS.md as text. Claims without complete runs are called not measured."""
     root = user_path(root)
-    runs = needed(root)
-    sections = [(claim, section(claim, runs)) for claim in claims()]
-    overview = [[claim.name, claim.text, said["verdict"]] for claim, said in sections]
-    eight = primary(root) if any(primary_needs(root).values()) else None
-    deciding = [[str(eight.column(name).name), *map(str, eight.column(name))] for name in DECIDING if eight]
-    further = []
-    if (typed := from_tables(root)).rows.shape[1] > 1:
-        further.append(("The paper's own tables", typed))
+    typed = from_tables(root)
     return filled(
         template("CLAIMS.md"),
-        compared="\n".join(markdown(zip(*deciding, strict=True))) if deciding else "",
-        overview="\n".join(markdown([["", "claim", "verdict"], *overview])),
-        sections=sections,
-        further=further,
+        verdicts=verdict_table(root),
+        further=[("The paper's own tables", typed)] if typed.rows.shape[1] > 1 else [],
         rows=lambda table: "\n".join(markdown(table.text)),
-        **{"LEVEL": LEVEL, "MIN_PAIRS": MIN_PAIRS, "NO_DIFFERENCE": NO_DIFFERENCE, "NO_GAIN": NO_GAIN},
+        MIN_PAIRS=MIN_PAIRS,
     )
 
 
@@ -172,7 +179,7 @@ COLUMNS = {"worst worker": ("worst", "C2"), "averaged model": ("averaged", "C1")
 
 
 def claimed(points: tuple[float, float] | None) -> str:
-    """ "+5.5 to 5.8", "+2.1", or "-" where no number is published."""
+    """Format the announced gain, such as "+5.8", or "-" if there is none."""
     return "+" + " to ".join(dict.fromkeys(map("{:g}".format, points))) if points else "-"
 
 
@@ -221,4 +228,4 @@ def otherwise(runs: Runs) -> str:
 
 
 #: Further tables by name.
-TABLES = {"claims": overview, "gain": gain}
+TABLES = {"claims": overview, "claim_verdicts": verdict_table, "claim_evidence": evidence_table, "gain": gain}

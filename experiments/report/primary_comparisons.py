@@ -119,7 +119,7 @@ PRIMARY = (
     Primary("P1", "C1", "averaged model, AL-DSGD with three graphs minus D-PSGD",
             Ends("final_accuracy", THREE, "D-PSGD", "averaged"), 0.021),
     Primary("P2", "C2", "worst worker, AL-DSGD with three graphs minus D-PSGD",
-            Ends("final_accuracy", THREE, "D-PSGD", "worst"), 0.055),
+            Ends("final_accuracy", THREE, "D-PSGD", "worst"), 0.058),
     Primary("P3", "C8", "worst worker, AL-DSGD on D-PSGD minus D-PSGD", Ends("final_accuracy", ONE, "D-PSGD", "worst")),
     Primary("P4", "C8", "worst worker, AL-DSGD on MATCHA minus MATCHA",
             Ends("final_accuracy", ON_MATCHA, "MATCHA", "worst")),
@@ -210,7 +210,13 @@ def primary(root: Path) -> Table:
         "The eight primary comparisons, named before the runs. Preset mid: all of CIFAR-10, small networks, every "
         "method at its own best rate; percentage points of test accuracy, paired by seed, mean ± half-width of the "
         f"95 % Student-t interval. Better and worse need Holm's p below {LEVEL}. All-reduce: less the same reference. "
-        "What was changed after results had been read: CLAIMS.md."
+        "Three things were changed after the results were known. First, the rule: the last column has the verdicts by "
+        "the pre-registered rule, under which a smaller loss counts as better and a claimed gain above that of "
+        "all-reduce could not have been seen. Second, P6 and P7 now leave out the last evaluation, which uses "
+        "different images; the last column has their original values. Third, the learning rates were tuned again, "
+        "which changed some verdicts (table then_and_now). P3 still depends on them: at twice AL-DSGD's learning rate "
+        "no loss is found (table same_graphs). 'Not at one rate' means that the difference is not found when all "
+        "methods use D-PSGD's learning rate."
     )
     return Table.of(caption, rows, {"difference": "difference (points)", "corrected p": "Holm's p"})
 

@@ -1,6 +1,5 @@
 """CLAIMS.md: what each verdict needs, intervals by hand, what is not measured, and that the file is current."""
 
-import re
 import shutil
 import subprocess
 from pathlib import Path
@@ -14,6 +13,8 @@ from aldsgd.records.store import RunStore
 from aldsgd.support.errors import ConfigError
 from aldsgd.support.statistics import Interval
 from baselines.discovery import VARIANTS
+from experiments.main_result import trials
+from experiments.report.claim_verdicts import PENDING
 from experiments.report.claims import Measure, judge
 from experiments.report.claims_page import claims, covers, on, render
 from experiments.report.inventory import cost
@@ -93,25 +94,56 @@ def test_the_interval_reaches_the_claimed_points_or_not():
     assert covers(Measure("", FEW, None, claimed=(2.1, 2.1))) == covers(Measure("", UP, None)) == "-"
 
 
+def page_rows(root):
+    """Claim -> its source, verdict, evidence and command on the page."""
+    lines = [line.strip("| ").split(" | ") for line in render(root).splitlines() if line.startswith("| **C")]
+    names = ("source", "verdict", "evidence", "command")
+    return {cells[0][2:4]: dict(zip(names, cells[1:], strict=True)) for cells in lines}
+
+
+def evidence_rows(root):
+    return {name: cells for name, *cells in paper_tables.table("claim_evidence", root).text[1:]}
+
+
 def test_numbers_by_hand(tmp_path):
     made_up(tmp_path)
-    text = render(tmp_path)
-    head, _, rest = text.partition("\n## C1")
-    sections = dict(zip((claim.name for claim in CLAIMS), f" {rest}".split("\n## "), strict=True)) | {"head": head}
-    row = next(line for line in sections["C1"].splitlines() if line.startswith("| AL-DSGD, three graphs, CIFAR-10"))
-    assert "+2.10 ± 0.20 points | yes | better | +7.10 ± 0.20 points |" in row
-    row = next(line for line in sections["C2"].splitlines() if line.startswith("| AL-DSGD, three graphs, CIFAR-10"))
-    assert "+5.60 ± 0.20 points | yes | better" in row
+    evidence, page = evidence_rows(tmp_path), page_rows(tmp_path)
     # Deviations of -0.002 to 0.002 have the standard deviation sqrt(2.5) 0.001; 2.776 of it over sqrt(5) is 0.00196.
-    # (0.35 + 0.62) / 2 - (0.30 + 0.60) / 2 = 0.035
-    assert "| AL-DSGD, three graphs, minus D-PSGD | +3.50 ± 0.20 points |" in sections["C7"]
-    assert "| C8 |" in sections["head"] and "no difference found" in sections["C8"]
-    for name in ("C3", "C4", "C5", "C6"):
-        assert f"{name} | {next(c.text for c in CLAIMS if c.name == name)} | not measured |" in sections["head"]
-    assert "confirmed" not in sections["C1"] + sections["C2"]
+    averaged = ["+2.10 ± 0.20 points", "yes", "at cpu scale: better", "+7.10 ± 0.20 points"]
+    assert evidence["C1: AL-DSGD, three graphs, CIFAR-10"] == averaged
+    # The interval ends just below the announced 5.8.
+    assert evidence["C2: AL-DSGD, three graphs, CIFAR-10"][:2] == ["+5.60 ± 0.20 points", "no"]
     # The mean worker: 0.62 - 0.60.
-    row = next(line for line in sections["C1"].splitlines() if "three graphs, CIFAR-10, mean worker" in line)
-    assert "| +2.00 ± 0.20 points |" in row
+    assert evidence["C1: AL-DSGD, three graphs, CIFAR-10, mean worker"][0] == "+2.00 ± 0.20 points"
+    # (0.35 + 0.62) / 2 - (0.30 + 0.60) / 2 = 0.035
+    assert evidence["C7: AL-DSGD, three graphs, minus D-PSGD"][0] == "+3.50 ± 0.20 points"
+    assert list(page) == [claim.name for claim in CLAIMS] and "+3.50 ± 0.20 over D-PSGD" in page["C7"]["evidence"]
+    assert page["C7"]["verdict"] == "Small network: against D-PSGD, better; against MATCHA, better."
+    assert page["C8"]["verdict"].count("no difference found") == 2
+    assert {page[name]["verdict"] for name in ("C3", "C4", "C5", "C6")} == {"Not measured."}
+    assert page["C1"]["verdict"] == page["C2"]["verdict"] == PENDING
+
+
+@pytest.mark.parametrize(
+    "al_dsgd, control, verdict",
+    [
+        (0.918, 0.918, "Reproduced (C1 and C2 are judged together). The gain comes from reconnecting the workers."),
+        (0.918, 0.870, "Reproduced (C1 and C2 are judged together). The gain comes from the leaders."),
+        (0.890, 0.878, "Partly reproduced (C1 and C2 are judged together). The source of the gain is undecided."),
+        (0.865, 0.865, "Not reproduced (C1 and C2 are judged together)."),
+    ],
+)
+def test_c1_and_c2_take_their_verdict_from_the_three_runs_at_the_papers_scale(tmp_path, al_dsgd, control, verdict):
+    for trial, worst, mean in zip(trials("paper"), (0.86, al_dsgd, control), (0.90, 0.92, 0.92), strict=False):
+        assert page_rows(tmp_path)["C2"]["verdict"] == PENDING
+        accuracies = {f"{name}_accuracy": mean for name in ("mean", "best", "averaged")} | {"worst_accuracy": worst}
+        with RunStore(tmp_path).writer(trial.config.but(seed=0).record(), {}) as writer:
+            writer.append([{"epoch": 200, "step": 78200, **accuracies}])
+            writer.finish()
+    page = page_rows(tmp_path)
+    assert page["C1"]["verdict"] == page["C2"]["verdict"] == verdict
+    assert "Paper's network, 200 epochs: AL-DSGD +2.00 (1 seed)" in page["C1"]["evidence"]
+    assert f"AL-DSGD {100 * (al_dsgd - 0.86):+.2f} (1 seed)" in page["C2"]["evidence"]
 
 
 def test_the_table_has_a_row_and_a_command_for_each_claim(tmp_path):
@@ -129,8 +161,6 @@ def test_the_table_has_a_row_and_a_command_for_each_claim(tmp_path):
 def test_rates_come_from_the_theory_with_their_problem(tmp_path):
     made_up(tmp_path)
     (tmp_path / "theory").symlink_to(ROOT / "results" / "theory")
-    text = render(tmp_path)
-    section = text.split("\n## C4")[1].split("\n## C5")[0]
     settled = pd.read_csv(ROOT / "results" / "theory" / "floor.csv").query("problem == 'logistic'")
     own = settled.query("method == 'AL-DSGD on D-PSGD'").set_index("eta")
     (small, large), half = sorted(own.index)[:2], own["high"] - own["mean"]
@@ -138,22 +168,29 @@ def test_rates_come_from_the_theory_with_their_problem(tmp_path):
     limit = weights[0] * own["mean"][small] - weights[1] * own["mean"][large]
     width = ((weights[0] * half[small]) ** 2 + (weights[1] * half[large]) ** 2) ** 0.5
     word = "confirmed" if limit - width <= 0 else "refuted"
-    row = next(line for line in section.splitlines() if line.startswith("| AL-DSGD on D-PSGD, non-convex logistic"))
-    assert f"{own['mean'][small]:.2g} at {small:g}; limit {limit:.2g} ± {width:.1g} | {word} on this problem |" in row
-    assert "`python -m experiments.theory.floor`" in section and section.count("squared gradient 0") == 9
+    result, _, verdict, _ = evidence_rows(tmp_path)["C4: AL-DSGD on D-PSGD, non-convex logistic regression"]
+    assert result.endswith(f"{own['mean'][small]:.2g} at {small:g}; limit {limit:.2g} ± {width:.1g}")
+    assert verdict == f"{word} on this problem"
+
+
+def test_c4_has_a_verdict_for_each_setting_that_was_run(tmp_path):
+    shutil.copytree(ROOT / "results" / "theory", tmp_path / "theory")
+    verdict = page_rows(tmp_path)["C4"]["verdict"]
+    assert verdict.count("fails on 3 of 3 test problems") == 2 and "could not read the theorem" in verdict
+    (tmp_path / "theory" / "theory_floor_matcha.json").unlink()
+    assert "In the theorem's setting, it is not measured." in page_rows(tmp_path)["C4"]["verdict"]
 
 
 def test_the_word_confirmed_needs_the_paper_preset_and_five_seeds(tmp_path):
     made_up(tmp_path / "paper", "paper")
     made_up(tmp_path / "few", "paper", seeds=4)
-    assert "| confirmed (AL-DSGD, three graphs, CIFAR-10) |" in render(tmp_path / "paper")
-    few = render(tmp_path / "few")
-    assert "open: 4 of 5 seeds" in few and not re.search(r"\| (confirmed|refuted) [(|]", few)
+    assert page_rows(tmp_path / "paper")["C7"]["verdict"].startswith("Against D-PSGD, confirmed")
+    assert page_rows(tmp_path / "few")["C7"]["verdict"].startswith("Against D-PSGD, open: 4 of 5 seeds")
 
 
 def test_an_empty_store_measures_nothing(tmp_path, capsys):
     text = render(tmp_path)
-    assert text.count("not measured") >= len(CLAIMS) and "at cpu scale" not in text
+    assert text.count("Not measured") >= len(CLAIMS) and "at cpu scale" not in text
     assert on(experiment(tmp_path, "sparsity")) == "nothing yet"
     # A mistyped folder must not become a list of claims of which nothing is measured.
     for root in (tmp_path, tmp_path / "typo"):

@@ -191,8 +191,8 @@ def test_the_table_and_the_list_of_claims_show_them(made_up):
     assert [row[0].split()[0] for row in table.text[1:]] == [one.name for one in PRIMARY]
     assert all(isinstance(cell, Estimate) for cell in table.rows["difference (points)"])
     assert paper_tables.render("primary", made_up).count("\n| P") == 8
-    text = render(made_up)
-    assert text.count("\n| P") == 8 and "named before the runs" in text
+    assert "changed after the results were known" in table.caption and "`primary`" in render(made_up)
+    text = paper_tables.render("claim_evidence", made_up)
     assert "at mid scale" in text and "each at its own best learning rate" in text
 
 

@@ -358,7 +358,7 @@ def test_the_first_table_of_the_readme_is_of_paired_runs():
             test = stats.ttest_rel(ends[column, ours], ends[column, theirs])
             found = rows.at[text, title].value
             assert (found.low, found.high) == pytest.approx([100 * end for end in test.confidence_interval(0.95)])
-    assert rows.loc["published"].tolist() == ["+5.5 to 5.8", "+2.1"]
+    assert rows.loc["published"].tolist() == ["+5.8", "+2.1"]
 
 
 def test_the_public_log_has_its_source():

@@ -110,11 +110,14 @@ def bytes_to_target(runs: Mapping[str, Experiment]) -> list[Measure]:
 
 
 PAPER_CLAIMS = (
-    Claim("C6", "AL-DSGD reduces communication overhead.",
-          "abstract; a public summary says that the paper did not measure it",
-          "communication", bytes_to_target,
-          "how many more or fewer logical bytes than D-PSGD a method sends until its mean worker first reaches the "
-          "target (-10: a tenth less); in preset mid each at its own learning rate, which for AL-DSGD with three "
-          "graphs is four times D-PSGD's. Accuracies at equal bytes leave out the last test, which uses other images "
-          "than the earlier tests"),
-)  # fmt: skip
+    Claim(
+        "C6",
+        "AL-DSGD reduces communication overhead.",
+        "The abstract. A public summary says that the paper did not measure it.",
+        "communication",
+        bytes_to_target,
+        "the bytes that a method sends until its mean worker reaches the target, in percent more than D-PSGD. In "
+        "preset mid each method has its tuned learning rate, which for AL-DSGD on three graphs is four times "
+        "D-PSGD's. Accuracies at equal bytes leave out the last evaluation, which uses different images",
+    ),
+)

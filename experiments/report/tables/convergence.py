@@ -30,6 +30,12 @@ def on_both(runs: Mapping[str, Experiment]) -> list[Measure]:
 
 
 PAPER_CLAIMS = (
-    Claim("C8", "AL-DSGD works on top of both D-PSGD and MATCHA.", "abstract", "convergence", on_both,
-          "accuracy at the last epoch, with leaders minus without, on each core"),
-)  # fmt: skip
+    Claim(
+        "C8",
+        "AL-DSGD works on top of both D-PSGD and MATCHA.",
+        "The authors' README and a public summary.",
+        "convergence",
+        on_both,
+        "the final accuracy with leaders minus that without, for each base algorithm",
+    ),
+)

@@ -147,18 +147,35 @@ def against(source: Runs, ours: str, theirs: str, column: str) -> tuple[Interval
 
 
 PAPER_CLAIMS = (
-    Claim("C1", "The output model gains 2.1 points of test accuracy over the baseline, ResNet-50 on CIFAR-10.",
-          "author's CV; a public summary says 2.1 to 5.5 %", "final_accuracy", final((2.1, 2.1), "averaged", "mean"),
-          "test accuracy at the last epoch, AL-DSGD minus D-PSGD: of the averaged model, and of the mean worker, "
-          "which the claim may mean, since the released code never averages models"),
-    Claim("C2", "The worst worker gains 5.5 to 5.8 points.", "author's CV: 5.8; a public summary: 5.5",
-          "final_accuracy", final((5.5, 5.8), "worst"),
-          "test accuracy of the worst worker at the last epoch, AL-DSGD minus D-PSGD"),
-    Claim("C7", "AL-DSGD converges faster than D-PSGD and MATCHA per epoch.", "abstract", "final_accuracy", sooner,
-          "the mean worker's accuracy averaged over the tested epochs but the last, higher when a method learns "
-          "sooner. The verdict is that with all methods at one learning rate: each method's own rate was chosen by its "
-          "accuracy at the end, on one seed, and a larger rate gives lower accuracy until the schedule lowers it"),
-)  # fmt: skip
+    Claim(
+        "C1",
+        "The output model gains 2.1 points of test accuracy over the baseline, with ResNet-50 on CIFAR-10.",
+        "The first author's CV. We read 'output model' as the mean worker, because the authors' code never evaluates "
+        "an averaged model.",
+        "final_accuracy",
+        final((2.1, 2.1), "averaged", "mean"),
+        "the final test accuracy of AL-DSGD minus that of D-PSGD, for the averaged model and for the mean worker",
+    ),
+    Claim(
+        "C2",
+        "The worst worker gains 5.8 points.",
+        "The first author's CV (4.8 in an earlier version).",
+        "final_accuracy",
+        final((5.8, 5.8), "worst"),
+        "the worst worker's final test accuracy, AL-DSGD minus D-PSGD",
+    ),
+    Claim(
+        "C7",
+        "AL-DSGD converges faster than D-PSGD and MATCHA.",
+        "The abstract says faster than the state of the art, and the authors' README names the two methods. Measuring"
+        " per epoch is our choice.",
+        "final_accuracy",
+        sooner,
+        "the mean worker's accuracy, averaged over all evaluated epochs except the last. The verdict uses one "
+        "learning rate for all methods, because a tuned rate was chosen for the final accuracy, and a larger rate "
+        "gives a lower accuracy until the schedule reduces it",
+    ),
+)
 
 
 #: Further tables by name.

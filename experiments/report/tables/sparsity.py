@@ -77,7 +77,8 @@ def neighbours(runs: Mapping[str, Experiment]) -> list[Measure]:
         measures.append(
             Measure(
                 f"{level} % graph", None, None, unit="%",
-                shown=f"{met[0]:.2f} neighbours a worker with one graph, {met[1]:.2f} with three, bytes {more:+z.2f} % "
+                shown=f"{met[0]:.2f} neighbours per worker with one graph, {met[1]:.2f} with three, "
+                f"bytes {more:+z.2f} % "
                 f"({len(seeds)} seeds)",
                 counted=met[1] > met[0] and more < 0.5,
             )
@@ -91,9 +92,21 @@ def pairs(graph: str, graphs: int) -> set:
 
 
 PAPER_CLAIMS = (
-    Claim("C3", "The gain is largest in sparse topologies and small in dense ones.", "public summary", "sparsity",
-          sparse_gain, "what leaders add to the worst worker on the same three graphs, sparse ones minus the densest"),
-    Claim("C5", "Dynamic graphs reach more neighbours without more communication.", "abstract", "sparsity", neighbours,
-          "how many different neighbours a worker has with one graph, and with three, and the bytes sent; counted, not "
-          "sampled"),
-)  # fmt: skip
+    Claim(
+        "C3",
+        "The gain is largest on sparse graphs and small on dense ones.",
+        "A public summary.",
+        "sparsity",
+        sparse_gain,
+        "what the leaders add to the worst worker on the same three graphs, for sparse graphs minus the densest",
+    ),
+    Claim(
+        "C5",
+        "Rotating graphs reach more neighbours without more communication.",
+        "The abstract.",
+        "sparsity",
+        neighbours,
+        "the number of distinct neighbours per worker with one graph and with three, and the bytes sent. These are "
+        "counted, not sampled",
+    ),
+)

@@ -31,7 +31,7 @@ from experiments.shared.theory_common import Frame, Frames
 
 
 class FloorTest(NamedTuple):
-    """One experiment: its setting in words, its script, its table, and the methods with and without leaders."""
+    """One experiment: a phrase for its setting, its script, its table, and the methods with and without leaders."""
 
     setting: str
     script: str
@@ -41,8 +41,8 @@ class FloorTest(NamedTuple):
 
 
 FLOOR_TESTS = (
-    FloorTest("the authors' code", "theory_floor", "floor", LED, PLAIN),
-    FloorTest("the theorem's setting", "theory_floor_matcha", "floor_matcha", "AL-DSGD on MATCHA", "MATCHA"),
+    FloorTest("With the authors' code", "theory_floor", "floor", LED, PLAIN),
+    FloorTest("In the theorem's setting", "theory_floor_matcha", "floor_matcha", "AL-DSGD on MATCHA", "MATCHA"),
 )
 #: The problems of the recorded tables, in words.
 IN_WORDS = {
@@ -109,12 +109,12 @@ def floor_summary(tables: Frames) -> str:
         if test.table in tables:
             cases = floor_cases(tables[test.table], test.control)
             sentences.append(
-                f"With {test.setting}, {test.method} has a gradient floor on {count_floors(cases[test.method])} test "
+                f"{test.setting}, {test.method} has a gradient floor on {count_floors(cases[test.method])} test "
                 f"problems, and {test.control} alone on {count_floors(cases[test.control])}."
             )
         else:
-            sentences.append(f"With {test.setting}, the gradient floor is not measured.")
-    return " ".join(sentences).replace("With the theorem's", "In the theorem's")
+            sentences.append(f"{test.setting}, the gradient floor is not measured.")
+    return " ".join(sentences)
 
 
 def floor_rows(tables: Frames, emphasis: str = "{} (floor)") -> list[dict[str, str]]:
@@ -122,7 +122,7 @@ def floor_rows(tables: Frames, emphasis: str = "{} (floor)") -> list[dict[str, s
     rows = []
     for test in FLOOR_TESTS:
         for method, cases in floor_cases(tables[test.table], test.control).items() if test.table in tables else ():
-            row = {"Method": method_name(method), "Setting": test.setting.removeprefix("the ")}
+            row = {"Method": method_name(method), "Setting": test.setting.partition(" the ")[2]}
             for case in cases:
                 limit = interval(case.value) if isinstance(case.value, Interval) else ""
                 row[PROBLEM_HEADINGS[case.name]] = emphasis.format(limit) if case.word == REFUTED else limit

@@ -1,0 +1,197 @@
+"""The verdict and the evidence for each of the paper's claims, in the words of CLAIMS.md."""
+
+import re
+from collections.abc import Callable, Sequence
+from pathlib import Path
+from typing import NamedTuple
+
+from aldsgd.support.commands import call, registry
+from aldsgd.support.errors import amount
+from aldsgd.support.statistics import Interval
+from experiments.report.claims import Measure, judge
+from experiments.report.discovery import studies
+from experiments.report.paper import main_result
+from experiments.report.paper.results import MEASURES, Row
+from experiments.report.primary_comparisons import NO_GAIN, ON_MATCHA, ONE, THREE, points
+from experiments.report.runs import REFERENCE, experiment
+from experiments.report.statements import REFUTED, UNTESTED
+from experiments.report.tables.theory_floor import FLOOR_TESTS, floor_cases, floor_summary, recorded_floors
+from experiments.shared.rates import OWN_RATES
+
+NOT_MEASURED = "Not measured."
+PENDING = "No verdict yet: the three runs with the paper's network are not recorded."
+REPRODUCED = {"yes": "Reproduced", "partly": "Partly reproduced", "no": "Not reproduced"}
+
+
+class Finding(NamedTuple):
+    """What one row of CLAIMS.md says."""
+
+    verdict: str
+    evidence: str
+    command: str
+
+
+def accuracy_gain(root: Path, worker: str) -> Finding:
+    """Claims C1 (worker "mean") and C2 (worker "worst"), by the rules of docs/preregistration.md."""
+    study = studies()[registry()["main_result"].listed_as].STUDY
+    rows = {preset: main_result.preregistered_rows(study.load(root, preset)) for preset in ("paper", "mid", "long")}
+    verdict, evidence = PENDING, [f"Gain of the {worker} worker over the authors' D-PSGD on graph A."]
+    if all(0 in row.runs for row in rows["paper"].values()):
+        gains = main_result.Gains.of(*(row.runs[0] for row in rows["paper"].values()))
+        source = main_result.source_verdict(gains)
+        verdict = f"{REPRODUCED[main_result.reproduction_verdict(gains)]} (C1 and C2 are judged together)."
+        if source is not None:
+            verdict += (
+                " The source of the gain is undecided." if source == "undecided" else f" The gain comes {source}."
+            )
+    for preset, network in (("paper", "Paper's network"), ("mid", "Small network"), ("long", "Small network")):
+        if gains_text := _gains_over_baseline(rows[preset], worker):
+            evidence.append(f"{network}, {rows[preset][main_result.BASELINE].config.epochs} epochs: {gains_text}.")
+    if len(evidence) == 1:
+        evidence = []
+    if standard := _gains_over_standard_dpsgd(root, worker):
+        evidence.append(f"Over standard D-PSGD on the 53.8 % graph, AL-DSGD on three graphs gains {standard}.")
+    command = f"`{call('main_result')}`, `{call('final_accuracy')}`"
+    return Finding(verdict, " ".join(evidence) or NOT_MEASURED, command)
+
+
+def _with_seeds(gain: Interval) -> str:
+    return f"{points(gain)} ({amount(gain.n, 'seed')})"
+
+
+def _gains_over_baseline(rows: dict[str, Row], worker: str) -> str:
+    """The gains of AL-DSGD and of the control in one preset; empty if neither is recorded."""
+    names = {main_result.AL_DSGD: "AL-DSGD", main_result.CONTROL: "the control"}
+    gains = {name: rows[label].minus(rows[main_result.BASELINE], MEASURES[worker]) for label, name in names.items()}
+    if not any(gains.values()):
+        return ""
+    return ", ".join(f"{name} {_with_seeds(gain) if gain else 'not recorded'}" for name, gain in gains.items())
+
+
+def _gains_over_standard_dpsgd(root: Path, worker: str) -> str:
+    """The small network's gains after 20 and after 200 epochs; empty if neither is recorded."""
+    short, long = (experiment(root, f"final_accuracy.{preset}") for preset in ("mid", "long"))
+    texts = []
+    for runs in (short.under(OWN_RATES), long):
+        ours = runs.select(variant=THREE)
+        if gain := ours.less(runs.select(variant=REFERENCE), worker):
+            texts.append(f"{_with_seeds(gain)} after {ours.field('epochs')[0]} epochs")
+    return " and ".join(texts) + " with the small network" if texts else ""
+
+
+def convergence_rate(root: Path) -> Finding:
+    """Claim C4, with one verdict for each setting."""
+    tables, verdicts = recorded_floors(root), []
+    for test in FLOOR_TESTS:
+        if test.table not in tables:
+            verdicts.append(f"{test.setting}, it is not measured.")
+            continue
+        words = [case.word for case in floor_cases(tables[test.table], test.control)[test.method]]
+        if REFUTED in words:
+            outcome = f"it fails on {words.count(REFUTED)} of {len(words)} test problems"
+        else:
+            outcome = "it is undecided" if UNTESTED in words else "we found no contradiction"
+        verdicts.append(f"{test.setting}, {outcome}.")
+    limitation = "We could not read the theorem: its setting comes from summaries, and it may exclude these problems."
+    explanation = "The claim needs a squared gradient that goes to zero with the learning rate."
+    command = ", ".join(f"`{call(test.script)}`" for test in FLOOR_TESTS)
+    if not tables:
+        return Finding(NOT_MEASURED, NOT_MEASURED, command)
+    evidence = f"{explanation} {floor_summary(tables)} See [THEORY.md](THEORY.md#the-gradient-floor-claim-c4)."
+    return Finding(" ".join([*verdicts, limitation]), evidence, command)
+
+
+class Measures:
+    """The measures of one claim that were taken, looked up by their names or the start of them."""
+
+    def __init__(self, measures: Sequence[Measure], preset: str | None) -> None:
+        self.taken = [measure for measure in measures if measure.real is not None or measure.shown]
+        self.preset = preset
+
+    def find(self, start: str) -> Measure | None:
+        matches = [measure for measure in self.taken if measure.what.startswith(start)]
+        return next((measure for measure in matches if measure.what == start), matches[0] if matches else None)
+
+    def verdict(self, start: str) -> str:
+        measure = self.find(start)
+        word = judge(measure, measure.real, self.preset) if measure else "not measured"
+        return word.removeprefix(f"at {self.preset} scale: ")
+
+    def value(self, start: str) -> str:
+        measure = self.find(start)
+        return (measure.shown or str(points(measure.real))) if measure else "(not measured)"
+
+
+def _sparsity(measures: Measures) -> tuple[str, str]:
+    levels = [measure.what for measure in measures.taken if re.fullmatch(r"gain at [\d.]+ %", measure.what)]
+    gains = " and ".join(f"{measures.value(level)} {level.removeprefix('gain ')}" for level in levels)
+    verdict = measures.verdict("")
+    if verdict == NO_GAIN:
+        verdict = "the leaders cost less accuracy on sparse graphs, but no gain was found"
+    evidence = f"On the same three graphs, the leaders change the worst worker's accuracy by {gains}."
+    return f"{verdict}.", f"{evidence} Sparse minus dense: {measures.value('')}."
+
+
+def _neighbours(measures: Measures) -> tuple[str, str]:
+    verdicts = dict.fromkeys(measures.verdict(measure.what) for measure in measures.taken)
+    return " or ".join(verdicts) + ".", " ".join(f"{measure.what}: {measure.shown}." for measure in measures.taken)
+
+
+def _communication(measures: Measures) -> tuple[str, str]:
+    to_target, at_equal_bytes = THREE, f"{THREE}, minus MATCHA"
+    verdict = f"against D-PSGD, {measures.verdict(to_target)}; against MATCHA, {measures.verdict(at_equal_bytes)}."
+    evidence = (
+        "Bytes that AL-DSGD on three graphs needs to reach 95 % of D-PSGD's final accuracy, in percent more than "
+        f"D-PSGD: {measures.value(to_target)}. Its mean worker minus MATCHA's after the same number of bytes: "
+        f"{measures.value(at_equal_bytes)} points (D-PSGD's: {measures.value('D-PSGD, minus MATCHA')})."
+    )
+    return verdict, evidence
+
+
+def _speed(measures: Measures) -> tuple[str, str]:
+    dpsgd, matcha = f"{THREE}, minus D-PSGD", f"{THREE}, minus MATCHA"
+    verdict = f"against D-PSGD, {measures.verdict(dpsgd)}; against MATCHA, {measures.verdict(matcha)}."
+    evidence = (
+        f"The mean worker's accuracy, averaged over the epochs. AL-DSGD on three graphs gains {measures.value(dpsgd)} "
+        f"over D-PSGD and {measures.value(matcha)} over MATCHA, but D-PSGD without leaders gains "
+        f"{measures.value('D-PSGD, minus MATCHA')} over MATCHA."
+    )
+    if measures.find(tuned := f"{dpsgd}, each at its own rate"):
+        evidence += (
+            " These runs share one learning rate. With each method's learning rate tuned for its final accuracy, the "
+            f"gain over D-PSGD is {measures.value(tuned)}."
+        )
+    return verdict, evidence
+
+
+def _both_bases(measures: Measures) -> tuple[str, str]:
+    verdict = f"on D-PSGD, {measures.verdict(ONE)}; on MATCHA, {measures.verdict(ON_MATCHA)}."
+    evidence = (
+        f"AL-DSGD trains on both. The leaders change the worst worker's accuracy by {measures.value(ONE)} on D-PSGD "
+        f"and by {measures.value(ON_MATCHA)} on MATCHA. The result on D-PSGD depends on the learning rates (table "
+        "`same_graphs`)."
+    )
+    return verdict, evidence
+
+
+#: The claims that training runs decide -> (verdict, evidence) from their measures.
+WORDING: dict[str, Callable[[Measures], tuple[str, str]]] = {
+    "C3": _sparsity,
+    "C5": _neighbours,
+    "C6": _communication,
+    "C7": _speed,
+    "C8": _both_bases,
+}
+
+
+def from_measures(name: str, measures: Measures, setting: str, command: str) -> Finding:
+    """A claim that the runs of one experiment decide. ``setting`` describes those runs."""
+    if not measures.taken or measures.preset is None:
+        return Finding(NOT_MEASURED, NOT_MEASURED, command)
+    if name in WORDING:
+        verdict, evidence = WORDING[name](measures)
+    else:  # a claim of a user's own study
+        verdict, evidence = f"{measures.verdict('')}.", f"{measures.taken[0].what}: {measures.value('')}."
+    if measures.preset != "paper" and measures.taken[0].counted is None:
+        verdict = f"Small network: {verdict}"
+    return Finding(verdict[0].upper() + verdict[1:], f"{evidence} Setting: {setting}", command)
