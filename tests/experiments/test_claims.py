@@ -14,7 +14,7 @@ from aldsgd.support.errors import ConfigError
 from aldsgd.support.statistics import Interval
 from baselines.discovery import VARIANTS
 from experiments.main_result import trials
-from experiments.report.claim_verdicts import PENDING
+from experiments.report.claim_verdicts import PENDING, accuracy_gain
 from experiments.report.claims import Measure, judge
 from experiments.report.claims_page import claims, covers, on, render
 from experiments.report.inventory import cost
@@ -135,7 +135,7 @@ def test_numbers_by_hand(tmp_path):
 )
 def test_c1_and_c2_take_their_verdict_from_the_three_runs_at_the_papers_scale(tmp_path, al_dsgd, control, verdict):
     for trial, worst, mean in zip(trials("paper"), (0.86, al_dsgd, control), (0.90, 0.92, 0.92), strict=False):
-        assert page_rows(tmp_path)["C2"]["verdict"] == PENDING
+        assert accuracy_gain(tmp_path, "worst").verdict == PENDING
         accuracies = {f"{name}_accuracy": mean for name in ("mean", "best", "averaged")} | {"worst_accuracy": worst}
         with RunStore(tmp_path).writer(trial.config.but(seed=0).record(), {}) as writer:
             writer.append([{"epoch": 200, "step": 78200, **accuracies}])
