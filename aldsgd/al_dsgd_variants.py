@@ -100,25 +100,42 @@ Shared = Annotated[
 
 
 class ALDSGD(al_dsgd.ALDSGD):
-    """AL-DSGD, and variants of it.
+    """AL-DSGD: a base algorithm in which each worker is also pulled toward two leaders among its neighbours.
+
+    One leader is the neighbour with the lowest loss, and the other is the neighbour with the highest degree. The module
+    ``aldsgd.al_dsgd`` has the equations. The arguments up to ``candidates`` belong to the paper's method. The later
+    ones select variants that this repository adds.
 
     Args:
-        core to candidates: as for the paper's method (``aldsgd.al_dsgd.ALDSGD``).
-        judge: what tells who is best. "batch", the loss of the mini-batch whose gradient is taken (the paper);
-            "second", the loss of a second mini-batch of the sender, independent of the gradient; "average", a running
-            average of its mini-batch losses, with weight MEMORY on the past; "shared", its loss on ``shared`` samples
-            that all workers share; "gradient", the norm of its gradient, as in SDTL's LSGD (in the printed order that
-            of the step before); "receiver", the loss of the received model on the next mini-batch of whoever receives
-            it; "random", chance, by ``seed``; "none", all are equal, so that every worker leads itself.
-        selection: "argmin", the paper's S_N, one on the candidate with the smallest score l_j; "soft", W tilted toward
-            small scores, S_ij ~ W_ij exp(-a (l_j - l_i) / s) with s the spread of the candidates' scores; "rank", the
-            same with l_j replaced by the number of candidates with a smaller score. a (``sharpness``) = 0 is W itself,
-            bit for bit; a to infinity is argmin among the candidates with W_ij > 0. Negative weights of W, such as a
-            worker's own where equal weights overshoot, stay as they are and lead nobody; the rest, P = max(W, 0), keeps
-            its sum.
-        shift: the leader as a translation, which leaves to W how fast workers agree: shift (S_N - U) is added to C_t, U
-            the mean of the closed neighbourhood. On the complete graph all move by shift (x_b - mean), as in LSGD+.
-        share: step -> factor of all coefficients; None: 1.
+        core: The base algorithm, such as ``DPSGD`` or ``MATCHA``.
+        c1, c2: Averaging weights of the best and the highest-degree neighbour (w_N and w_tau in the paper).
+        p1, p2: Strength of the pull toward these two leaders (lambda_N and lambda_tau). The defaults of all four are
+            those recommended in the authors' README.
+        order: "released" averages and then pulls, as the authors' code does. "printed" pulls first.
+        force_scale: In the printed order, "lr" multiplies the pull by the learning rate, and "one" does not.
+        period: Leaders act at every ``period``-th step. The other steps are those of the base algorithm.
+        steps_per_epoch: If given, the period is counted within each epoch, as in the authors' code.
+        candidates: "closed" lets a worker be its own leader, and "neighbours" does not.
+        judge: The score that determines the best worker.
+            "batch": the loss of the mini-batch whose gradient is taken, as in the paper.
+            "second": the loss of a second mini-batch of the sender, independent of the gradient.
+            "average": a running average of the mini-batch losses, with weight MEMORY on the past.
+            "shared": the loss on ``shared`` samples that all workers have.
+            "gradient": the gradient norm, as in SDTL's LSGD. In the printed order it is that of the previous step.
+            "receiver": the loss of the received model on the receiver's next mini-batch.
+            "random": a random number, determined by ``seed``.
+            "none": all scores are equal, so every worker leads itself.
+        selection: How the scores l_j become the selection matrix S_N.
+            "argmin": weight one on the candidate with the lowest score, as in the paper.
+            "soft": W tilted toward low scores, S_ij ~ W_ij exp(-a (l_j - l_i) / s), where s is the spread of the
+            candidates' scores.
+            "rank": like "soft", with l_j replaced by the number of candidates that have a lower score.
+        sharpness: The factor a. Zero gives exactly W, and a large value approaches argmin among the candidates with
+            W_ij > 0. Negative entries of W stay as they are and select no leader; the positive entries keep their sum.
+        shift: Adds shift * (S_N - U) to the mixing matrix, where U averages the closed neighbourhood. This moves the
+            workers toward the leader and leaves the speed of consensus to W. On the complete graph every worker moves
+            by shift * (best - mean), as in LSGD+.
+        share: A function of the step that multiplies all coefficients. None means 1.
     """
 
     # For instances that a subclass of the paper's method made before it was given a variant (aldsgd.compat.al_dsgd).

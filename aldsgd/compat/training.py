@@ -4,12 +4,13 @@ from collections.abc import Callable
 from dataclasses import fields
 from functools import partial, wraps
 from itertools import takewhile
-from typing import Any
+from typing import Any, TypeVar
 
 from aldsgd.compat.methods import Read
 from aldsgd.compat.names import told
 from aldsgd.support.errors import ConfigError
 
+Decorated = TypeVar("Decorated")
 #: Place from which the fields of ``Settings`` had another order, type that its value has then, and that order.
 ORDERS = (
     (3, (tuple, list), "lr_drops weight_decay seed start split dirichlet_alpha min_shard augment batchnorm bn_images "
@@ -42,7 +43,7 @@ def in_order(settings: Any) -> None:
             object.__setattr__(settings, "_given", tuple(names))
 
 
-def formerly(names: dict[str, str]) -> Callable[[Any], Any]:
+def formerly(names: dict[str, str]) -> Callable[[Decorated], Decorated]:
     """A decorator of a function, or of a class for its constructor and attributes, by their old names and new ones."""
 
     def decorate(function: Any) -> Any:

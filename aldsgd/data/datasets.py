@@ -41,16 +41,24 @@ if TYPE_CHECKING:
 @formerly(IMAGES | {"classes": "outputs"})
 @dataclass(repr=False)
 class Data:
-    """A training and a test set, in memory; printed, it says what was read and what guessing alone would reach.
+    """A training set and a test set in memory. Printing it shows what was read and the score of a trivial guess.
 
-    train_inputs, test_inputs: uint8 images (N, C, H, W), floating-point features (N, ...), or integer tokens (N, T),
-    each used as it is. train_targets, test_targets: int64 (N,) in 0..outputs-1, floats (N, outputs) to regress on, or
-    int64 (N, T), one for each token. task: a name of ``aldsgd.data.tasks``. outputs: numbers that a model gives for a
-    target. mean, std: (C,) per channel in 0..1 units, or None (for features, unless the user gives them for (N, C, H,
-    W)). vocabulary: different tokens. class_names: of the classes, where they have any. table: what the columns of a
-    table are taken for. notes: what else there is to say of how it was read. bits: that a pixel used where
-    images had 16. columns: names of the features, where they came in a frame. origin: for a public data set,
-    where it was loaded from and how these samples were selected.
+    Attributes:
+        train_inputs, test_inputs: uint8 images (N, C, H, W), floating-point features (N, ...), or integer tokens
+            (N, T). They are used as they are.
+        train_targets, test_targets: int64 class labels (N,) in 0..outputs-1, regression targets (N, outputs), or int64
+            labels (N, T) with one label per token.
+        outputs: The number of values that a model returns per target.
+        mean, std: Per-channel statistics (C,) on a scale of 0 to 1. They are None for features, unless you give them
+            for inputs of shape (N, C, H, W).
+        task: The name of a task in ``aldsgd.data.tasks``.
+        vocabulary: The number of distinct tokens.
+        class_names: The names of the classes, if they have any.
+        table: How the columns of a table were interpreted.
+        notes: Further remarks on how the data was read.
+        bits: The number of bits that the pixels of 16-bit images actually use.
+        columns: The names of the features, if they came from a DataFrame.
+        origin: For a public data set, where it was loaded from and how these samples were selected.
     """
 
     name: str
@@ -91,22 +99,28 @@ class Data:
         std=None,
         name: str = "custom",
     ) -> "Data":
-        """A user's own tensors or arrays: uint8 images (N, C, H, W), floats of any shape (N, ...), or tokens (N, T).
+        """Build a data set from tensors or arrays.
 
-        Integer targets (N,) are classes, integer targets (N, T) a class for each token, floating-point targets (N,) or
-        (N, k) values to regress on. ``classes`` defaults to the largest label plus one; for uint8 images, mean and std
-        default to those of the training images. Raises ConfigError for shapes, types or values that do not fit
-        together.
+        Inputs are uint8 images (N, C, H, W), floats of any shape (N, ...), or integer tokens (N, T). Integer targets
+        (N,) are class labels, integer targets (N, T) are one label per token, and floating-point targets (N,) or (N, k)
+        make the task a regression.
+
+        ``classes`` defaults to the largest label plus one. For uint8 images, ``mean`` and ``std`` default to those of
+        the training images. Raises ConfigError if shapes, types or values do not fit together.
         """
         parts = checked_arrays(train_inputs, train_targets, test_inputs, test_targets, classes, mean, std)
         return cls(name, *parts, columns=columns_of(train_inputs))
 
     @classmethod
     def from_dataset(cls, train, test, **options) -> "Data":
-        """Two map-style torch ``Dataset``s of (input, target), read into memory once; options as for
-        ``from_arrays``. Random transforms would be frozen with them, which a warning says, as it does of samples that
-        both have. Raises ConfigError for samples that are no such pairs of one shape, and where a class of one name has
-        two numbers, as in folders of which one lacks a class."""
+        """Read two map-style torch ``Dataset``s of (input, target) pairs into memory.
+
+        The options are those of ``from_arrays``. Each sample is read once, so random transforms would be frozen. A
+        warning reports random transforms, and samples that are in both sets.
+
+        Raises ConfigError if the samples are not pairs of one shape, or if a class name has different numbers in the
+        two sets, as happens when one of two image folders lacks a class.
+        """
         numbers = [numbers_of(dataset) for dataset in (train, test)]
         for name in sorted(numbers[0].keys() & numbers[1]):
             if numbers[0][name] != numbers[1][name]:
@@ -130,10 +144,10 @@ class Data:
         return replace(self, **tensors)
 
     def subset(self, train_limit: int | None = None, test_limit: int | None = None, seed: int | None = None) -> "Data":
-        """At most so many training and test samples, spread evenly over the classes; None takes all.
+        """Return at most this many training and test samples, spread evenly over the classes. None keeps all.
 
-        The choice is fixed, or follows from ``seed``; it keeps the order of the data, and a smaller limit chooses a
-        part of what a larger one does. Raises ConfigError for a limit below one.
+        The choice is fixed, or determined by ``seed``. The samples keep their order, and a smaller subset is contained
+        in a larger one. Raises ConfigError for a limit below one.
         """
         chosen = {}
         for part, limit in (("train", train_limit), ("test", test_limit)):
@@ -148,10 +162,10 @@ class Data:
         return replace(self, **chosen, origin=after(self.origin, Data.subset, train_limit, test_limit, seed))
 
     def held_out(self, count: int) -> "Data":
-        """Training samples in two parts: ``count`` of them, spread evenly over the classes, take the test set's place.
+        """Return data whose test set is a validation set of ``count`` samples, taken out of the training set.
 
-        The choice is fixed. For choosing options by what the test set does not know. Raises ConfigError where one of
-        the parts would be empty.
+        Use it to tune hyperparameters without looking at the test set. The choice is fixed and spread evenly over the
+        classes. Raises ConfigError if either part would be empty.
         """
         labels = self.train_targets
         if not 1 <= whole(count, "the number of samples held out") < len(labels):

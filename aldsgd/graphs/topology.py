@@ -33,15 +33,18 @@ if TYPE_CHECKING:
 
 @dataclass(frozen=True)
 class Topology:
-    """An undirected simple graph on workers 0..n-1, as matchings.
+    """A communication graph: an undirected simple graph on workers 0..n-1, decomposed into matchings.
 
-    Edges are stored as (smaller id, larger id); the order of matchings is kept, because leaders' ties and
-    the released schedules depend on it. Names do not count in comparisons. workers: what each is called, by which the
-    sites of a table and other graphs find it; empty where they are only numbered.
+    Edges are stored as (smaller id, larger id). The order of the matchings is kept, because it breaks ties between
+    leaders and the authors' schedules depend on it. Names are ignored when graphs are compared.
 
-    Raises ConfigError for n < 1, an id outside 0..n-1, a self-loop, an edge that appears twice (in either
-    direction, in any matchings), two edges of one matching that share a worker, or more workers or edges than
-    ``aldsgd.graphs.matchings`` allows.
+    ``workers`` holds the names of the workers, by which the sites of a table and other graphs refer to them. It is
+    empty if the workers are only numbered.
+
+    Raises:
+        ConfigError: n is below 1, an id is outside 0..n-1, an edge is a self-loop or appears twice (in any direction
+            or matching), two edges of one matching share a worker, or the graph exceeds the limits in
+            ``aldsgd.graphs.matchings``.
     """
 
     n: int
@@ -80,12 +83,12 @@ class Topology:
     def from_edges(
         cls, n: int, edges: Iterable[Edge], name: str = "custom", workers: tuple[str, ...] = ()
     ) -> "Topology":
-        """Group plain edges into matchings (see `matchings_of`)."""
+        """Build a graph on n workers from (i, j) pairs. ``matchings_of`` decomposes the edges into matchings."""
         return cls(n, matchings_of(n, edges), name, workers)
 
     @classmethod
     def from_networkx(cls, g: "nx.Graph", name: str = "custom") -> "Topology":
-        """Take an undirected graph; nodes that are not 0..n-1 are numbered in the order of ``g.nodes``."""
+        """Convert an undirected networkx graph. Nodes other than 0..n-1 are numbered in the order of ``g.nodes``."""
         if not isinstance(g, package("networkx", "Topology.from_networkx").Graph):
             raise ConfigError(f"{brief(g)} is not a networkx graph: give one, or use Topology.from_edges(n, edges)")
         if g.is_directed() or g.is_multigraph():
@@ -110,13 +113,18 @@ class Topology:
 
     @classmethod
     def from_file(cls, path: str | Path, workers: int | None = None) -> "Topology":
-        """Read a graph: ``i j`` lines as people, networkx and SNAP write them, or Matrix Market, GML and the like
-        (``aldsgd.files.graph_file``). ``#`` starts a comment.
+        """Read a graph from a file: an edge list, Matrix Market, GML or another format of ``aldsgd.files.graph_file``.
 
-        A first line ``n 8`` sets the worker count; without it n is the largest number plus one, and numbers that begin
-        at 1 are counted from there. workers: what n must be, None for any; where that is the largest number plus one,
-        numbers stay as they are, and where there are so many different ones, they are taken in their order. Raises
-        ConfigError also for a file that leaves most numbers up to its largest without an edge.
+        An edge list has one ``i j`` pair per line, and ``#`` starts a comment. A first line ``n 8`` sets the number of
+        workers. Without it, n is the largest id plus one, and ids that begin at 1 are shifted to begin at 0.
+
+        Args:
+            path: The file.
+            workers: The required number of workers, or None for any. If it is the largest id plus one, the ids are
+                kept. If it is the number of distinct ids, they are renumbered in ascending order.
+
+        Raises:
+            ConfigError: The file is invalid, or most ids up to the largest one have no edge.
         """
         from aldsgd.files.graph_file import read_graph  # which needs this package
 

@@ -63,7 +63,7 @@ class Codec(Protocol):
 
 @dataclass(frozen=True)
 class Gossip:
-    """W of one weight: ``weight`` on each neighbour, the rest of one on the worker itself."""
+    """Equal mixing weights: ``weight`` on each neighbour, and the remainder up to one on the worker itself."""
 
     weight: float
 
@@ -124,12 +124,15 @@ class EdgeWeights:
 
 @dataclass(frozen=True)
 class Exchange:
-    """Rows that meet: over which links, with which coefficients, and of which of a method's tensors.
+    """One round of mixing: which workers communicate, with which weights, and which tensors they send.
 
-    rule: None for an all-reduce, whose coefficients are those of the mean. payload: names of the tensors, each of which
-    is exchanged with the same coefficients; "x" are the models. codec: how a row travels, None: as it is; the method
-    has made of the row what the codec holds. stochastic: whether rows sum to one. Both are checked when an exchange is
-    first taken.
+    Attributes:
+        links: The communication pattern: ``Pairs``, ``Arcs``, ``Broadcast``, ``Reduce`` or ``AllReduce``.
+        rule: The mixing weights, such as ``Gossip``. It is None for an all-reduce, which takes the mean.
+        payload: The names of the tensors that are mixed, all with the same weights. "x" stands for the models.
+        codec: How a row is encoded, or None for no compression. The method must already have reduced the row to what
+            the codec can represent.
+        stochastic: Whether each worker's weights sum to one. This and the codec are checked at the first exchange.
     """
 
     links: Links
@@ -164,18 +167,22 @@ def in_order(exchanges: Exchange | tuple[Exchange, ...]) -> tuple[Exchange, ...]
 
 @dataclass(frozen=True)
 class Step:
-    """What happens in one step besides the local move.
+    """The communication of one step.
 
-    before, after: exchanges before and after the move, in order; one alone need not be a tuple. losses: the mini-batch
-    losses that are sent ahead: "links" over the links of the first exchange (4 bytes in each message), "all" to
-    everyone, or None. judge: what those are: "batch", losses of the mini-batches; "second", of the models before the
-    move on a second mini-batch of each worker's shard, drawn for this alone; "shared", of the same on the samples that
-    all workers share; the name of a number of the method's state, as it is at the first exchange that needs it; one
-    number for each worker, which follows from the schedule and need not be sent; or "receiver", losses of the rows
-    that are exchanged first, each on the next mini-batch of the worker that hears it, which nobody sends. acting: the
-    workers that compute a gradient and move, None for all.
+    If the ``update`` of a method needs to know more about a step, derive a class with further fields.
 
-    A method whose ``update`` must know more of a step derives a class of its own, with further fields.
+    Attributes:
+        before, after: The exchanges before and after the local update, in order. A single one need not be in a tuple.
+        losses: Where scores are sent ahead of the models: "links" over the edges of the first exchange (4 bytes per
+            message), "all" to every worker, or None.
+        judge: What these scores are.
+            "batch": the mini-batch losses.
+            "second": the losses before the update on a second mini-batch from each worker's shard.
+            "shared": the losses before the update on samples that all workers share.
+            "receiver": the loss of each model in the first exchange on its receiver's next mini-batch. Nothing is sent.
+            The name of a "number" in the method's state: its value at the first exchange that needs it.
+            A tuple with one number per worker: scores that follow from the schedule and need not be sent.
+        acting: The workers that compute a gradient and take a step, or None for all.
     """
 
     #: Gradients of its mini-batch that a worker takes: 2 where the method asks ``local.again`` for another.

@@ -3,6 +3,7 @@
 import math
 from collections.abc import Sequence
 from dataclasses import dataclass, field, fields
+from typing import TYPE_CHECKING, Any
 
 from aldsgd.asynchronous.clocks import Clock
 from aldsgd.compat.training import in_order
@@ -51,6 +52,12 @@ class Settings(TrainingOptions, RecordsGiven):
 
     The fields that the command line also has, with their defaults:
     """
+
+    if TYPE_CHECKING:  # the inherited annotations describe the command line, which takes no functions or lists
+        lr: Any = ...
+        optimizer: Any = ...
+        schedule: Any = ...
+        split: Any = ...
 
     schedule_per: str = "epoch"
     link: Link = field(default_factory=Link)
