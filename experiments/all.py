@@ -1,8 +1,7 @@
 """Train the missing runs of all experiments, or of some, for one preset.
 
-A run that several experiments share is trained once. If the command is interrupted, only the runs in progress are
-lost, and the same command continues with the rest. A run that fails is reported at the end and does not stop the
-others.
+A run that several experiments share is trained once. After Ctrl-C, --time-limit or a crash, the same command
+resumes from the checkpoints. A run that fails is reported at the end and does not stop the others.
 
 examples:
   python -m experiments.all --preset cpu --list        show the complete and missing runs, and the time needed
@@ -29,22 +28,11 @@ from aldsgd.training.watching import duration
 from experiments.report.discovery import studies
 from experiments.running.command import Session, command
 from experiments.running.configuration import RunConfig
-from experiments.running.options import execution, launched, parser
+from experiments.running.estimate import run_seconds
+from experiments.running.forecast import Forecast
+from experiments.running.options import Execution, execution, launched, parser
 from experiments.shared.rates import NoRate
 from experiments.shared.scales import SEEDS, conditions_of, entries_of
-
-#: Training images per second on one quiet core, for the estimate before any run of the kind is in the store.
-RATES = {
-    "resnet_small": 2000,
-    "cnn": 4000,
-    "mlp": 40000,
-    "mlp_narrow": 40000,
-    "logistic": 40000,
-    "resnet50_narrow": 120,
-    "wrn28_10": 5,
-    "gpt": 120,
-}
-
 
 #: (label, seed, configuration) of a run.
 Runs = list[tuple[str, int, RunConfig]]
@@ -88,11 +76,13 @@ def missing(entries: dict[str, Runs], store: RunStore) -> Runs:
 
 
 class Clock:
-    """Seconds that a run will take: the median of complete runs of its kind, or a rate until there is one."""
+    """Seconds that a run will take: the median of complete runs of its kind, or an estimate if there is none."""
 
-    def __init__(self, store: RunStore):
+    def __init__(self, store: RunStore, how: Execution | None = None):
         self.known: dict[tuple, list[float]] = {}
-        for run in store.runs():
+        self.how = how or Execution()
+        # The recorded times say nothing about another device or engine.
+        for run in store.runs() if (self.how.device, self.how.engine) == ("cpu", "auto") else ():
             if seconds := run.meta.get("extra", {}).get("seconds_total"):
                 self.add(run.config, seconds)
 
@@ -107,10 +97,7 @@ class Clock:
     def __call__(self, config: RunConfig) -> float:
         if known := self.known.get(self.kind(config.record())):
             return float(np.median(known))
-        train = config.train_images or (1437 if config.dataset == "digits" else 50000)
-        test = (config.test_images or 10000) * (config.workers + 1) / 3  # no backward pass
-        tests = -(-config.epochs // config.eval_every)
-        return (config.epochs * train + tests * test) / RATES.get(config.model, 1000)
+        return run_seconds(config, self.how)
 
 
 def summary(entries: dict[str, Runs], tasks: Runs, store: RunStore, clock: Clock, jobs: int) -> str:
@@ -141,16 +128,12 @@ def main(session: Session) -> None:
     if launched() > 1:
         raise ConfigError("every process of a launcher would train all of this: start it without, with --jobs")
     how = execution(options)
-    if how.time_limit is not None:
-        raise ConfigError("--time-limit stops one run at a time: give it to the script of an experiment")
     store = RunStore(how.results)
     entries = plan([name for name in known if name in options.only], options)
-    tasks, clock = missing(entries, store), Clock(store)
+    tasks, clock = missing(entries, store), Clock(store, how)
     print(f"preset {options.preset}, results in {how.results}\n{summary(entries, tasks, store, clock, how.jobs)}")
-    left = sum(clock(config) for _, _, config in tasks)
-    print(
-        f"{len(tasks)} runs to train, about {duration(left / how.jobs)} on CPUs, in {how.jobs} process(es)", flush=True
-    )
+    forecast = Forecast(tasks, how, prior=clock)
+    forecast.announce()
     if options.list:
         return
     from aldsgd.network.world import join
@@ -167,7 +150,7 @@ def main(session: Session) -> None:
     for config in {config.dataset: config for _, _, config in tasks}.values():
         check(config, how)
     try:
-        train(tasks, clock, how)
+        train(tasks, clock, how, started=session.started, forecast=forecast)
     finally:
         write_lists(entries, store, options.preset)
 
@@ -181,15 +164,16 @@ def write_lists(entries: dict[str, Runs], store: RunStore, preset: str) -> None:
             write_experiment(store.root, name, preset, listed, conditions)
 
 
-def train(tasks: Runs, clock: Clock, how) -> None:
+def train(
+    tasks: Runs, clock: Clock, how: Execution, *, started: float | None = None, forecast: Forecast | None = None
+) -> None:
     """Train ``tasks`` in worker processes, saying what is left. Raises ConfigError at the end where some failed."""
     from experiments.running.runner import pooled, refuse_failed
 
-    ended, left = [], {(label, seed): clock(config) for label, seed, config in tasks}
-    for task, _, error in pooled(tasks, how):
+    ended, forecast = [], forecast or Forecast(tasks, how, prior=clock)
+    for task, _, error in pooled(tasks, how, started=started, forecast=forecast):
         ended.append((task, error))
-        left.pop(task[:2], None)
-        print(f"[{len(ended)}/{len(tasks)}] about {duration(sum(left.values()) / how.jobs)} left", flush=True)
+        print(f"[{len(ended)}/{len(tasks)}] about {duration(forecast.seconds())} left", flush=True)
     refuse_failed(ended)
 
 

@@ -35,7 +35,7 @@ from aldsgd.support.errors import ConfigError
 
 #: Milliseconds without a sign of life after which a worker counts as lost.
 SILENT = 3000
-FORK: Any = get_context("fork")
+FORK: Any = get_context("fork") if hasattr(os, "fork") else None  # Windows cannot fork
 
 
 def listen(address: str, port: int, told: Any) -> None:
@@ -127,6 +127,8 @@ def main() -> int:
     p.add_argument("script")
     p.add_argument("arguments", nargs=argparse.REMAINDER)
     options = p.parse_args()
+    if FORK is None:
+        p.error("this launcher forks its workers, which Windows cannot do; run it under WSL")
     count, port = options.nproc_per_node, options.master_port
     if not (count > 0 <= options.node_rank < options.nnodes and options.max_restarts >= 0 <= port < 65536):
         p.error("give one worker or more, a --node_rank below --nnodes, a port, and no number below zero")

@@ -8,7 +8,7 @@ import os
 import signal
 import threading
 import time
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from contextlib import contextmanager, suppress
 from types import FrameType
 from typing import NoReturn
@@ -32,9 +32,8 @@ class Stopped(BaseException):
     """
 
     def __init__(self, number: int, saved: str = "") -> None:
-        super().__init__(
-            f"stopped by {signal.Signals(number).name}" + (f"; checkpoint written {saved}" if saved else "")
-        )
+        name = "Ctrl-C" if number == signal.SIGINT else signal.Signals(number).name
+        super().__init__(f"stopped by {name}" + (f"; checkpoint written {saved}" if saved else ""))
         self.number, self.saved = number, saved
         self.code = 128 + number  # the exit code that a shell reports for this signal
 
@@ -48,6 +47,17 @@ class Interrupted(Stopped, KeyboardInterrupt):
 
 class Terminated(Stopped, SystemExit):
     """Another signal stopped the program, which exits unless it catches this."""
+
+
+class TimeUp(Exception):
+    """A command stopped with work left, usually at its time limit. ``saved``: as for ``Stopped``."""
+
+    def __init__(self, reason: str = "stopped at the time limit", saved: str = "") -> None:
+        super().__init__(reason, saved)
+        self.reason, self.saved = reason, saved
+
+    def __str__(self) -> str:
+        return self.reason + (f"; checkpoint written {self.saved}" if self.saved else "")
 
 
 def raise_stop(number: int, saved: str = "") -> NoReturn:
@@ -85,11 +95,11 @@ def _stop_now(number: int, _frame: FrameType | None) -> None:
 
 
 @contextmanager
-def _handling(handler: Handler) -> Iterator[None]:
+def _handling(handler: Handler, numbers: Iterable[int] = STOP_SIGNALS) -> Iterator[None]:
     replaced = {}
     try:
         if threading.current_thread() is threading.main_thread():
-            for number in STOP_SIGNALS:
+            for number in numbers:
                 if (previous := signal.getsignal(number)) in (signal.SIG_DFL, signal.default_int_handler, _stop_now):
                     replaced[number] = previous
                     signal.signal(number, handler)
@@ -102,8 +112,8 @@ def _handling(handler: Handler) -> Iterator[None]:
 
 @contextmanager
 def signals_as_exceptions() -> Iterator[None]:
-    """Within the block, a signal raises ``Stopped`` at once instead of killing the process."""
-    with _handling(_stop_now):
+    """Within the block, a signal raises ``Stopped`` at once instead of killing the process. Ctrl-C raises anyway."""
+    with _handling(_stop_now, set(STOP_SIGNALS) - {signal.SIGINT}):
         yield
 
 

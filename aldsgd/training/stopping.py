@@ -9,17 +9,13 @@ from typing import NoReturn
 import torch
 
 from aldsgd.network.one_process import LocalNetwork
-from aldsgd.training.signals import StopRequest, raise_stop
+from aldsgd.training.signals import StopRequest, TimeUp, raise_stop
 
 #: What a process wants, in order of urgency. A signal is SIGNAL plus its number.
 CONTINUE, SAVE, TIME_UP, SIGNAL = 0, 1, 2, 100
 #: Several processes vote about this often, and at least every so many steps. A vote makes all of them wait for the
 #: slowest, which a step of decentralized training otherwise does not.
 VOTE_SECONDS, VOTE_STEPS = 0.5, 50
-
-
-class TimeUp(Exception):
-    """A run stopped because of its time limit; it resumes from its checkpoint."""
 
 
 class Abandoned(BaseException):
@@ -123,4 +119,4 @@ class StopControl:
         """Raise the exception for the decision to stop. ``saved``: where a checkpoint was written, if one was."""
         if self.decision >= SIGNAL:
             raise_stop(self.decision - SIGNAL, saved)
-        raise TimeUp("stopped at the time limit" + (f"; checkpoint written {saved}" if saved else ""))
+        raise TimeUp(saved=saved)

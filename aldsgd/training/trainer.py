@@ -33,10 +33,10 @@ from aldsgd.training.repeatable import attributes, warn_of_changed
 from aldsgd.training.result import Result
 from aldsgd.training.samples import Samples
 from aldsgd.training.settings import Settings
+from aldsgd.training.signals import TimeUp as TimeUp
 from aldsgd.training.signals import deferred_signals
 from aldsgd.training.stepper import OnStep, Stepper, Steps
 from aldsgd.training.stopping import Abandoned, StopControl
-from aldsgd.training.stopping import TimeUp as TimeUp
 from aldsgd.training.watching import bar, metric_of, summary
 from aldsgd.workers.evaluation import Evaluator, mean_statistics
 from aldsgd.workers.saved_models import describe, in_units, out_of_units
@@ -113,6 +113,8 @@ class Trainer(Earlier):
         self.begun, self.spent = 0, 0.0
         #: The unfinished epoch of the checkpoint that ``resume`` has read; the next ``train_epoch`` completes it.
         self.unfinished: MidEpoch | None = None
+        #: Steps that were done when ``run`` was called, and the same in words; empty if it began at the first.
+        self.begun_steps, self.resumed = 0, ""
         self._control: StopControl | None = None
         self._timed_since = 0.0, 0.0
 
@@ -295,14 +297,15 @@ class Trainer(Earlier):
                     stacklevel=2,
                 )
             first, rows = self.resume(kept)
-        self.begun = first
+        position = 0 if self.unfinished is None else min(self.unfinished.position, self.steps)
+        self.begun, self.begun_steps = first, first * self.steps + position
+        self.resumed = self.describe_position(first, self.unfinished) if self.begun_steps else ""
         if rows:
             on_record(rows)
-        done = first * self.steps + (0 if self.unfinished is None else min(self.unfinished.position, self.steps))
         with (
             nullcontext() if kept is None else self._controlled(deadline, checkpoint_seconds) as control,
             forked(),
-            bar(settings.epochs * self.steps, "step", progress, place, done) as steps,
+            bar(settings.epochs * self.steps, "step", progress, place, self.begun_steps) as steps,
         ):
             held, warned = attributes(self.algorithm), False
 

@@ -48,7 +48,7 @@ class Lines:
     least seconds between lines, and before the first.
     """
 
-    def __init__(self, epochs: int, begun: Callable[[], int] = lambda: 0, apart: float = 0.0):
+    def __init__(self, epochs: int, begun: Callable[[], float] = lambda: 0, apart: float = 0.0):
         self.epochs, self.begun, self.apart = epochs, begun, apart
         self.began = self.last = time.perf_counter()
 
@@ -60,10 +60,12 @@ class Lines:
         metric = metric_of(row)
         done = row["epoch"] - self.begun()  # 0 or less for rows of a checkpoint, which took none of this time
         left = (time.perf_counter() - self.began) / done * (self.epochs - row["epoch"]) if done > 0 else None
+        worst, mean, averaged = (short(row[f"{which}_{metric}"]) for which in ("worst", "mean", "averaged"))
         print(
-            f"epoch {row['epoch']}/{self.epochs}  {summary(row, metric)} averaged {short(row[f'averaged_{metric}'])}  "
-            f"consensus {row['consensus_distance']:.3g}  sent {size(row['logical_bytes'])}"
-            + (f"  {duration(left)} left" if left else ""),
+            f"epoch {row['epoch']}/{self.epochs}: training loss {short(row['train_loss'])}; "
+            f"{metric} of the worst worker {worst}, mean {mean}, averaged model {averaged}; "
+            f"consensus distance {row['consensus_distance']:.3g}; sent {size(row['logical_bytes'])}"
+            + (f"; {duration(left)} left" if left else ""),
             flush=True,
         )
 

@@ -5,20 +5,25 @@ import os
 import sys
 import time
 import warnings
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field
 from typing import Any
 
-from aldsgd.network.cluster import adopt_task
+from aldsgd.network.cluster import adopt_task, current_task, under_torchrun
 from aldsgd.support.errors import ConfigError
+from aldsgd.training.signals import Stopped, TimeUp
+
+RESUME = "complete runs are kept; run the same command again to continue"
 
 
 @dataclass
 class Session:
-    """One call of a script. started: from when ``--time-limit`` counts. world: its processes, once they have met."""
+    """One call of a script. started: from when ``--time-limit`` counts. world: its processes, once they have met.
+    presets: the name of each preset of the script -> a function that returns its runs, to suggest cheaper ones."""
 
     started: float = field(default_factory=time.perf_counter)
     world: Any = None
+    presets: Mapping[str, Callable[[], Any]] = field(default_factory=dict)
 
     @property
     def shared(self) -> bool:
@@ -86,9 +91,16 @@ def command(main: Callable[[Session], None]) -> None:
             "error: the memory is not enough; use fewer workers, samples or jobs, or a smaller model", file=sys.stderr
         )
         session.end(2)
+    except Stopped as stop:
+        print(f"{stop}; {RESUME}", file=sys.stderr)
+        session.end(stop.code)
     except KeyboardInterrupt:
-        print("stopped; complete runs are kept, the same command goes on with the rest", file=sys.stderr)
+        print(f"stopped; {RESUME}", file=sys.stderr)
         session.end(130)
+    except TimeUp as stop:
+        print(f"{stop}; {RESUME}", flush=True)
+        # torchrun restarts a process that exits with anything but 0, and the time limit would begin again.
+        session.end(0 if under_torchrun() or (session.shared and current_task() is None) else 3)
     except BrokenPipeError:  # who read the output, such as head, has enough
         sys.stdout = open(os.devnull, "w")
         session.end(141)
@@ -98,12 +110,16 @@ def command(main: Callable[[Session], None]) -> None:
         session.end(2)
     except Exception as error:
         session.of(error)
-        from aldsgd.network.world import PeerError
-        from aldsgd.training.trainer import TimeUp
+        from torch import OutOfMemoryError
 
-        if isinstance(error, TimeUp):
-            print(f"{error}; the same command goes on from there", flush=True)
-            session.end(0 if session.shared else 3)
+        from aldsgd.network.world import PeerError
+
+        if isinstance(error, OutOfMemoryError):
+            errors.write(
+                "error: the GPU is out of memory; use a smaller --batch, fewer --workers or --engine loop, or spread "
+                "the workers over several GPUs with torchrun\n"
+            )
+            session.end(2)
         if not isinstance(error, PeerError):
             sys.stderr = errors
             raise

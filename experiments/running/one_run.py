@@ -4,6 +4,7 @@ import contextlib
 import time
 import warnings
 from collections.abc import Callable
+from functools import cache
 from pathlib import Path
 
 import torch
@@ -33,6 +34,7 @@ from aldsgd.workers.flat_models import checked_model
 from aldsgd.workers.virtual_workers import drawing
 from baselines import discovery as registry
 from experiments.running.configuration import RunConfig
+from experiments.running.forecast import Pace, Stopwatch
 from experiments.running.options import Execution
 from experiments.running.samples import samples_of
 
@@ -93,12 +95,15 @@ def train_run(
     started: float | None = None,
     bars: bool = False,
     apart: float = 0.0,
+    *,
+    on_pace: Callable[[Pace], None] = lambda pace: None,
+    say: Callable[[str], None] = lambda line: None,
 ) -> Run | None:
     """Train one configuration and keep its records; a complete run is returned as it is. None on ranks above 0.
 
     A run that was cut off goes on from its newest checkpoint. ``started``: from which ``time_limit`` counts. ``bars``:
     show a bar; without one, each tested epoch is a line, unless it shall be quiet. ``apart``: the least seconds between
-    these.
+    these. ``on_pace``: receives the measured speed now and then. ``say``: prints from where the run resumes.
     """
     world, record = world or World(execution.device), config.record()
     if world.size == 1 and (complete := store.load(record)):
@@ -120,9 +125,20 @@ def train_run(
 
         if not world.first(opened):
             return store.load(record)
-        watchers: list[Callable | None] = [writer.append if writer else None]
+        stopwatch = Stopwatch(config.epochs * trainer.steps, on_pace, lambda: trainer.seconds_evaluation)
+
+        @cache  # said once, at the first step or the first rows
+        def report_resuming() -> None:
+            if trainer.resumed:
+                say(f"resuming from the checkpoint {trainer.resumed}")
+
+        def after_step(step: int, _losses: object) -> None:
+            report_resuming()
+            stopwatch(step)
+
+        watchers: list[Callable | None] = [lambda rows: report_resuming(), writer.append if writer else None]
         if not (bars or execution.quiet):
-            watchers.append(Lines(config.epochs, lambda: trainer.begun, apart=apart))
+            watchers.append(Lines(config.epochs, lambda: trainer.begun_steps / trainer.steps, apart=apart))
         if execution.tensorboard and writer:
             board = TensorBoard(Path(execution.tensorboard) / store.stem(record))
             watchers.append(stack.enter_context(contextlib.closing(board)))
@@ -134,6 +150,8 @@ def train_run(
             checkpoints=checkpoints_of(store, config).folder,
             checkpoint_every=execution.checkpoint_every,
             deadline=limit,
+            checkpoint_seconds=60 * execution.checkpoint_minutes,
+            on_step=after_step,
         )
         for said in undone(trainer, result, lambda name: f"--{name.replace('_', '-')}"):
             warnings.warn(said, stacklevel=2)
@@ -177,7 +195,7 @@ def save(result: Result, folder: Path, world: World, run: Run | None) -> None:
     try:
         world.together(lambda: result.save(folder))
         if world.rank == 0:
-            print(f"models in {folder}", flush=True)
+            print(f"saved the models in {folder}", flush=True)
     except ConfigError as error:
         where = f"; to get them, remove {run.csv} and run the command again" if run else ""
         warnings.warn(f"the run is recorded, but not its models: {error}{where}", stacklevel=2)

@@ -24,14 +24,14 @@ TIMEOUT = 300.0
 #: Where runs of one's own are kept, beside the committed ones.
 OWN = "my_results"
 #: The preset of a script that shows what is recorded before it trains anything.
-RECORDED = "the largest that is recorded in results, which is printed; else cpu, where there is one"
+RECORDED = "print the largest preset that is recorded in results/; if none is, train preset cpu"
 #: What the presets are.
 SCALES = {
-    "smoke": "seconds, to see that it runs",
-    "cpu": "scaled down to two CPU cores",
-    "mid": "all of CIFAR-10, CPU hours",
-    "long": "mid for the paper's 200 epochs, hours a run",
-    "paper": "the paper's settings, for a GPU",
+    "smoke": "takes seconds and only checks that the script runs",
+    "cpu": "scaled down for two CPU cores",
+    "mid": "all of CIFAR-10 with a small network, hours on a CPU",
+    "long": "like mid, but for the paper's 200 epochs, hours per run",
+    "paper": "the paper's settings, which need a GPU",
 }
 
 
@@ -39,30 +39,43 @@ SCALES = {
 class Execution:
     """How runs are executed, which does not change their numbers beyond rounding."""
 
-    device: str = option("cpu", "where to train: cpu, cuda, cuda:1, ...; under torchrun cuda is one GPU per process")
+    device: str = option(
+        "cpu", "device to train on: cpu, cuda, cuda:1, ...; with several processes, cuda gives each its own GPU"
+    )
     data: str | None = option(
         None,
-        "folder of the data sets (default: $ALDSGD_DATA, else data; digits needs none), or data by --dataset's names",
+        "folder that holds the data sets, or a data set in any form that --dataset accepts; digits needs no folder "
+        "(default: $ALDSGD_DATA, else ./data)",
     )
-    download: bool = option(False, "download a data set that is missing")
-    results: str | None = option(None, "where runs are kept")
-    threads: int | None = option(None, "CPU threads (default: torch's choice)")
-    timeout: float = option(TIMEOUT, "under torchrun: seconds after which a process that does not answer ends the job")
-    checkpoint_every: int = option(10, "epochs between checkpoints, from which the same command goes on; 0: none")
+    download: bool = option(False, "download the data set if it is missing")
+    results: str | None = option(None, "folder in which runs are stored")
+    threads: int | None = option(None, "number of CPU threads (default: chosen by torch)")
+    timeout: float = option(TIMEOUT, "with several processes: end the job if one does not answer for this many seconds")
+    checkpoint_every: int = option(
+        10, "epochs between checkpoints; the same command resumes from the last one; 0 turns all checkpoints off"
+    )
     time_limit: float | None = option(
         None,
-        "stop at a checkpoint before so many seconds are over; the same command goes on from there, and the exit code "
-        "is 3 (under torchrun 0) as long as something is left",
+        "write a checkpoint and stop after this many seconds, with exit code 3 (0 under torchrun); run the same "
+        "command again to continue",
     )
-    save_models: str | None = option(None, "folder for the models of the runs that are trained now")
-    tensorboard: str | None = option(None, "folder for TensorBoard, which has to be installed; one folder below a run")
-    engine: str = option("auto", "how the workers of a process run, which changes rounding alone", ENGINES)
+    save_models: str | None = option(None, "save the final models of newly trained runs in this folder")
+    tensorboard: str | None = option(
+        None, "write TensorBoard logs to this folder, one subfolder per run; needs the tensorboard package"
+    )
+    engine: str = option(
+        "auto", "how the gradients of a process's workers are computed, which affects only speed and rounding", ENGINES
+    )
     deterministic: bool = option(
         False,
-        "on a GPU: the same bits each time, also after going on from a checkpoint, but slower; a CPU always gives them",
+        "make runs on a GPU repeat bit for bit, also after resuming from a checkpoint; this is slower, and runs on a "
+        "CPU always repeat",
     )
-    jobs: int = option(1, "runs trained at once, each in a process of its own")
-    quiet: bool = option(False, "no bars, and no lines on how far a run is")
+    jobs: int = option(1, "number of runs to train at the same time, each in its own process")
+    quiet: bool = option(False, "show no progress bars and no progress lines")
+    checkpoint_minutes: float = option(
+        10.0, "also write a checkpoint when the last one is this many minutes old, even within an epoch; 0 for never"
+    )
     file_order: bool = option(
         False,
         "keep CIFAR and Fashion-MNIST in the order of their files, as earlier versions did; this is chosen "
@@ -84,8 +97,8 @@ class Execution:
                 raise ConfigError(f"--{name} {getattr(self, name)} must be 1 or more, and at most 4096")
         if self.time_limit is not None and not (0 < self.time_limit < float("inf") and self.checkpoint_every):
             raise ConfigError("--time-limit needs a positive number of seconds, and checkpoints to stop at")
-        if self.time_limit is not None and self.jobs > 1:
-            raise ConfigError("--time-limit stops one run at a time: leave --jobs out")
+        if not 0 <= self.checkpoint_minutes < float("inf"):
+            raise ConfigError(f"--checkpoint-minutes {self.checkpoint_minutes:g} must be positive, or 0 for never")
         if self.jobs > 1 and launched() > 1:
             raise ConfigError(f"--jobs has no effect on {launched()} processes that a launcher started: leave it out")
         if self.tensorboard and find_spec("tensorboard") is None:
@@ -177,12 +190,12 @@ def parser(
                        help=f"{known} (default: {preset})")  # fmt: skip
     shown = "the experiment's own" if seeds is None else " ".join(map(str, seeds))
     p.add_argument("--seeds", type=int, nargs="+", default=seeds, metavar="SEED",
-                   help=f"one run of every configuration per seed (default: {shown})")  # fmt: skip
+                   help=f"train every configuration once with each of these seeds (default: {shown})")  # fmt: skip
     p.add_argument("--link", choices=LINKS, default=None,
-                   help="link between workers that the modelled clock assumes (default: 10gbe, or the experiment's "
-                        "own)")  # fmt: skip
-    where = f"{folder}; preset smoke: a cache folder" if preset else folder
-    p.add_argument("--results", metavar="DIR", help=f"where runs are kept (default: {where})")
+                   help="network link that is assumed for the modelled communication time (default: 10gbe, unless the "
+                        "experiment sets another)")  # fmt: skip
+    where = f"{folder}; for preset smoke a cache folder" if preset else folder
+    p.add_argument("--results", metavar="DIR", help=f"folder in which runs are stored (default: {where})")
     add_fields(p, Execution, skip=("results",) if jobs else ("results", "jobs"))
     return p
 
@@ -208,8 +221,8 @@ def execution(options: argparse.Namespace, folder: str | None = None) -> Executi
 def add_wide(p: argparse.ArgumentParser) -> None:
     """The option of scripts that print a table."""
     p.add_argument("--wide", action="store_true", default=None,
-                   help="print every column and the whole caption (default: on a terminal the main columns, within its "
-                        "width or $COLUMNS; everything in a pipe or a file)")  # fmt: skip
+                   help="print all columns and the full caption (default: a terminal gets the main columns, fitted "
+                        "to its width or $COLUMNS; a pipe or a file gets everything)")  # fmt: skip
 
 
 def positive(text: str) -> int:
@@ -270,7 +283,7 @@ def describe(f: Field) -> str:
     choices = choices_of(f.metadata)
     default = "none" if f.default in (None, ()) or f.default is MISSING else f.default
     said = "" if "(default" in f.metadata["help"] else f" (default: {default})"
-    return f.metadata["help"] + (f": {', '.join(choices)}" if choices else "") + said
+    return f.metadata["help"] + (f"; choices: {', '.join(choices)}" if choices else "") + said
 
 
 def read_fields(options: argparse.Namespace, described: type) -> dict:

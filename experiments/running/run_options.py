@@ -16,6 +16,9 @@ from experiments.running.configuration import DEFAULTS, RunConfig, option_names
 from experiments.running.options import OWN, Parser, add_fields, add_option, parser, read_fields, shared
 from experiments.running.run_help import Help
 
+#: Second names for the options that torchrun rejects as ambiguous abbreviations of its own, such as --start-method.
+ALIASES = {"--start": "--initial-models", "--nu": "--outer-lr"}
+
 
 def run_parser(doc: str, argv: Sequence[str] | None = None) -> Parser:
     """``parser`` with an option for each field of a run, and for each of every method's, a user's own included."""
@@ -40,6 +43,11 @@ def run_parser(doc: str, argv: Sequence[str] | None = None) -> Parser:
             add_option(methods, shared([f for _, f, kind in found if kind == hint]), hint)
         except argparse.ArgumentError as error:
             raise ConfigError(f"{entry.name} has an option by the name of another ({error}); rename it") from None
+    known = p._option_string_actions
+    for name, alias in ALIASES.items():
+        if alias not in known:  # a custom method may use the name
+            known[alias] = known[name]
+            known[name].option_strings = [name, alias]
     if "preset" not in named:
         p.add_argument("--preset", help=argparse.SUPPRESS)  # understood once, and without effect then too
     return p

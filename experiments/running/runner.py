@@ -1,4 +1,7 @@
-"""The one runner: trains what the store lacks, in this process, in a pool, or spread over the processes of torchrun."""
+"""The one runner: trains what the store lacks, in this process, in a pool, or spread over the processes of a launcher.
+
+Importing this module does not load torch, so that a script can say what it is going to do before that.
+"""
 
 import hashlib
 import json
@@ -6,36 +9,31 @@ import signal
 import sys
 import time
 import warnings
-from collections.abc import Mapping
-from contextlib import suppress
+from collections.abc import Iterator, Mapping
+from contextlib import AbstractContextManager, nullcontext, suppress
 from dataclasses import replace
+from functools import partial
 from pathlib import Path
 from textwrap import shorten
+from typing import TYPE_CHECKING
 
-import torch
-
-from aldsgd.data.shards import by_column
 from aldsgd.files.data_names import own_data
 from aldsgd.graphs import parse
-from aldsgd.network.world import World, join
+from aldsgd.network.cluster import independence_hint
 from aldsgd.records.listings import check_experiment, write_experiment
 from aldsgd.records.store import RunStore, check_folder
 from aldsgd.records.writer import Busy
 from aldsgd.support.choices import BY_COLUMN
 from aldsgd.support.errors import ConfigError, package
-from aldsgd.training.trainer import TimeUp
+from aldsgd.training.signals import Stopped, StopRequest, TimeUp, deferred_signals, raise_stop, signals_as_exceptions
 from aldsgd.training.watching import bar
-from aldsgd.workers.precision import prepare_device
 from experiments.running.command import Session, plain_warnings
-from experiments.running.configuration import RunConfig
-from experiments.running.one_run import check, checkpoints_of, train_run
+from experiments.running.forecast import Forecast, Planned, announce
 from experiments.running.options import Execution
-from experiments.running.outdated import check_current
 from experiments.running.pool import Pool
-from experiments.running.samples import content, in_other_order, samples_of, started_in_file_order
 
-#: One run of an experiment: the label of its curve or table row, its seed, and its configuration.
-Planned = tuple[str, int, RunConfig]
+if TYPE_CHECKING:
+    from aldsgd.network.world import World
 
 
 def run_experiment(
@@ -64,70 +62,116 @@ def train_missing(
 
     preset: of the list that will be written of them, None where none will.
     """
-    store = RunStore(execution.results)
+    store, forecast = RunStore(execution.results), announce(name, entries, execution, session.presets)
 
     def lacking() -> str:
         if preset is not None:
             check_experiment(execution.results, name, preset)
         return json.dumps(absent(store, entries, execution))
 
-    with join(execution.device, execution.timeout) as world:
-        session.world = world
-        world.together(lambda: prepare_process(execution, world))
-        world.together(lambda: [config.hold() for _, _, config in entries])  # on every rank
-        world.compare(
-            digest(entries), "the processes were started with different options: {}; give all the same command"
-        )
-        if world.first(lambda: "files" if started_in_file_order(store, entries, execution, name, preset) else ""):
-            execution = replace(execution, file_order=True)
-        todo = {*json.loads(world.first(lacking))}
-        missing = [entry for i, entry in enumerate(entries) if i in todo]
-        world.together(lambda: [check(config, execution) for _, _, config in missing])
-        print(f"{name}: {len(entries)} runs, {len(entries) - len(missing)} already complete in {execution.results}")
-        if not missing:
-            print("nothing is trained, what follows is recorded; --results DIR trains them into a new folder")
-        for what, folder in (("saved models", execution.save_models), ("TensorBoard curves", execution.tensorboard)):
-            complete = [config.record() for i, (*_, config) in enumerate(entries) if folder and i not in todo]
-            if without := sum(not Path(folder, store.stem(record)).exists() for record in complete):
-                print(f"{without} of the complete runs have no {what}, and get none: --results DIR trains them anew")
-        for config in {config.dataset: config for _, _, config in reversed(missing)}.values():
-            print(samples_of(config, execution))
-        graphs = dict.fromkeys((config.graph, config.workers) for _, _, config in missing if config.uses_graph)
-        for graph, workers in graphs:
-            if graph.startswith("file:"):
-                print(parse(graph, workers))
-        for config in {(config.dataset, config.split, config.names): config for _, _, config in missing}.values():
-            if config.split.startswith(BY_COLUMN):
-                column = config.split.removeprefix(BY_COLUMN)
-                values = by_column(samples_of(config, execution), config.workers, column, config.names)
-                print(f"workers from 0 have, by {column}: {shorten(', '.join(values), 300, placeholder='...')}")
-        sys.stdout.flush()
-        if execution.jobs > 1 and world.size == 1:
-            refuse_failed([(entry, error) for entry, _, error in pooled(missing, execution)])
-        else:
-            shown = world.rank == 0 and not execution.quiet and sys.stderr.isatty()
-            apart = 60.0 if len(missing) > 1 else 0.0  # of many runs a line each tells enough
-            with bar(len(missing), "run", shown and len(missing) > 1) as runs:
-                elsewhere = []
-                for i, entry in enumerate(missing, 1):
-                    runs.write(f"[{i}/{len(missing)}] {named(entry)}")
-                    sys.stdout.flush()
-                    try:
-                        train_run(store, entry[2], execution, world, session.started, shown, apart)
-                    except Busy:
-                        if world.size > 1 or len(entries) == 1:
-                            raise
-                        runs.write("another process is at it")
-                        elsewhere.append(entry)
-                    runs.update()
-                finish_others(store, elsewhere, execution, session)
+    with signals_as_exceptions():
+        from aldsgd.network.world import join
+        from experiments.running.one_run import check
+        from experiments.running.samples import started_in_file_order
+
+        with join(execution.device, execution.timeout) as world:
+            session.world = world
+            world.together(lambda: prepare_process(execution, world))
+            world.together(lambda: [config.hold() for _, _, config in entries])  # on every rank
+            different = "the processes were started with different options: {}; give all the same command"
+            world.compare(digest(entries), different + independence_hint())
+            if world.first(lambda: "files" if started_in_file_order(store, entries, execution, name, preset) else ""):
+                execution = replace(execution, file_order=True)
+            todo = {*json.loads(world.first(lacking))}
+            missing = [entry for i, entry in enumerate(entries) if i in todo]
+            world.together(lambda: [check(config, execution) for _, _, config in missing])
+            describe_work(store, missing, [entry for i, entry in enumerate(entries) if i not in todo], execution)
+            if execution.jobs > 1 and world.size == 1:
+                ended = pooled(missing, execution, started=session.started, forecast=forecast)
+                refuse_failed([(entry, error) for entry, _, error in ended])
+            else:
+                with stop_requests(execution):
+                    shared = world.size == 1 and len(entries) > 1
+                    train_in_turn(session, store, missing, execution, forecast, skip_busy=shared)
     if world.rank > 0:
         session.end(0)
     return store
 
 
+def describe_work(store: RunStore, missing: list[Planned], complete: list[Planned], execution: Execution) -> None:
+    """Print the data and graphs that the missing runs will use, and what the complete runs will not get."""
+    from aldsgd.data.shards import by_column
+    from experiments.running.samples import samples_of
+
+    if not missing:
+        print(
+            "nothing is trained: the results below are the recorded ones; use --results DIR to retrain in a new folder"
+        )
+    for what, folder in (("saved models", execution.save_models), ("TensorBoard curves", execution.tensorboard)):
+        if folder and (without := sum(not Path(folder, store.stem(c.record())).exists() for *_, c in complete)):
+            print(f"{without} of the complete runs have no {what}; use --results DIR to retrain them in a new folder")
+    for config in {config.dataset: config for _, _, config in reversed(missing)}.values():
+        print(samples_of(config, execution))
+    graphs = dict.fromkeys((config.graph, config.workers) for _, _, config in missing if config.uses_graph)
+    for graph, workers in graphs:
+        if graph.startswith("file:"):
+            print(parse(graph, workers))
+    for config in {(config.dataset, config.split, config.names): config for _, _, config in missing}.values():
+        if config.split.startswith(BY_COLUMN):
+            column = config.split.removeprefix(BY_COLUMN)
+            values = by_column(samples_of(config, execution), config.workers, column, config.names)
+            print(f"{column} of workers 0, 1, ...: {shorten(', '.join(values), 300, placeholder='...')}")
+    sys.stdout.flush()
+
+
+def stop_requests(execution: Execution) -> AbstractContextManager[StopRequest]:
+    """Defer signals until a checkpoint is written. Without checkpoints there is nothing to wait for."""
+    return deferred_signals() if execution.checkpoint_every else nullcontext(StopRequest())
+
+
+def train_in_turn(
+    session: Session,
+    store: RunStore,
+    entries: list[Planned],
+    execution: Execution,
+    forecast: Forecast,
+    *,
+    skip_busy: bool,
+) -> None:
+    """Train ``entries`` one after another. ``skip_busy``: come back later to a run that another command is training."""
+    from experiments.running.one_run import train_run
+
+    world, elsewhere = session.world, []
+    shown = world.rank == 0 and not execution.quiet and sys.stderr.isatty()
+    apart = 60.0 if len(entries) > 1 else 0.0  # of many runs a line each tells enough
+    with bar(len(entries), "run", shown and len(entries) > 1) as runs:
+
+        def say(line: str) -> None:
+            runs.write(line)
+            sys.stdout.flush()
+
+        forecast.say = say
+        for i, entry in enumerate(entries, 1):
+            say(f"[{i}/{len(entries)}] {named(entry)}")
+            config, began = entry[2], time.perf_counter()
+            try:
+                on_pace = partial(forecast.measured, config)
+                train_run(store, config, execution, world, session.started, shown, apart, on_pace=on_pace, say=say)
+                forecast.finished(config, time.perf_counter() - began)
+            except Busy:
+                if not skip_busy:
+                    raise
+                say("skipped for now: another process is training this run")
+                forecast.finished(config)
+                elsewhere.append(entry)
+            runs.update()
+        finish_others(store, elsewhere, execution, session)
+
+
 def finish_others(store: RunStore, entries: list[Planned], execution: Execution, session: Session) -> None:
     """Train what other processes began and left. Raises TimeUp where they are still at it."""
+    from experiments.running.one_run import train_run
+
     left = 0
     for _, _, config in entries:
         try:
@@ -135,7 +179,7 @@ def finish_others(store: RunStore, entries: list[Planned], execution: Execution,
         except Busy:
             left += 1
     if left:
-        raise TimeUp(f"{left} run{'s are' if left > 1 else ' is'} with other processes")
+        raise TimeUp(f"{left} run{'s are' if left > 1 else ' is'} still being trained by other processes")
 
 
 def digest(entries: list[Planned]) -> dict:
@@ -156,8 +200,8 @@ def refuse_failed(ended: list[tuple[Planned, str | None]]) -> None:
     failed = [f"{named(entry)} ({error})" for entry, error in ended if error]
     if failed:
         raise ConfigError(
-            f"{len(failed)} of {len(ended)} runs failed; first {failed[0]}. All others are complete; the same command "
-            "tries these again"
+            f"{len(failed)} of {len(ended)} runs failed; first {failed[0]}. All others are complete; run the same "
+            "command again to retry the failed ones"
         )
 
 
@@ -167,6 +211,10 @@ def absent(store: RunStore, entries: list[Planned], execution: Execution) -> lis
     Raises ConfigError where a complete run was trained on other data than there is now, as far as both are known,
     or by a version that computed other models.
     """
+    from experiments.running.one_run import checkpoints_of
+    from experiments.running.outdated import check_current
+    from experiments.running.samples import content, in_other_order
+
     todo, runs = [], []
     for _, _, config in entries:
         config.hold()
@@ -202,43 +250,94 @@ def absent(store: RunStore, entries: list[Planned], execution: Execution) -> lis
     return todo
 
 
-def pooled(entries: list[Planned], execution: Execution):
-    """Train ``entries`` in worker processes; yields (entry, seconds, error or None) as each ends."""
+def pooled(
+    entries: list[Planned],
+    execution: Execution,
+    *,
+    started: float | None = None,
+    forecast: Forecast | None = None,
+) -> Iterator[tuple[Planned, float, str | None]]:
+    """Train ``entries`` in worker processes, and yield (entry, seconds, error or None) as each one ends.
+
+    After a signal, or at the time limit counted from ``started``, every run under way writes a checkpoint. Then
+    ``Stopped`` or ``TimeUp`` is raised.
+    """
+    from experiments.running.samples import content
+
     own = {config.dataset for *_, config in entries if ":" in config.dataset and not own_data(config.dataset)}
     tasks = [(*entry, content(entry[2], execution) if entry[2].dataset in own else None) for entry in entries]
-    pool = Pool(min(execution.jobs, len(entries)) or 1, work, execution)
-    try:
-        for (*entry, _), seconds, error in pool.run(tasks):
-            print(f"{named(entry)} ({f'FAILED: {error}' if error else f'{seconds:.1f} s'})", flush=True)
-            yield tuple(entry), seconds, error
-        pool.close(patience=30)
-    except BaseException:
-        pool.close(patience=0)
-        raise
+    forecast = forecast or Forecast([], execution)
+    stop: Stopped | TimeUp | None = None
+    with stop_requests(execution) as request:
+
+        def signalled() -> int:
+            return request.pending() or (stop.number if isinstance(stop, Stopped) else 0)
+
+        pool = Pool(min(execution.jobs, len(entries)), work, execution, started)
+        try:
+            answers = pool.run(tasks, on_note=lambda task, pace: forecast.measured(task[2], pace), cancelled=signalled)
+            for (label, seed, config, _), seconds, error in answers:
+                entry = label, seed, config
+                if isinstance(error, Stopped | TimeUp):
+                    stop = stop if isinstance(stop, Stopped) else error
+                    pool.waiting.clear()
+                    if error.saved:
+                        print(f"{named(entry)}: checkpoint written {error.saved}", flush=True)
+                elif not (error and signalled()):  # else the signal has ended a process that was still starting
+                    print(f"{named(entry)} ({f'FAILED: {error}' if error else f'{seconds:.1f} s'})", flush=True)
+                    forecast.finished(config, None if error else seconds)
+                    yield entry, seconds, error
+            pool.close(patience=30)
+        except BaseException:
+            pool.close(patience=0)
+            raise
+        if number := signalled():
+            raise_stop(number)
+        if stop is not None:
+            raise TimeUp()
 
 
-def work(connection, execution: Execution) -> None:
+def work(connection, execution: Execution, started: float | None = None) -> None:
     """What a process of the pool does: train one entry after another, until told to stop or left alone."""
-    signal.signal(signal.SIGINT, signal.SIG_IGN)  # Ctrl-C reaches the whole group; the runner ends its workers
-    signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))
+    import torch
+
+    from aldsgd.workers.precision import prepare_device
+    from experiments.running.one_run import train_run
+    from experiments.running.samples import content
+
+    signal.signal(signal.SIGINT, signal.SIG_IGN)  # Ctrl-C reaches the whole group; the runner stops its workers
     plain_warnings()
     torch.set_num_threads(execution.threads or 1)
     prepare_device(execution.device, execution.deterministic)
     execution, store = replace(execution, quiet=True), RunStore(execution.results)
-    with suppress(EOFError):  # the runner is gone
+
+    def report(message: object) -> None:
+        with suppress(ConnectionError):  # the runner is gone, which the next step will notice
+            connection.send(message)
+
+    with suppress(EOFError, ConnectionError, Stopped), signals_as_exceptions(), stop_requests(execution) as request:
+        # During a task the connection is readable only if the runner asks to stop, or has died.
+        request.cancelled = connection.poll
         for *_, config, samples in iter(connection.recv, None):
-            started, error, name = time.perf_counter(), None, config.dataset
+            began, name = time.perf_counter(), config.dataset
+            error: str | BaseException | None = None
             try:
                 if samples is not None and content(config, execution) != samples:
                     raise ConfigError(f"{name} gives other samples in each process; seed what its module draws")
-                train_run(store, config, execution, apart=60.0)
+                train_run(store, config, execution, started=started, apart=60.0, on_pace=report)
+            except (Stopped, TimeUp) as stop:
+                error = stop
             except Exception as caught:
                 error = f"{type(caught).__name__}: {str(caught).splitlines()[0] if str(caught) else ''}".strip()
-            connection.send((time.perf_counter() - started, error))
+            report((time.perf_counter() - began, error))
 
 
-def prepare_process(execution: Execution, world: World) -> None:
+def prepare_process(execution: Execution, world: "World") -> None:
     """Set the device and the threads. Raises ConfigError for what torch cannot use."""
+    import torch
+
+    from aldsgd.workers.precision import prepare_device
+
     try:
         torch.zeros(1, device=world.device).item()
     except (RuntimeError, AssertionError) as error:

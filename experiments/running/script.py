@@ -3,6 +3,7 @@
 import sys
 from argparse import Namespace
 from collections.abc import Callable, Collection, Mapping, Sequence
+from functools import partial
 from pathlib import Path
 
 from aldsgd.records.keys import key
@@ -42,19 +43,20 @@ def script(
     def main(session: Session) -> None:
         p, name = parser(doc, None, preset=RECORDED, jobs=True, presets=seeds), Path(file).stem
         add_wide(p)
-        p.add_argument("--workers", type=positive, help="train the same with so many workers, on a ring if the graph "
-                       f"has 8 alone; kept in {OWN}/workers_N")  # fmt: skip
+        p.add_argument("--workers", type=positive, help="train with this many workers; a ring replaces the paper's "
+                       f"8-worker graphs, and the runs are stored in {OWN}/workers_N")  # fmt: skip
         p.set_defaults(**defaults)
         options = p.parse_args()
         made = resized(configurations, options.workers) if options.workers else configurations
         if options.preset is None and (preset := recorded(name, options, made)):
-            print(f"{name}: what is recorded, preset {preset}; --results DIR --preset {'|'.join(seeds)} trains anew")
+            choices = "|".join(seeds)
+            print(f"{name}: recorded results of preset {preset}; to retrain, use --results DIR --preset {choices}")
             return print_table(table, name, "results", options.wide)
         asks_to_train = any((options.preset, options.results, options.seeds, options.data, options.workers))
         if not asks_to_train and not Path("results", "experiments").is_dir():
             print(NO_RECORDED_RUNS, file=sys.stderr)
         if options.preset is None and "cpu" not in seeds:
-            raise ConfigError(f"say what to train: --preset {' or '.join(seeds)}")
+            raise ConfigError(f"choose what to train: --preset {' or '.join(seeds)}")
         options.preset = options.preset or "cpu"
         options.seeds = options.seeds or list(seeds[options.preset])
         how = execution(options, f"{OWN}/workers_{options.workers}" if options.workers else None)
@@ -62,8 +64,9 @@ def script(
         entries.sort(key=lambda entry: entry[0] in last)
         if options.preset == "long" and not (options.data or options.results):
             return print_recorded(table, name, entries, options.wide)
-        from experiments.running.runner import run_experiment  # with torch only now, so that --help is quick
+        from experiments.running.runner import run_experiment
 
+        session.presets = {preset: partial(entries_of, made, preset, seeds[preset], options.link) for preset in seeds}
         run_experiment(session, name, entries, how, options.preset, conditions_of(made, options.preset))
         print_table(table, shown(how.results, name, options.preset), how.results, options.wide)
         if how.results != "results":
@@ -95,7 +98,7 @@ def print_recorded(table: Maker, name: str, entries: Sequence[tuple[str, int, Ru
         print_table(table, f"{name}.long", "results", wide)
     if missing := [f"{label}, seed {seed}" for label, seed, record in listed if key(record) not in found]:
         print(f"not recorded yet: {'; '.join(missing)}")
-        print(f"{call(name, '--preset', 'long', '--data', 'DIR')} trains them in this order, hours a run")
+        print(f"{call(name, '--preset', 'long', '--data', 'DIR')} trains them in this order; each run takes hours")
 
 
 def print_table(table: Maker, name: str, results: str, wide: bool | None) -> None:

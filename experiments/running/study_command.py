@@ -5,7 +5,7 @@ import shlex
 import sys
 from argparse import Namespace
 from collections.abc import Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from functools import partial
 from pathlib import Path
 
@@ -175,11 +175,19 @@ def detail_entries(request: Request, details: Details) -> list[Planned]:
     return as_stored(sorted(entries, key=lambda entry: entry[0] in details.last), request.folders[0])
 
 
+def preset_entries(request: Request, preset: str) -> list[Planned]:
+    """Return the runs of the table at another preset, so that the runner can say how long they would take."""
+    other = replace(request, preset=preset)
+    listed = detail_entries(other, other.details) if other.details else []
+    return [*trial_entries(other.load(), request.folders[0]), *listed]
+
+
 def train(session: Session, request: Request, results: Results) -> None:
     """Train the table's missing runs, then the further runs, and list the latter. Changed settings list nothing."""
     from experiments.running.runner import train_missing  # only here, so that showing results does not load torch
 
     study, folder = request.study, request.folders[0]
+    session.presets = {preset: partial(preset_entries, request, preset) for preset in study.seeds}
     trials = [] if request.options.workers else trial_entries(results, folder)
     if request.details:
         name, listed = request.details.name, detail_entries(request, request.details)

@@ -270,6 +270,8 @@ def main(session: Session) -> None:
     p.add_argument("--random-only", action="store_true", help="leave out the runs on hosts, which need root")
     p.add_argument("--work", type=Path, help=argparse.SUPPRESS)
     options = p.parse_args()
+    if options.results and not hasattr(os, "fork"):
+        raise ConfigError("this measurement forks and kills processes, which Windows cannot do; run it under WSL")
     if options.work:
         return train(int(os.environ["RANK"]), 4, 400, options.work, None, None, PACE)
     if options.results:

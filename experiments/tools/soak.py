@@ -54,7 +54,7 @@ GRAPHS = ("ring", "line", "complete", "star")
 WORKERS = (4, 6, 8)
 OPTIMIZERS = ("", "--momentum 0.9 --nesterov", "--optimizer adam --lr 0.005", "--schedule cosine")
 FAULTS = ("", "", "", "--fault nan --faulty 0", "--fault noise --faulty 1 --lies")
-SIGNALS = (signal.SIGKILL, signal.SIGTERM, signal.SIGINT)
+SIGNALS = tuple(getattr(signal, name) for name in ("SIGKILL", "SIGTERM", "SIGINT") if hasattr(signal, name))
 #: Seconds after which a run counts as one that hangs.
 HANG = 300
 #: Latest seconds at which a start is killed.
@@ -205,12 +205,14 @@ def main(_session: Session) -> None:
     p.add_argument("--seed", type=int, default=0, help="of all that is drawn (default: 0)")
     p.add_argument("--results", required=True, metavar="DIR", help="an empty folder for the runs and soak.json")
     options = p.parse_args()
+    if not hasattr(os, "fork"):
+        raise ConfigError("this test forks and kills processes, which Windows cannot do; run it under WSL")
     root = Path(options.results)
     check_folder(root / "runs", root)
     if any((root / "runs").iterdir()):
         raise ConfigError(f"{root} holds runs already; name an empty folder")
     # What every run would load, before anything is forked; torch's first optimizer loads torch's compiler.
-    for name in ("experiments.running.runner", "sklearn.datasets", "torch._dynamo"):
+    for name in ("experiments.running.runner", "experiments.running.one_run", "sklearn.datasets", "torch._dynamo"):
         import_module(name)
     made_with = environment()
     counts, bad, began = Counter(dict.fromkeys(COUNTED, 0)), Counter(), time.perf_counter()

@@ -26,6 +26,7 @@ from baselines.discovery import VARIANTS
 from experiments import all as runner
 from experiments.report.discovery import studies
 from experiments.running.configuration import RunConfig
+from experiments.running.estimate import run_seconds
 from experiments.running.one_run import check
 from experiments.running.options import Execution
 from experiments.running.pool import Pool
@@ -134,7 +135,7 @@ def test_a_failing_run_is_reported_and_the_others_go_on(tmp_path):
 def test_the_estimate_is_the_median_of_runs_of_the_same_kind(tmp_path):
     clock = runner.Clock(RunStore(tmp_path))
     config = CPU_CIFAR10
-    assert clock(config) == pytest.approx((8 * 6000 + 4 * 2000 * 3) / 4000)
+    assert clock(config) == run_seconds(config, Execution())
     for seconds in (10.0, 50.0, 20.0):
         clock.add(config.record(), seconds)
     assert clock(config.but(method="matcha", seed=7)) == 20.0

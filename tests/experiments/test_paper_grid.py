@@ -106,7 +106,7 @@ def test_the_runs_that_preset_mid_lacks_fit_into_ten_hours():
 def test_it_goes_on_after_its_time_limit_and_lists_what_it_knows(tmp_path, monkeypatch):
     words = ("--preset", "smoke", "--stages", "8", "--quiet", "--results", tmp_path)
     stopped = call(paper_grid, *words, "--time-limit", "0.01")
-    assert stopped.code == 3 and "the same command goes on" in stopped.out
+    assert stopped.code == 3 and "run the same command again" in stopped.out
     assert not list((tmp_path / "runs").glob("*.json"))
     train, begun = Trainer.run, []
 

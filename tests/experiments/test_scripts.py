@@ -322,7 +322,9 @@ def test_what_is_recorded_is_shown_and_what_is_not_is_trained_at_preset_cpu(monk
         runpy.run_path(str(ROOT / "experiments/sparsity.py"), run_name="__main__")
     assert [(how.results, preset) for how, preset in made] == [("mine", "cpu"), ("results", "cpu"), ("results", "cpu")]
     head, *_ = capsys.readouterr().out.splitlines()
-    assert head == "sparsity: what is recorded, preset mid; --results DIR --preset smoke|cpu|paper|mid trains anew"
+    assert (
+        head == "sparsity: recorded results of preset mid; to retrain, use --results DIR --preset smoke|cpu|paper|mid"
+    )
 
 
 def test_an_experiment_without_preset_cpu_asks_what_to_train(monkeypatch, capsys, tmp_path):
@@ -331,7 +333,8 @@ def test_an_experiment_without_preset_cpu_asks_what_to_train(monkeypatch, capsys
         monkeypatch.setattr(sys, "argv", ["momentum", *options])
         with pytest.raises(SystemExit) as ended:
             runpy.run_path(str(ROOT / "experiments/studies/robustness/momentum.py"), run_name="__main__")
-        assert ended.value.code == 2 and capsys.readouterr().err == "error: say what to train: --preset smoke or mid\n"
+        assert ended.value.code == 2
+        assert capsys.readouterr().err == "error: choose what to train: --preset smoke or mid\n"
     assert not files(tmp_path)
 
 

@@ -188,8 +188,8 @@ def test_equal_commands_share_their_runs(tmp_path):
     store = RunStore(tmp_path / "results")
     with store.writer(config, ENVIRONMENT):
         ended = call(run, *words, "--seeds", "0", "1", "2")
-        assert ended.code == 3 and "another process is at it" in ended.out + ended.err
-        assert "1 run is with other processes; the same command goes on from there" in ended.out
+        assert ended.code == 3 and "another process is training this run" in ended.out + ended.err
+        assert "1 run is still being trained by other processes" in ended.out
         assert len(list(store.runs())) == 2
         assert "being recorded by another process" in call(run, *words, "--seeds", "0").err
     ended = call(run, *words, "--seeds", "0", "1", "2")

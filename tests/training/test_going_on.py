@@ -81,7 +81,9 @@ def test_a_process_that_has_other_samples_than_the_first_does_not_train(tmp_path
     monkeypatch.setattr(runner.signal, "signal", lambda *_: None)
     monkeypatch.setattr(runner, "plain_warnings", lambda: None)
     tasks, ended = iter([("run", 0, RunConfig(train_images=64, test_images=16), "others"), None]), []
-    runner.work(SimpleNamespace(recv=lambda: next(tasks), send=ended.append), Execution(results=str(tmp_path)))
+    runner.work(
+        SimpleNamespace(recv=lambda: next(tasks), send=ended.append, poll=bool), Execution(results=str(tmp_path))
+    )
     assert "digits gives other samples in each process" in ended[0][1] and not (tmp_path / "runs").exists()
 
 

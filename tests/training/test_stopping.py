@@ -104,7 +104,8 @@ def test_each_signal_stops_after_the_step_and_no_handler_remains(tmp_path, numbe
     before = [signal.getsignal(each) for each in STOP_SIGNALS]
     with pytest.raises(KeyboardInterrupt if number == signal.SIGINT else SystemExit) as caught:
         make().run(checkpoints=tmp_path, on_step=lambda t, losses: t == 5 and signal.raise_signal(number))
-    assert str(caught.value) == f"stopped by {number.name}; checkpoint written after step 2 of epoch 2 of 2"
+    name = "Ctrl-C" if number == signal.SIGINT else number.name
+    assert str(caught.value) == f"stopped by {name}; checkpoint written after step 2 of epoch 2 of 2"
     assert pickle.loads(pickle.dumps(caught.value)).code == caught.value.code == 128 + number
     assert os.listdir(tmp_path) == ["epoch-000001-step-000002"]
     assert [signal.getsignal(each) for each in STOP_SIGNALS] == before

@@ -44,7 +44,7 @@ def test_a_callback_sees_each_tested_epoch_as_it_ends():
 def test_without_a_terminal_each_tested_epoch_is_a_line(tmp_path):
     ended = call(run, *SHOWN, "--epochs", "3", "--workers", "4", "--graph", "ring", "--results", tmp_path)
     lines = [line for line in ended.out.splitlines() if line.startswith("epoch ")]
-    assert len(lines) == 3 and lines[-1].startswith("epoch 3/3  loss ") and " left" in lines[0]
+    assert len(lines) == 3 and lines[-1].startswith("epoch 3/3: training loss ") and " left" in lines[0]
     for word in ("worst", "mean", "averaged", "consensus", "sent"):
         assert all(word in line for line in lines)
     quiet = call(run, *SHOWN, "--quiet", "--seeds", "1", "--graph", "ring", "--results", tmp_path)
@@ -67,7 +67,7 @@ def test_the_time_left_goes_by_the_epochs_since_the_beginning_and_no_others(begu
     lines = Lines(200, lambda: begun)
     for epochs, clock[0] in told:
         lines([{**row, "epoch": epoch} for epoch in epochs])
-    found = [line.partition("sent 5 B")[2].strip() for line in capsys.readouterr().out.splitlines()]
+    found = [line.partition("sent 5 B")[2].strip("; ") for line in capsys.readouterr().out.splitlines()]
     assert found == [f"{left} left" if left else "" for left in shown]
 
 
@@ -150,7 +150,7 @@ def test_complete_runs_get_no_curves_or_models_later_and_it_is_said(tmp_path):
     for _ in range(2):
         said = call(run, *asked).out
         for what in ("saved models", "TensorBoard curves"):
-            assert f"1 of the complete runs have no {what}, and get none" in said
+            assert f"1 of the complete runs have no {what}; use --results" in said
 
 
 def test_a_second_momentum_is_said():

@@ -1,0 +1,114 @@
+"""Estimate how long runs will take before anything has been measured. This module does not import torch.
+
+The estimates are meant to distinguish minutes from hours from weeks. ``experiments.running.forecast`` corrects them
+as soon as a run has taken some steps.
+"""
+
+import math
+import os
+from collections.abc import Sequence
+
+from aldsgd.network.cluster import read_number
+from experiments.running.configuration import RunConfig
+from experiments.running.options import Execution, launched
+
+#: Milliseconds for the forward and backward pass of one sample on one AVX2 core. The narrow ResNet-50 and the small
+#: ResNet were timed with 8 workers at batch size 16. WRN-28-10, VGG-16 and the GRU are guessed from their sizes; the
+#: others are rounded from the recorded runs.
+SAMPLE_MS = {
+    "resnet50_narrow": 9.6,
+    "wrn28_10": 200.0,
+    "vgg16_bn": 30.0,
+    "resnet_small": 0.65,
+    "resnet_small_gn": 0.9,
+    "cnn": 0.3,
+    "mlp": 0.04,
+    "mlp_narrow": 0.04,
+    "logistic": 0.02,
+    "gru": 1.0,
+    "gpt": 11.0,
+}
+#: The same with ``--engine fused``, for the models that it runs. The CNN's is a guess.
+FUSED_SAMPLE_MS = {"resnet50_narrow": 5.5, "resnet_small": 0.25, "cnn": 0.15}
+#: Training and test samples of each data set.
+SIZES = {
+    "digits": (1437, 360),
+    "mnist": (60000, 10000),
+    "fashionmnist": (60000, 10000),
+    "svhn": (73257, 26032),
+    "cifar10": (50000, 10000),
+    "cifar100": (50000, 10000),
+    "tinyshakespeare": (15680, 1740),
+}
+#: How many times faster than one core a GPU is assumed to be. This has not been measured.
+GPU_SPEEDUP = 100.0
+#: What even the smallest model needs for a step, and for setting up a run.
+STEP_SECONDS, SETUP_SECONDS = 0.001, 0.3
+#: The cost of a forward pass relative to a forward and backward pass.
+FORWARD = 1 / 3
+HOUR, DAY = 3600.0, 86400.0
+
+
+def is_predictable(config: RunConfig) -> bool:
+    """Return whether the cost of the model and the size of the data are known. They are not for custom ones."""
+    return config.model in SAMPLE_MS and config.dataset in SIZES
+
+
+def on_gpu(execution: Execution) -> bool:
+    """Return whether the runs are to be trained on a GPU."""
+    return execution.device.startswith("cuda")
+
+
+def cores() -> int:
+    """Return the number of cores that this process may use."""
+    return len(os.sched_getaffinity(0)) if hasattr(os, "sched_getaffinity") else os.cpu_count() or 1
+
+
+def sample_counts(config: RunConfig) -> tuple[int, int]:
+    """Return the numbers of training and test samples of a run; for custom data, placeholders."""
+    train, test = SIZES.get(config.dataset, SIZES["cifar10"])
+    return min(config.train_images or train, train), min(config.validation or config.test_images or test, test)
+
+
+def evaluation_share(config: RunConfig) -> float:
+    """Return the time that a run spends on evaluations, relative to the time that it spends on training."""
+    train, test = sample_counts(config)
+    interim = math.ceil(config.epochs / max(config.eval_every, 1)) - 1
+    samples = interim * min(config.interim_images or test, test) + (1 + len(config.also)) * test
+    return FORWARD * (config.workers + 1) * samples / max(config.epochs * train, 1)
+
+
+def run_seconds(config: RunConfig, execution: Execution) -> float:
+    """Return the seconds that one run is expected to take, with ``execution.jobs`` runs going on at once."""
+    sample_ms = SAMPLE_MS.get(config.model, 1.0)
+    if on_gpu(execution):
+        speed = GPU_SPEEDUP * launched() / execution.jobs
+    else:
+        threads = execution.threads or (1 if execution.jobs > 1 else read_number("OMP_NUM_THREADS") or cores())
+        if execution.engine == "fused":
+            sample_ms, threads = FUSED_SAMPLE_MS.get(config.model, sample_ms), 1
+        # Batches are small, so threads help much less than processes do.
+        speed = math.sqrt(min(threads, cores(), 16)) * launched() * min(1.0, cores() / execution.jobs)
+    samples = max(config.epochs * sample_counts(config)[0], 0)
+    training = samples * sample_ms / 1000 / speed + STEP_SECONDS * samples / max(config.workers * config.batch, 1)
+    return SETUP_SECONDS + training * (1 + max(evaluation_share(config), 0.0))
+
+
+def total_seconds(seconds: Sequence[float], jobs: int) -> float:
+    """Return how long runs of these durations take if ``jobs`` of them are trained at once."""
+    return max(sum(seconds) / jobs, max(seconds, default=0.0))
+
+
+def roughly(seconds: float) -> str:
+    """Return a duration with two significant digits: "40 s", "12 min", "5.5 hours", "31,000 hours (1,300 days)"."""
+
+    def rounded(value: float) -> str:
+        value = float(f"{value:.2g}")
+        return f"{value:,.0f}" if value >= 10 else f"{value:g}"
+
+    if seconds < 90:
+        return f"{math.ceil(seconds)} s"
+    if seconds < 1.5 * HOUR:
+        return f"{round(seconds / 60)} min"
+    days = f" ({rounded(seconds / DAY)} days)" if seconds >= 2 * DAY else ""
+    return f"{rounded(seconds / HOUR)} hours{days}"
