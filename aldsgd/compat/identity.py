@@ -13,6 +13,7 @@ from typing import Any
 from torch import Tensor, nn
 
 from aldsgd.asynchronous.clocks import Clock
+from aldsgd.compat.hooks import nested
 from aldsgd.graphs.links import Link
 from aldsgd.method.algorithm import Algorithm
 from aldsgd.method.step import Step
@@ -40,20 +41,24 @@ def compared_then(there: dict, form: int, trainer: Any) -> tuple[dict, dict, lis
     here["exchanges"] = exchanges_hash(trainer.algorithm, trainer.steps)
     there["method"] = RENAMED.get(there["method"], there["method"])
     there, here, unproven = (second if form == 2 else third)(there, here, today, trainer)
-    for name, then, now in corrected(trainer.algorithm, form):
+    for name, then, now in corrected(trainer.algorithm, form, trainer.settings.epochs * trainer.steps):
         there[name], here[name] = then, now
     return there, here, unproven
 
 
-def corrected(method: Any, form: int) -> Iterator[tuple[str, str, str]]:
+def corrected(method: Any, form: int, steps: int) -> Iterator[tuple[str, str, str]]:
     """What a method does otherwise than in the versions of a format, whose run it would end as another: (what, how
-    then, how now). ``experiments.running.outdated`` knows the complete runs of these."""
-    outer, inner = ({kind.__name__ for kind in type(each).__mro__} for each in (method, getattr(method, "core", None)))
+    then, how now). steps: of the whole run. ``experiments.running.outdated`` knows the complete runs of these."""
+    outer, *cores = ({kind.__name__ for kind in type(each).__mro__} for each in nested(method))
+    inner = set[str]().union(*cores)
     sparse, partly = "SparseLoCo" in outer, outer & {"SparseLoCo", "StreamingDiLoCo"}
     if sparse and method.codec and form == 2:
         yield "entries sent", "the largest of the model", "the largest of each block"
     if "OuterStep" in outer and (inner & {"AdaptiveConsensus", "DecentLaM"} or "QuasiGlobal" in inner and not partly):
         yield "outer step", "before the method inside has ended its step", "after that"
+    merged_early = "LocalSteps" in outer and method.merge is not None and method.merge < steps - 1
+    if merged_early and inner & {"DecentLaM", "QuasiGlobal"}:
+        yield "merge", "before the method inside has ended its step", "after that"
 
 
 def second(there: dict, here: dict, today: dict, trainer: Any) -> tuple[dict, dict, list[str]]:

@@ -236,6 +236,13 @@ class Wrapper(Algorithm):
         return self.core.description() | super().description()
 
 
+def set_same_start(algorithm: Algorithm, same_start: bool) -> None:
+    """Tell a method, and those inside it, whether all workers start from one model. Call it after ``begin``."""
+    for method in hooks.nested(algorithm):
+        if getattr(method, "same_start", same_start) != same_start and hasattr(type(method), "same_start"):
+            method.same_start = same_start
+
+
 def by_row(lr: "float | Tensor", method: str) -> "float | Tensor":
     """The rate as it multiplies rows (w, P), for a rule that divides by it: a number, (w,) where workers differ, or
     (w, P) where groups of parameters do. Raises ConfigError where it is zero, or not known."""

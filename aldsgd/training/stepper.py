@@ -22,7 +22,7 @@ from weakref import proxy
 import torch
 from torch import Tensor
 
-from aldsgd.method.algorithm import Algorithm, check_step
+from aldsgd.method.algorithm import Algorithm, check_step, set_same_start
 from aldsgd.method.iteration import State, advance, send_ahead, started
 from aldsgd.method.step import FORWARD, Meter, Step
 from aldsgd.network.faulty_network import FaultyNetwork, distrusted
@@ -83,6 +83,7 @@ class Steps:
         x = self.workers.rows.clone() if self.apart else self.workers.rows
         given = State(x=x, second=passes.second, receiver=passes.judge)
         self.state = started(algorithm, x, shapes, given)
+        set_same_start(algorithm, settings.start != "different")
         lengths = {name: (getattr(self.state, name).shape[1], x.element_size()) for name in ("x", *algorithm.state)}
         judging = algorithm.shared / settings.batch
         self.meter = Meter(lengths, algorithm.n, settings.link, judging, partial(check_step, algorithm))
@@ -241,6 +242,7 @@ class Stepper(Steps):
 
     def begin(self, epoch: int, position: int = 0) -> None:
         """Begin an epoch, of whose mini-batches so many have been taken before."""
+        set_same_start(self.algorithm, self.settings.start != "different")  # another run may share the method
         self.passes.begin(epoch, position)
         self.check_engine()
         if self.timer is not None:

@@ -83,6 +83,7 @@ def catalogue(root: Path) -> Table:
 WORDS = {
     "run": " --graph ring --workers 12", "all": " --list", "pack": " --results my_results", "paper_grid": " --list",
     "half_hour": " --data DIR", "referee": " --data DIR", "soak": " --results my_soak",
+    "recount": " --results my_results",
 }  # fmt: skip
 
 

@@ -13,6 +13,7 @@ from aldsgd.files.data_names import files_hash, own_data
 from aldsgd.graphs import Topology, parse
 from aldsgd.graphs.links import LINKS, Link
 from aldsgd.graphs.schedules import KINDS
+from aldsgd.method.algorithm import set_same_start
 from aldsgd.method.catalogue import Method, Options, Setting, option
 from aldsgd.records.store import key
 from aldsgd.support import choices
@@ -311,6 +312,7 @@ class RunConfig(TrainingOptions):
                 rate=lambda: self.rate(steps_per_epoch),
             )
             made = entry.build(chosen, setting)
+        set_same_start(made, self.start != "different")
         return made
 
     def rate(self, steps_per_epoch: int) -> Callable[[int], float]:

@@ -1,17 +1,19 @@
 """Stored runs whose numbers are not today's, although their key is: released versions computed these in another way.
 
-Their records name no version of this package, and a commit only where they were made in a checkout. So each kind is
-known by what the record itself holds.
+Records before version 0.5.0 name no version of this package, and a commit only where they were made in a checkout. So
+those kinds are known by what the record itself holds.
 """
 
 import warnings
 from collections.abc import Iterable
 
 from aldsgd.graphs.links import Link
+from aldsgd.method.algorithm import set_same_start
 from aldsgd.method.step import Meter
 from aldsgd.records.runs import Run
 from aldsgd.support.errors import ConfigError
 from experiments.running.configuration import from_record
+from experiments.running.first_exchange import has_outer_step_from_one_model, overcharged
 
 #: Methods with an outer step -> those inside them that ended their step only after it.
 ENDED_LATE = {
@@ -20,18 +22,41 @@ ENDED_LATE = {
 }
 #: The only difference that leaves the models as they are today.
 FEWER_BYTES = "did not count the bytes of lost messages that were sent again"
+#: What ``experiments.tools.recount`` corrects.
+OVERCHARGED = "charged the first outer step for averaging starting models that are equal"
 
 
 def outdated(run: Run) -> str | None:
     """What the version that trained a run did otherwise; None where today's would give the same."""
+    version = run.meta.get("environment", {}).get("versions", {}).get("aldsgd")
+    how = None if version else outdated_without_version(run)
+    if how is None and version in (None, "0.5.0"):
+        how = outdated_up_to_0_5(run, version)
+    # Whatever the version: a later one may have resumed the run from an old checkpoint.
+    return how or (OVERCHARGED if overcharged(run) else None)
+
+
+def outdated_up_to_0_5(run: Run, version: str | None) -> str | None:
+    """Return what version 0.5.0, or one without a version in its records, did otherwise."""
+    config = run.config
+    if version and config.get("order") == "printed" and config.get("core") in ("qg", "decentlam"):
+        return "left out the pull toward the leaders in the printed order"
+    if has_outer_step_from_one_model(run) and (config.get("virtual") or config.get("fault")):
+        return "averaged starting models that are equal, which changed the clock or what faulty workers sent"
+    return None
+
+
+def outdated_without_version(run: Run) -> str | None:
+    """Return what a version before 0.5.0 did otherwise."""
     config, extra = run.config, run.meta.get("extra", {})
-    if run.meta.get("environment", {}).get("versions", {}).get("aldsgd"):
-        return None
+    inside = config.get("core") if config.get("inner") == "aldsgd" else config.get("inner")
     if config.get("label_noise") and config.get("noisy_workers") and "content" not in extra:
         return "drew other wrong labels for the same seed"
     if config["dataset"].startswith("table:") and "rmse" in run.metrics and "more_is_better" not in extra:
         return "did not standardise the targets of a table"
-    if config.get("inner") in ENDED_LATE.get(config["method"], ()):
+    if config.get("merge") and inside == "decentlam":
+        return "merged the models before DecentLaM had ended its step"
+    if inside in ENDED_LATE.get(config["method"], ()):
         return "took the outer step before the method inside had ended its own"
     if config["method"] == "sparseloco" and run.final["step"] >= config["tau"] and sent_plainly(run):
         return "let SparseLoCo send the largest entries of the whole model, not of each block"
@@ -50,6 +75,7 @@ def sent_plainly(run: Run) -> bool:
         method = from_record(run.config).algorithm(extra["steps_per_epoch"])
     except ConfigError:  # the file of its graph or of its method is gone
         return False
+    set_same_start(method, False)  # as those versions took it
     row, size = extra["parameters"], 8 if run.config["precision"] == "float64" else 4
     meter = Meter({name: (width, size) for name, width in widths(method, row).items()}, method.n, Link())
     for t in range(int(run.final["step"])):
@@ -58,17 +84,18 @@ def sent_plainly(run: Run) -> bool:
 
 
 def check_current(runs: Iterable[Run], refuse: bool = False) -> None:
-    """Warn of outdated runs, once for each kind. refuse: raise ConfigError instead, where their models differ."""
+    """Warn of outdated runs, once for each kind. refuse: raise ConfigError instead, unless they only lack the bytes of
+    lost messages."""
     found: dict[str, list[Run]] = {}
     for run in runs:
         if how := outdated(run):
             found.setdefault(how, []).append(run)
     for how, (run, *others) in found.items():
         which = f"{run.file} was" if not others else f"{run.file} and {len(others)} more runs were"
-        said = (
-            f"{which} trained by a version that {how}; name another folder with --results, or {run.again} to train "
-            "the run again"
-        )
+        remedy = f"name another folder with --results, or {run.again} to train the run again"
+        if how == OVERCHARGED:
+            remedy = "python -m experiments.tools.recount --results DIR corrects the bytes and times without training"
+        said = f"{which} trained by a version that {how}; {remedy}"
         if refuse and how != FEWER_BYTES:
             raise ConfigError(said)
         warnings.warn(said, stacklevel=2)

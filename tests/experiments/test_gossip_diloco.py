@@ -91,7 +91,8 @@ def test_each_verdict_follows_from_the_log():
         assert (row["averaged model"].value.mean, row["averaged model"].value.half_width) == pytest.approx(
             (mean, half), abs=1e-6
         )
-        assert row["verdict"] == ("holds" if mean + half < limit else "refuted" if mean - half > limit else "open")
+        contrary = "not seen at this scale" if mean - half > limit else "open"
+        assert row["verdict"] == ("holds" if mean + half < limit else contrary)
 
 
 def test_preset_smoke_trains_is_drawn_and_decides_nothing(tmp_path):

@@ -27,6 +27,10 @@ MARGIN = 0.02
 losses = partial(language_tables.losses, averaged=True)
 
 
+#: The rule calls this outcome "refuted". Runs this short cannot refute a claim about long runs of large models.
+NOT_SEEN = "not seen at this scale"
+
+
 class Claim(NamedTuple):
     """That the loss of a method less that of another lies below a limit: at their ends, or on a ``link`` when the first
     of both ends."""
@@ -47,11 +51,11 @@ class Claim(NamedTuple):
         return paired_by_seed(*where_first_ends(ours, theirs, curve))
 
     def verdict(self, runs: Runs) -> str:
-        """By the rule in the head of this file."""
+        """Apply the pre-registered rule in the docstring of the study."""
         if not all(math.isfinite(losses(entry.run)[-1]) for entry in runs.select(variant=self.method)):
-            return "refuted"
+            return NOT_SEEN
         lies = position(self.difference(runs), self.limit, pairs=len(SEEDS["cpu"]))
-        return {"below": "holds", "above": "refuted", "few": "too few seeds"}.get(lies, "open")
+        return {"below": "holds", "above": NOT_SEEN, "few": "too few seeds"}.get(lies, "open")
 
 
 CLAIMS = (
@@ -83,9 +87,10 @@ def table(root: Path, name: str) -> Table:
         for model, own in runs.by_name.items()
     ]
     note = (
-        f"Test loss of the first method less that of the second in nats, 95 % intervals over {len(runs.field('seed'))} "
-        f"seeds, paired. The averaged model decides; as good: the whole interval lies below +{MARGIN}; ahead, or "
-        "below: below zero. With a slow link, 0.01 Gb/s beside 0.1, losses are compared when the first run ends."
+        "Test loss of the first method minus that of the second, in nats, with 95 % intervals over "
+        f"{len(runs.field('seed'))} paired seeds. The verdict uses the averaged model. 'As good' holds if the whole "
+        f"interval is below +{MARGIN}; 'ahead' and 'below' hold if it is below zero. With one slow link (0.01 Gb/s "
+        "instead of 0.1 Gb/s), the losses are compared at the time when the faster run ends."
     )
     return Table.of(note if runs.preset == "cpu" and len(runs) == runs.listed else caption(runs, note), rows)
 

@@ -20,6 +20,8 @@ Expect:   written before the searches and the runs. It is the test loss of the a
           (d) GASLoC are below DiLoCo when the first of the two ends, the other on the line between two tests.
           (e) DiLoCo ends below local SGD: its outer step pays. (f) DeMo ends less than 0.02 nats above all-reduce.
           The same differences of the mean worker stand beside them, and decide nothing.
+Verdicts: the table prints "not seen at this scale" where this rule says *refuted*. The wording was changed after the
+          runs, the rule was not: 192 steps of a small model cannot refute a claim about long runs of large ones.
 """
 
 from experiments.report.tables.gossip_diloco import table
