@@ -6,6 +6,7 @@ from pathlib import Path
 import numpy as np
 
 from aldsgd.support.errors import ConfigError, brief, plain
+from aldsgd.support.paths import user_path
 
 MOST_BYTES = 2**23
 
@@ -16,6 +17,7 @@ def read_matrix(path: str | Path) -> np.ndarray:
     Entries are separated by commas, semicolons or spaces, and may be fractions such as 1/3. Square brackets and
     comments that start with ``#`` are ignored. Raises ConfigError, naming the line, for anything else.
     """
+    path = user_path(path)
     name = plain(str(path))
     try:
         with open(path, "rb") as file:

@@ -148,12 +148,12 @@ class Contraction:
 
     def alpha_limit(self, weights: Sequence[float]) -> float:
         """A value of alpha well above the range of consensus: twice the first doubling that diverges."""
-        alpha = 2 / max(max(np.linalg.norm(step.laplacian, 2) for step in distinct(self.schedule)), 1e-6)
+        alpha = 2 / max(1e-6, *(float(np.linalg.norm(step.laplacian, 2)) for step in distinct(self.schedule)))
         for _ in range(30):
             if self.rate(weights, alpha) >= BELOW_ONE:
                 break
             alpha *= 2
-        return 2 * float(alpha)
+        return 2 * alpha
 
     def alpha_ranges(self, weights: Sequence[float] = CORE.weights) -> list[Range]:
         """The intervals of alpha >= 0, shared by all steps, in which the workers reach consensus."""

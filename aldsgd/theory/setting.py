@@ -92,7 +92,8 @@ class Setting:
 
     def _check_number(self, name: str, least: float, most: float) -> None:
         value = getattr(self, name)
-        if not (isinstance(value, numbers.Real) and least <= float(min(value, 2 * most)) <= most):
+        is_number = isinstance(value, numbers.Real)
+        if not (is_number and least <= value <= most):
             raise ConfigError(f"{name} must be a number from {least:g} to {most:g}, not {brief(value)}")
 
     @property
@@ -129,7 +130,7 @@ class Setting:
             checked_counts({"workers": workers})
             _check_worker_count(workers)
         if matrix is not None and self.graph is None:
-            edges = np.argwhere(np.triu((matrix != 0) | (matrix.T != 0), 1)).tolist()
+            edges = [(int(i), int(j)) for i, j in np.argwhere(np.triu((matrix != 0) | (matrix.T != 0), 1))]
             given: Sequence[Graph] = [Topology.from_edges(len(matrix), edges, "given by W")]
         elif self.graph is None or isinstance(self.graph, str | Topology):
             given = ["paper:100" if self.graph is None else self.graph]
