@@ -607,4 +607,4 @@ def test_theory_that_a_version_did_not_measure_is_called_so(tmp_path, capsys):
         assert (f"not measured (run `{commands.call(script)}`)" in text) == (script not in measured)
     assert "not measured (run `python -m experiments.theory.floor`" in (tmp_path / "THEORY.md").read_text()
     assert theory_report.main(["--results", str(tmp_path / "docs")]) == 2
-    assert "make it with python -m experiments.theory_" in capsys.readouterr().err
+    assert "make it with python -m experiments.theory." in capsys.readouterr().err
