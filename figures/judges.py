@@ -29,7 +29,10 @@ def draw(runs: Experiment, lowest: float = -np.inf) -> Figure:
     for axes, (title, shown) in zip(grid.flat, panels.items(), strict=False):
         strips(axes, {name: [100 * gain for gain in shown[name].values()] for name in order}, lowest)
         axes.axvline(0, color="0.4", linewidth=0.6)
-        axes.set(title=style.verbatim(title), xlabel="worst worker, minus D-PSGD (points)")
+        axes.set(
+            title=style.verbatim(title),
+            xlabel="gain (points)" if style.narrow() else "worst worker, minus D-PSGD (points)",
+        )
     for axes in grid.flat[len(panels) :]:
         axes.remove()
     if np.isfinite(lowest):

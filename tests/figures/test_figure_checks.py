@@ -34,6 +34,7 @@ CUT = {
 }
 #: One name and different limits on purpose: figures and axes whose panels are of data sets or ranges far apart.
 APART = {("final_accuracy", "test accuracy (%)"), ("faults", "accuracy lost (points)"),
+         ("real_links", "seconds per step"),
          ("losses", "test accuracy (%)"), ("staleness", "test accuracy (%)")}  # fmt: skip
 
 
