@@ -96,14 +96,30 @@ def select_methods(trials: Sequence[Trial], names: Sequence[str]) -> list[Trial]
         if trial.config.method == "dpsgd":
             references.setdefault(trial.group, trial)
 
-    selected = []
-    for group in dict.fromkeys(trial.group for trial in trials):
-        selected += [trial for trial in trials if trial.group == group and method_name(trial.config) in names]
-        if group in references:
-            selected += [beside(references[group], name) for name in names if name not in declared]
-    if not selected:
-        raise ConfigError(f"this preset cannot add methods; choose --methods from: {', '.join(sorted(declared))}")
-    return selected
+    added = [trial for name in names if name not in declared for trial in add_method(name, list(references.values()))]
+    selected = [trial for trial in trials if method_name(trial.config) in names] + added
+    groups = list(dict.fromkeys(trial.group for trial in trials))
+    return sorted(selected, key=lambda trial: groups.index(trial.group))
+
+
+def add_method(name: str, references: Sequence[Trial]) -> list[Trial]:
+    """Return a trial of a method beside each reference that it can run with. Some methods cannot rotate graphs."""
+    trials, reason = [], "this table has no D-PSGD that uses every edge"
+    for reference in references:
+        trial = beside(reference, name)
+        try:
+            with discovery.of_the_user(f"{name} cannot be made"):
+                algorithm = trial.config.algorithm(steps_per_epoch=1)
+                if trial.config.graphs > 1 and hasattr(algorithm, "step"):
+                    for step in range(trial.config.graphs):
+                        algorithm.step(step)
+        except ConfigError as error:
+            reason = str(error)
+        else:
+            trials.append(trial)
+    if not trials:
+        raise ConfigError(f"--methods {name} cannot be added to this table: {reason}")
+    return trials
 
 
 def beside(reference: Trial, name: str) -> Trial:
@@ -154,7 +170,7 @@ def add_override_options(parser: argparse.ArgumentParser) -> None:
         "changed settings",
         "Changed settings are other runs. They are stored in my_results, the table and the figure\n"
         "name the change, and the recorded results stay as they are. Without --data or --preset\n"
-        "they are tried on the bundled digits, which takes seconds.",
+        "they are tried on the bundled digits, which takes a minute or less.",
     )
     group.add_argument(
         "--methods",

@@ -5,6 +5,7 @@ from dataclasses import dataclass, replace
 from importlib import import_module
 from pathlib import Path
 
+from aldsgd.records.listings import lists, read_experiment
 from aldsgd.support.commands import registry
 from experiments.report.cells import Table
 from experiments.report.columns import Maker
@@ -76,10 +77,17 @@ class Study:
             for trial in overrides.apply(self.trials(preset))
         ]
 
+    def extra_seeds(self, folder: Path | str, preset: str) -> list[int]:
+        """Return the seeds beyond the declared ones for which the script was run in a folder, with ``--seeds``."""
+        if self.details is None or preset not in lists(folder, self.details.name):
+            return []
+        listed = read_experiment(folder, f"{self.details.name}.{preset}")["runs"]
+        return sorted({run["seed"] for run in listed} - set(self.seeds[preset]))
+
     def load(self, folder: Path | str, preset: str | None = None) -> Results:
         """Return what a results folder has of a preset, by default of the largest preset with enough runs."""
         if preset is not None:
-            return Results(preset, load_rows(self.plan(preset), [folder]))
+            return Results(preset, load_rows(self.plan(preset), [folder], self.extra_seeds(folder, preset)))
         candidates = []
         for name in DEFAULT_PRESETS:
             if name in self.seeds:

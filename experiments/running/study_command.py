@@ -18,11 +18,13 @@ from experiments.running import study_output
 from experiments.running.command import Session, command
 from experiments.running.options import OWN, RECORDED, Execution, Parser, add_wide, execution, parser, positive
 from experiments.running.overrides import Overrides, add_override_options, read_overrides
-from experiments.running.script import print_recorded, print_table
+from experiments.running.script import NO_RECORDED_RUNS, print_recorded, print_table
 from experiments.running.study import Details, Study
 from experiments.shared.scales import conditions_of, entries_of, resized
 
 COMMITTED = "results"
+#: The learning rate of the MLP on the digits, as in quickstart.
+DIGITS_LR = 0.1
 
 
 @dataclass(frozen=True)
@@ -47,7 +49,8 @@ class Request:
 
     def load(self) -> Results:
         plan = self.study.plan(self.preset, overrides=self.overrides, seeds=self.options.seeds, link=self.options.link)
-        return Results(self.preset, load_rows(plan, self.folders), shlex.join(self.overrides.flags()))
+        extra_seeds = [] if self.options.seeds else self.study.extra_seeds(self.folders[0], self.preset)
+        return Results(self.preset, load_rows(plan, self.folders, extra_seeds), shlex.join(self.overrides.flags()))
 
     def training_command(self) -> str:
         """Return the command that trains the runs of this request."""
@@ -99,17 +102,24 @@ def adds_runs(study: Study, overrides: Overrides, preset: str) -> bool:
     return any(trial.config.key not in declared for trial, _ in study.plan(preset, overrides=overrides))
 
 
+def on_digits_if_no_data(study: Study, options: Namespace, overrides: Overrides) -> Overrides:
+    """Move new runs to the bundled digits if there is no data to train them on, so that they still give a table."""
+    if options.preset or overrides.dataset or data_is_available(options) or not adds_runs(study, overrides, "mid"):
+        return overrides
+    print(
+        "No --data was given, so the changed settings are tried on the bundled digits, which takes a minute or less.\n"
+        "For CIFAR-10, add --data DIR, and --download if DIR does not have it yet.\n",
+        file=sys.stderr,
+    )
+    return replace(overrides, dataset="digits", model=overrides.model or "mlp", lr=overrides.lr or DIGITS_LR)
+
+
 def choose_preset(study: Study, options: Namespace, overrides: Overrides) -> str:
     """Return the preset for a command line that names none."""
     if overrides and adds_runs(study, overrides, "mid"):
-        if data_is_available(options) or overrides.dataset:
-            return "cpu"
-        print(
-            "No --data was given, so the changed settings are tried on the bundled digits (preset smoke, seconds).\n"
-            "For CIFAR-10 add --data DIR, with --download if DIR is empty (preset cpu, minutes).\n",
-            file=sys.stderr,
-        )
-        return "smoke"
+        return "cpu"
+    if options.details and study.details and study.details.presets:
+        return "cpu"
     if options.link or options.save_models or options.tensorboard or options.workers:
         return "cpu"
     if data_is_named(options):
@@ -122,6 +132,8 @@ def read_request(study: Study, options: Namespace) -> Request:
     overrides = read_overrides(options)
     if options.out == "":
         raise ConfigError("--out is empty; name a folder, or leave it out")
+    if overrides and not (options.workers or options.details):
+        overrides = on_digits_if_no_data(study, options, overrides)
     preset = options.preset or choose_preset(study, options, overrides)
     folder = None
     if options.workers:
@@ -148,7 +160,7 @@ def should_train(request: Request, results: Results) -> bool:
     datasets = {row.config.dataset for row in results.rows}
     if data_is_named(options) or (options.results and not results.recorded_share):
         return True
-    if not (options.preset or options.results or (request.overrides and request.preset in ("smoke", "cpu"))):
+    if not (options.preset or options.results or (request.overrides and request.preset == "cpu")):
         return False
     if all(dataset == "digits" or ":" in dataset for dataset in datasets):
         return True
@@ -232,9 +244,16 @@ def run_study(study: Study, description: str, session: Session) -> None:
         print_details(request, request.details)
         return
     if should_train(request, results):
-        train(session, request, results)
+        try:
+            train(session, request, results)
+        except ConfigError as error:
+            if str(error).startswith("no cifar"):
+                error.args = (f"{error}. {study_output.WITHOUT_DATA}",)
+            raise
         results = request.load()
         print()
+    elif not (options.results or Path(COMMITTED).is_dir()):
+        print(NO_RECORDED_RUNS, file=sys.stderr)
 
     if study.verdicts and not request.overrides:
         study_output.print_paragraphs(study.verdicts(study.load(request.folders[0], "paper")))

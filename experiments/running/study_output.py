@@ -20,7 +20,8 @@ from experiments.running.configuration import RunConfig
 from experiments.running.study import Study
 
 FOLDER = "my_figures"
-MAX_SUFFIX = 60
+MAX_SUFFIX = 70
+WITHOUT_DATA = "To try it without any download, use --preset cpu --dataset digits"
 
 
 def print_paragraphs(paragraphs: Iterable[str]) -> None:
@@ -42,9 +43,9 @@ def write_files(study: Study, results: Results, table: Table, folder: Path) -> l
     """Write the figure and the LaTeX table, and return their paths."""
     figure = import_module(f"figures.paper.{study.name}")  # loads matplotlib
     stem = folder / file_stem(study, results)
-    paths: list[Path] = figure.draw.save(results, stem)
+    paths: list[Path] = figure.FIGURE.save(results, stem)
     latex_path = stem.with_name(f"{stem.name}.tex")
-    write({latex_path: to_latex(table) + "\n"})
+    write({latex_path: to_latex(table, label=study.output) + "\n"})
     return [*paths, latex_path]
 
 
@@ -74,10 +75,9 @@ def missing_runs(results: Results, training_command: str) -> str:
     for rows in results.groups:
         if incomplete := [f"{row.label} ({len(row.missing_seeds)})" for row in rows if row.missing_seeds]:
             lines.append(f"  {group_name(results, rows[0])}: {'; '.join(incomplete)}")
-    without_dataset = " (and no --dataset)" if "--dataset" in results.changes else ""
     lines += [
         f"To train them (add --download if DIR does not have the data): {training_command}",
-        "To try the script without any data, in seconds: --preset smoke" + without_dataset,
+        WITHOUT_DATA,
     ]
     return "\n".join(lines)
 

@@ -103,6 +103,8 @@ def test_heads_count_the_runs_of_their_presets():
             counts.setdefault(name, []).append(len({json.dumps(config.record()) for _, _, config in runs}))
     assert counts
     for name, expected in counts.items():
+        if "STUDY" in vars(studies()[name]):  # experiments/README.md counts the runs of the paper's scripts
+            continue
         head = " ".join(studies()[name].__doc__.split())
         assert [int(n) for n in re.findall(r"(?:;|mid:) (\d+) runs", head)] == expected, name
 
@@ -116,6 +118,8 @@ def test_heads_on_all_of_cifar10_say_what_one_worker_alone_reaches():
     for name, runs in plan(EXPERIMENTS, SimpleNamespace(preset="mid", seeds=[0], link=None)).items():
         models = {c.model for _, _, c in runs if c.dataset == "cifar10" and not c.train_images} & set(reached)
         head = " ".join(studies()[name].__doc__.split())
+        if "STUDY" in vars(studies()[name]):
+            head = (ROOT / "experiments" / "README.md").read_text(encoding="utf-8")
         assert all(reached[model] in head for model in models), name
         found |= {name} if models else set()
     assert found >= {"final_accuracy", "convergence", "communication", "baseline_audit", "sparsity", "momentum"}

@@ -108,8 +108,8 @@ def texts(fig):
 
 
 def panels(fig):
-    """Axes that show data, without colour bars."""
-    return [axes for axes in fig.axes if axes.get_label() != "<colorbar>"]
+    """Axes that show data, without colour bars and drawings of graphs."""
+    return [axes for axes in fig.axes if axes.get_label() != "<colorbar>" and axes.axison]
 
 
 def test_a_users_names_are_no_formulas(tmp_path):

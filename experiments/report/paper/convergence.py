@@ -39,7 +39,7 @@ def common_epochs(runs: Sequence[Run], curve: Curve) -> list[int]:
 def curve_note(results: Results) -> str:
     """Return the sentence on the test images of the curves, if they are not those of the final evaluation."""
     count = results.rows[0].config.interim_images
-    return f"Accuracy during training is evaluated on {count:,} test images." if count else ""
+    return f"Accuracy is evaluated on {count:,} test images during training, and on all at the end." if count else ""
 
 
 def value_at(run: Run, *, curve: Curve, epoch: int) -> float:

@@ -1,11 +1,12 @@
 """The recorded runs of a study's trials. They are looked up by key, so no list of runs is needed."""
 
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
 from aldsgd.records.runs import Run
 from aldsgd.records.store import RunStore
+from aldsgd.support.commands import call
 from aldsgd.support.errors import ConfigError
 from aldsgd.support.statistics import Interval, over_seeds, paired_by_seed
 from experiments.running.configuration import RunConfig
@@ -129,19 +130,23 @@ def as_stored(entries: Sequence[Planned], folder: str) -> list[Planned]:
     return resolved
 
 
-def load_rows(planned: Iterable[tuple[Trial, Sequence[int]]], folders: Sequence[Path | str]) -> list[Row]:
-    """Return a row for each (trial, seeds). Raises ConfigError for a run that has no accuracy."""
-    planned = list(planned)
-    runs = find_runs([trial.config.but(seed=seed) for trial, seeds in planned for seed in seeds], folders)
-    for run in runs:
-        if run is not None and "accuracy" not in run.metrics:
+def load_rows(
+    planned: Sequence[tuple[Trial, Sequence[int]]], folders: Sequence[Path | str], extra_seeds: Sequence[int] = ()
+) -> list[Row]:
+    """Return a row for each (trial, seeds). Runs of ``extra_seeds`` are used if they exist, and never missed.
+
+    Raises ConfigError for a run that has no accuracy.
+    """
+    wanted = [(index, seed) for index, (_, seeds) in enumerate(planned) for seed in sorted({*seeds, *extra_seeds})]
+    runs = find_runs([planned[index][0].config.but(seed=seed) for index, seed in wanted], folders)
+    runs_by_row: list[dict[int, Run]] = [{} for _ in planned]
+    for (index, seed), run in zip(wanted, runs, strict=True):
+        if run is None:
+            continue
+        if "accuracy" not in run.metrics:
             raise ConfigError(
                 f"these tables show accuracy, but {run.config['dataset']} is measured by {run.metrics[0]}; "
-                "the runs are kept, and experiments.compare shows them"
+                f"the runs are stored, and {call('compare', results=folders[0])} shows them"
             )
-    remaining = iter(runs)
-    rows = []
-    for trial, seeds in planned:
-        candidates = {seed: next(remaining) for seed in seeds}
-        rows.append(Row(trial, seeds, {seed: run for seed, run in candidates.items() if run is not None}))
-    return rows
+        runs_by_row[index][seed] = run
+    return [Row(trial, seeds, row_runs) for (trial, seeds), row_runs in zip(planned, runs_by_row, strict=True)]

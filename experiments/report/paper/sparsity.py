@@ -8,6 +8,10 @@ from experiments.running.configuration import RunConfig
 
 #: The authors name a level by its total degree as a percentage of this one.
 FULL_DEGREE = 13
+DEGREE_NOTE = (
+    "AL-DSGD rotates three graphs. The total degree counts a graph's edges, but the authors' graphs of degree 13 and "
+    "11 really have 12 and 10 edges. A single graph of degree 5 leaves workers isolated."
+)
 
 
 def total_degree(config: RunConfig) -> int:
@@ -44,9 +48,5 @@ def sparsity_table(results: Results) -> Table:
                     gains = {column_title(row): wording.difference(results.gain(row, measure)) for row in rows}
                     lines.append({"method": f"gain over {rows[0].trial.baseline}", **gains})
     subject = "Test accuracy (%) after the last epoch at the paper's five levels of total degree."
-    notes = (
-        "AL-DSGD rotates three graphs. Gains are in percentage points, paired by seed. The total degree is the "
-        "authors' name for the number of edges, but their graphs of degree 13 and 11 really have 12 and 10 edges. A "
-        "single graph of degree 5 leaves workers isolated."
-    )
-    return wording.make_table(wording.caption(results, subject, notes), lines)
+    gains_note = "Gains are in percentage points, paired by seed."
+    return wording.make_table(wording.caption(results, subject, gains_note, DEGREE_NOTE), lines)

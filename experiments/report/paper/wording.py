@@ -68,7 +68,7 @@ def setting(results: Results) -> str:
     subset = f" ({first.train_images:,} training images)" if first.train_images else ""
     levels = {level_of(config) for config in configs}
     graphs = f" on the {levels.pop()} graphs" if len(levels) == 1 else ""
-    scale = "" if results.changes and results.preset != "smoke" else SCALES[results.preset]
+    scale = "" if results.changes and results.preset not in ("smoke", "cpu") else SCALES[results.preset]
     sentences = [
         f"Setting: {distinct(SPOKEN.get(config.dataset, config.dataset) for config in configs)}{subset}, "
         f"{distinct(SPOKEN.get(config.model, config.model) for config in configs)}, {first.workers} workers{graphs}, "
@@ -92,10 +92,14 @@ def statistics(results: Results) -> str:
     return " ".join(sentences)
 
 
+def comparison_notes(results: Results) -> list[str]:
+    """Return the definition of each comparison that the results have."""
+    return list(dict.fromkeys(COMPARISONS.get(row.trial.comparison, "") for row in results.rows))
+
+
 def caption(results: Results, subject: str, *notes: str) -> str:
     """Return a caption that can be read without the text around it."""
-    comparisons = dict.fromkeys(COMPARISONS.get(row.trial.comparison, "") for row in results.rows)
-    return " ".join(filter(None, (subject, setting(results), statistics(results), *comparisons, *notes)))
+    return " ".join(filter(None, (subject, setting(results), statistics(results), *comparison_notes(results), *notes)))
 
 
 def estimate(interval: Interval | None, *, scale: float = 100, digits: int = 1, spread: bool = False) -> Cell:

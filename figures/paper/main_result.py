@@ -1,0 +1,96 @@
+"""Graph A with its two disconnected workers, beside every worker's accuracy in the three runs of the main result."""
+
+from matplotlib.axes import Axes
+from matplotlib.collections import LineCollection
+from matplotlib.figure import Figure
+from matplotlib.lines import Line2D
+
+from aldsgd.graphs import parse
+from aldsgd.records.runs import Run
+from experiments.report.paper import wording
+from experiments.report.paper.convergence import Curve, common_epochs, curve_note, worst_accuracy
+from experiments.report.paper.main_result import DISCONNECTED, preregistered_rows
+from experiments.report.paper.results import MEASURES, Results, Row
+from figures import style
+from figures.paper.common import PaperFigure, add_caption, mean_curve
+
+#: Worker -> its position in a drawing of graph A without crossing edges.
+POSITIONS = {
+    4: (0.0, 3.0), 0: (0.0, 2.1), 1: (-1.0, 1.3), 7: (1.0, 1.3),
+    3: (0.35, 0.35), 2: (-0.45, -0.1), 5: (-1.0, -0.85), 6: (1.0, -0.85),
+}  # fmt: skip
+#: The authors' schedule uses this many matchings of a graph.
+USED_MATCHINGS = 2
+MARKED = {"color": style.ALERT, "linewidth": 1.2, "linestyle": "--"}
+OTHERS = {"color": "0.5", "linewidth": 0.7, "linestyle": "-"}
+USED_EDGE = {"color": "0.1", "linewidth": 1.8, "linestyle": "-"}
+UNUSED_EDGE = {"color": "0.55", "linewidth": 0.9, "linestyle": ":"}
+
+
+def plot_graph(axes: Axes) -> None:
+    for index, matching in enumerate(parse("paper:100", len(POSITIONS)).matchings):
+        segments = [[POSITIONS[worker] for worker in edge] for edge in matching]
+        axes.add_collection(
+            LineCollection(segments, zorder=1, **(USED_EDGE if index < USED_MATCHINGS else UNUSED_EDGE))
+        )
+    for worker, position in POSITIONS.items():
+        fill, outline, ink = (style.ALERT, style.ALERT, "white") if worker in DISCONNECTED else ("white", "0.1", "0.1")
+        axes.plot(*position, "o", markersize=13, color=fill, markeredgecolor=outline, markeredgewidth=0.9)
+        axes.text(*position, str(worker), color=ink, ha="center", va="center_baseline")
+    axes.set(title="Graph A", xlim=(-1.4, 1.4), ylim=(-1.3, 3.45), xticks=[], yticks=[])
+    axes.set_axis_off()
+
+
+def worker_curve(worker: int) -> Curve:
+    def accuracies(run: Run) -> dict[int, float]:
+        rows = run.workers[run.workers["worker"] == worker]
+        return dict(zip(rows["epoch"].tolist(), rows["test_accuracy"].tolist(), strict=True))
+
+    return accuracies
+
+
+def plot_workers(axes: Axes, row: Row) -> None:
+    graphs = "graph A" if row.config.graphs == 1 else f"graphs {wording.graphs_of(row.config)}"
+    axes.set(title=f"{style.verbatim(row.label)}\n{graphs}", ylabel="test accuracy (%)")
+    style.epoch_axis(axes)
+    epochs = common_epochs(list(row.runs.values()), worst_accuracy)
+    for worker in sorted(range(row.config.workers), key=lambda worker: worker in DISCONNECTED):
+        mean, _ = mean_curve(row, worker_curve(worker), epochs, scale=100)
+        axes.plot(epochs, mean, marker="o" * (len(epochs) == 1), **(MARKED if worker in DISCONNECTED else OTHERS))
+    final = [f"{name} {wording.estimate(row.interval(measure))} %" for name, measure in MEASURES.items()]
+    text = "\n".join(["final accuracy:", *final]) if row.runs else "not recorded yet"
+    axes.text(0.97, 0.04, text, transform=axes.transAxes, ha="right", va="bottom", fontsize=7, linespacing=1.4)
+
+
+def plot(results: Results) -> Figure:
+    rows = list(preregistered_rows(results).values()) or list(results.rows)
+    figure, ((graph, *panels),) = style.grid(
+        1, 1 + len(rows), 2.7, 1.8, across=2, width_ratios=[0.75] + [1] * len(rows)
+    )
+    plot_graph(graph)
+    for axes, row in zip(panels, rows, strict=True):
+        if axes is not panels[0]:
+            axes.sharex(panels[0])
+            axes.sharey(panels[0])
+        plot_workers(axes, row)
+    handles = [
+        Line2D([], [], label="edge that the authors' schedule uses", **USED_EDGE),
+        Line2D([], [], label="unused edge", **UNUSED_EDGE),
+        Line2D([], [], label="workers 0 and 4", **MARKED),
+        Line2D([], [], label="the other six workers", **OTHERS),
+    ]
+    style.key(figure, handles)
+    subject = (
+        "On graph A, the D-PSGD schedule of the authors' code disconnects workers 0 and 4 from the other six; "
+        "alternating with graph B reconnects them. The curves show each worker's test accuracy. The control is "
+        "AL-DSGD without its leaders."
+    )
+    add_caption(figure, results, subject, curve_note(results), rows=rows)
+    return figure
+
+
+FIGURE = PaperFigure("main_result", plot)
+draw = FIGURE.draw
+
+if __name__ == "__main__":
+    raise SystemExit(FIGURE.main())

@@ -1,0 +1,10 @@
+"""The small gains over D-PSGD on fresh seeds."""
+
+from figures.paper.common import PaperFigure
+from figures.paper.gains import plot_gains
+
+FIGURE = PaperFigure("replication", plot_gains)
+draw = FIGURE.draw
+
+if __name__ == "__main__":
+    raise SystemExit(FIGURE.main())

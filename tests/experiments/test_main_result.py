@@ -1,0 +1,178 @@
+"""The pre-registered verdicts, computed a second time in exact arithmetic from constructed records."""
+
+import re
+from fractions import Fraction
+from pathlib import Path
+
+import numpy as np
+import pandas as pd
+import pytest
+from scipy import stats
+
+import paper_tables
+from experiments import main_result, replication
+from experiments.report.paper.main_result import DISCONNECTED
+from experiments.shared.setups.paper import islands
+from tests.helpers.made_up_runs import write_run
+from tests.helpers.studies import run_study
+
+ROOT = Path(__file__).parents[2]
+KEYS = {"baseline": "808db88a413f", "al_dsgd": "b989406a4139", "control": "0188a46d9320"}
+CONFIGS = dict(zip(KEYS, (trial.config for trial in main_result.trials("paper")), strict=False))
+
+
+def record(root, worst_gain, mean_gain, control_gain, names=tuple(KEYS)):
+    """Record the three runs. Gains are in hundredths of a point, that is, in test images."""
+    shifts = {"baseline": (0, 0), "al_dsgd": (worst_gain, mean_gain), "control": (control_gain, 100)}
+    for name in names:
+        worst, mean = 8000 + shifts[name][0], 8700 + shifts[name][1]
+        others, remainder = divmod(8 * mean - worst, 7)
+        correct = [others + (worker < remainder) for worker in range(7)]
+        write_run(root, CONFIGS[name], [count / 10000 for count in [*correct[:4], worst, *correct[4:]]])
+
+
+def verdicts_from_csvs(root):
+    """The rules of docs/preregistration.md, from the workers' rows alone."""
+    worst, mean = {}, {}
+    for name, key in KEYS.items():
+        rows = pd.read_csv(next((root / "runs").glob(f"*-{key}.csv"))).query("epoch == 200 and worker >= 0")
+        points = [Fraction(round(10000 * accuracy), 100) for accuracy in rows["test_accuracy"]]
+        worst[name], mean[name] = min(points), sum(points) / 8
+    gain, mean_gain = worst["al_dsgd"] - worst["baseline"], mean["al_dsgd"] - mean["baseline"]
+    if gain < Fraction("2.4"):
+        return "No", "Not asked", gain, mean_gain
+    close = abs(gain - Fraction("5.8")) <= Fraction("1.5") and abs(mean_gain - Fraction("2.1")) <= 1
+    if worst["al_dsgd"] - worst["control"] > Fraction("1.5"):
+        source = "From the leaders"
+    elif worst["control"] - worst["baseline"] >= Fraction("0.8") * gain:
+        source = "From reconnecting the workers"
+    else:
+        source = "Undecided"
+    return "Yes" if close else "Partly", source, gain, mean_gain
+
+
+def check_printed_verdicts(root):
+    reproduces, source, gain, mean_gain = verdicts_from_csvs(root)
+    printed = "\n".join(main_result.STUDY.verdicts(main_result.STUDY.load(root, "paper")))
+    assert f"Does the result reproduce? {reproduces}." in printed
+    assert f"Where does the gain come from? {source}" in printed
+    numbers = re.search(r"baseline is (\S+) points for the worst worker .* and (\S+) for the mean", printed).groups()
+    assert [float(number) for number in numbers] == pytest.approx([gain, mean_gain], abs=0.0051)
+    return reproduces, source
+
+
+@pytest.mark.parametrize(
+    ("worst_gain", "mean_gain", "control_gain", "reproduces", "source"),
+    [
+        (580, 210, 600, "Yes", "From reconnecting the workers"),
+        (580, 210, 100, "Yes", "From the leaders"),
+        (580, 210, 440, "Yes", "Undecided"),
+        (430, 110, 430, "Yes", "From reconnecting the workers"),  # both at the lower edge of their tolerance
+        (730, 310, 730, "Yes", "From reconnecting the workers"),  # and at the upper one
+        (429, 210, 429, "Partly", "From reconnecting the workers"),
+        (731, 210, 0, "Partly", "From the leaders"),
+        (580, 109, 440, "Partly", "Undecided"),
+        (580, 311, 580, "Partly", "From reconnecting the workers"),
+        (240, 210, 240, "Partly", "From reconnecting the workers"),
+        (239, 210, 0, "No", "Not asked"),
+        (0, 0, 0, "No", "Not asked"),
+        (-100, -50, 300, "No", "Not asked"),
+        (500, 210, 350, "Yes", "Undecided"),  # exactly 1.5 points above the control is not more than 1.5
+        (500, 210, 349, "Yes", "From the leaders"),
+        (500, 210, 400, "Yes", "From reconnecting the workers"),  # exactly 80 %
+        (500, 210, 399, "Yes", "Undecided"),
+        (900, 300, 740, "Partly", "From the leaders"),  # the first rule decides although the control gets 82 %
+    ],
+)
+def test_both_verdicts_follow_the_preregistered_rules(
+    tmp_path, worst_gain, mean_gain, control_gain, reproduces, source
+):
+    record(tmp_path, worst_gain, mean_gain, control_gain)
+    assert check_printed_verdicts(tmp_path) == (reproduces, source)
+
+
+def test_the_committed_results_have_the_independent_verdicts_or_say_that_runs_are_missing():
+    results = ROOT / "results"
+    missing = [key for key in KEYS.values() if not list((results / "runs").glob(f"*-{key}.csv"))]
+    if missing:
+        (printed,) = main_result.STUDY.verdicts(main_result.STUDY.load(results, "paper"))
+        assert "not recorded yet" in printed and re.findall(r"\b[0-9a-f]{12}\b", printed) == missing
+    else:
+        check_printed_verdicts(results)
+
+
+def test_the_script_switches_to_the_paper_preset_when_the_third_run_is_copied_in(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    for trial in list(main_result.trials("mid"))[:3]:
+        write_run(Path("results"), trial.config, [0.7] * 8)
+    record(Path("results"), 580, 210, 600, names=("baseline", "al_dsgd"))
+    before = run_study(main_result).out
+    assert "No verdict yet" in before and KEYS["control"] in before and "small ResNet" in before
+
+    record(Path("results"), 580, 210, 600, names=("control",))
+    after = run_study(main_result).out
+    assert after.startswith("Does the result reproduce? Yes.") and "narrow ResNet-50" in after
+    assert re.search(r"\| AL-DSGD +\|.* \+2\.10 \| +\+5\.80 \|", after)
+    assert re.search(r"announced for AL-DSGD .* \+2\.1 \| +\+5\.8 \|", after)
+    assert re.search(r"their code.* 86\.8 \| 91\.7 .* 90\.5 ", after)
+    assert Path("my_figures/main_result_paper.png").is_file()
+    assert "reproduce?" not in run_study(main_result, "--preset", "paper", "--lambda-n", "0.1").out
+
+
+def test_the_runs_and_the_marked_workers_are_the_preregistered_ones():
+    page = (ROOT / "docs" / "preregistration.md").read_text(encoding="utf-8")
+    assert {name: config.key for name, config in CONFIGS.items()} == KEYS and all(key in page for key in KEYS.values())
+    assert list(DISCONNECTED) in islands(CONFIGS["baseline"].record())
+    assert len(islands(CONFIGS["control"].record())) == 1
+
+
+def test_the_replication_declares_the_forty_preregistered_runs():
+    plan = replication.STUDY.plan("mid")
+    assert [list(seeds) for _, seeds in plan] == [list(range(10, 20))] * 4
+    records = [trial.config.record() for trial, _ in plan]
+    shared = {(record["graphs"], record["lr"], record["model"], record["epochs"]) for record in records}
+    assert shared == {(3, 0.8, "resnet_small", 20)}
+    assert [(record["method"], record["weights"]) for record in records[:2]] == [
+        ("dpsgd", "equal"),
+        ("dpsgd", "metropolis"),
+    ]
+    assert [records[2][name] for name in ("c1", "c2", "p1", "p2", "period")] == [0.3, 0.1, 0.1, 0.1, 40]
+    assert (records[3]["order"], records[3]["force_scale"]) == ("printed", "lr")
+
+
+@pytest.mark.parametrize(
+    ("t_values", "expected"),
+    [
+        ((6.0, 2.8, 0.5), ["yes", "yes", "no"]),  # p = 0.021 passes as the second of three; Bonferroni would reject it
+        ((2.4, 2.4, 2.4), ["no", "no", "no"]),  # each p = 0.04 before the correction
+        ((-6.0, 6.0, 2.0), ["no", "yes", "no"]),  # a loss is no gain, and p = 0.077 would pass a one-sided test
+    ],
+)
+def test_the_replication_agrees_with_scipy_and_holm(tmp_path, t_values, expected):
+    generator = np.random.default_rng(0)
+    worst = [generator.uniform(0.7, 0.8, 10)]
+    for t in t_values:
+        noise = stats.zscore(generator.normal(size=10), ddof=1)
+        worst.append(worst[0] + 0.004 * (noise + t / np.sqrt(10)))
+    runs = [
+        (trial.config.but(seed=seed), [accuracy] + [0.9] * 7)
+        for (trial, seeds), accuracies in zip(replication.STUDY.plan("mid"), worst, strict=True)
+        for seed, accuracy in zip(seeds, accuracies, strict=True)
+    ]
+    for run in runs[:-1]:
+        write_run(tmp_path, *run)
+    assert set(replication.STUDY.recorded_table(tmp_path).rows["replicates"][1:]) == {"no verdict"}
+
+    write_run(tmp_path, *runs[-1])
+    rows = replication.STUDY.recorded_table(tmp_path).rows[1:]
+    p = np.array([stats.ttest_rel(accuracies, worst[0]).pvalue for accuracies in worst[1:]])
+    corrected = np.empty(3)
+    corrected[np.argsort(p)] = np.minimum(1, np.maximum.accumulate(np.sort(p) * [3, 2, 1]))
+    assert [cell.value for cell in rows["p value"]] == pytest.approx(p)
+    assert [cell.value for cell in rows["Holm's p"]] == pytest.approx(corrected)
+    assert rows["replicates"].tolist() == expected
+
+
+def test_both_names_of_the_main_result_give_their_own_table():
+    assert "announced for AL-DSGD" in paper_tables.render("main_result", ROOT / "results")
+    assert "what rotation adds, without leaders" in paper_tables.render("published", ROOT / "results")

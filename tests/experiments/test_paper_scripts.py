@@ -1,0 +1,204 @@
+"""The paper's scripts: their comparisons, their tables, and settings changed on the command line."""
+
+import re
+import shlex
+from pathlib import Path
+
+import numpy as np
+import pytest
+from scipy import stats
+
+from aldsgd.records.listings import read_experiment, write_experiment
+from aldsgd.records.store import RunStore
+from experiments import ablation, baseline_audit, communication, convergence, final_accuracy, main_result, sparsity
+from experiments.report.paper.terminal import to_terminal
+from experiments.running import study_output
+from experiments.running.overrides import Overrides
+from experiments.running.study_command import make_parser
+from experiments.shared.trials import AUTHORS, EQUAL_TERMS, EQUAL_TERMS_ONE_GRAPH
+from tests.helpers.calling import files
+from tests.helpers.made_up_runs import write_run
+from tests.helpers.studies import run_study
+
+ROOT = Path(__file__).parents[2]
+SIX = (main_result, final_accuracy, convergence, sparsity, communication, ablation)
+every_script = pytest.mark.parametrize("script", [*SIX, baseline_audit], ids=lambda script: script.STUDY.name)
+QUICK = ("--seeds", "0", "--epochs", "1", "--quiet")
+
+
+@pytest.fixture
+def here(tmp_path, monkeypatch):
+    """An empty working directory without data, in which no figure is drawn."""
+    monkeypatch.chdir(tmp_path)
+    monkeypatch.delenv("ALDSGD_DATA", raising=False)
+    monkeypatch.setattr(study_output, "write_files", lambda *_: [])
+    return tmp_path
+
+
+def line_of(table, block, method):
+    """The cells of a method's line in the block whose heading contains this text."""
+    lines = table.rows.to_dict("records")
+    start = next(i for i, line in enumerate(lines) if line["method"].startswith("**") and block in line["method"])
+    return next(line for line in lines[start:] if line["method"] == method)
+
+
+@every_script
+@pytest.mark.parametrize("preset", ["smoke", "cpu", "mid", "paper"])
+def test_the_two_comparisons_are_what_their_names_say(script, preset):
+    trials = list(script.trials(preset))
+    by_label = {(trial.group, trial.label): trial for trial in trials}
+    assert len(by_label) == len(trials) and len({trial.config.lr for trial in trials}) == 1
+    for trial in trials:
+        if trial.baseline is None:
+            continue
+        config, baseline = trial.config, by_label[trial.group, trial.baseline].config
+        assert baseline.method == (config.core if config.method == "aldsgd" else config.method)
+        if trial.comparison == AUTHORS:
+            assert baseline.graphs == 1 and baseline.method in ("dpsgd_released", "matcha")
+        elif trial.comparison in (EQUAL_TERMS, EQUAL_TERMS_ONE_GRAPH):
+            assert baseline.method != "dpsgd_released" and config.but(method=baseline.method).key == baseline.key
+
+
+@every_script
+def test_a_script_shows_the_recorded_runs_without_data_and_changes_nothing(script, tmp_path):
+    before = sorted((ROOT / "results").rglob("*"))
+    ended = run_study(script, "--results", ROOT / "results", "--out", tmp_path)
+    assert ended.code == 0 and "CIFAR-10" in ended.out and "equal terms" in ended.out, ended.err
+    assert ("Not recorded yet" in ended.out) == bool(script.STUDY.load(ROOT / "results").missing())
+    assert {path.suffix for path in tmp_path.iterdir()} == {".pdf", ".png", ".tex", ".txt"}
+    assert rf"\label{{tab:{script.STUDY.output}}}" in next(tmp_path.glob("*.tex")).read_text(encoding="utf-8")
+    assert sorted((ROOT / "results").rglob("*")) == before
+
+
+def test_the_numbers_of_the_tables_follow_from_the_records(tmp_path):
+    generator = np.random.default_rng(0)
+    accuracies = {"dpsgd": generator.uniform(0.6, 0.7, (5, 8)), "aldsgd": generator.uniform(0.7, 0.8, (5, 8))}
+    for trial in convergence.trials("mid"):
+        if trial.comparison == EQUAL_TERMS and "D-PSGD" in trial.label:
+            for seed in range(5):
+                config = trial.config.but(seed=seed)
+                write_run(tmp_path, config, accuracies[config.method][seed].tolist(), megabytes=400)
+    ours, theirs = 100 * accuracies["aldsgd"], 100 * accuracies["dpsgd"]
+    gain = stats.ttest_rel(ours.min(1), theirs.min(1)).confidence_interval()
+
+    def line(script, block="n equal terms", method="AL-DSGD on D-PSGD"):
+        return line_of(script.STUDY.table(script.STUDY.load(tmp_path, "mid")), block, method)
+
+    cells = line(final_accuracy)
+    assert [cells[str(worker)].value.mean for worker in range(8)] == pytest.approx(ours.mean(0))
+    assert (cells["mean"].value.mean, cells["worst"].value.mean) == pytest.approx((ours.mean(), ours.min(1).mean()))
+    for cell in (
+        cells["gain, worst"],
+        line(ablation, method="AL-DSGD")["gain, worst"],
+        line(sparsity, "Worst worker, on equal terms", "gain over D-PSGD")["degree 7 (53.8 %)"],
+    ):
+        assert (cell.value.low, cell.value.high) == pytest.approx(tuple(gain))
+
+    cells = line(convergence)  # evaluated at epochs 5, 10 and 15; the last evaluation uses other images
+    assert cells["accuracy, epoch 10"].value.mean == pytest.approx(ours.min(1).mean() / 2)
+    assert cells["loss, epoch 10"].value.mean == pytest.approx(1 - ours.min(1).mean() / 200)
+    assert cells["gain in average"].value.mean == pytest.approx((ours.min(1) - theirs.min(1)).mean() / 2)
+
+    cells = line(communication)
+    assert (cells["MB in total"].value.mean, cells["MB to target"].value.mean) == pytest.approx((400, 300))
+    assert str(line(communication, method="MATCHA")["MB to target"]) == "\N{EN DASH}"
+
+
+def test_runs_of_other_seeds_count_once_they_are_listed(tmp_path):
+    entries = [(label, 918273, config) for label, config in main_result.configurations("paper", 918273)]
+    for _, _, config in entries:
+        write_run(tmp_path, config, [0.9] * 8)
+    write_experiment(tmp_path, "published", "paper", [(label, seed, c.record()) for label, seed, c in entries])
+    results = main_result.STUDY.load(tmp_path)
+    assert results.preset == "paper" and [list(row.runs) for row in results.rows[:3]] == [[918273]] * 3
+    assert "No verdict yet" in main_result.STUDY.verdicts(results)[0]
+
+
+def test_a_changed_coefficient_gives_a_table_without_data_and_retrains_only_what_it_changes(here):
+    ended = run_study(main_result, "--lambda-n", "0.1", *QUICK)
+    assert ended.code == 0 and "bundled digits" in ended.err and "--lambda-n 0.1`" in ended.out, ended.err
+    assert [path.name for path in here.iterdir()] == ["my_results"] and not (here / "my_results/experiments").exists()
+    before = files(here)
+    assert run_study(main_result, "--p1", "0.3", *QUICK).code == 0 and before.items() < files(here).items()
+    configs = [run.config for run in RunStore("my_results").runs()]
+    assert sorted(config["p1"] or 0 for config in configs) == [0, 0, 0, 0.1, 0.1, 0.3, 0.3]
+
+
+def test_changed_settings_leave_the_list_of_a_results_folder_alone(here):
+    common = ("--preset", "smoke", "--seeds", "0", "--results", "mine", "--quiet")
+    assert "what rotation adds" in run_study(main_result, *common, "--details").out
+    listed = files(here / "mine" / "experiments")
+    assert len(read_experiment("mine", "published")["runs"]) == 4
+    assert run_study(main_result, *common, "--lr", "0.05", "--methods", "AL-DSGD").code == 0
+    assert files(here / "mine" / "experiments") == listed
+    assert [run.config["method"] for run in RunStore("mine").runs() if run.config["lr"] == 0.05] == ["aldsgd"] * 2
+
+
+@every_script
+def test_every_script_takes_every_setting(script, here):
+    changes = "--methods dpsgd aldsgd --dataset svhn --model cnn --epochs 40 --lr 0.3 --w-n 0.25 --lambda-tau 0.15"
+    ended = run_study(script, "--preset", "paper", "--list", *changes.split())
+    overrides = Overrides(
+        methods=["dpsgd", "aldsgd"],
+        dataset="svhn",
+        model="cnn",
+        epochs=40,
+        lr=0.3,
+        coefficients={"c1": 0.25, "p2": 0.15},
+    )
+    configs = [trial.config for trial, _ in script.STUDY.plan("paper", overrides=overrides)]
+    assert changes in ended.out and not list(here.iterdir())
+    assert re.findall(r"(\w{12})  seed 0 ", ended.out) == [config.key for config in configs]
+    for config in configs:
+        assert (config.dataset, config.model, config.epochs, config.lr) == ("svhn", "cnn", 40, 0.3)
+        assert config.lr_drops == ((20, 0.1), (30, 0.1)) and "matcha" not in (config.method, config.core)
+    coefficients = {(config.c1, config.p2) for config in configs if config.method == "aldsgd"}
+    assert coefficients == ({(0.25, 0.15), (0.25, 0), (0, 0.15)} if script is ablation else {(0.25, 0.15)})
+
+
+def test_another_method_is_added_where_it_can_run():
+    plan = convergence.STUDY.plan("cpu", overrides=Overrides(methods=["allreduce", "choco"]))
+    assert [(trial.config.method, trial.comparison) for trial, _ in plan] == [
+        ("allreduce", EQUAL_TERMS),
+        ("allreduce", EQUAL_TERMS_ONE_GRAPH),
+        ("choco", EQUAL_TERMS_ONE_GRAPH),
+    ]
+
+
+@pytest.mark.parametrize(
+    ("arguments", "message"),
+    [
+        ("--lambda-n nan", "invalid number value"),
+        ("--epochs 0", "--epochs 0 must be"),
+        ("--lr -1", "above zero"),
+        ("--methods dpgsd", "unknown method 'dpgsd'"),
+        ("--dataset cifar", "unknown --dataset"),
+        ("--methods dpsgd --w-n 0.1", "which --methods leaves out"),
+        ("--details --lr 0.1", "omit --lr"),
+        ("--lambda-n 0.1 --data nowhere", "--dataset digits"),
+    ],
+)
+def test_bad_input_is_one_line(here, arguments, message):
+    ended = run_study(convergence, *arguments.split())
+    assert ended.refused and message in ended.err, ended.err
+
+
+def test_a_narrow_terminal_shows_every_cell():
+    table = final_accuracy.STUDY.recorded_table(ROOT / "results")
+    text = to_terminal(table, width=80)
+    assert max(map(len, text.splitlines())) <= 80
+    assert all(cell.strip("*") in text for line in table.text for cell in line)
+
+
+def test_the_readme_names_each_script_its_outputs_and_valid_commands():
+    page = (ROOT / "experiments" / "README.md").read_text(encoding="utf-8")
+    scripts = {script.STUDY.name: script for script in SIX}
+    for name, script in scripts.items():
+        (row,) = [line for line in page.splitlines() if line.startswith("|") and f"experiments.{name}`" in line]
+        assert f"`{script.STUDY.output}`" in row and f"generated/{script.STUDY.output}.pdf" in row
+        runs = {trial.config.but(seed=seed).key for trial, seeds in script.STUDY.plan("mid") for seed in seeds}
+        assert f"{len(runs)} runs" in row
+    commands = re.findall(rf"^python -m experiments\.({'|'.join(scripts)})([^#\n]*)", page, re.MULTILINE)
+    assert commands
+    for name, arguments in commands:
+        make_parser(scripts[name].STUDY, name).parse_args(shlex.split(arguments))
