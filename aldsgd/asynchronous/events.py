@@ -177,7 +177,7 @@ class Events:
 
     def carried(self, message: Message) -> Tensor:
         """The row (P,) that a message carries."""
-        return self.versions.table[message.row]
+        return self.versions.table[message.row].to(self.x.device)
 
     def mix(self, i: int, sources: Sequence[int], weights: Sequence[float]) -> None:
         """x_i <- sum of weights times the models last received from the sources, i among them first; the weight of
@@ -192,9 +192,12 @@ class Events:
             else:
                 kept[0] += weight
         weights = torch.tensor(kept, dtype=self.x.dtype, device=self.x.device)
+        table = self.versions.table
+        if table.device != self.x.device:  # it is too large for the GPU
+            table, places = table[places].to(self.x.device), list(range(len(places)))
         places = torch.tensor(places, device=self.x.device)
         # As F.embedding_bag with mode "sum" and one bag, without what that checks.
-        bag, *_ = torch.embedding_bag(self.versions.table, places, self.first, False, 0, False, weights)
+        bag, *_ = torch.embedding_bag(table, places, self.first, False, 0, False, weights)
         self.models[i].copy_(bag.view(-1))
         self.version[i] += 1
 

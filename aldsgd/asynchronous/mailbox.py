@@ -6,6 +6,9 @@ from typing import NamedTuple
 import torch
 from torch import Tensor
 
+#: A table of rows that is larger than both limits, the second a share of the GPU's memory, is kept on the host.
+ALWAYS_ON_GPU, GPU_SHARE = 2**30, 1 / 8
+
 
 class Message(NamedTuple):
     """What a worker or a centre sent.
@@ -33,9 +36,18 @@ class Versions:
     """
 
     def __init__(self, like: Tensor, capacity: int):
-        self.table = like.new_zeros(max(1, capacity), like.shape[-1])
+        self.device, self.dtype, self.width = like.device, like.dtype, like.shape[-1]
+        self.table = self.allocate(max(1, capacity))
         self.holders: list[int] = []
         self.free: list[int] = []
+
+    def allocate(self, capacity: int) -> Tensor:
+        """Return an empty table. Hundreds of workers have several rows each under way, more than a GPU can spare."""
+        size, device = capacity * self.width * self.dtype.itemsize, self.device
+        if device.type == "cuda" and size > ALWAYS_ON_GPU:
+            fits = size <= GPU_SHARE * torch.cuda.get_device_properties(device).total_memory
+            device = device if fits else torch.device("cpu")
+        return torch.zeros(capacity, self.width, dtype=self.dtype, device=device)
 
     @property
     def used(self) -> int:
@@ -50,8 +62,8 @@ class Versions:
             place = self.used
             self.holders.append(1)
             if place == len(self.table):
-                grown = self.table.new_zeros(place + place // 2 + 1, self.table.shape[1])
-                grown[:place] = self.table
+                grown = self.allocate(place + place // 2 + 1)
+                grown[:place].copy_(self.table)
                 self.table = grown
         self.table[place].copy_(row)
         return place
@@ -80,4 +92,4 @@ class Versions:
         """Go back to ``state``, with room for its rows."""
         self.holders, self.free = list(state["holders"]), list(state["free"])
         if self.used > len(self.table):
-            self.table = torch.zeros(self.used, self.table.shape[1], dtype=self.table.dtype, device=self.table.device)
+            self.table = self.allocate(self.used)

@@ -137,7 +137,7 @@ def _run_steps(passes: Passes, step: Callable[[int], None], noise: float = 0.0) 
         if running_statistics(workers.modules[0]):
             rows = [torch.cat([part.flatten() for part in running_statistics(module)]) for module in workers.modules]
             results["BatchNorm statistics"] = _sample_rows(torch.stack(rows))[None]
-        inputs, _ = passes.fetch(passes.plan, passes.position - 1)
+        inputs, _ = passes.fetch(passes.plan, torch.zeros_like(passes.position))
         results["evaluation outputs"] = _sample_rows(_evaluate(workers, inputs[0]))[None]
     return results
 

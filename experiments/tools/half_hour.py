@@ -1,15 +1,16 @@
-"""The first half hour on a GPU: check, measure, train what tells most, and pack what came of it into one file.
+"""The first half hour on a GPU: test the GPU code, measure its speed, start the paper's runs, and pack the results.
 
-What:     the tests that need a GPU; the bench of the paper's case and its profile; then the runs of ``paper_grid``,
-          most telling first. What a call does not finish, the next one does.
-Command:  python -m experiments.tools.half_hour --prepare --data DIR
-              where the data are: loads of 45 MB that travel there
-          python -m experiments.tools.half_hour --minutes 9             on the GPU; again while its exit code is 3
-          python -m experiments.tools.half_hour --pretend               a dry run at smoke size, without a GPU
-Hardware: one GPU. It has only been tried on a pretended one.
+What:     the tests that need a GPU, a benchmark and a profile of the paper's setting, and then the CIFAR-10 runs of the
+          paper's scripts, the most informative first. Nothing is trained unless the tests pass. The next call continues
+          whatever this one leaves unfinished.
+Command:  python -m experiments.tools.half_hour --data DIR --download   on the GPU; repeat while the exit code is 3
+          python -m experiments.tools.half_hour --pretend               a small dry run on the simulated GPU
+          python -m experiments.tools.half_hour --prepare --data DIR    pack the data for a machine without a network
+Hardware: one GPU. It has only been run on a simulated one.
 """
 
 import os
+import re
 import subprocess
 import sys
 import time
@@ -60,6 +61,12 @@ def finished(words: list[str], log: Path, seconds: float, surroundings: dict[str
     return code
 
 
+def shows_success(log: Path) -> bool:
+    """Return whether pytest's log reports no failure. Earlier versions also kept it when checks had failed."""
+    summary = log.read_text(errors="replace").strip().rpartition("\n")[2]
+    return not re.search(r"\d+ (failed|errors?)\b|No module named|no tests ran|ERROR", summary)
+
+
 def pack(folder: Path, out: Path) -> None:
     """All that was found, without checkpoints, which are large."""
     with zipfile.ZipFile(out, "w", zipfile.ZIP_DEFLATED) as archive:
@@ -70,18 +77,23 @@ def pack(folder: Path, out: Path) -> None:
 
 def main(session: Session) -> None:
     p = Parser(description=__doc__)
-    p.add_argument("--minutes", type=float, default=9.0, help="that this call may take (default: 9)")
+    p.add_argument("--minutes", type=float, default=9.0, help="time limit of this call (default: 9)")
     p.add_argument("--results", default="my_results/half_hour", metavar="DIR",
-                   help="where everything is kept (default: my_results/half_hour)")  # fmt: skip
-    p.add_argument("--data", help="folder of the data sets (default: what arrived in loads/, else as everywhere)")
-    p.add_argument("--out", default="half_hour.zip", help="the one file (default: half_hour.zip)")
-    p.add_argument("--pretend", action="store_true", help="small, on the pretended GPU of the tests")
-    p.add_argument("--prepare", action="store_true", help="pack what has to travel, run nothing")
-    p.add_argument("--packages", nargs="+", default=[], help="with --prepare: what that machine lacks, as wheels")
-    p.add_argument("--python", default="3.12", help="with --packages: the version of its Python (default: 3.12)")
+                   help="folder for runs and logs (default: my_results/half_hour)")  # fmt: skip
+    p.add_argument("--data", help="folder of the data sets (default: those in loads/, else $ALDSGD_DATA or data)")
+    p.add_argument("--download", action="store_true", help="download CIFAR-10 if it is not in that folder")
+    p.add_argument("--out", default="half_hour.zip", help="archive of all results (default: half_hour.zip)")
+    p.add_argument("--pretend", action="store_true", help="do a small dry run on the simulated GPU of the tests")
+    p.add_argument("--prepare", action="store_true", help="only pack the data into loads/, for an offline machine")
+    p.add_argument("--packages", nargs="+", default=[], help="with --prepare: packages to add as wheels")
+    p.add_argument("--python", default="3.12", help="with --packages: that machine's Python version (default: 3.12)")
     options = p.parse_args()
     if options.prepare:
-        root = Path(options.data or os.environ.get("ALDSGD_DATA") or "data")
+        root = Path(options.data or os.environ.get("ALDSGD_DATA") or "data").expanduser()
+        if options.download:
+            from aldsgd.data.datasets import load
+
+            load("cifar10", root, download=True)
         return print(prepare(root, options.packages, options.python))
     if not 0 < options.minutes < 1e4:
         raise ConfigError(f"--minutes {options.minutes:g} must be a number above zero")
@@ -96,32 +108,44 @@ def main(session: Session) -> None:
         surroundings["PYTHONPATH"] = os.pathsep.join([str(LOADS / "packages"), os.environ.get("PYTHONPATH", "")])
     if arrived:
         surroundings["ALDSGD_CACHE"] = str(arrived / "cache")
-    waiting = LOADS.is_dir() and not (arrived or options.data or options.pretend)
+    waiting = LOADS.is_dir() and not (arrived or options.data or options.download or options.pretend)
     data = Path(options.data) if options.data else arrived and arrived / "data"
     left = failed = False
+    checks_passed = False
     for name, words in steps(folder, data, options.pretend).items():
         log, rest = folder / f"{name}.log", session.started + 60 * options.minutes - time.perf_counter()
-        if log.exists() and name != "grid":
+        if name != "grid" and log.exists() and (name != "checks" or shows_success(log)):
             print(f"{name}: done before; delete {log} to do it again")
+            checks_passed |= name == "checks"
+            continue
+        if name != "checks" and not checks_passed:
+            print(f"{name}: not started, because the checks {'failed' if failed else 'have not finished'}")
             continue
         if rest < LEAST or name == "grid" and waiting:
             print(f"{name}: left for the next call" + " and load" * waiting)
             left = True
             continue
         if name == "grid":
-            words = [*words, "--time-limit", f"{rest - LEAST / 2:.0f}"]
+            words = [*words, "--time-limit", f"{rest - LEAST / 2:.0f}", *["--download"] * options.download]
         if options.pretend and words[0] != "pytest":
             words = ["tests.helpers.pretended_gpu", *words]
         code = finished(words, log, rest, surroundings)
         left |= code is None or name == "grid" and code == 3
-        failed |= code not in (None, 0, 3)
-        lines = log.read_text().splitlines()[-30:] if log.exists() else []
+        checks_passed |= name == "checks" and code == 0
+        # Exit code 3 means "unfinished" only for the grid; for pytest it is an internal error.
+        step_failed = code not in (None, 0) and (name, code) != ("grid", 3)
+        failed |= step_failed
+        lines = log.read_text(errors="replace").splitlines()[-30:] if code is not None else []
+        if step_failed:  # under another name, so that the next call tries the step again
+            log.replace(log.with_suffix(".failed.log"))
+        elif code == 0:
+            log.with_suffix(".failed.log").unlink(missing_ok=True)
         print(f"{name}: {'out of time' if code is None else f'exit code {code}'}", *lines, sep="\n", flush=True)
         pack(folder, out)
     if not out.exists():  # where nothing was begun
         pack(folder, out)
     print(f"everything is in {out}")
-    session.end(3 if left else int(failed))
+    session.end(1 if failed else 3 if left else 0)
 
 
 if __name__ == "__main__":

@@ -63,6 +63,46 @@ def test_a_call_goes_on_with_what_the_one_before_left(tmp_path, monkeypatch):
     assert "checks: exit" not in again.out and "grid: exit code 0" in again.out
 
 
+@pytest.fixture
+def run_with_codes(tmp_path, monkeypatch):
+    """Call half_hour with steps that end with the given exit codes; return how it ended and the commands it ran."""
+    monkeypatch.setattr(half_hour, "LOADS", tmp_path / "loads")
+
+    def run(*words, **codes):
+        commands = {}
+
+        def finished(command, log, seconds, surroundings):
+            commands[log.stem] = command
+            if codes.get(log.stem, 0) is not None:
+                log.write_text("done")
+            return codes.get(log.stem, 0)
+
+        monkeypatch.setattr(half_hour, "finished", finished)
+        return call(half_hour, "--pretend", "--results", tmp_path, "--out", tmp_path / "all.zip", *words), commands
+
+    return run
+
+
+@pytest.mark.parametrize("code, expected", [(1, 1), (3, 1), (None, 3)])
+def test_nothing_is_trained_until_the_checks_have_passed(code, expected, run_with_codes):
+    for _ in range(2):
+        ended, commands = run_with_codes(checks=code)
+        assert (ended.code, list(commands)) == (expected, ["checks"]) and "grid: not started" in ended.out
+    ended, commands = run_with_codes()
+    assert (ended.code, list(commands)) == (0, ["checks", "bench", "profile", "grid"])
+
+
+def test_failed_checks_of_an_earlier_version_are_run_again(run_with_codes, tmp_path):
+    (tmp_path / "checks.log").write_text("..F\n1 failed, 2 passed in 3.1s\n")
+    assert list(run_with_codes(checks=1)[1]) == ["checks"]
+
+
+def test_a_failed_step_gives_exit_code_1_also_when_runs_are_left(run_with_codes):
+    assert run_with_codes(bench=1, grid=3)[0].code == 1
+    ended, commands = run_with_codes("--download", grid=3)
+    assert (ended.code, list(commands)) == (3, ["bench", "grid"]) and "--download" in commands["grid"]
+
+
 @pytest.mark.skipif(torch.cuda.is_available(), reason="refuses where there is no GPU")
 def test_it_needs_a_gpu_or_is_told_to_pretend(tmp_path):
     ended = call(half_hour, "--results", tmp_path)

@@ -37,6 +37,7 @@ from baselines.dpsgd import DPSGD
 from experiments.running.command import command
 from tests.helpers import warm
 from tests.helpers.compared import CONFIGURATIONS, trained
+from tests.helpers.gpu_ranks import simulated_gpus
 from tests.helpers.own_loop import own_loop
 from tests.helpers.peer_jobs import peers, peers_resumed
 from tests.helpers.stepping import rule, state_of, take
@@ -267,6 +268,9 @@ def free_port() -> int:
 
 
 def work(job: str, session, timeout: float, folder: Path, arguments: list[str]) -> None:
+    if job == "simulated_gpus":  # it joins by itself
+        simulated_gpus(session, timeout, folder, *arguments)
+        return
     with join("cpu", timeout) as session.world:
         JOBS[job](session.world, folder, *arguments)
 

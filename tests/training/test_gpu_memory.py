@@ -16,6 +16,7 @@ import pytest
 import torch
 from torch import nn
 
+from aldsgd.asynchronous import mailbox
 from aldsgd.data.datasets import Data
 from aldsgd.data.tasks import TASKS
 from aldsgd.method.neighbourhood import Neighbourhood
@@ -26,8 +27,9 @@ from aldsgd.workers import evaluation, models
 from aldsgd.workers.engines import StackedGroups
 from aldsgd.workers.evaluation import Evaluator, mean_statistics
 from aldsgd.workers.virtual_workers import Workers
-from experiments.paper_grid import grid
+from baselines.discovery import METHODS
 from experiments.report.discovery import studies
+from experiments.running.paper_plan import grid
 from tests.helpers.meta_gpu import counting
 
 pytestmark = [pytest.mark.long, pytest.mark.filterwarnings("ignore")]
@@ -97,18 +99,34 @@ def activation_bytes(config):
     return memory.pool, memory.peak - resident
 
 
+class OneVersion(mailbox.Versions):
+    """A table of messages that never grows; the test adds the most that the real one may take of a GPU."""
+
+    def __init__(self, like, capacity):
+        super().__init__(like, 1)
+
+    def new(self, row):
+        return 0
+
+    def hold(self, place):
+        pass
+
+    drop = hold
+
+
 def parameter_bytes(config, parameters):
     """Return the bytes of the graphs, of training with its self-check, and of evaluation, for a stand-in model."""
-    width = math.ceil(parameters / (1024 + 10))
-    steps, n = 9, config.workers  # three of each rotating graph: warm-up, capture and replay
+    n = min(config.workers, 8)  # fewer and larger models take the same memory, and much less time to count
+    width = math.ceil(parameters * config.workers / n / (1024 + 10))
+    steps = 9  # three for each rotating graph: warm-up, capture and replay
 
     def build():
         layers = nn.Linear(1024, width, device="meta"), nn.Linear(width, 10, device="meta")
         return nn.Sequential(nn.Flatten(), *layers)
 
-    config = config.but(epochs=1, batch=1, lr_drops=(), augment=False)
+    config = config.but(workers=n, epochs=1, batch=1, lr_drops=(), augment=False)
     algorithm, data = config.algorithm(steps), blank_data(steps * n, 10, (1, 32, 32), 10)
-    with counting() as memory:
+    with counting() as memory, patch("aldsgd.asynchronous.events.Versions", OneVersion):
         trainer = trainer_for(algorithm, build, data, config.settings("cuda"))
         losses = trainer.train_epoch(0)
         training, memory.peak = memory.peak, memory.live
@@ -129,23 +147,25 @@ def test_the_count_adds_live_tensors_and_keeps_the_memory_of_graphs():
 
 
 def test_every_run_of_preset_paper_needs_less_than_12_gib():
-    settings = defaultdict(dict)
-    for config in sorted(paper_runs(), key=lambda config: config.workers):
-        setting = config.dataset, config.model, min(config.workers, StackedGroups.GROUP), config.batch, config.precision
-        # Of runs that differ only in the number of workers, the largest stays.
-        settings[setting][config.method, config.optimizer, config.momentum > 0, config.workers > 32] = config
-    assert {"wrn28_10", "resnet50_narrow"} <= {model for _, model, *_ in settings}
-    for runs in settings.values():
-        first = next(iter(runs.values()))
-        images, shape, _ = DATA_SETS[first.dataset]
-        parameters = sum(p.numel() for p in build_on_meta(first).parameters())
+    networks = defaultdict(list)
+    for config in paper_runs():
+        networks[config.model, config.batch, config.precision].append(config)
+    assert {"wrn28_10", "resnet50_narrow"} <= {model for model, *_ in networks}
+    for runs in networks.values():
+        runs.sort(key=lambda config: (math.prod(DATA_SETS[config.dataset][1]), config.workers))
+        largest = runs[-1].but(workers=max(config.workers for config in runs))
+        images, shape, _ = DATA_SETS[largest.dataset]
+        parameters = sum(p.numel() for p in build_on_meta(largest).parameters())
         data = images * (math.prod(shape) + 8) + READY  # uint8 pixels and int64 labels; small sets also as floats
-        step, evaluation_step = activation_bytes(first)
-        for config in runs.values():
+        step, evaluation_step = activation_bytes(largest)
+        # Of runs that differ only in the number of workers, the last and largest stays.
+        for config in {(config.method, config.optimizer, config.momentum > 0): config for config in runs}.values():
             all_models = 4 * parameters * config.workers
             small = all_models < SMALL
             graphs, training, evaluating = [50 * all_models] * 3 if small else parameter_bytes(config, parameters)
             # All graphs of a run share one pool, which stays reserved.
             needed = data + max(step, graphs) + max(training, evaluating + evaluation_step)
+            if METHODS[config.method].asynchronous and not small:  # the table of messages, twice while it grows
+                needed += 2 * mailbox.GPU_SHARE * 12 * GIB
             print(f"{config.model}, {config.workers} workers, {config.method}: {needed / GIB:.1f} GiB")
             assert needed < 12 * GIB, config

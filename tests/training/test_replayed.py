@@ -255,6 +255,7 @@ of_algorithm = lru_cache(lambda name: plain(ALGORITHMS[name]))
 
 def assert_recorded(trainer, expected, apart=1e-9):
     """That steps were replayed, and gave what plain ones did."""
+    assert trainer.stepper.captured, trainer.workers.engine_reason
     assert trainer.stepper.replayed_pass.graph is not None
     for one, two in zip(vars(trainer.state).values(), vars(expected.state).values(), strict=True):
         if isinstance(one, torch.Tensor):

@@ -353,4 +353,6 @@ def test_gpu_precisions_are_what_they_say():
     for precision in ("float32", "tf32"):
         with Arithmetic(precision, "cuda").flags():
             exact[precision] = ((x @ x).double() - x.double() @ x.double()).abs().max().item()
-    assert exact["float32"] < 1e-3 < exact["tf32"]
+    assert exact["float32"] < 1e-3
+    has_tf32 = torch.version.hip is None and torch.cuda.get_device_capability() >= (8, 0)  # a T4 or a V100 has none
+    assert exact["tf32"] > 1e-3 or not has_tf32

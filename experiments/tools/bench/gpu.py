@@ -134,6 +134,8 @@ def our_steps(path: str, name: str, n: int, b: int, precision: str, device: str,
         for t in range(steps):
             stepper.run(algorithm.step(t), t)
         stepper.finish(0, steps)
+        if engine not in ("auto", workers.engine):  # else the time of the loop would be shown under another name
+            raise RuntimeError(workers.engine_reason)
 
     return run, workers
 

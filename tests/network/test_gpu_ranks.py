@@ -1,0 +1,72 @@
+"""Several processes on simulated GPUs: the numbers of one CPU process, no deadlock under NCCL's rules, one GPU each."""
+
+import json
+import socket
+from types import SimpleNamespace
+from unittest.mock import patch
+
+import numpy as np
+import pytest
+import torch
+import torch.distributed as dist
+
+from aldsgd.network.world import join, take_gpu
+from aldsgd.support.errors import ConfigError
+from tests.helpers.gpu_ranks import stuck_ranks, train
+from tests.helpers.pretended_gpu import pretended
+from tests.helpers.processes import launch
+
+#: Gossip, overlapped gossip, drawn edges, all-reduce, leaders, trees, a centre, several rows, packed rows, arcs.
+METHODS = "dpsgd dpsgd_cwa matcha allreduce rotating lsgd_released eamsgd gt choco_topk sgp".split()
+
+
+@pytest.mark.long
+@pytest.mark.filterwarnings("ignore")
+@pytest.mark.parametrize("size, names", [(4, METHODS), (8, ["dpsgd", "rotating"])], ids=["4 ranks", "8 ranks"])
+def test_ranks_on_simulated_gpus_equal_one_cpu_process(size, names, tmp_path):
+    ended = launch(f"simulated_gpus:{','.join(names)}", size, tmp_path, limit=300)
+    assert json.loads((tmp_path / "codes.json").read_text()) == [0] * size, ended.stderr
+    models = np.load(tmp_path / "models.npz")
+    for name in names:
+        np.testing.assert_allclose(models[name], train(name)[1], rtol=0, atol=1e-12, err_msg=name)
+    records = [json.loads((tmp_path / f"{rank}.json").read_text()) for rank in range(size)]
+    assert all(len(record["log"]) > 10 * len(names) for record in records)
+    assert stuck_ranks([record["log"] for record in records]) == []
+
+    np.testing.assert_allclose(models["one rank broken"], models["dpsgd"], rtol=0, atol=1e-12)
+    assert {record["engine"] for record in records} == {"loop"}
+    assert f"process of worker {8 - 8 // size}" in records[0]["reason"]
+
+
+def test_the_replay_finds_what_nccl_would_hang_on():
+    send, receive = (lambda peer, size="1": [True, peer, size]), (lambda peer, size="1": [False, peer, size])
+    assert stuck_ranks([[[send(1), receive(1)], "sum"], [[send(0), receive(0)], "sum"]]) == []
+    assert stuck_ranks([[[send(1)], [receive(1)]], [[send(0)], [receive(0)]]]) == [0, 1]
+    assert stuck_ranks([[[send(1)], "sum"], ["sum", [receive(0)]]]) == [0, 1]
+    assert stuck_ranks([[[send(1), send(1, "2")]], [[receive(0, "2"), receive(0)]]]) == [0, 1]
+
+
+@pytest.mark.parametrize(
+    "asked, expected", [([0, 0, 0, 0], [0, 1, 0, 1]), ([1, 0, 1, 0], [1, 0, 1, 0])], ids=["all on GPU 0", "distinct"]
+)
+def test_processes_of_one_machine_take_different_gpus(asked, expected):
+    choices = [[host, f"cuda:{gpu}"] for host, gpu in zip("aabb", asked, strict=True)]
+    for rank, (host, device) in enumerate(choices):
+        world = SimpleNamespace(rank=rank, device=device, everyone=lambda own: choices)
+        with (
+            patch.object(socket, "gethostname", return_value=host),
+            patch.object(torch.cuda, "device_count", return_value=2),
+            patch.object(torch.cuda, "set_device") as set_device,
+        ):
+            take_gpu(world, unnumbered=True)
+        set_device.assert_called_once_with(f"cuda:{expected[rank]}")
+        assert world.device == f"cuda:{expected[rank]}"
+
+
+def test_a_gloo_group_is_rejected_for_a_model_on_a_gpu():
+    dist.init_process_group("gloo", store=dist.HashStore(), rank=0, world_size=1)
+    try:
+        with pretended(), pytest.raises(ConfigError, match="uses gloo, which cannot send GPU tensors.*nccl"):
+            join("cuda:0")
+    finally:
+        dist.destroy_process_group()

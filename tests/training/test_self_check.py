@@ -1,0 +1,167 @@
+"""A fast GPU path that fails or computes something else is noticed, and the run gets the numbers of the plain loop."""
+
+import contextlib
+import json
+import warnings
+from functools import cache
+from unittest.mock import patch
+
+import pytest
+import torch
+from torch import nn
+
+from aldsgd import ALDSGD, DPSGD, load
+from aldsgd.graphs import ring
+from aldsgd.training import stepper
+from aldsgd.training.settings import Settings
+from aldsgd.training.start_run import trainer_for
+from aldsgd.workers.engines import Stacked, StackedGroups
+from baselines.adsgd import ADSGD
+from experiments import run as run_script
+from tests.helpers import pretended_gpu
+from tests.helpers.calling import call
+from tests.helpers.pretended_gpu import Graph, pretended
+
+digits = cache(lambda: load("digits").subset(48, 12))
+
+
+@pytest.fixture(autouse=True)
+def simulated_gpu():
+    with pretended():
+        yield
+
+
+def small():
+    return nn.Sequential(nn.Conv2d(1, 4, 3, 2), nn.BatchNorm2d(4), nn.ReLU(), nn.Flatten(), nn.Linear(36, 10))
+
+
+def trained(method=None, **options):
+    options = dict(epochs=2, batch=4, lr=0.05, momentum=0.5, precision="float64", device="cuda") | options
+    trainer = trainer_for(method or ALDSGD(DPSGD(ring(3))), small, digits(), Settings(**options))
+    return trainer, trainer.run()
+
+
+def numbers(trainer, result):
+    buffers = [buffer.flatten().double() for module in trainer.workers.modules for buffer in module.buffers()]
+    losses = [row[name] for row in result.rows for name in ("train_loss", "test_loss") if row.get(name) is not None]
+    return torch.cat([trainer.state.x.flatten().cpu(), torch.cat(buffers).cpu(), torch.tensor(losses).double()])
+
+
+@cache
+def numbers_of_the_loop():
+    with pretended_gpu.aside():
+        return numbers(*trained(device="cpu", engine="loop"))
+
+
+def fail(*args, **kwargs):
+    raise RuntimeError("CUDA error: operation failed")
+
+
+def out_of_memory(*args):
+    raise torch.OutOfMemoryError("CUDA out of memory")
+
+
+def after(owner, name, change):
+    """Patch a method so that ``change(self, result)`` gives its result."""
+    original = getattr(owner, name)
+    return patch.object(owner, name, lambda self, *arguments: change(self, original(self, *arguments)))
+
+
+def scale_one_gradient(engine, losses):
+    engine.workers.gradients[1].mul_(1.01)
+    return losses
+
+
+def move_statistics(engine, losses):
+    engine.workers.modules[2][1].running_mean.add_(0.1)
+    return losses
+
+
+def broken_replays(is_broken):
+    """Patch replays so that they do nothing where ``is_broken(number of the graph, number of its replay)``."""
+    replay, counts = Graph.replay, {}
+
+    def patched(graph):
+        counts[graph] = counts.get(graph, 0) + 1
+        if not is_broken(list(counts).index(graph) + 1, counts[graph]):
+            replay(graph)
+
+    return patch.object(Graph, "replay", patched)
+
+
+FAULTS = {
+    "one gradient": (lambda: after(Stacked, "gradients", scale_one_gradient), "it gave gradients that differ .* 1.0%"),
+    "losses": (lambda: after(Stacked, "gradients", lambda _, losses: losses * torch.nan), "it gave losses"),
+    "statistics": (lambda: after(Stacked, "gradients", move_statistics), "it gave BatchNorm statistics"),
+    "evaluation": (lambda: after(Stacked, "outputs", lambda _, outputs: outputs.flip(0)), "it gave evaluation outputs"),
+    "memory": (lambda: patch.object(Stacked, "gradients", out_of_memory), "it raised OutOfMemoryError"),
+    "capture": (lambda: patch.object(torch.cuda, "graph", fail), "its CUDA graph raised RuntimeError: CUDA error"),
+    "every replay": (lambda: broken_replays(lambda graph, replay: True), "its CUDA graph gave"),
+    "later replays": (lambda: broken_replays(lambda graph, replay: replay > 1), "its CUDA graph gave"),
+    "update": (lambda: broken_replays(lambda graph, replay: graph > 1), "at step 1 the CUDA graph of the update gave"),
+    "later updates": (lambda: broken_replays(lambda graph, replay: graph > 1 and replay > 1), "at step 2 the CUDA"),
+}
+
+
+@pytest.mark.parametrize("fault, reason", FAULTS.values(), ids=FAULTS)
+def test_a_faulty_fast_path_falls_back_to_the_loop(fault, reason):
+    with fault(), pytest.warns(UserWarning, match=f"stacked engine failed its self-check: {reason}.*plain loop"):
+        trainer, result = trained()
+    assert (trainer.workers.engine, trainer.stepper.captured) == ("loop", False)
+    torch.testing.assert_close(numbers(trainer, result), numbers_of_the_loop(), rtol=0, atol=1e-9)
+
+
+@pytest.mark.parametrize("precision", ["float32", "bf16"])
+def test_a_sound_path_passes_and_keeps_its_numbers_bit_for_bit(precision):
+    with warnings.catch_warnings(action="error"):
+        trainer, result = trained(precision=precision)
+    assert (trainer.workers.engine, trainer.stepper.captured) == ("stacked", True)
+    with patch.object(stepper.Steps, "checked", True), patch.object(stepper, "CHECKED_REPLAYS", 0):
+        assert torch.equal(numbers(trainer, result), numbers(*trained(precision=precision)))
+
+
+def test_groups_of_stacked_workers_give_the_numbers_of_the_loop():
+    with patch.object(StackedGroups, "GROUP", 2):
+        trainer, result = trained()
+    assert isinstance(trainer.workers.path, StackedGroups) and trainer.stepper.captured
+    torch.testing.assert_close(numbers(trainer, result), numbers_of_the_loop(), rtol=0, atol=1e-9)
+
+
+def test_a_method_that_reads_a_value_on_the_host_trains_without_graphs():
+    class Reading(DPSGD):
+        def update(self, step, state, gradients, local):
+            gradients.div_(max(1.0, gradients.norm().item()))
+            return super().update(step, state, gradients, local)
+
+    with pytest.warns(UserWarning, match="CUDA graph of the update raised RuntimeError.*capturing"):
+        on_gpu = numbers(*trained(Reading(ring(3))))
+    with pretended_gpu.aside():
+        torch.testing.assert_close(on_gpu, numbers(*trained(Reading(ring(3)), device="cpu")), rtol=0, atol=1e-9)
+
+
+def test_asynchronous_runs_check_their_engine_too():
+    with FAULTS["evaluation"][0](), pytest.warns(UserWarning, match="failed its self-check"):
+        trainer, _ = trained(ADSGD(DPSGD(ring(3), weights="metropolis")), epochs=1)
+    assert trainer.workers.engine == "loop"
+
+
+def test_a_failed_capture_leaves_the_stream_as_it_was():
+    @contextlib.contextmanager
+    def like_torch(graph, stream, **options):
+        pretended_gpu.NOW.stream = stream
+        yield
+        fail()  # before it restores the stream
+
+    before = torch.cuda.current_stream()
+    with patch.object(torch.cuda, "graph", like_torch), pytest.raises(RuntimeError, match="CUDA error"):
+        stepper.Replay(lambda t: None, torch.cuda.Stream(), None, warm_up=0)(0)
+    assert torch.cuda.current_stream() is before
+
+
+def test_the_record_of_a_run_says_why_it_used_the_loop(tmp_path):
+    words = "--model logistic --epochs 1 --train-images 128 --test-images 20 --device cuda".split()
+    with FAULTS["every replay"][0](), warnings.catch_warnings(action="ignore"):
+        assert call(run_script, *words, "--results", tmp_path).code == 0
+    (record,) = (json.dumps(json.loads(path.read_text())) for path in (tmp_path / "runs").glob("*.json"))
+    assert '"engine": "loop"' in record and '"captured": false' in record
+    assert "the stacked engine failed its self-check: its CUDA graph gave" in record
