@@ -73,7 +73,7 @@ class Trainer(lightning.Trainer):
     def __init__(self, max_epochs, **named):
         half = MixedPrecision("16-mixed", "cpu", torch.amp.GradScaler("cpu", init_scale=8.0))
         quiet = dict(logger=False, enable_checkpointing=False, enable_progress_bar=False, enable_model_summary=False)
-        more = dict(accumulate_grad_batches=2, gradient_clip_val=1.0, plugins=[half, Sync()], accelerator="cpu")
+        more = dict(accumulate_grad_batches=2, gradient_clip_val=1.0, plugins=[half, Sync()])
         super().__init__(max_steps=STEPS, callbacks=[Kept()], **named, **quiet, **more)
         trainers.append(self)
 
