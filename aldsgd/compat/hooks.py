@@ -13,7 +13,7 @@ import warnings
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import contextmanager
 from dataclasses import replace
-from functools import partial
+from functools import partial, wraps
 from inspect import isgeneratorfunction, signature
 from itertools import takewhile
 from types import MethodType
@@ -182,10 +182,10 @@ def put(kind: type, name: str, hook: Callable[..., Any]) -> None:
 def with_instance_update(name: str, hook: Callable[..., Any]) -> Callable[..., Any]:
     """Return a released hook that gives way to an ``update`` that the user assigned to the instance."""
 
+    @wraps(hook)
     def dispatch(method: Any, *arguments: Any, **named: Any) -> None:
         (hook if instance_update(method) is None else split_hooks()[name])(method, *arguments, **named)
 
-    dispatch.__name__ = name  # a bound method is pickled by its name
     return dispatch
 
 

@@ -144,8 +144,6 @@ MOVED |= FIGURES | {
     "aldsgd.theory_observed": "experiments.theory_observed experiments.shared.compat",
     "aldsgd.theory_training_statements": "experiments.theory_rate experiments.report.statements",
     "aldsgd.theory_verdicts": "experiments.report.statements",
-    "figures.flat": "paper_tables",
-    "figures.primary": "paper_tables",
     "experiments.common": "experiments.shared.compat experiments.running.script experiments.shared.scales",
     "experiments.scales": "experiments.shared.scales experiments.running.script experiments.shared.compat",
 }

@@ -1,8 +1,11 @@
 """What programs written against released versions rely on, beside names: units, rates, numbers of stages, files."""
 
+import subprocess
+import sys
 from argparse import Namespace
 from dataclasses import dataclass
 from functools import partial
+from importlib import import_module
 from pathlib import Path
 
 import numpy as np
@@ -29,7 +32,7 @@ from experiments.report.runs import Experiment
 from experiments.running.configuration import RunConfig
 from experiments.running.script import recorded
 from figures import style
-from figures.common import finish
+from figures.common import finish, script
 
 RESULTS = Path(__file__).parents[2] / "results"
 
@@ -364,3 +367,18 @@ def test_an_evaluator_gives_losses_and_accuracies():
     loss, accuracy = evaluator.averaged(workers, network.mean_row(workers.parameters), statistics)
     assert losses.shape == accuracies.shape == (4,) and loss > 0 and 0 <= accuracy <= 1
     assert Evaluator(data, TASKS["classification"]).policy == "augmented"
+
+
+@pytest.mark.parametrize("name", ["primary", "flat"])
+def test_a_figure_command_of_3b9a5476_draws_its_figure(tmp_path, name):
+    draw = import_module(f"figures.{name}").draw
+    assert script(name, draw, ["--results", str(RESULTS), "--out", str(tmp_path)]) == 0
+    assert (tmp_path / f"{name}.png").stat().st_size > 0
+
+
+@pytest.mark.long
+def test_the_launcher_runs_under_its_old_name():
+    """In a new process, where importing torch formats a traceback that passes through the forwarding code."""
+    command = [sys.executable, "-m", "aldsgd.launch", "--help"]
+    done = subprocess.run(command, cwd=RESULTS.parent, capture_output=True, text=True)
+    assert done.returncode == 0 and "--nproc_per_node" in done.stdout, done.stderr
