@@ -80,22 +80,27 @@ def tilted(hood: "Neighbourhood", losses: "Tensor", W: "Tensor", a: float, candi
     return W + (followed - positive)
 
 
-Judge = Annotated[str, Option("what tells who is best", choices=JUDGES, recorded=False)]
-Selection = Annotated[str, Option("who is followed, of all that are judged", choices=SELECTIONS, recorded=False)]
+Judge = Annotated[str, Option("the score by which the best worker is chosen", choices=JUDGES, recorded=False)]
+Selection = Annotated[str, Option("how the leader is selected from the scores", choices=SELECTIONS, recorded=False)]
 Sharpness = Annotated[
     float,
     Option(
-        "how much selections soft and rank prefer the best", check_coefficient, when=lambda o: o.selection != "argmin"
+        "how strongly the selections soft and rank prefer the best worker",
+        check_coefficient,
+        when=lambda o: o.selection != "argmin",
     ),
 ]
 Shift = Annotated[
     float,
-    Option(
-        "share of the way from the neighbourhood's mean to the best by which all go", check_coefficient, recorded=False
-    ),
+    Option("step size from the neighbourhood mean toward the best worker", check_coefficient, recorded=False),
 ]
 Shared = Annotated[
-    int, Option("samples that all workers share, of judge shared", checked_counts, when=lambda o: o.judge == "shared")
+    int,
+    Option(
+        "number of samples that all workers share, for --judge shared",
+        checked_counts,
+        when=lambda o: o.judge == "shared",
+    ),
 ]
 
 
@@ -220,7 +225,7 @@ TIMINGS = ("constant", "rate", "late")
 class Timed(OnCore):
     """Options of AL-DSGD beside its arguments."""
 
-    timing: str = option("constant", "when leaders act, and how much", TIMINGS, recorded=False)
+    timing: str = option("constant", "when and how strongly leaders act", TIMINGS, recorded=False)
 
     def further(self, setting: Setting) -> dict[str, Any]:
         checked_choice("timing", self.timing, TIMINGS)

@@ -26,10 +26,10 @@ from aldsgd.support.errors import checked_numbers
 from .adpsgd import ADPSGD
 
 Flow = Annotated[
-    float | None, Option("rate at which x and x~ flow into each other; none: that of the graph", checked_numbers)
+    float | None, Option("rate at which x and x~ are mixed; none derives it from the graph", checked_numbers)
 ]
 Share = Annotated[
-    float | None, Option("share of the difference that x~ takes in a pair; none: that of the graph", checked_numbers)
+    float | None, Option("step size of x~ in a pairwise exchange; none derives it from the graph", checked_numbers)
 ]
 
 

@@ -21,9 +21,7 @@ from aldsgd.method.catalogue import Look, Method, OnCore, Option
 
 from .dpsgd import DPSGD
 
-Queue = Annotated[
-    bool, Option("models wait for a busy link; --no-queue: none is sent while it is busy", recorded=False)
-]
+Queue = Annotated[bool, Option("queue models while a link is busy; with --no-queue they are not sent", recorded=False)]
 
 
 class ADSGD(AsynchronousGossip):

@@ -13,7 +13,9 @@ from aldsgd.method.algorithm import Averaged
 from aldsgd.method.catalogue import Look, Method, Option
 
 WAYS = {"ring": Mean, "server": ServerReduce, "naive": NaiveReduce}
-Way = Annotated[str, Option("how all-reduce is billed", choices=tuple(WAYS), recorded=False)]
+Way = Annotated[
+    str, Option("the all-reduce algorithm whose communication is counted", choices=tuple(WAYS), recorded=False)
+]
 
 
 class AllReduce(Averaged):

@@ -26,8 +26,12 @@ def above_zero(given: Mapping[str, float]) -> None:
 
 
 Period = Annotated[int, Option("steps between exchanges, also across epochs", checked_counts)]
-Pull = Annotated[float, Option("pull at an exchange toward the leader of all, or the centre", share, name="pull")]
-Prox = Annotated[float, Option("pull in a period toward what was sent last", share, name="prox")]
-MethodMomentum = Annotated[float, Option("momentum of the method itself, apart from that of the local rule", momentum)]
-OuterRate = Annotated[float, Option("outer rate", above_zero)]
+Pull = Annotated[
+    float, Option("strength of the pull toward the global leader, or the centre, at each exchange", share, name="pull")
+]
+Prox = Annotated[
+    float, Option("strength of the pull, between exchanges, toward the model that was last sent", share, name="prox")
+]
+MethodMomentum = Annotated[float, Option("the method's momentum, which is separate from the optimizer's", momentum)]
+OuterRate = Annotated[float, Option("outer learning rate", above_zero)]
 OuterMomentum = Annotated[float, Option("outer momentum", momentum)]

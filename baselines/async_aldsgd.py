@@ -24,8 +24,10 @@ from aldsgd.method.catalogue import Look, Method, OnCore, Option, Variant
 from .adsgd import ADSGD
 from .arguments import above_zero
 
-Age = Annotated[str, Option("what the age of a leader's copy does", choices=("bound", "fade", "none"))]
-Limit = Annotated[float, Option("limit of the age of leaders, in gradients", above_zero)]
+Age = Annotated[
+    str, Option("how the staleness of a leader's model is taken into account", choices=("bound", "fade", "none"))
+]
+Limit = Annotated[float, Option("maximum staleness of a leader's model, in gradient steps", above_zero)]
 
 
 class AsynchronousALDSGD(ADSGD):

@@ -24,7 +24,7 @@ from aldsgd.support.errors import checked_counts
 
 from .arguments import MethodMomentum
 
-TopK = Annotated[int, Option("numbers of each block that are sent", checked_counts)]
+TopK = Annotated[int, Option("number of entries of each block that are sent", checked_counts)]
 
 
 class DeMo(Algorithm):

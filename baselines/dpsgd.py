@@ -22,7 +22,9 @@ from aldsgd.support.errors import ConfigError, checked_choice
 
 FORMS = ("adapt_then_combine", "combine_while_adapt")
 WEIGHTS = ("equal", "metropolis")
-First = Annotated[int, Option("matching that comes first on one graph; 1: as released", recorded=False)]
+First = Annotated[
+    int, Option("the matching that is used first on a single graph; the authors' code uses 1", recorded=False)
+]
 
 
 class DPSGD(Algorithm):
@@ -149,7 +151,9 @@ class ReleasedDPSGD(Algorithm):
 class Weights(Options):
     """Options of D-PSGD, and of a method on it."""
 
-    weights: str = option("equal", "gossip weights, one for all links or by the neighbours of both ends", WEIGHTS)
+    weights: str = option(
+        "equal", "mixing weights: equal on all edges, or Metropolis weights from the degrees of both ends", WEIGHTS
+    )
 
     def first(self, name: str, setting: Setting) -> Any:
         return gossip(self, setting)
@@ -159,7 +163,9 @@ class Weights(Options):
 class PositiveWeights(Weights):
     """Options of gossip that mixes while it adapts, or what is compressed: with weights below zero it may diverge."""
 
-    weights: str = option("metropolis", "gossip weights, one for all links or by the neighbours of both ends", WEIGHTS)
+    weights: str = option(
+        "metropolis", "mixing weights: equal on all edges, or Metropolis weights from the degrees of both ends", WEIGHTS
+    )
 
 
 def gossip(o: Weights, s: Setting, form="adapt_then_combine") -> DPSGD:

@@ -20,8 +20,8 @@ from aldsgd.method.step import Exchange, Step, Uniform
 from aldsgd.support.errors import ConfigError, checked_counts
 from aldsgd.support.streams import rng
 
-Peers = Annotated[int, Option("workers to whom each sends its model at a step", checked_counts)]
-Drawn = Annotated[str, Option("who draws the links of Epidemic Learning", choices=("oracle", "local"))]
+Peers = Annotated[int, Option("number of workers to which each one sends its model in a step", checked_counts)]
+Drawn = Annotated[str, Option("who draws the edges in Epidemic Learning", choices=("oracle", "local"))]
 
 
 class EpidemicLearning(Algorithm):

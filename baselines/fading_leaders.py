@@ -19,7 +19,7 @@ from aldsgd.method.catalogue import Method, option
 class Fading(Timed):
     """Options of AL-DSGD, with leaders that follow the rate."""
 
-    timing: str = option("rate", "when leaders act, and how much", TIMINGS)
+    timing: str = option("rate", "when and how strongly leaders act", TIMINGS)
 
 
 # Not within local steps, whose clock counts exchanges: the rate follows steps.

@@ -19,7 +19,9 @@ from aldsgd.support.errors import checked_numbers
 
 from .arguments import Period
 
-Strength = Annotated[float, Option("lambda of LGD, the pull to the leader beside the gradient", checked_numbers)]
+Strength = Annotated[
+    float, Option("lambda of LGD, the pull toward the leader that is added to the gradient", checked_numbers)
+]
 
 
 @dataclass(frozen=True)

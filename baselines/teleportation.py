@@ -52,8 +52,8 @@ class Teleportation(Wrapper):
 class Few(Weights):
     """Options of Teleportation: who is active, on D-PSGD among them."""
 
-    active: int = option(4, "workers that are active at a step")
-    active_graph: str = option("ring", "graph among the active workers, named as --graph names one")
+    active: int = option(4, "number of workers that are active in a step")
+    active_graph: str = option("ring", "graph among the active workers, given as for --graph")
 
     def first(self, name: str, setting: Setting) -> Any:
         checked_counts(dict(active=self.active))

@@ -28,7 +28,7 @@ from aldsgd.training.watching import duration
 from experiments.report.discovery import studies
 from experiments.running.command import Session, command
 from experiments.running.configuration import RunConfig
-from experiments.running.estimate import run_seconds
+from experiments.running.estimate import roughly, run_seconds
 from experiments.running.forecast import Forecast
 from experiments.running.options import Execution, execution, launched, parser
 from experiments.shared.rates import NoRate
@@ -69,6 +69,7 @@ def missing(entries: dict[str, Runs], store: RunStore) -> Runs:
     tasks = {}
     for name, runs in entries.items():
         for label, seed, config in runs:
+            config.hold()
             record = config.record()
             if (stem := store.stem(record)) not in tasks and store.load(record) is None:
                 tasks[stem] = f"{name}: {label}", seed, config
@@ -107,7 +108,7 @@ def summary(entries: dict[str, Runs], tasks: Runs, store: RunStore, clock: Clock
         left = sum(store.load(config.record()) is None for _, _, config in runs)
         seconds = sum(clock(config) for label, _, config in tasks if label.startswith(f"{name}: "))
         share = f"{len(runs) - left} of {len(runs)} runs"
-        needed = f"{duration(seconds / jobs):>10s} to go" if seconds else "  trained with those above"
+        needed = f"about {roughly(seconds / jobs)} to go" if seconds else "  trained with those above"
         lines.append(f"  {name:16s} {share:>20s}   " + (needed if left else ""))
     return "\n".join(line.rstrip() for line in lines)
 
@@ -129,9 +130,10 @@ def main(session: Session) -> None:
         raise ConfigError("every process of a launcher would train all of this: start it without, with --jobs")
     how = execution(options)
     store = RunStore(how.results)
+    print(f"preset {options.preset}, results in {how.results}", flush=True)
     entries = plan([name for name in known if name in options.only], options)
     tasks, clock = missing(entries, store), Clock(store, how)
-    print(f"preset {options.preset}, results in {how.results}\n{summary(entries, tasks, store, clock, how.jobs)}")
+    print(summary(entries, tasks, store, clock, how.jobs))
     forecast = Forecast(tasks, how, prior=clock)
     forecast.announce()
     if options.list:

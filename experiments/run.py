@@ -1,9 +1,14 @@
-"""One configuration of your own, for one or several seeds; runs are kept in my_results, apart from those in results.
+"""Train one configuration of your choice, with one or several seeds.
 
-Command:  python -m experiments.run --method aldsgd --graph ring --workers 12 --epochs 20 --seeds 0 1 2
-Prints:   the metrics of the worst, the mean and the averaged model at the last epoch, with intervals over the seeds,
-          and the command that compares them with what else was trained on these data.
-Yours:    --method my.module:Class, --model my.module:build, --data my.module:data, found in the working directory.
+example:
+  python -m experiments.run --method aldsgd --graph ring --workers 12 --epochs 20 --seeds 0 1 2
+
+The script prints the final metrics of the worst, mean and best worker and of the averaged model, with 95 % confidence
+intervals over the seeds. Runs are stored in my_results, apart from the recorded runs in results. After Ctrl-C, run the
+same command again to resume.
+
+To use your own code from the working directory, give --method my.module:Class, --model my.module:build or
+--data my.module:data.
 """
 
 from aldsgd.compat.names import lost
@@ -43,9 +48,9 @@ def next_step(store: RunStore, own: Run, folder: str) -> str:
     command = call("compare", *(("--results", folder) if folder != OWN else ()))
     apart = [run for run in store.runs() if run.config | {"seed": None} != own.config | {"seed": None}]
     if any(run.config["dataset"] == own.config["dataset"] for run in apart):
-        return f"compare: {command}"
+        return f"to compare it with your other runs: {command}"
     other = "aldsgd" if own.config["method"] == "dpsgd" else "dpsgd"
-    return f"compare: train the same with --method {other}, then {command}"
+    return f"to compare, train the same configuration with --method {other}, then run: {command}"
 
 
 if __name__ == "__main__":

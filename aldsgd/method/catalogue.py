@@ -204,7 +204,7 @@ class Setting:
 class OnCore(Options):
     """Options of a method around a gossip method, whose own join them."""
 
-    core: str = option("dpsgd", "gossip method inside", "aldsgd.baselines.discovery:CORES")
+    core: str = option("dpsgd", "base algorithm", "aldsgd.baselines.discovery:CORES")
 
     def first(self, name: str, setting: Setting) -> Any:
         return setting.core()
@@ -214,7 +214,7 @@ class OnCore(Options):
 class Inside(Options):
     """Options of a method around any other, whose own join them."""
 
-    inner: str = option("single", "method inside", "aldsgd.baselines.discovery:INNER")
+    inner: str = option("single", "the method that runs inside this one", "aldsgd.baselines.discovery:INNER")
 
     def first(self, name: str, setting: Setting) -> Any:
         return setting.core()

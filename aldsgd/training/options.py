@@ -10,58 +10,82 @@ from aldsgd.support import choices
 class TrainingOptions:
     """Defaults are the paper's, except for the number of epochs; ``aldsgd/training/settings.py`` checks them."""
 
-    epochs: int = option(10, "epochs")
-    batch: int = option(16, "samples per worker and step")
-    lr: float | tuple[float, ...] = option(0.4, "learning rate eta; one number, or one per worker")
-    weight_decay: float = option(5e-4, "weight decay, on every parameter")
+    epochs: int = option(10, "number of epochs")
+    batch: int = option(16, "mini-batch size of each worker")
+    lr: float | tuple[float, ...] = option(0.4, "learning rate: one number, or one per worker")
+    weight_decay: float = option(5e-4, "weight decay, applied to all parameters")
     optimizer: str = option(
-        "sgd", "local rule; muon, with adamw for all but matrices, makes MuLoCo of diloco", choices.OPTIMIZERS
+        "sgd",
+        "each worker's optimizer; muon uses AdamW for parameters that are not matrices, and turns DiLoCo into MuLoCo",
+        choices.OPTIMIZERS,
     )
-    momentum: float = option(0.0, "momentum of sgd")
-    nesterov: bool = option(False, "Nesterov's form of the momentum")
-    betas: tuple[float, float] = option((0.9, 0.999), "the two averages of adam and adamw")
-    schedule: str = option("steps", "of the learning rate", choices.SCHEDULES)
+    momentum: float = option(0.0, "momentum of SGD")
+    nesterov: bool = option(False, "use Nesterov momentum")
+    betas: tuple[float, float] = option((0.9, 0.999), "the two decay rates of Adam and AdamW")
+    schedule: str = option("steps", "learning-rate schedule", choices.SCHEDULES)
     lr_drops: tuple[tuple[int, float], ...] = option(
-        (), "EPOCH:FACTOR of schedule steps: times this from that epoch on, the first being 0"
-    )
-    warmup: float = option(0.0, "epochs in which the rate grows to its value")
-    seed: int = option(0, "seed of everything random")
-    start: str = option("different", "initial models", choices.STARTS)
-    split: str = option(
-        "iid", "how the training set is dealt to the workers: column:NAME, each value of a table's column to one, or "
-        "by name", choices.SPLITS, more=True,
-    )  # fmt: skip
-    split_seed: int | None = option(None, "seed of the shards; none: that of everything else")
-    dirichlet_alpha: float | None = option(None, "concentration of the dirichlet split; small is skewed")
-    min_shard: int = option(1, "least number of samples of a worker")
-    augment: bool = option(False, "random crop and horizontal flip")
-    batchnorm: str = option("augmented", "BatchNorm statistics of tested models", choices.POLICIES)
-    also: tuple[str, ...] = option(
         (),
-        "further policies for the last test, in columns of their own",
+        "EPOCH:FACTOR pairs for the schedule steps: multiply the learning rate by FACTOR from that epoch on, "
+        "counting from 0",
+    )
+    warmup: float = option(0.0, "number of epochs over which the learning rate rises to its full value")
+    seed: int = option(0, "seed of all random numbers")
+    start: str = option(
+        "different",
+        "the workers' initial models: each its own, all the same, or all the mean of different ones",
+        choices.STARTS,
+    )
+    split: str = option(
+        "iid",
+        "how the training set is divided among the workers; column:NAME gives each worker one value of a table's "
+        "column",
+        choices.SPLITS,
+        more=True,
+    )
+    split_seed: int | None = option(None, "seed of the split; none uses the run's seed")
+    dirichlet_alpha: float | None = option(
+        None, "concentration of the Dirichlet split; smaller values make the shards less alike"
+    )
+    min_shard: int = option(1, "minimum number of samples per worker")
+    augment: bool = option(False, "augment images with random crops and horizontal flips")
+    batchnorm: str = option(
+        "augmented",
+        "which BatchNorm statistics are used for evaluation (see aldsgd/workers/evaluation.py)",
         choices.POLICIES,
     )
-    personalised: bool = option(False, "test each worker also on test samples mixed as the labels of its own shard")
-    bn_images: int = option(2048, "training samples for re-estimated statistics")
-    eval_every: int = option(1, "epochs between tests; the last is always tested")
-    interim_images: int | None = option(
-        None, "test samples of the tests before the last, spread over the classes; none for all"
+    also: tuple[str, ...] = option(
+        (),
+        "further BatchNorm policies for the last evaluation, recorded in extra columns",
+        choices.POLICIES,
     )
-    precision: str = option("float32", "arithmetic, as in aldsgd/workers/precision.py", choices.PRECISIONS)
-    compute_seconds: float = option(0.01, "modelled seconds of computation per step")
-    real: bool = option(False, "run an asynchronous method in real time, one process of torchrun for each worker")
-    fault: str | None = option(None, "what is wrong with the faulty workers", choices.FAULTS)
-    faulty: tuple[int, ...] = option((), "numbers of the faulty workers, from 0 on")
-    lies: bool = option(False, "the faulty workers report losses of 0")
-    fault_strength: float | None = option(None, "of a fault, as in aldsgd/network/faults.py; none: its own")
+    personalised: bool = option(
+        False, "also evaluate each worker on test samples with the label distribution of its own shard"
+    )
+    bn_images: int = option(2048, "number of training samples from which BatchNorm statistics are re-estimated")
+    eval_every: int = option(1, "epochs between evaluations; the last epoch is always evaluated")
+    interim_images: int | None = option(
+        None, "number of test samples, class-balanced, in the evaluations before the last; none uses all"
+    )
+    precision: str = option("float32", "floating-point precision of the forward and backward pass", choices.PRECISIONS)
+    compute_seconds: float = option(0.01, "seconds of computation per step in the modelled time")
+    real: bool = option(False, "run an asynchronous method in real time, with one torchrun process per worker")
+    fault: str | None = option(
+        None, "kind of fault of the faulty workers (see aldsgd/network/faults.py)", choices.FAULTS
+    )
+    faulty: tuple[int, ...] = option((), "which workers are faulty, counting from 0")
+    lies: bool = option(False, "make the faulty workers report a loss of 0")
+    fault_strength: float | None = option(None, "strength of the fault; none uses the fault's default")
     fault_from: int = option(0, "step at which the fault begins")
     defence: str = option(
-        "none", "how a worker combines what it hears, as in aldsgd/network/defences.py",
+        "none",
+        "how a worker protects itself when it combines its neighbours' models (see aldsgd/network/defences.py)",
         choices.DEFENCES,
-    )  # fmt: skip
-    radius: float = option(1.0, "length to which defence clip cuts a pull")
-    trim: int = option(1, "largest and smallest numbers that defence trimmed leaves out, each")
-    lead_cap: int | None = option(None, "steps on end that one neighbour may lead a worker")
+    )
+    radius: float = option(1.0, "for the defence clip: maximum norm of the pull toward a neighbour")
+    trim: int = option(1, "for the defence trimmed: how many of the largest, and of the smallest, values are dropped")
+    lead_cap: int | None = option(
+        None, "maximum number of consecutive steps in which the same neighbour may lead a worker"
+    )
 
     @property
     def unused(self) -> dict[str, str]:

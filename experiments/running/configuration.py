@@ -44,69 +44,88 @@ class RunConfig(TrainingOptions):
 
     dataset: str = option(
         "digits",
-        "text:PATH, folder:PATH, table:PATH[,TARGET], your own as module:function, or one by name",
+        "data set: a built-in one, your files as text:PATH, folder:PATH or table:PATH[,TARGET], or your function "
+        "as module:function",
         choices.DATASETS,
         more=True,
     )
     model: str = option(
         "mlp",
-        "network of each worker, your own as module:function, or one by name",
+        "each worker's network: a built-in one, or your function as module:function",
         choices.MODELS,
         more=True,
     )
     task: str | None = option(
         None,
-        "of a table whose target is taken for the wrong one",
+        "the task of a table, if it is inferred wrongly from the target column",
         choices.OF_TABLES,
     )
     image_size: int | None = option(
-        None, "side of the squares to which images of folder:PATH are scaled; none: as they are"
+        None, "resize the images of folder:PATH to squares with this side length; none keeps their size"
     )
-    decimal: str | None = option(None, "decimal sign of a table whose 1,234 can be read in two ways", (".", ","))
-    day_first: bool | None = option(None, "01/02/2024 in a table is in February; --no-day-first: in January")
-    sheet: str | None = option(None, "of a workbook with several tables")
-    no_header: bool | None = option(None, "the first row of a table is a record; --header: it names the columns")
-    train_images: int | None = option(None, "training samples used, class-balanced; none for all")
-    test_images: int | None = option(None, "test samples used, class-balanced; none for all")
-    resample: bool = option(False, "choose these samples by the seed, instead of the same for all")
+    decimal: str | None = option(
+        None, "decimal separator of a table in which numbers such as 1,234 are ambiguous", (".", ",")
+    )
+    day_first: bool | None = option(
+        None, "read 01/02/2024 in a table as 1 February; --no-day-first reads it as 2 January"
+    )
+    sheet: str | None = option(None, "the sheet to read from a workbook that has several")
+    no_header: bool | None = option(
+        None, "the first row of a table holds data; --header says that it holds the column names"
+    )
+    train_images: int | None = option(None, "use only this many training samples, class-balanced; none uses all")
+    test_images: int | None = option(None, "use only this many test samples, class-balanced; none uses all")
+    resample: bool = option(False, "choose these subsets by the run's seed instead of using the same for all seeds")
     validation: int | None = option(
-        None, "training samples held out, spread over the classes, to test on instead of the test set"
+        None, "hold out this many training samples, class-balanced, and evaluate on them instead of the test set"
     )
-    workers: int = option(8, "number of workers n")
+    workers: int = option(8, "number of workers")
     graph: str = option(
         "paper:53.8",
-        "communication graph: ring, complete, torus:3x4, ... (a wrong name lists all), or file:PATH, a link a row",
+        "communication graph: ring, complete, torus:3x4, ..., or file:PATH with one edge per line; an unknown "
+        "name lists all built-in graphs",
     )
-    graphs: int = option(1, "number of graphs used in turn, made from the first")
-    graph_order: str = option("uniform", "order of the graphs; released: by the batch of the epoch", ROTATIONS)
-    disconnected: bool = option(False, "allow graphs on which the workers cannot agree")
-    method: str = option("aldsgd", "your own as module:Class, or one by name", tuple(registry.METHODS), more=True)
-    init: str | None = option(None, "file of a saved model from which every worker starts")
-    freeze: tuple[str, ...] = option((), "beginnings of names of parameters that are not trained")
-    start_scaled: bool = option(False, "scale each tensor of a worker's initial model by its own U(0, 2)")
-    label_noise: float = option(0.0, "share of wrong labels of a noisy worker")
-    noisy_workers: int = option(0, "number of workers with wrong labels, chosen by the seed")
-    latency: float = option(50e-6, "modelled seconds per message")
-    bandwidth: float = option(1.25e9, "modelled bytes per second of a link")
+    graphs: int = option(1, "number of rotating graphs, which are derived from the first")
+    graph_order: str = option(
+        "uniform",
+        "order in which the graphs rotate; released follows the authors' code, which chooses by the batch index "
+        "within the epoch",
+        ROTATIONS,
+    )
+    disconnected: bool = option(False, "allow disconnected graphs, on which the workers cannot reach consensus")
+    method: str = option(
+        "aldsgd", "training method: a built-in one, or your class as module:Class", tuple(registry.METHODS), more=True
+    )
+    init: str | None = option(None, "file of a saved model from which all workers start")
+    freeze: tuple[str, ...] = option((), "do not train the parameters whose names start with these prefixes")
+    start_scaled: bool = option(
+        False, "multiply each tensor of each initial model by its own factor, drawn uniformly from 0 to 2"
+    )
+    label_noise: float = option(0.0, "fraction of a noisy worker's labels that are wrong")
+    noisy_workers: int = option(0, "number of workers with noisy labels; the seed chooses which")
+    latency: float = option(50e-6, "latency of a message in the modelled time, in seconds")
+    bandwidth: float = option(1.25e9, "bandwidth of a link in the modelled time, in bytes per second")
     virtual: bool = option(
         False,
-        "train a synchronous method in virtual time, as asynchronous ones always are; an epoch is then the time that "
-        "workers take for one that nothing slows",
+        "train a synchronous method in virtual (simulated) time, as asynchronous methods are; an epoch then lasts"
+        " as long as it takes a worker without delays",
     )
     times: str = option(
         "constant",
-        "time of a gradient in virtual time, in the mean as stated; trace:FILE, or one of",
+        "distribution of the time for one gradient in virtual time, with mean --compute-seconds, or trace:FILE "
+        "for measured times",
         TIMES,
         more=True,
     )
-    time_shape: float | None = option(None, "sigma of lognormal times, exponent of pareto's")
-    stragglers: int = option(0, "workers, chosen by the seed, that are slowdown times slower")
-    slowdown: float = option(2.0, "how many times slower a straggler is")
+    time_shape: float | None = option(None, "sigma of lognormal times, or exponent of Pareto times")
+    stragglers: int = option(0, "number of workers that are slower by the factor --slowdown; the seed chooses which")
+    slowdown: float = option(2.0, "factor by which stragglers are slower")
     message_loss: float = option(0.0, "probability that a message is lost in virtual time")
     faults: tuple[str, ...] = option(
         (),
-        "absences in virtual time, in epochs: pause:WORKER:FROM:TO stands still, leave:WORKER:FROM is gone for good, "
-        "return:WORKER:FROM:TO is gone and comes back without its model; WORKER ?: any",
+        "outages in virtual time, with FROM and TO in epochs: pause:WORKER:FROM:TO pauses a worker, "
+        "leave:WORKER:FROM removes it for good, return:WORKER:FROM:TO removes it and brings it back without its "
+        "model; ? as WORKER picks one at random",
     )
     options: Mapping[str, Any] = field(default_factory=dict)
 
@@ -204,6 +223,8 @@ class RunConfig(TrainingOptions):
         A field that has no effect is None or has its default; what a name stands for (a file of edges, a text, a source
         file) is in it as a hash. Raises ConfigError where a name stands for nothing.
         """
+        if "held_record" in vars(self):
+            return dict(vars(self)["held_record"])
         found = {name: getattr(self, name) for name in NAMES} | {name: DEFAULTS[name] for name in self.unused}
         found = {name: value for name, value in found.items() if name in HELD or value != DEFAULTS[name]}
         found |= dict.fromkeys(ALWAYS)
@@ -211,7 +232,10 @@ class RunConfig(TrainingOptions):
             found |= chosen.used()
         if not self.uses_graph:
             found["graph"] = None
-        return found | self.contents()
+        found |= self.contents()
+        if "held" in vars(self):  # then it cannot change, and planning thousands of runs asks for it again and again
+            vars(self)["held_record"] = dict(found)
+        return found
 
     def hold(self) -> None:
         """Keep its key from now on, whatever becomes of the files that names stand for; a copy (``but()``) does not."""

@@ -110,7 +110,8 @@ class Forecast:
         self.say: Callable[[str], None] = partial(print, flush=True)
         prior = prior or partial(run_seconds, execution=self.execution)
         self._expected = {key: prior(config) for key, config in self.configs.items()}
-        epochs = {key: checkpointed_epochs(self.store, config) for key, config in self.configs.items()}
+        started = (self.store.root / "checkpoints").is_dir()
+        epochs = {key: checkpointed_epochs(self.store, each) if started else None for key, each in self.configs.items()}
         self._left = {key: 1 - (epochs[key] or 0) / max(config.epochs, 1) for key, config in self.configs.items()}
         self._resumed = {key for key, done in epochs.items() if done is not None}
         # Measured time divided by expected time: for each kind of run, and for the kinds not measured yet.

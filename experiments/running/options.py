@@ -261,8 +261,8 @@ def shared(found: Sequence[Field]) -> Field:
     helps = list(dict.fromkeys(f.metadata["help"] for f in found))
     if len(helps) == 1 and len({repr(f.default) for f in found}) == 1:
         return first
-    own = "" if len({repr(f.default) for f in found}) == 1 else " (default: the method's own)"
-    joined = option(first.default, "; or ".join(helps) + own, first.metadata["choices"], more=True)
+    own = "" if len({repr(f.default) for f in found}) == 1 else " (default: depends on the method)"
+    joined = option(first.default, "; for other methods: ".join(helps) + own, first.metadata["choices"], more=True)
     joined.name = first.name
     return joined
 

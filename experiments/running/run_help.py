@@ -12,9 +12,9 @@ from experiments.running.options import Parser
 
 #: What ``--help`` shows, by topic.
 USUAL = {
-    "what is trained": ("method", "graph", "graphs", "workers", "dataset", "data", "model"),
-    "how it is trained": ("epochs", "lr", "batch", "momentum", "schedule", "augment", "split", "dirichlet-alpha"),
-    "how it is run": ("seeds", "results", "jobs", "device", "save-models"),
+    "method, model and data": ("method", "graph", "graphs", "workers", "dataset", "data", "model"),
+    "training": ("epochs", "lr", "batch", "momentum", "schedule", "augment", "split", "dirichlet-alpha"),
+    "execution": ("seeds", "results", "jobs", "device", "save-models"),
 }
 
 
@@ -23,7 +23,7 @@ class Help(argparse.Action):
 
     def __init__(self, option_strings: Sequence[str], dest: str):
         super().__init__(option_strings, argparse.SUPPRESS, nargs="?", metavar="all | METHOD",
-                         help="these options; all of them; or those of a method")  # fmt: skip
+                         help="show the main options, all options, or those of one method")  # fmt: skip
 
     def __call__(self, parser: Any, namespace: Any, values: Any, option_string: str | None = None) -> None:
         print(parser.format_help() if values == "all" else shown(parser, values), end="")
@@ -34,14 +34,14 @@ def shown(parser: Parser, method: str | None) -> str:
     """The usual options, or those of one method. Raises ConfigError where there is none of that name."""
     if method is None:
         about, sections, more = parser.description, USUAL, (
-            "--help all explains every option, --help METHOD those of a method, such as --help aldsgd."
+            "Use --help all for every option, and --help METHOD (such as --help aldsgd) for those of one method."
         )  # fmt: skip
     else:
         entry = registry.method(method)
         about, sections = explained(entry), {f"options of {method}": tuple(entry.defaults)}
         wrapped = next((name for name in ("core", "inner") if name in entry.defaults), None)
-        more = f"Options of what --{wrapped} names can be added: --help dpsgd lists those of dpsgd." if wrapped else ""
-        more = more if entry.defaults else "It has no options of its own."
+        more = f"The options of the method chosen by --{wrapped} also apply; see --help dpsgd." if wrapped else ""
+        more = more if entry.defaults else "This method has no options of its own."
         own = {f.name: f for f in fields(entry.options)}
         for action in parser._actions:
             if action.dest in own and hasattr(action, "field"):  # not what other methods mean by that name

@@ -24,7 +24,7 @@ def run_parser(doc: str, argv: Sequence[str] | None = None) -> Parser:
     """``parser`` with an option for each field of a run, and for each of every method's, a user's own included."""
     p = parser(doc, (0,), preset=None, jobs=True, folder=OWN, add_help=False)
     p.add_argument("-h", "--help", action=Help)
-    group = p.add_argument_group("the run")
+    group = p.add_argument_group("configuration of the run")
     add_fields(group, RunConfig, skip=("seed",))
     given = sys.argv[1:] if argv is None else argv
     own = [word.partition("=")[2] or after for word, after in zip(given, [*given, ""][1:], strict=True)
@@ -90,7 +90,7 @@ def configuration(options: argparse.Namespace) -> RunConfig:
     having: dict[str, bool] = {}
     idle: dict[str, str] = {}
     if getattr(options, "preset", None) and "preset" not in option_names(config.method):
-        idle["preset"] = "has no effect: the other options say all of a run"
+        idle["preset"] = "has no effect: this script has no presets"
     for entry, chosen in config.parts:
         used = used | chosen.used()
         having |= {name: getattr(chosen, name) == default for name, default in entry.defaults.items()}

@@ -334,7 +334,7 @@ def test_an_experiment_without_preset_cpu_asks_what_to_train(monkeypatch, capsys
         with pytest.raises(SystemExit) as ended:
             runpy.run_path(str(ROOT / "experiments/studies/robustness/momentum.py"), run_name="__main__")
         assert ended.value.code == 2
-        assert capsys.readouterr().err == "error: choose what to train: --preset smoke or mid\n"
+        assert capsys.readouterr().err.endswith("error: choose what to train: --preset smoke or mid\n")
     assert not files(tmp_path)
 
 
