@@ -11,7 +11,7 @@ import time
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import contextmanager, suppress
 from types import FrameType
-from typing import NoReturn
+from typing import Any, NoReturn
 
 #: Windows has no SIGUSR1, and sends SIGBREAK for Ctrl-Break.
 STOP_SIGNALS = tuple(
@@ -29,13 +29,16 @@ class Stopped(BaseException):
     Attributes:
         number: the signal.
         saved: where the run's checkpoint was written, such as "after epoch 3 of 200"; empty if no run was under way.
+        code: the exit code that a shell reports for this signal.
     """
+
+    code: Any
 
     def __init__(self, number: int, saved: str = "") -> None:
         name = "Ctrl-C" if number == signal.SIGINT else signal.Signals(number).name
         super().__init__(f"stopped by {name}" + (f"; checkpoint written {saved}" if saved else ""))
         self.number, self.saved = number, saved
-        self.code = 128 + number  # the exit code that a shell reports for this signal
+        self.code = 128 + number
 
     def __reduce__(self) -> tuple[type, tuple[int, str]]:
         return type(self), (self.number, self.saved)

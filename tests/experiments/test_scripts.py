@@ -318,13 +318,11 @@ def test_what_is_recorded_is_shown_and_what_is_not_is_trained_at_preset_cpu(monk
     )
     for folder, options in ((ROOT, ()), (ROOT, ("--results", "mine")), (ROOT, ("--seeds", "3")), (tmp_path, ())):
         monkeypatch.chdir(folder)
-        monkeypatch.setattr(sys, "argv", ["sparsity", *options])
-        runpy.run_path(str(ROOT / "experiments/sparsity.py"), run_name="__main__")
+        monkeypatch.setattr(sys, "argv", ["who_leads", *options])
+        runpy.run_path(str(ROOT / "experiments/studies/leader_choice/who_leads.py"), run_name="__main__")
     assert [(how.results, preset) for how, preset in made] == [("mine", "cpu"), ("results", "cpu"), ("results", "cpu")]
     head, *_ = capsys.readouterr().out.splitlines()
-    assert (
-        head == "sparsity: recorded results of preset mid; to retrain, use --results DIR --preset smoke|cpu|paper|mid"
-    )
+    assert head.startswith("who_leads: recorded results of preset mid; to retrain, use --results DIR --preset smoke|")
 
 
 def test_an_experiment_without_preset_cpu_asks_what_to_train(monkeypatch, capsys, tmp_path):

@@ -317,8 +317,8 @@ def test_a_checkpoint_of_the_version_before_is_gone_on_from_and_of_a_newer_one_r
     rewrite(path, record)
     trainer = one_run.prepare(CONFIG, Execution())
     assert trainer.resume(Checkpoints(tmp_path / "c", trainer.identity()))[0] == 1
-    rewrite(path, record | {"format": 5})
-    with pytest.raises(ConfigError, match="has format 5, and this version reads up to 4"):
+    rewrite(path, record | {"format": 6})
+    with pytest.raises(ConfigError, match="has format 6, and this version reads up to 5"):
         trainer.resume(Checkpoints(tmp_path / "c", trainer.identity()))
 
 
