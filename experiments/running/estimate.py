@@ -32,7 +32,7 @@ SAMPLE_MS = {
 FUSED_SAMPLE_MS = {"resnet50_narrow": 5.5, "resnet_small": 0.25, "cnn": 0.15}
 #: Training and test samples of each data set.
 SIZES = {
-    "digits": (1437, 360),
+    "digits": (1438, 359),
     "mnist": (60000, 10000),
     "fashionmnist": (60000, 10000),
     "svhn": (73257, 26032),

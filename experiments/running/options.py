@@ -4,6 +4,7 @@ import argparse
 import contextlib
 import os
 import sys
+import textwrap
 import types
 import warnings
 from collections.abc import Collection, Sequence
@@ -130,6 +131,13 @@ def called() -> str | None:
     return None
 
 
+class HelpFormatter(argparse.RawDescriptionHelpFormatter):
+    """Keeps the description as it is written, and never breaks a line within a name such as --no-day-first."""
+
+    def _split_lines(self, text: str, width: int) -> list[str]:
+        return textwrap.wrap(" ".join(text.split()), width, break_on_hyphens=False)
+
+
 class Parser(argparse.ArgumentParser):
     """Options in kebab-case, written out; the older spelling with underscores is still read. Bad use is one line and
     exit code 2."""
@@ -138,7 +146,7 @@ class Parser(argparse.ArgumentParser):
     given: Sequence[str] = ()
 
     def __init__(self, **settings: Any):
-        settings = {"prog": called(), "formatter_class": argparse.RawDescriptionHelpFormatter, **settings}
+        settings = {"prog": called(), "formatter_class": HelpFormatter, **settings}
         super().__init__(**settings, allow_abbrev=False)
         if self.description and module():
             self.description = self.description.replace(f"python -m {module()}", self.prog)
@@ -183,7 +191,7 @@ def parser(
     preset: the default one of ``presets``, None for a script without. folder: where runs are kept by default
     (``execution``). Other arguments are those of ``Parser``.
     """
-    p = Parser(description=doc.strip(), formatter_class=argparse.RawDescriptionHelpFormatter, **settings)
+    p = Parser(description=doc.strip(), **settings)
     if preset:
         known = "; ".join(f"{name}: {text}" for name, text in SCALES.items() if name in presets)
         p.add_argument("--preset", choices=list(presets), default=None if preset == RECORDED else preset,

@@ -322,7 +322,7 @@ def test_what_is_recorded_is_shown_and_what_is_not_is_trained_at_preset_cpu(monk
         runpy.run_path(str(ROOT / "experiments/studies/leader_choice/who_leads.py"), run_name="__main__")
     assert [(how.results, preset) for how, preset in made] == [("mine", "cpu"), ("results", "cpu"), ("results", "cpu")]
     head, *_ = capsys.readouterr().out.splitlines()
-    assert head.startswith("who_leads: recorded results of preset mid; to retrain, use --results DIR --preset smoke|")
+    assert head.startswith("who_leads: recorded results of preset cpu; to retrain, use --results DIR --preset smoke|")
 
 
 def test_an_experiment_without_preset_cpu_asks_what_to_train(monkeypatch, capsys, tmp_path):
