@@ -39,7 +39,7 @@ endif
 ifeq ($(RESULTS),results)
 tables: $(VENV)/installed
 	$(BIN)/python paper_tables.py --claims
-	set -e; for page in README.md docs/bad_input.md docs/elastic.md docs/found.md docs/found/*.md docs/methods.md docs/rerun.md; do $(BIN)/python paper_tables.py --into $$page; done
+	set -e; for page in README.md $$(grep -rlE '^<!-- table: |<!-- = ' docs); do $(BIN)/python paper_tables.py --into $$page; done
 	$(BIN)/python theory_report.py
 else
 tables: $(VENV)/installed

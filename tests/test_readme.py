@@ -143,7 +143,7 @@ def test_every_number_in_a_sentence_comes_from_a_record():
         prose = re.sub(r"`[^`]*`|\]\([^)]*\)", "", NUMBER.sub("", prose))
         found = re.findall(unit, prose)
         if path.name == "README.md":
-            found += re.findall(r"\d+\.\d+(?: %)?", prose.partition("## What was found")[2].partition("\n## ")[0])
+            found += re.findall(r"\d+\.\d+(?: %)?", prose.partition("## Results")[2].partition("\n## ")[0])
         if path.parent.name == "found":
             found += re.findall(r"\d+\.\d+(?: %)?", prose)
         assert set(found) <= settings, f"{path}: mark these, or leave them out: {sorted(set(found) - settings)}"

@@ -169,9 +169,9 @@ def render(root: Path | str = "results") -> str:
     )
 
 
-#: What the first table of the README compares -> the two methods.
+#: What the table `gain` compares -> the two methods.
 COMPARED = {
-    "AL-DSGD on three graphs, plain gossip on one": (THREE, REFERENCE),
+    "AL-DSGD on three graphs, D-PSGD on one": (THREE, REFERENCE),
     "both on the same three graphs": (THREE, CONTROL),
 }
 #: Column -> what is measured, and the claim that gives its published points.
@@ -192,7 +192,7 @@ def published_points(runs: Mapping) -> dict[str, str]:
 def gain(root: Path) -> Table:
     """What AL-DSGD gains over D-PSGD, beside what is published; runs of the paper's length first, where recorded."""
     source, long = experiment(root, "final_accuracy"), experiment(root, "final_accuracy.long")
-    published, unit, head = published_points(needed(root)), Unit.of(source), "gain over plain gossip (points)"
+    published, unit, head = published_points(needed(root)), Unit.of(source), "AL-DSGD minus D-PSGD (points)"
     (_, short, _), *_ = parts(source, (0, 0))
     rows: list[dict] = [{head: "published", "epochs": "", "seeds": ""}]
     rows[0] |= {column: published[claim] for column, (_, claim) in COLUMNS.items()}
@@ -202,12 +202,12 @@ def gain(root: Path) -> Table:
         if worst := ours.less(theirs, "worst"):
             gains = {title: unit.gain(ours.less(theirs, column)) for title, (column, _) in COLUMNS.items()}
             rows.append({head: text, "epochs": Cell(ours.field("epochs")[0]), "seeds": Cell(worst.n)} | gains)
-    on = f"{trained_on(short)}; each method at its own learning rate" if short else "Not measured"
-    return Table.of(on + ", over 200 epochs both at plain gossip's" * bool(long) + "; 95 % intervals.", rows)
+    on = f"{trained_on(short)}. Over 20 epochs, each method has its tuned learning rate" if short else "Not measured"
+    return Table.of(on + "; over 200 epochs, both have D-PSGD's" * bool(long) + ".", rows)
 
 
 def answer(root: Path) -> str:
-    """Whether AL-DSGD beats plain gossip, as the README says it."""
+    """Whether AL-DSGD beats a D-PSGD that uses every edge, in a few sentences."""
     short, long = (experiment(root, f"final_accuracy.{preset}") for preset in ("mid", "long"))
     runs = short.under(OWN_RATES)
     same = runs.select(variant=THREE).less(runs.select(variant=CONTROL), "worst")

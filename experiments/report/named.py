@@ -24,7 +24,8 @@ from experiments.report.columns import methods
 from experiments.report.discovery import additional_tables, table_maker
 from experiments.report.excerpts import EXCERPTS, excerpt
 from experiments.report.pages import ANSWERS
-from experiments.report.tables import published
+from experiments.report.paper import summary
+from experiments.report.tables import cpu_engines, published
 from experiments.report.tables import tuning_debt as tuning_debt_tables
 
 #: A number in a text: its name, and what stands there.
@@ -42,7 +43,7 @@ NUMBERS: dict[str, Callable[[Path], str]] = {
 def others() -> dict[str, Callable[[Path], Table]]:
     """The tables that are not of the runs of one experiment."""
     found: dict[str, Callable[[Path], Table]] = {"found": found_all, "findings": partial(found_all, readme=True)}
-    for module in (claims_page, primary, inventory, typed, gains):
+    for module in (claims_page, primary, inventory, typed, gains, summary, cpu_engines):
         found |= vars(module).get("TABLES", {})
     return found | additional_tables()
 

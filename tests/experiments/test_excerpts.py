@@ -30,8 +30,8 @@ def test_every_row_and_column_shows_something(name):
 def test_cells_are_those_of_the_table_they_are_cut_out_of():
     sparsity, momentum = (table(name, RESULTS).rows for name in ("sparsity", "momentum"))
     sparse = sparsity[(sparsity["level"] == "38.5 %") & (sparsity["graphs"].astype(str) == "3")].iloc[0]
-    shown = cells("found_sparse")["from leaders, on three graphs in turn"]
-    assert shown["sparse: 5 links"] == str(sparse["leaders, on D-PSGD"])
+    shown = cells("found_sparse")["leaders, on three rotating graphs"]
+    assert shown["sparse: 5 edges"] == str(sparse["leaders, on D-PSGD"])
     first = momentum.set_index("momentum").loc["AL-DSGD, three graphs, first grid"]
     shown = cells("found_rates")["momentum, D-PSGD's grid too short"]
     assert [shown["difference"], shown["AL-DSGD's rate"]] == [str(first["worst, less D-PSGD's"]), "0.32"]

@@ -207,7 +207,7 @@ def test_the_rule_on_a_second_graph_at_that_length(tmp_path, second, words):
 
 
 def test_what_is_said_of_the_recorded_second_graph_follows_from_the_last_rows():
-    """docs/found/paper.md says in words: above the rule's bar, but not with the cost of leaders; all workers gain."""
+    """docs/report.md says in words: above the rule's bar, but not with the cost of leaders; all workers gain."""
     ends = {}
     for path in (ROOT / "results" / "runs").glob("cifar10-*.json"):
         config, rows = json.loads(path.read_text())["config"], pd.read_csv(path.with_suffix(".csv"))
@@ -348,9 +348,9 @@ def test_before_there_are_runs_the_table_names_the_command(tmp_path):
     assert "python -m experiments.main_result --preset mid" in published.table(tmp_path, "published").caption
 
 
-def test_the_first_table_of_the_readme_is_of_paired_runs():
+def test_the_gain_table_of_the_report_is_of_paired_runs():
     """Each gain worked out again from the recorded ends of the main comparison, each method at its own rate."""
-    rows = paper_tables.table("gain", ROOT / "results").rows.set_index("gain over plain gossip (points)")
+    rows = paper_tables.table("gain", ROOT / "results").rows.set_index("AL-DSGD minus D-PSGD (points)")
     rows = rows[rows.pop("epochs").map(str) != "200"].drop(columns="seeds")
     ends = Experiment(ROOT / "results", "final_accuracy").under(OWN_RATES).frame.pivot(index="seed", columns="variant")
     for text, (ours, theirs) in claims_page.COMPARED.items():

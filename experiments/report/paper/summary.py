@@ -1,0 +1,108 @@
+"""The short tables of README.md and docs/report.md, which set the recorded presets of the main result side by side."""
+
+from collections.abc import Iterator
+from functools import partial
+from pathlib import Path
+from statistics import fmean
+
+from aldsgd.records.runs import Run
+from aldsgd.support.statistics import mean_interval
+from experiments.report.captions import SPOKEN
+from experiments.report.cells import Cell, Table
+from experiments.report.discovery import studies
+from experiments.report.paper import wording
+from experiments.report.paper.main_result import (
+    AL_DSGD,
+    ANNOUNCED,
+    BASELINE,
+    CONTROL,
+    DISCONNECTED,
+    preregistered_rows,
+    third_party_accuracies,
+)
+from experiments.report.paper.results import MEASURES, Row, worst_worker
+from experiments.report.runs import experiment
+from experiments.shared.scales import OTHERWISE
+
+PRESETS = ("paper", "mid", "long")
+NAMES = {BASELINE: "baseline", AL_DSGD: "AL-DSGD", CONTROL: "control (no leaders)"}
+STATISTICS = "± is the half-width of the 95 % interval over seeds. A dash marks a run that is not recorded."
+
+
+def rows_by_setting(root: Path) -> Iterator[tuple[str, dict[str, Row]]]:
+    """Yield the name of each preset's setting with its baseline, AL-DSGD and control."""
+    for preset in PRESETS:
+        rows = preregistered_rows(studies()["published"].STUDY.load(root, preset))
+        config = rows[BASELINE].config
+        network = "the paper's ResNet-50" if preset == "paper" else SPOKEN[config.model]
+        yield f"{network}, {config.epochs} epochs", rows
+
+
+def gains_table(root: Path) -> Table:
+    """Return the gains of AL-DSGD and of the control over the baseline, below the announced ones."""
+    announced = {f"{name} worker": Cell(ANNOUNCED[name], "{:+.1f}".format) for name in ("worst", "mean")}
+    lines: list[wording.Line] = [{"setting": "announced by the authors", "run": "AL-DSGD", "seeds": "", **announced}]
+    for setting, rows in rows_by_setting(root):
+        for label in (AL_DSGD, CONTROL):
+            gains = {name: rows[label].minus(rows[BASELINE], MEASURES[name]) for name in ("worst", "mean")}
+            seeds = len(rows[label].runs.keys() & rows[BASELINE].runs.keys())
+            cells = {f"{name} worker": wording.difference(gain) for name, gain in gains.items()}
+            lines.append({"setting": setting, "run": NAMES[label], "seeds": Cell(seeds), **cells})
+    return Table.of(f"Gain over the baseline in percentage points of CIFAR-10 test accuracy. {STATISTICS}", lines)
+
+
+def group_accuracy(run: Run, *, disconnected: bool) -> float:
+    """Return the mean final accuracy of the workers that graph A disconnects, or of the others."""
+    accuracies = run.ends("test_accuracy")
+    return fmean(value for worker, value in accuracies.items() if (worker in DISCONNECTED) == disconnected)
+
+
+def accuracy_table(root: Path) -> Table:
+    """Return the accuracy of the two disconnected workers and of the others, with the third party's log."""
+    groups = {"workers 0 and 4": True, "the other six": False}
+    lines: list[wording.Line] = []
+    for setting, rows in rows_by_setting(root):
+        for label, row in rows.items():
+            cells = {
+                title: wording.estimate(row.interval(partial(group_accuracy, disconnected=disconnected)), spread=True)
+                for title, disconnected in groups.items()
+            }
+            head = {"setting": setting, "run": NAMES[label], "graphs": wording.graphs_of(row.config)}
+            lines.append({**head, "seeds": Cell(len(row.runs)), **cells})
+    log = third_party_accuracies()
+    logged = {title: Cell(log[worker], "{:.1f}".format) for title, worker in zip(groups, (0, 1), strict=True)}
+    head = {"setting": str(lines[0]["setting"]), "run": "third party's AL-DSGD", "graphs": "A"}
+    lines.insert(len(NAMES), {**head, "seeds": Cell(1), **logged})
+    return Table.of(f"Final CIFAR-10 test accuracy (%). {STATISTICS}", lines)
+
+
+def search_pairs_table(root: Path) -> Table:
+    """Return what the learning-rate search says about the two gentler settings of AL-DSGD.
+
+    The search was not made for this comparison, but it holds further pairs of AL-DSGD and D-PSGD that have the same
+    graphs, learning rate and length.
+    """
+    entries = experiment(root, "own_rates.mid")
+
+    def accuracies(search: str, method: str) -> dict[tuple[float, int], float]:
+        return {
+            (entry.run.config["lr"], entry.run.config["epochs"]): worst_worker(entry.run)
+            for entry in entries
+            if entry.label.startswith(f"{search}, ") and f", {method}, three graphs, lr " in entry.label
+        }
+
+    baseline = accuracies("resnet_small", "D-PSGD")
+    lines: list[wording.Line] = []
+    for name in OTHERWISE:
+        gains = [value - baseline[key] for key, value in accuracies(name, "AL-DSGD").items() if key in baseline]
+        gain = wording.difference(mean_interval(gains) if gains else None)
+        lines.append({"AL-DSGD": name, "pairs": Cell(len(gains)), "worst worker": gain})
+    caption = (
+        "AL-DSGD minus D-PSGD in the learning-rate search, in percentage points of validation accuracy. A pair has the "
+        "same three graphs, learning rate and length (10 or 20 epochs). All runs have one seed, so the 95 % interval "
+        "is over pairs."
+    )
+    return Table.of(caption, lines)
+
+
+TABLES = {"main_gains": gains_table, "main_accuracy": accuracy_table, "search_pairs": search_pairs_table}
