@@ -12,11 +12,12 @@ interrupted and repeated. Incomplete experiments, and runs that no experiment li
 runs that they join. If a check fails, nothing is changed.
 """
 
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from pathlib import Path
 
 from aldsgd.records import packed
 from aldsgd.records.archive import as_folder, write_archive
+from aldsgd.records.keys import key as config_key
 from aldsgd.records.listings import add_to_list, joined, lists, names, read_experiment
 from aldsgd.records.packed import instead
 from aldsgd.records.runs import Run, write
@@ -68,17 +69,25 @@ def add(root: Path, other: Path) -> str:
         has_lists = any((folder / "experiments").glob("*.json*"))
         listed = joined(store.root, folder) if has_lists else {}
         known = store.found([run.key for run in theirs])
-        for run in theirs:
-            if run.key in known:
-                check_same_data([known[run.key], run], "keep the folders apart")
+        ours = store.runs()
+        check_other_seeds(ours, theirs)
         store.check_writable()
-        check_current([*theirs, *store.runs()])
+        check_current([*theirs, *ours])
         new = [run for run in theirs if run.key not in known]
         for run in new:
             run.lay_out(store.folder)
         for (name, preset), runs in listed.items():
             add_to_list(store.root, name, preset, runs)
     return f"{len(new)} of the {len(theirs)} runs in {other} are new in {root}"
+
+
+def check_other_seeds(ours: Sequence[Run], theirs: Sequence[Run]) -> None:
+    """Raise ConfigError if two runs that differ in the seed alone, listed or not, were trained on different data."""
+    by_settings: dict[str, list[Run]] = {config_key(run.config | {"seed": None}): [] for run in theirs}
+    for run in (*ours, *theirs):
+        by_settings.get(config_key(run.config | {"seed": None}), []).append(run)
+    for runs in by_settings.values():
+        check_same_data(runs, "keep the folders apart")
 
 
 def pack(root: Path) -> list[str]:

@@ -1,0 +1,108 @@
+"""The notebook for a free GPU runs at smoke size on the CPU, and the seed in its archive adds to the main table."""
+
+import shutil
+from pathlib import Path
+
+import nbclient
+import nbformat
+import pytest
+
+from aldsgd.records.store import RunStore
+from aldsgd.support.errors import ConfigError
+from experiments import main_result
+from experiments.main_result import STUDY
+from experiments.report.paper.main_result import preregistered_rows
+from experiments.running import notebook
+from experiments.tools import pack
+from tests.helpers.calling import call
+from tests.records.test_shared_results import finish
+
+ROOT = Path(__file__).resolve().parents[2]
+NOTEBOOK = ROOT / "experiments" / "tools" / "free_gpu.ipynb"
+
+
+def execute(folder):
+    """Run the notebook in a new kernel, and return what each code cell shows."""
+    book = nbformat.read(NOTEBOOK, as_version=4)
+    nbclient.NotebookClient(book, resources={"metadata": {"path": folder}}).execute()
+    return [
+        "".join(output.get("text") or output["data"].get("text/markdown", "") for output in cell.outputs)
+        for cell in book.cells
+        if cell.cell_type == "code"
+    ]
+
+
+@pytest.mark.long
+def test_the_notebook_installs_trains_resumes_and_contributes_its_seed(tmp_path, monkeypatch):
+    for name in ("aldsgd", "baselines", "experiments", "figures"):
+        ignored = shutil.ignore_patterns("__pycache__", "*.png", "*.pdf")
+        shutil.copytree(ROOT / name, tmp_path / "source" / "repository" / name, ignore=ignored)
+    shutil.copy(ROOT / "pyproject.toml", tmp_path / "source" / "repository")
+    (session := tmp_path / "session").mkdir()
+    monkeypatch.setenv("ALDSGD_SOURCE", shutil.make_archive(tmp_path / "upload", "zip", tmp_path / "source"))
+    monkeypatch.setenv("ALDSGD_RESULTS", str(tmp_path / "drive"))
+    monkeypatch.setenv("ALDSGD_PRESET", "smoke")
+    monkeypatch.setenv("CUDA_VISIBLE_DEVICES", "")
+    monkeypatch.setenv("PIP_NO_INDEX", "1")  # everything is installed already, and the digits need no download
+    folder = tmp_path / "drive" / "free_gpu_smoke"
+
+    _, _, shown = execute(session)
+    seed = notebook.persistent_seed(folder)
+    trained = {path: path.read_bytes() for path in folder.glob("runs/*")}
+    rows = preregistered_rows(notebook.results_of_seed(STUDY, "smoke", seed, folder))
+    baseline, al_dsgd, _ = (row.runs[seed].final["worst_accuracy"] for row in rows.values())
+    measured = next(line for line in shown.splitlines() if line.startswith("| AL-DSGD "))
+    gain = float(measured.strip("| ").rpartition("|")[2].split()[0].replace("−", "-"))
+    assert gain == pytest.approx(100 * (al_dsgd - baseline), abs=0.051)
+    assert "+5.8" in next(line for line in shown.splitlines() if line.startswith("| announced"))
+
+    # The session ends before the last run is finished. Only the drive survives.
+    shutil.rmtree(session), session.mkdir()
+    lost = [path for path in trained if path.stem == [*rows.values()][-1].runs[seed].stem]
+    for path in (*lost, *folder.glob("experiments/*"), *folder.glob("*.zip")):
+        path.unlink()
+    execute(session)
+    assert notebook.persistent_seed(folder) == seed and {*folder.glob("runs/*")} == {*trained}
+    assert all(path.read_bytes() == content for path, content in trained.items() if path not in lost)
+
+    (archive,) = folder.glob("*.zip")
+    assert archive.stat().st_size < 100_000
+    project = tmp_path / "project"
+    assert call(main_result, "--preset", "smoke", "--results", project, "--quiet").code == 0
+    assert call(pack, "--results", project, "--add", archive).code == 0
+    assert {tuple(row.runs) for row in STUDY.load(project, "smoke").rows} == {(0, 1, seed)}
+    assert "over 3 seeds" in " ".join(call(main_result, "--preset", "smoke", "--results", project).out.split())
+
+
+def test_the_seed_is_random_and_survives_a_restart(tmp_path):
+    seeds = [notebook.persistent_seed(tmp_path / name) for name in ("a", "b", "c", "a")]
+    assert seeds[0] == seeds[3] and len({*seeds}) > 1 and min(seeds) >= notebook.FIRST_SEED
+    (tmp_path / "a" / "seed.txt").write_text("")
+    with pytest.raises(ConfigError, match="seed.txt"):
+        notebook.persistent_seed(tmp_path / "a")
+
+
+def record_main_runs(folder, seed, count, data="a" * 16):
+    for trial, _ in STUDY.plan("paper")[:count]:
+        finish(folder, trial.config.but(seed=seed).record(), data)
+
+
+def test_an_unfinished_seed_adds_the_runs_that_it_has(tmp_path):
+    assert notebook.archive_seed(STUDY, "paper", 4711, tmp_path / "theirs") is None
+    record_main_runs(tmp_path / "ours", 0, 3)
+    record_main_runs(tmp_path / "theirs", 4711, 2)
+    pack.add(tmp_path / "ours", notebook.archive_seed(STUDY, "paper", 4711, tmp_path / "theirs"))
+    results = STUDY.load(tmp_path / "ours", "paper")
+    assert [[*row.runs] for row in results.rows[:3]] == [[0, 4711], [0, 4711], [0]]
+    assert 4711 not in [seed for _, seed in results.missing()]  # nobody is asked to finish a stranger's seed
+
+
+def test_a_seed_on_other_data_never_reaches_the_table(tmp_path):
+    record_main_runs(tmp_path / "ours", 0, 3)
+    record_main_runs(tmp_path / "theirs", 4711, 3, data="b" * 16)
+    with pytest.raises(ConfigError, match="different data"):
+        pack.add(tmp_path / "ours", notebook.archive_seed(STUDY, "paper", 4711, tmp_path / "theirs"))
+    assert len(RunStore(tmp_path / "ours").runs()) == 3
+    record_main_runs(tmp_path / "ours", 1, 3, data="b" * 16)
+    with pytest.raises(ConfigError, match="different data"):
+        STUDY.load(tmp_path / "ours", "paper")
