@@ -11,6 +11,7 @@ from itertools import combinations
 from pathlib import Path
 
 from aldsgd.support.errors import ConfigError, brief, one_line, plain
+from aldsgd.support.paths import user_path
 
 PACKED: dict[bytes, Callable] = {b"\x1f\x8b": gzip.open, b"BZh": bz2.open, b"\xfd7zXZ": lzma.open}
 #: How texts begin that say that their letters have 32 bits, or 16.
@@ -42,6 +43,7 @@ def reading(path: Path) -> Iterator[None]:
 
 def content_of(path: Path, most: int = -1) -> bytes:
     """The bytes of a file, or at ``most`` so many, unpacked by what it begins with. Raises ConfigError."""
+    path = user_path(path)
     with reading(path):
         if path.exists() and not path.is_file():  # a pipe or a device might never end
             raise OSError("it is not a file")
