@@ -15,6 +15,7 @@ from pathlib import Path
 from aldsgd.records.listings import MissingRuns, lists, names
 from aldsgd.support.commands import find, registry
 from aldsgd.support.errors import ConfigError
+from aldsgd.support.paths import user_path
 from aldsgd.theory import records
 from figures import judges, losses, style
 from figures.common import against_bytes, overview, script
@@ -111,7 +112,7 @@ def draw(results: Path, out: Path, width: float = style.PAGE_WIDTH, only: Collec
 
     Raises ConfigError if a name is not recorded, or if no figure has complete runs.
     """
-    results = Path(results)
+    results = user_path(results)
     if only:
         functions = [function for request in only for function in selected(results, request)]
     else:

@@ -29,6 +29,7 @@ from aldsgd.network import one_process
 from aldsgd.records import listings
 from aldsgd.records.listings import load_experiment, read_experiment
 from aldsgd.support.errors import ConfigError, checked_counts
+from aldsgd.support.paths import user_path
 from aldsgd.theory import leaders, quadratics, selection, spectra
 from aldsgd.theory.orders import Leading, Moments
 from aldsgd.training.settings import Settings
@@ -250,7 +251,7 @@ class Coefficients(Options):
 
 def path_of(root: Path | str, name: str, preset: str = "") -> Path:
     """aldsgd.records.listings.path_of(root, name, preset)"""
-    first = Path(root) / "experiments" / f"{name}.json"
+    first = user_path(root) / "experiments" / f"{name}.json"
     return listings.path_of(root, name, preset) if preset else first
 
 

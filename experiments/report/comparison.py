@@ -292,7 +292,10 @@ def compared(
     """One row a selection; differences are to the first, paired by seed. until: of the axis, where not at the end that
     all reach. Raises ConfigError where not all come so far."""
     selections = distinct(selections)
-    check_same_data((run for one in selections for run in one.runs.values()), "compare runs on one copy")
+    check_same_data(
+        (run for one in selections for run in one.runs.values()),
+        "use one copy of the data, and --file-order to match runs of earlier versions",
+    )
     check_current(run for one in selections for run in one.runs.values())
     if axis == "time" and (real := [one.name for one in selections if one.first.config.get("real")]):
         raise ConfigError(f"{real[0]} ran in real time, of which no modelled seconds are known: name another --at")

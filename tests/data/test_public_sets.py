@@ -171,6 +171,28 @@ def test_a_whole_archive_replaces_a_half_unpacked_folder(cifar, root):
         assert_equal(load("cifar10", root), cifar)
 
 
+def python2_pickle(images, labels):
+    """Pickle a batch as Python 2 wrote the original files: byte strings throughout, and NumPy's old module names."""
+
+    def string(value):
+        return b"T" + len(value).to_bytes(4, "little") + value
+
+    def integer(value):
+        return b"J" + int(value).to_bytes(4, "little", signed=True)
+
+    dtype = b"cnumpy\ndtype\n" + string(b"u1") + integer(0) + integer(1) + b"\x87R"
+    dtype += b"(" + integer(3) + string(b"|") + b"NNN" + integer(-1) + integer(-1) + integer(0) + b"tb"
+    array = b"cnumpy.core.multiarray\n_reconstruct\ncnumpy\nndarray\n" + integer(0) + b"\x85" + string(b"b") + b"\x87R"
+    array += b"(" + integer(1) + integer(len(images)) + integer(3072) + b"\x86" + dtype + b"\x89"
+    array += string(images.tobytes()) + b"tb"
+    return b"\x80\x02}(" + string(b"data") + array + string(b"labels") + b"](" + b"".join(map(integer, labels)) + b"eu."
+
+
+def test_batches_of_python_2_are_read(cifar, root):
+    (sets.write_python("cifar10", cifar, root) / "test_batch").write_bytes(python2_pickle(*cifar[2:]))
+    assert_equal(load("cifar10", root), cifar)
+
+
 def test_a_batch_file_cannot_run_code(cifar, root):
     class Touch:
         def __reduce__(self):

@@ -1,7 +1,9 @@
 """The notebook for a free GPU runs at smoke size on the CPU, and the seed in its archive adds to the main table."""
 
 import shutil
+from functools import partial
 from pathlib import Path
+from types import SimpleNamespace
 
 import nbclient
 import nbformat
@@ -9,16 +11,17 @@ import pytest
 
 from aldsgd.records.store import RunStore
 from aldsgd.support.errors import ConfigError
-from experiments import main_result
 from experiments.main_result import STUDY
 from experiments.report.paper.main_result import preregistered_rows
 from experiments.running import notebook
+from experiments.running.study_command import run_study
 from experiments.tools import pack
 from tests.helpers.calling import call
 from tests.records.test_shared_results import finish
 
 ROOT = Path(__file__).resolve().parents[2]
 NOTEBOOK = ROOT / "experiments" / "tools" / "free_gpu.ipynb"
+SCRIPT = SimpleNamespace(__name__="experiments.main_result", main=partial(run_study, STUDY, "The main result."))
 
 
 def execute(folder):
@@ -68,10 +71,10 @@ def test_the_notebook_installs_trains_resumes_and_contributes_its_seed(tmp_path,
     (archive,) = folder.glob("*.zip")
     assert archive.stat().st_size < 100_000
     project = tmp_path / "project"
-    assert call(main_result, "--preset", "smoke", "--results", project, "--quiet").code == 0
+    assert call(SCRIPT, "--preset", "smoke", "--results", project, "--quiet").code == 0
     assert call(pack, "--results", project, "--add", archive).code == 0
     assert {tuple(row.runs) for row in STUDY.load(project, "smoke").rows} == {(0, 1, seed)}
-    assert "over 3 seeds" in " ".join(call(main_result, "--preset", "smoke", "--results", project).out.split())
+    assert "over 3 seeds" in " ".join(call(SCRIPT, "--preset", "smoke", "--results", project).out.split())
 
 
 def test_the_seed_is_random_and_survives_a_restart(tmp_path):

@@ -17,6 +17,7 @@ from aldsgd.own_loop import DecentralizedOptimizer
 from aldsgd.own_loop.method_state import parted
 from aldsgd.support.cache import replace_file
 from aldsgd.support.errors import ConfigError
+from aldsgd.support.paths import user_path
 
 #: Where a worker keeps what is its own.
 OWN_FILE = "worker-{}.pt"
@@ -65,7 +66,7 @@ def gradients(optimizer: torch.optim.Optimizer) -> list:
 
 def keep(folder: str | Path, rank: int, states: list[dict]) -> None:
     """Save the states of a worker's models and optimizers; the file is whole, or not there."""
-    replace_file(Path(folder, OWN_FILE.format(rank)), lambda temporary: torch.save(states, temporary))
+    replace_file(Path(user_path(folder), OWN_FILE.format(rank)), lambda temporary: torch.save(states, temporary))
 
 
 def warn_missing(place: str | Path, rank: int) -> None:
@@ -79,10 +80,10 @@ def go_on(folder: str | Path, rank: int, parts: list[Any], weights_only: bool = 
 
     weights_only: as for ``torch.load``. A file of earlier versions lacks the last parts, which a framework has loaded.
     """
-    place = Path(folder, OWN_FILE.format(rank))
+    place = Path(user_path(folder), OWN_FILE.format(rank))
     if not place.exists():
         warn_missing(place, rank)
-        place = Path(folder, OWN_FILE.format(0))  # all load a state, or none
+        place = Path(user_path(folder), OWN_FILE.format(0))  # all load a state, or none
         if not place.exists():
             return
     for part, state in zip(parts, torch.load(place, map_location="cpu", weights_only=weights_only), strict=False):
