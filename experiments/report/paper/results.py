@@ -5,6 +5,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from aldsgd.records.runs import Run
+from aldsgd.records.same_data import check_same_data
 from aldsgd.records.store import RunStore
 from aldsgd.support.commands import call
 from aldsgd.support.errors import ConfigError
@@ -135,10 +136,11 @@ def load_rows(
 ) -> list[Row]:
     """Return a row for each (trial, seeds). Runs of ``extra_seeds`` are used if they exist, and never missed.
 
-    Raises ConfigError for a run that has no accuracy.
+    Raises ConfigError for a run that has no accuracy, and for runs on different copies of a dataset.
     """
     wanted = [(index, seed) for index, (_, seeds) in enumerate(planned) for seed in sorted({*seeds, *extra_seeds})]
     runs = find_runs([planned[index][0].config.but(seed=seed) for index, seed in wanted], folders)
+    check_same_data(filter(None, runs), "remove those of one copy, and train them again")
     runs_by_row: list[dict[int, Run]] = [{} for _ in planned]
     for (index, seed), run in zip(wanted, runs, strict=True):
         if run is None:
