@@ -41,6 +41,13 @@ def test_an_old_command_runs_the_moved_script(moved, capsys):
     assert capsys.readouterr().out == "__main__ script.py\npackage __main__\n"
 
 
+@pytest.mark.filterwarnings("ignore:.*found in sys.modules:RuntimeWarning")
+def test_an_old_command_also_runs_after_its_module_was_imported(moved, capsys):
+    import_module("experiments.old_script")
+    runpy.run_module("experiments.old_script", run_name="__main__")
+    assert capsys.readouterr().out.endswith("__main__ script.py\n")
+
+
 def test_every_relocated_module_exists_and_its_old_name_is_free():
     for old, new in places.RELOCATED.items():
         assert import_module(old) is import_module(new), old
