@@ -38,14 +38,16 @@ HOOKS = ("step", "begin", "update", "description", "in_virtual_time")
 
 
 class Algorithm(Earlier):
-    """One method. Override ``step``; ``update`` where it remembers something.
+    """The base class of all synchronous methods. Override ``step``, and also ``update`` if the method keeps state.
 
-    Class or instance attributes:
-        n: number of workers with data. centres: further workers without data, numbered n, n + 1, ..., whose rows come
-        last in X: they are never trained, nor counted among the workers, and have records of their own. state: name ->
-        shape of each tensor that it keeps beside X, for w hosted rows: "row" (w, P), "number" (w, 1), "tensors" (w, T)
-        for the T tensors of the model, a count k (w, k), or a ``Fraction`` s for s times a row (w, ceil(s P)). They
-        start as zeros, lie where the workers live, may travel as a payload, and are in every checkpoint.
+    Attributes:
+        n: The number of workers that have data.
+        centres: The number of further workers without data, such as a parameter server. They are numbered n, n + 1,
+            ... and their rows come last in X. They are not trained or counted as workers, and have their own log rows.
+        state: The name and shape of each tensor that the method keeps beside the models X. With w workers in this
+            process, P parameters and T tensors per model, the shapes are "row" (w, P), "number" (w, 1), "tensors"
+            (w, T), an integer k for (w, k), and a ``Fraction`` s for (w, ceil(s P)). The tensors start as zeros on the
+            workers' device, can be sent as a payload, and are saved in every checkpoint.
     """
 
     n: int
@@ -92,21 +94,28 @@ class Algorithm(Earlier):
         return f"{type(self).__name__}({', '.join(on)})"
 
     def step(self, t: int) -> Step:
-        """What is exchanged at step t."""
+        """Return the exchanges of step t, counted from 0. The result must depend on t alone."""
         return ALONE
 
     def begin(self, state: SimpleNamespace) -> None:
-        """Give the tensors of ``state`` (``x`` and those declared) other initial values, in place. ``state.shapes`` are
-        those of the model's tensors, or sizes where no more is known."""
+        """Initialise the tensors of ``state`` in place: ``x`` and those that the method declares.
+
+        ``state.shapes`` are the shapes of the model's tensors, or only their sizes if the shapes are not known.
+        """
 
     def update(self, step: Step, state: SimpleNamespace, gradients: "Tensor", local: Any) -> Iterator[Exchange]:
-        """One step, in the order of its equation; each exchange of ``step`` takes place where it is yielded.
+        """Take one step, written in the order of its equation. Each exchange of ``step`` happens where it is yielded.
 
-        gradients: (w, P), with weight decay, of the hosted workers with data, whose rows of ``state.x`` come first.
-        local: the local rule (``aldsgd.workers.optimizer.LocalRule``): ``local(direction)`` moves along (w, P),
-        ``local.lr`` is the rate (see ``by_row``), ``local.acting`` the positions of those that act, None for all,
-        ``local.shapes`` are those of the model's tensors, in the order of a row. ``state.losses`` (w,) are the
-        losses of the mini-batches, ``state.sizes`` the sizes of these tensors.
+        Args:
+            step: The result of ``self.step(t)``.
+            state: The models ``state.x`` and the method's own tensors. ``state.losses`` (w,) are the mini-batch losses,
+                and ``state.sizes`` are the sizes of the model's tensors.
+            gradients: The gradients (w, P), including weight decay, of this process's workers that have data. Their
+                rows come first in ``state.x``.
+            local: The local optimizer (``aldsgd.workers.optimizer.LocalRule``). ``local(direction)`` takes a step with
+                a direction (w, P). ``local.lr`` is the learning rate (see ``by_row``). ``local.acting`` lists the
+                positions of the active workers, or is None for all. ``local.shapes`` are the shapes of the model's
+                tensors, in their order within a row.
         """
         yield from step.before
         local(gradients)
@@ -158,14 +167,17 @@ MOST_STEPS = 4096
 
 
 class Wrapper(Algorithm):
-    """A method around another, its core, whose links, weights and memory it keeps, as AL-DSGD and local steps do.
+    """A method on top of a base algorithm ``core``, whose edges, weights and state it keeps. AL-DSGD is an example.
 
-    Override ``around``, and ``update`` where the workers do not move as in the core.
+    Override ``around``, and also ``update`` if the workers do not move as in the base algorithm.
 
-    own: state beside that of the core. moves: True where ``update`` does not call that of the core, which then must not
-    have one of its own. positive: True where weights below zero can make it diverge, of which it then warns.
+    Attributes:
+        own: The state that this method keeps in addition to that of the base algorithm.
+        moves: True if ``update`` does not call the ``update`` of the base algorithm, which then must not have one.
+        positive: True if negative mixing weights can make the method diverge. It then warns about them.
 
-    Raises ConfigError where the core is no method, or does not fit.
+    Raises:
+        ConfigError: ``core`` is not a method, or does not fit this one.
     """
 
     own: Mapping[str, str] = {}

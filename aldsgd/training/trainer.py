@@ -44,26 +44,28 @@ from aldsgd.workers.virtual_workers import Workers, forked
 
 
 class Trainer(Earlier):
-    """One run: the workers of ``algorithm`` on ``data``.
+    """One training run, for programs that need more control than ``train`` gives.
 
     Args:
-        algorithm: the method; its ``n`` is the number of workers.
-        build: makes one model.
-        data: the data set.
-        settings: see ``Settings``.
-        loss: (outputs, targets) -> scalar; None: that of the data's task (``aldsgd.data.tasks``).
-        network: where the workers live: None, all in this process (``aldsgd.network.one_process``), else a
-            ``ProcessNetwork`` on the device of ``settings``.
-        stepper: what takes the steps (``aldsgd.training.stepper``); ``aldsgd.training.start_run.trainer_for`` chooses.
-        hosting: ``network``, as earlier versions called it.
+        algorithm: The method. Its ``n`` is the number of workers.
+        build: A function that returns a new model.
+        data: The training and test sets.
+        settings: The hyperparameters.
+        loss: A function (outputs, targets) -> scalar. The default is the usual loss for the task of the data.
+        network: None keeps all workers in this process. A ``ProcessNetwork`` on the device of ``settings`` spreads them
+            over processes.
+        stepper: The class that takes the steps. ``aldsgd.training.start_run.trainer_for`` chooses the right one.
+        hosting: The deprecated name of ``network``.
 
     Attributes:
-        state: ``x`` (w + c, P), the models, and the method's own tensors. local: the local rule. steps: in an epoch.
-        unsound: worker -> first epoch, counted from 1, in which it sent values that are not finite. begun, spent:
-        epochs that were done when ``run`` was called, those of a checkpoint, and the seconds that they took.
+        state: The method's tensors, and in ``state.x`` the models of this process's workers and centres, one per row.
+        local: The local optimizer.
+        steps: The number of steps in an epoch.
+        unsound: For each worker that sent non-finite values, the first such epoch, counted from 1.
+        begun, spent: The epochs that ``run`` took over from a checkpoint, and the seconds that they had taken.
 
     Raises:
-        ConfigError: as its parts do.
+        ConfigError: The arguments are invalid or do not fit together.
     """
 
     def __init__(
@@ -163,9 +165,10 @@ class Trainer(Earlier):
         self.seconds_compute += time.perf_counter() - started - (self.network.seconds - mixing)
 
     def record(self, epoch: int, train_loss: Tensor) -> list[dict]:
-        """Rows of the epoch just finished (counted from 1): one per worker, one per centre, one for the network.
+        """Evaluate after an epoch (counted from 1) and return its log rows.
 
-        Every process takes part; rank 0 gets the rows, the others none. ``train_loss``: (w,), hosted workers.
+        There is one row per worker, one per centre and one for the network as a whole. Every process must call this;
+        only rank 0 gets the rows. ``train_loss`` is the result of ``train_epoch``.
         """
         started = time.perf_counter()
         workers, network, n = self.workers, self.network, self.algorithm.n
