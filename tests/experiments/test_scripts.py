@@ -210,6 +210,7 @@ def test_every_script_has_help(monkeypatch, capsys, name):
         ["experiments/tools/soak.py", "experiments/tools/real_links.py", "experiments/tools/lost_workers.py"], []
     )
     own |= dict.fromkeys(["experiments/tools/check.py", "experiments/tools/plan.py"], [])
+    own |= dict.fromkeys(["experiments/check_assumptions.py", "experiments/tools/recount.py"], [])
     assert folders == own.get(name, ["results"])
     assert source.split('"""')[1].splitlines()[0] in out
 
@@ -422,7 +423,7 @@ def test_help_loads_nothing_large():
     modules = ["figures.all", *(name.removesuffix(".py").replace("/", ".") for name in own)]
     code = LIGHT.replace("MODULES", repr(modules))
     done = subprocess.run([sys.executable, "-c", code], cwd=ROOT, capture_output=True, text=True, check=True)
-    assert "--only EXPERIMENT" in done.stdout and done.stdout.endswith("\n\n"), done.stdout[-200:]
+    assert "--only NAME" in done.stdout and done.stdout.endswith("\n\n"), done.stdout[-200:]
     assert re.findall(r"^ended 0 (\S+)", done.stdout, re.MULTILINE) == modules and len(modules) > 50
 
 
