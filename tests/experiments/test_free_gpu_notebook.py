@@ -1,6 +1,7 @@
 """The notebook for a free GPU runs at smoke size on the CPU, and the seed in its archive adds to the main table."""
 
 import shutil
+import signal
 from functools import partial
 from pathlib import Path
 from types import SimpleNamespace
@@ -109,3 +110,25 @@ def test_a_seed_on_other_data_never_reaches_the_table(tmp_path):
     record_main_runs(tmp_path / "ours", 1, 3, data="b" * 16)
     with pytest.raises(ConfigError, match="different data"):
         STUDY.load(tmp_path / "ours", "paper")
+
+
+def test_interrupting_the_cell_lets_the_script_finish_its_checkpoint(tmp_path, monkeypatch, capsys):
+    (tmp_path / "slow.py").write_text(
+        "import os, signal, time\n"
+        "try:\n"
+        "    time.sleep(0.5)\n"
+        "    os.kill(os.getppid(), signal.SIGINT)  # as the notebook's stop button does\n"
+        "    time.sleep(60)\n"
+        "except KeyboardInterrupt:\n"
+        "    time.sleep(0.5)\n"
+        "    print('checkpoint written')\n"
+        "    raise SystemExit(130)\n"
+    )
+    monkeypatch.chdir(tmp_path)
+    previous = signal.signal(signal.SIGINT, signal.default_int_handler)  # a background job starts with it ignored
+    try:
+        with pytest.raises(RuntimeError, match="exit code 130; run this cell again"):
+            notebook.run_script("slow")
+    finally:
+        signal.signal(signal.SIGINT, previous)
+    assert "checkpoint written" in capsys.readouterr().out
