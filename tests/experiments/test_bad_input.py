@@ -24,6 +24,7 @@ from experiments.running.options import Execution
 from figures import quickstart
 from tests.helpers import warm
 from tests.helpers.calling import SHORT, call, files
+from tests.helpers.public_sets import accept_any_images
 
 ROOT = Path(__file__).parents[2]
 
@@ -245,6 +246,7 @@ def images(folder: Path, seed: int) -> None:
 
 def test_a_whole_run_of_other_data_is_not_taken_for_this_ones(tmp_path, monkeypatch):
     monkeypatch.setenv("ALDSGD_CACHE", str(tmp_path / "cache"))
+    accept_any_images(monkeypatch, tmp_path)
     results, data = tmp_path / "results", tmp_path / "data"
     options = ("--quiet", "--epochs", "1", "--dataset", "fashionmnist", "--data", data, "--method", "dpsgd", "--model",
                "logistic", "--workers", "2", "--graph", "line", "--batch", "4", "--results")  # fmt: skip
