@@ -47,7 +47,7 @@ class Update:
         # Reached through ``super().update``, only the hooks below the calling class count.
         callers = list(takewhile(lambda update: update is not self, updates(method)))
         view = super(callers[-1].owner, method) if callers else method
-        if attached(view) or self.released and core_has_hooks(method):
+        if attached(method, view) or self.released and core_has_hooks(method):
             return partial(by_hooks, method, view)
         if not callers and "update" in vars(method):
             return vars(method)["update"]
@@ -70,9 +70,9 @@ def update_of(method: Any) -> Any:
     return partial(by_hooks, method, method) if method._update_is_helper else method.update
 
 
-def attached(view: Any) -> list[str]:
-    """Return the names of the user's hooks on a method, or on ``super(..., method)``."""
-    method = view.__self__ if isinstance(view, super) else view
+def attached(method: Any, view: Any = None) -> list[str]:
+    """Return the names of the user's hooks on a method, or only those in ``view``, a ``super(..., method)``."""
+    view = method if view is None else view
     names = []
     for name, arguments in HOOKS.items():
         hook = getattr(view, name, None)
