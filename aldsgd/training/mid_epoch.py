@@ -67,7 +67,7 @@ class MidEpoch:
         """Raise ValueError, KeyError or TypeError unless this can belong to a run of so many workers."""
         if self.train_loss is None:
             numbers = [sums[name] for sums in self.sums for name in SUMS]
-            complete = len(self.sums) == len(self.unsound) == workers and self.generators
+            complete = len(self.sums) == len(self.unsound) == workers and bool(self.generators)
         else:
             numbers, complete = self.train_loss, len(self.train_loss) == workers
         if not (complete and all(type(number) is float for number in numbers)):
@@ -95,7 +95,7 @@ def generator_states(device: torch.device) -> dict[str, Any]:
     name, keys, *rest = np.random.get_state()
     states = {"python": random.getstate(), "numpy": [name, np.asarray(keys).tolist(), *rest]}
     tensors = {"torch": torch.get_rng_state()}
-    if device.type == "cuda":
+    if device.type == "cuda" and torch.cuda.is_initialized():
         tensors["cuda"] = torch.cuda.get_rng_state(device)
     return states | {name: base64.b64encode(bytes(state.tolist())).decode() for name, state in tensors.items()}
 

@@ -8,10 +8,13 @@ import os
 import signal
 import threading
 import time
+import warnings
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import contextmanager, suppress
 from types import FrameType
 from typing import Any, NoReturn
+
+from aldsgd.support.errors import one_line
 
 #: Windows has no SIGUSR1, and sends SIGBREAK for Ctrl-Break.
 STOP_SIGNALS = tuple(
@@ -129,7 +132,7 @@ def deferred_signals() -> Iterator[StopRequest]:
     """Within the block, a signal is only noted in the returned request; nested blocks share one.
 
     A signal is never lost: if the code inside has not acted on it, ``Stopped`` is raised when the outermost block
-    ends. It also replaces an error, which the same signal may have caused by ending a compiler or another rank.
+    ends. An error then becomes a warning: the same signal may have caused it by ending a compiler or another rank.
     """
     if (outer := getattr(_active, "request", None)) is not None:
         yield outer
@@ -138,9 +141,11 @@ def deferred_signals() -> Iterator[StopRequest]:
     try:
         with _handling(request):
             yield request
-    except Exception:
+    except Exception as error:
         if not request.pending():
             raise
+        if not isinstance(error, TimeUp):
+            warnings.warn(f"an error occurred while stopping: {one_line(error)}", stacklevel=3)
     finally:
         _active.request = None
     if number := request.pending():

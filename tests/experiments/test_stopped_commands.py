@@ -1,9 +1,11 @@
 """Commands that a signal or --time-limit stops resume to the same rows: alone, with --jobs, and on two processes."""
 
 import json
+import shutil
 from pathlib import Path
 
 import pytest
+import torch
 
 from aldsgd.records.store import RunStore
 from aldsgd.records.writer import CLOCK_COLUMNS
@@ -64,8 +66,24 @@ def test_a_signal_to_one_task_of_srun_stops_both_and_they_resume_bit_for_bit(tmp
     assert "exit codes [143, 143]" in done.stdout and done.stderr.count("\n") == 1, done.stderr
     (step,) = checkpointed_steps(tmp_path / "cut")
     assert 110 < step <= 161
+    shutil.copytree(tmp_path / "cut", tmp_path / "alone")
+    done = start(tmp_path / "cut", signal="SIGUSR1:199:0:self", tasks=2)
+    assert "exit codes [138, 138]" in done.stdout and "before the evaluation of epoch 2" in done.stderr
     assert "exit codes [0, 0]" in start(tmp_path / "cut", tasks=2).stdout
     assert rows(tmp_path / "cut") == rows(tmp_path / "whole")
+    # One process resumes from the checkpoint of two.
+    assert "resuming from the checkpoint after step" in call(run, *OPTIONS, "--results", tmp_path / "alone").out
+    alone, both = (RunStore(tmp_path / name).runs()[0].rows["train_loss"].tolist() for name in ("alone", "whole"))
+    assert alone == pytest.approx(both, rel=1e-4)
+
+
+def test_a_run_in_real_time_stops_at_the_end_of_its_epoch(tmp_path):
+    options = "--method", "adpsgd", "--real", "--workers", 2, "--graph", "line", "--train-images", 40
+    done = start(tmp_path, *options, signal="SIGTERM:25:1:self", tasks=2)
+    assert "exit codes [143, 143]" in done.stdout and "before the evaluation of epoch 2" in done.stderr, done.stderr
+    assert "exit codes [0, 0]" in start(tmp_path, *options, tasks=2).stdout
+    first, last = RunStore(tmp_path).runs()[0].network.to_dict("records")
+    assert last["logical_bytes"] > first["logical_bytes"] > 0 and last["averaged_loss"] < first["averaged_loss"]
 
 
 @pytest.mark.long
@@ -93,8 +111,6 @@ def test_the_time_limit_does_not_make_torchrun_restart(tmp_path, monkeypatch):
 
 
 def test_a_full_gpu_is_one_line(tmp_path, monkeypatch):
-    import torch
-
     def full(*_arguments):
         raise torch.OutOfMemoryError("CUDA out of memory")
 

@@ -23,6 +23,7 @@ from aldsgd.workers import models
 from aldsgd.workers.virtual_workers import Workers
 from experiments.running.configuration import RunConfig
 from tests.helpers.crashing import Crash
+from tests.helpers.pretended_gpu import pretended
 from tests.training.test_checkpoint import without_clocks
 
 DATA = load("digits").subset(128, 32)
@@ -52,14 +53,14 @@ def default_handlers():
     signal.signal(signal.SIGINT, previous)
 
 
-def make(**changes):
+def make(device="cpu", **changes):
     config = BASE.but(**changes)
-    return trainer_for(config.algorithm(4), config.build(DATA), DATA, config.settings())
+    return trainer_for(config.algorithm(4), config.build(DATA), DATA, config.settings(device))
 
 
 def outcome(trainer, result):
     rows = json.dumps(without_clocks(result.rows))  # as text, in which NaN equals NaN
-    return rows, trainer.state.x.numpy().tobytes(), trainer.diverged, trainer.unsound
+    return rows, trainer.state.x.cpu().numpy().tobytes(), trainer.diverged, trainer.unsound
 
 
 def finish_step_by_step(make_trainer, folder):
@@ -83,6 +84,17 @@ def test_a_run_that_is_stopped_after_every_step_ends_bit_for_bit_the_same(tmp_pa
     found, names = finish_step_by_step(lambda: make(**CASES[case]), tmp_path)
     assert found == expected
     assert names == sorted(set(names)) and names[0] == "epoch-000000-step-000001" and names[-1].endswith("-trained")
+
+
+@pytest.mark.parametrize("case", ["aldsgd", "batchnorm"])
+def test_the_same_on_the_simulated_gpu_where_steps_are_replayed(tmp_path, case):
+    def make_on_gpu():
+        return make(device="cuda", **CASES[case] | dict(epochs=1, schedule="steps"))
+
+    with pretended():
+        whole = make_on_gpu()
+        expected = outcome(whole, whole.run())
+        assert whole.stepper.captured and finish_step_by_step(make_on_gpu, tmp_path)[0] == expected
 
 
 class Noisy(DPSGD):
@@ -147,6 +159,15 @@ def test_a_second_ctrl_c_does_not_wait_and_a_late_signal_is_not_lost(monkeypatch
         signal.raise_signal(signal.SIGINT)
         signal.raise_signal(signal.SIGINT)
     assert type(caught.value) is KeyboardInterrupt
+
+
+def test_a_checkpoint_that_cannot_be_written_on_a_signal_is_reported(tmp_path):
+    def block_and_signal(t, losses):
+        (tmp_path / "run").write_text("")
+        signal.raise_signal(signal.SIGTERM)
+
+    with pytest.warns(UserWarning, match="cannot be written"), pytest.raises(Stopped, match="^stopped by SIGTERM$"):
+        make().run(checkpoints=tmp_path / "run", on_step=block_and_signal)
 
 
 def test_a_signal_during_an_evaluation_abandons_it(tmp_path, monkeypatch):
