@@ -33,7 +33,12 @@ from tests.helpers.quadratics import Quadratics, gossip, random_graph, walk
 
 ROOT = Path(__file__).parents[1]
 README = (ROOT / "README.md").read_text(encoding="utf-8")
-WRITTEN = (ROOT / "README.md", *sorted((ROOT / "docs").glob("*.md")), *sorted((ROOT / "docs" / "found").glob("*.md")))
+WRITTEN = (
+    ROOT / "README.md",
+    ROOT / "CONTRIBUTING.md",
+    *sorted((ROOT / "docs").glob("*.md")),
+    *sorted((ROOT / "docs" / "found").glob("*.md")),
+)
 PAGES = {path: path.read_text(encoding="utf-8") for path in WRITTEN}
 
 
@@ -139,6 +144,8 @@ def test_every_number_in_a_sentence_comes_from_a_record():
         assert not re.search(r"^\s*<!-- = ", page, re.MULTILINE), (
             f"{path}: a mark that begins a line ends the paragraph"
         )
+        if path.name == "preregistration.md":
+            continue  # its numbers are thresholds that were fixed before the runs, not results
         prose = re.sub(r"```.*?```|<!-- table: .*?<!-- end -->", "", page, flags=re.DOTALL)
         prose = re.sub(r"`[^`]*`|\]\([^)]*\)", "", NUMBER.sub("", prose))
         found = re.findall(unit, prose)

@@ -14,21 +14,20 @@ To store the worst worker's model of a recorded run, name the run's folder that 
 import re
 import sys
 from pathlib import Path
+from typing import TYPE_CHECKING
 
-import torch
-from torch import Tensor
-
-from aldsgd.data.datasets import Data
 from aldsgd.records.runs import Run
 from aldsgd.records.store import RunStore
 from aldsgd.support.choices import MODELS
 from aldsgd.support.errors import ConfigError
-from aldsgd.workers import models
-from aldsgd.workers.saved_models import file_of, fitted, load_state, save_state
 from experiments.running.command import Session, command
 from experiments.running.configuration import from_record
 from experiments.running.options import Execution, Parser
-from experiments.running.samples import samples_of
+
+if TYPE_CHECKING:  # torch is imported where it is used, so that --help answers at once
+    from torch import Tensor, nn
+
+    from aldsgd.data.datasets import Data
 
 #: The largest accepted difference between the recorded and the measured accuracy, in percentage points.
 TOLERANCE = 0.1
@@ -47,13 +46,15 @@ def find_run(store: RunStore, key: str, source: Path) -> Run:
     return run
 
 
-def to_half_precision(state: dict[str, Tensor]) -> dict[str, Tensor]:
+def to_half_precision(state: dict[str, "Tensor"]) -> dict[str, "Tensor"]:
     """Halve the weight matrices and filters. Vectors stay as they are: a running variance may be too small for half."""
     return {name: tensor.half() if tensor.ndim > 1 else tensor for name, tensor in state.items()}
 
 
 def store_worst_worker(store: RunStore, saved_models: Path) -> Path:
     """Copy the model of a run's worst worker into the results folder, and return the new file."""
+    from aldsgd.workers.saved_models import file_of, load_state, save_state
+
     run = find_run(store, saved_models.resolve().name.rpartition("-")[2], saved_models)
     accuracies = run.ends("test_accuracy")
     worker = min(accuracies, key=accuracies.__getitem__)
@@ -62,10 +63,11 @@ def store_worst_worker(store: RunStore, saved_models: Path) -> Path:
     return path
 
 
-@torch.no_grad()
-def measure_accuracy(model: torch.nn.Module, data: Data) -> float:
+def measure_accuracy(model: "nn.Module", data: "Data") -> float:
     """Return the fraction of the test samples that the model classifies correctly."""
-    model.eval()
+    import torch
+
+    model.eval().requires_grad_(False)
     correct = 0
     for samples, labels in zip(data.test_inputs.split(BATCH), data.test_targets.split(BATCH), strict=True):
         inputs = samples.float() / 255 if samples.dtype == torch.uint8 else samples.float()
@@ -78,6 +80,10 @@ def measure_accuracy(model: torch.nn.Module, data: Data) -> float:
 
 def verify(store: RunStore, path: Path, execution: Execution) -> bool:
     """Evaluate one stored model, print its line, and tell whether it agrees with the record."""
+    from aldsgd.workers import models
+    from aldsgd.workers.saved_models import fitted, load_state
+    from experiments.running.samples import samples_of
+
     name = FILE_NAME.fullmatch(path.name)
     if name is None:
         raise ConfigError(f"{path} is not named RUN.worker-N.safetensors, as --add names it; move it away")

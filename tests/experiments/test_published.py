@@ -62,10 +62,10 @@ def made_up(root: Path, leaders=0.0, preset="mid", seeds=5, alone=0.0, second=0.
     return root
 
 
-def from_csvs(root: Path) -> pd.DataFrame:
+def from_csvs(root: Path, name: str = "published") -> pd.DataFrame:
     """A row per run, from the logs of its workers at the last epoch: worst, mean, the pair and the six, in percent."""
     rows = []
-    for _, run in read(root, "published").iterrows():
+    for _, run in read(root, name).iterrows():
         log = run["log"]
         last = 100 * log[log["epoch"].eq(log["epoch"].max()) & log["worker"].notna()].set_index("worker").test_accuracy
         pair = last.index.isin([0, 4])
@@ -390,3 +390,28 @@ def test_what_is_said_of_leaders_set_otherwise_follows_from_the_rows_of_the_work
         assert (lucky_one.confidence_interval().low > 0) == (name == "weak leaders")
         p += sorted([one.pvalue, three.pvalue])
     assert p == sorted(p) and max(4 * p[0], 3 * p[1]) < 0.05 < 2 * p[2]
+
+
+def test_the_short_tables_of_the_readme_and_the_report_follow_from_the_logs():
+    ends = from_csvs(ROOT / "results", "published.mid")
+    gains, accuracies = (paper_tables.table(name, ROOT / "results") for name in ("main_gains", "main_accuracy"))
+    gain = gains.cell("small ResNet, 20 epochs, control (no leaders)", "worst worker").value
+    test = stats.ttest_rel(ends.loc[PLAIN_2, "worst"], ends.loc[PLAIN_1, "worst"])
+    assert (gain.low, gain.high) == pytest.approx(tuple(test.confidence_interval()))
+    for title, column in (("workers 0 and 4", "pair"), ("the other six", "six")):
+        shown = accuracies.cell("small ResNet, 20 epochs, baseline", title).value
+        assert shown.mean == pytest.approx(ends.loc[PLAIN_1, column].mean())
+
+
+def test_the_pairs_of_the_search_have_the_same_graphs_learning_rate_and_length():
+    runs = pd.DataFrame(
+        {**entry.run.config, "worst": 100 * entry.run.final["worst_accuracy"]}
+        for entry in experiment(ROOT / "results", "own_rates.mid")
+    ).query("model == 'resnet_small' and graphs == 3")
+    runs = runs[runs["momentum"].isna()]
+    baseline = runs.query("method == 'dpsgd'").set_index(["lr", "epochs"])["worst"]
+    table = paper_tables.table("search_pairs", ROOT / "results")
+    for name, chosen in (("weak leaders", "period == 40"), ("printed order", "order == 'printed'")):
+        gains = (runs.query(chosen).set_index(["lr", "epochs"])["worst"] - baseline).dropna()
+        assert table.cell(name, "pairs").value == len(gains) >= 8
+        assert table.cell(name, "worst worker").value.mean == pytest.approx(gains.mean(), abs=1e-9)
