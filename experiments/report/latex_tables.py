@@ -20,6 +20,8 @@ POINTS_PER_INCH = 72.27
 PAGE_HEIGHT = 540.0
 FONT_SIZE, LINE_HEIGHT = 8, 9.5
 COLUMN_GAP = 8.0
+#: The gap is narrowed down to this if that keeps a table in one panel.
+NARROWEST_GAP = 4.5
 #: Indentation of the later lines of a wrapped cell.
 INDENT = 8
 #: Height of a panel's three rules and the space after it.
@@ -169,6 +171,12 @@ def split_columns(columns: list[Column], rows: Sequence[Sequence[str]], page_wid
     return [[*keys, *panel] for panel in panels]
 
 
+def column_gap(columns: Sequence[Column], page_width: float) -> float:
+    """Return the usual gap between columns, or a narrower one if all columns then fit into one panel."""
+    available = (page_width - sum(column.least_width for column in columns)) / max(1, len(columns) - 1)
+    return min(COLUMN_GAP, math.floor(2 * available) / 2) if available >= NARROWEST_GAP else COLUMN_GAP
+
+
 def narrow_to_page(panel: Sequence[Column], page_width: float) -> None:
     """Narrow the text columns of a panel until it fits, each in proportion to what it can give."""
     excess = total_width([column.width for column in panel]) - page_width
@@ -243,13 +251,15 @@ def to_latex(table: Table, label: str = "", page_width: float = PAGE_WIDTH) -> s
     cells = [row for row in rows if not is_group_heading(row)]
     columns = [Column.measure(index, title, [row[index] for row in cells]) for index, title in enumerate(titles)]
     width = page_width * POINTS_PER_INCH
-    panels = split_columns(columns, cells, width)
+    gap = column_gap(columns, width)
+    room = width + (COLUMN_GAP - gap) * (len(columns) - 1)  # the layout counts with the usual gap
+    panels = split_columns(columns, cells, room)
     for panel in panels:
-        narrow_to_page(panel, width)
+        narrow_to_page(panel, room)
     caption = for_print(table.caption)
     caption_height = 12.0 * math.ceil(1.25 * text_width(f"Table 1: {caption}") / width) + 24
     reference = "tab:" + re.sub(r"[^A-Za-z0-9_.-]", "-", label)
-    font = rf"\fontsize{{{FONT_SIZE}}}{{{LINE_HEIGHT}}}\selectfont\setlength{{\tabcolsep}}{{{COLUMN_GAP / 2:g}pt}}"
+    font = rf"\fontsize{{{FONT_SIZE}}}{{{LINE_HEIGHT}}}\selectfont\setlength{{\tabcolsep}}{{{gap / 2:g}pt}}"
     floats = []
     for number, page in enumerate(split_pages(panels, rows, caption_height)):
         first = [rf"\caption{{{latex(caption)}}}", rf"\label{{{reference}}}"]

@@ -3,6 +3,7 @@
 import os
 import shlex
 import sys
+import warnings
 from argparse import Namespace
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
@@ -194,13 +195,40 @@ def preset_entries(request: Request, preset: str) -> list[Planned]:
     return [*trial_entries(other.load(), request.folders[0]), *listed]
 
 
+def absent_datasets(request: Request, results: Results) -> set[str]:
+    """Return the datasets after the table's first that cannot be loaded, with a warning. Their rows are skipped."""
+    from experiments.running.samples import samples_of
+
+    first_dataset = results.rows[0].config.dataset
+    needed = {row.config.dataset: row.config for row, _ in results.missing() if row.config.dataset != first_dataset}
+    absent = set()
+    for dataset, config in needed.items():
+        try:
+            if not request.execution.download:
+                samples_of(config, request.execution)
+        except ConfigError as error:
+            warnings.warn(f"the rows of {dataset} are not trained: {error}", stacklevel=2)
+            absent.add(dataset)
+    return absent
+
+
+def entries_at(request: Request, preset: str) -> list[Planned]:
+    """Return the runs that the same request would have at another preset, for the runner's estimates of time."""
+    other = replace(request, preset=preset)
+    further = detail_entries(other, other.details) if other.details else []
+    return distinct([*trial_entries(other.load(), other.folders[0]), *further])
+
+
 def train(session: Session, request: Request, results: Results) -> None:
     """Train the table's missing runs, then the further runs, and list the latter. Changed settings list nothing."""
     from experiments.running.runner import train_missing  # only here, so that showing results does not load torch
 
     study, folder = request.study, request.folders[0]
     session.presets = {preset: partial(preset_entries, request, preset) for preset in study.seeds}
+    session.presets = {preset: partial(entries_at, request, preset) for preset in study.seeds}
     trials = [] if request.options.workers else trial_entries(results, folder)
+    absent = absent_datasets(request, results)
+    trials = [entry for entry in trials if entry[2].dataset not in absent]
     if request.details:
         name, listed = request.details.name, detail_entries(request, request.details)
         conditions = conditions_of(request.details.configurations, request.preset)

@@ -61,8 +61,9 @@ def look_of(row: Row) -> style.Look:
     return style.look_of(row.config.but(graphs=1).record())
 
 
-def line_style(row: Row) -> dict[str, Any]:
-    return look_of(row)._asdict() | {"markersize": 4.5}
+def line_style(row: Row, **changes: Any) -> dict[str, Any]:
+    """Return the keyword arguments with which matplotlib draws a row."""
+    return look_of(row)._asdict() | {"markersize": 4.5} | changes
 
 
 def recorded_groups(results: Results) -> list[list[Row]]:
@@ -116,5 +117,6 @@ def add_caption(figure: Figure, results: Results, subject: str, *notes: str, row
     seeds = "Each method was run once." if max(counts, default=1) == 1 else f"Means over {span(counts)} seeds."
     missing = len(drawn.rows) - len(counts)
     absent = f"{missing} of the {len(drawn.rows)} configurations are not recorded yet." if missing else ""
-    parts = (subject, wording.setting(drawn), seeds, *notes, *wording.comparison_notes(drawn), absent)
+    recorded = Results(results.preset, [row for row in drawn.rows if row.runs] or drawn.rows, results.changes)
+    parts = (subject, wording.setting(recorded), seeds, *notes, *wording.comparison_notes(drawn), absent)
     style.caption(figure, " ".join(filter(None, parts)).replace("`", ""))

@@ -14,7 +14,7 @@ LINE_HEIGHT = 0.18
 
 def plot_interval(axes: Axes, position: int, row: Row, interval: Interval | None) -> None:
     mean, error = means_and_errors([interval])
-    axes.errorbar(mean, [position], xerr=error, **(line_style(row) | {"linestyle": "none", "markersize": 5}))
+    axes.errorbar(mean, [position], xerr=error, **line_style(row, linestyle="none", markersize=5))
 
 
 def plot_gains(results: Results) -> Figure:

@@ -1,5 +1,7 @@
 """Graph A with its two disconnected workers, beside every worker's accuracy in the three runs of the main result."""
 
+from typing import Any
+
 from matplotlib.axes import Axes
 from matplotlib.collections import LineCollection
 from matplotlib.figure import Figure
@@ -21,10 +23,10 @@ POSITIONS = {
 }  # fmt: skip
 #: The authors' schedule uses this many matchings of a graph.
 USED_MATCHINGS = 2
-MARKED = {"color": style.ALERT, "linewidth": 1.2, "linestyle": "--"}
-OTHERS = {"color": "0.5", "linewidth": 0.7, "linestyle": "-"}
-USED_EDGE = {"color": "0.1", "linewidth": 1.8, "linestyle": "-"}
-UNUSED_EDGE = {"color": "0.55", "linewidth": 0.9, "linestyle": ":"}
+MARKED: dict[str, Any] = {"color": style.ALERT, "linewidth": 1.2, "linestyle": "--"}
+OTHERS: dict[str, Any] = {"color": "0.5", "linewidth": 0.7, "linestyle": "-"}
+USED_EDGE: dict[str, Any] = {"color": "0.1", "linewidth": 1.8, "linestyle": "-"}
+UNUSED_EDGE: dict[str, Any] = {"color": "0.55", "linewidth": 0.9, "linestyle": ":"}
 
 
 def plot_graph(axes: Axes) -> None:

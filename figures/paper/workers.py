@@ -18,7 +18,13 @@ def plot_group(axes: Axes, rows: Sequence[Row]) -> None:
     for index, row in enumerate(rows):
         mean, error = means_and_errors([row.interval(one_worker(int(worker))) for worker in workers])
         offset = 0.6 * ((index + 0.5) / len(rows) - 0.5)
-        axes.errorbar(workers + offset, mean, error, **(line_style(row) | {"linestyle": "none"}), elinewidth=0.8)
+        axes.errorbar(
+            workers + offset,
+            mean,
+            error,
+            **line_style(row, linestyle="none", markersize=5.2),
+            elinewidth=0.8,
+        )
     axes.set(xticks=workers, xlabel="worker", xlim=(-0.5, len(workers) - 0.5))
     axes.xaxis.grid(False)
     for worker in workers[1:]:
@@ -27,14 +33,14 @@ def plot_group(axes: Axes, rows: Sequence[Row]) -> None:
 
 def plot_workers(results: Results) -> Figure:
     """Draw one row of panels per dataset, and one panel per comparison."""
-    by_data: dict[str, list[list[Row]]] = {}
+    by_data: dict[tuple[str, str], list[list[Row]]] = {}
     for rows in recorded_groups(results):
-        by_data.setdefault(wording.data_of(rows[0].config), []).append(rows)
+        by_data.setdefault((wording.dataset_of(rows[0].config), wording.model_of(rows[0].config)), []).append(rows)
     columns = max(map(len, by_data.values()))
     figure, panels = style.grid(len(by_data), columns, 0.6 + 2.1 * len(by_data), 1.6, sharey="row")
     same_model = len({row.config.model for row in results.rows}) == 1
-    for panel_row, (data, groups) in zip(panels, by_data.items(), strict=True):
-        name = data.rpartition(", ")[0] if same_model else data
+    for panel_row, ((dataset, model), groups) in zip(panels, by_data.items(), strict=True):
+        name = dataset if same_model else f"{dataset}, {model}"
         for axes, rows in zip(panel_row, groups, strict=False):
             plot_group(axes, rows)
             title = wording.capitalized(rows[0].trial.comparison)

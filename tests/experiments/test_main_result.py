@@ -113,7 +113,7 @@ def test_the_script_switches_to_the_paper_preset_when_the_third_run_is_copied_in
     after = run_study(main_result).out
     assert after.startswith("Does the result reproduce? Yes.") and "narrow ResNet-50" in after
     assert re.search(r"\| AL-DSGD +\|.* \+2\.10 \| +\+5\.80 \|", after)
-    assert re.search(r"announced for AL-DSGD .* \+2\.1 \| +\+5\.8 \|", after)
+    assert re.search(r"announced gain .* \+2\.1 \| +\+5\.8 \|", after)
     assert re.search(r"their code.* 86\.8 \| 91\.7 .* 90\.5 ", after)
     assert Path("my_figures/main_result_paper.png").is_file()
     assert "reproduce?" not in run_study(main_result, "--preset", "paper", "--lambda-n", "0.1").out
@@ -174,5 +174,5 @@ def test_the_replication_agrees_with_scipy_and_holm(tmp_path, t_values, expected
 
 
 def test_both_names_of_the_main_result_give_their_own_table():
-    assert "announced for AL-DSGD" in paper_tables.render("main_result", ROOT / "results")
+    assert "announced gain" in paper_tables.render("main_result", ROOT / "results")
     assert "what rotation adds, without leaders" in paper_tables.render("published", ROOT / "results")

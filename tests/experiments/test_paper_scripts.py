@@ -66,7 +66,8 @@ def test_a_script_shows_the_recorded_runs_without_data_and_changes_nothing(scrip
     assert ended.code == 0 and "CIFAR-10" in ended.out and "equal terms" in ended.out, ended.err
     assert ("Not recorded yet" in ended.out) == bool(script.STUDY.load(ROOT / "results").missing())
     assert {path.suffix for path in tmp_path.iterdir()} == {".pdf", ".png", ".tex", ".txt"}
-    assert rf"\label{{tab:{script.STUDY.output}}}" in next(tmp_path.glob("*.tex")).read_text(encoding="utf-8")
+    latex = next(tmp_path.glob("*.tex")).read_text(encoding="utf-8")
+    assert rf"\label{{tab:{script.STUDY.output}}}" in latex and latex.count(r"\toprule") == 1
     assert sorted((ROOT / "results").rglob("*")) == before
 
 
@@ -95,8 +96,8 @@ def test_the_numbers_of_the_tables_follow_from_the_records(tmp_path):
         assert (cell.value.low, cell.value.high) == pytest.approx(tuple(gain))
 
     cells = line(convergence)  # evaluated at epochs 5, 10 and 15; the last evaluation uses other images
-    assert cells["accuracy, epoch 10"].value.mean == pytest.approx(ours.min(1).mean() / 2)
-    assert cells["loss, epoch 10"].value.mean == pytest.approx(1 - ours.min(1).mean() / 200)
+    assert cells["accuracy, epoch 5"].value.mean == pytest.approx(ours.min(1).mean() / 4)
+    assert cells["train loss, epoch 5"].value.mean == pytest.approx(1 - ours.min(1).mean() / 400)
     assert cells["gain in average"].value.mean == pytest.approx((ours.min(1) - theirs.min(1)).mean() / 2)
 
     cells = line(communication)
@@ -154,6 +155,15 @@ def test_every_script_takes_every_setting(script, here):
         assert config.lr_drops == ((20, 0.1), (30, 0.1)) and "matcha" not in (config.method, config.core)
     coefficients = {(config.c1, config.p2) for config in configs if config.method == "aldsgd"}
     assert coefficients == ({(0.25, 0.15), (0.25, 0), (0, 0.15)} if script is ablation else {(0.25, 0.15)})
+
+
+def test_a_second_dataset_that_is_absent_only_skips_its_rows(here):
+    for trial, _ in final_accuracy.STUDY.plan("mid", overrides=Overrides(dataset="cifar10", methods=["dpsgd"])):
+        write_run(Path("mine"), trial.config, [0.7] * 8)
+    arguments = "--preset mid --seeds 0 --methods dpsgd --data nowhere --results mine"
+    ended = run_study(final_accuracy, *arguments.split())
+    assert ended.code == 0 and "the rows of cifar100 are not trained" in ended.err, ended.err
+    assert "CIFAR-100, on equal terms: not recorded yet" in ended.out
 
 
 def test_another_method_is_added_where_it_can_run():

@@ -1,6 +1,6 @@
 """What each part of AL-DSGD adds to the final accuracy."""
 
-from experiments.report.cells import Cell, Table
+from experiments.report.cells import Table
 from experiments.report.paper import wording
 from experiments.report.paper.results import MEASURES, Results, Row
 from experiments.report.paper.workers import gain_cells
@@ -25,21 +25,21 @@ def rotation_pairs(results: Results) -> list[tuple[Row, Row]]:
     return [(rotating, fixed) for rotating, fixed in pairs if rotating is not None]
 
 
+def part_line(results: Results, row: Row) -> wording.Line:
+    accuracies = {name: wording.estimate(row.interval(measure)) for name, measure in MEASURES.items()}
+    return {**wording.row_head(row), **coefficient_cells(row), **accuracies, **gain_cells(results, row)}
+
+
 def ablation_table(results: Results) -> Table:
     lines: list[wording.Line] = []
     for rows in results.groups:
-        lines.append(wording.heading(wording.group_name(results, rows[0])))
-        for row in rows:
-            accuracies: dict[str, Cell] = {
-                f"{name} worker": wording.estimate(row.interval(measure)) for name, measure in MEASURES.items()
-            }
-            lines.append({**wording.row_head(row), **coefficient_cells(row), **accuracies, **gain_cells(results, row)})
+        lines += wording.block(results, rows, [part_line(results, row) for row in rows])
     if pairs := rotation_pairs(results):
         lines.append(wording.heading("Rotation on equal terms: three graphs minus graph A"))
     for rotating, fixed in pairs:
         gains = {f"gain, {name}": wording.difference(rotating.minus(fixed, m)) for name, m in MEASURES.items()}
         lines.append({"method": rotating.label, **gains})
-    subject = "Ablation: test accuracy (%) after the last epoch with single parts of AL-DSGD switched on."
+    subject = "Final test accuracy (%) of the mean and the worst worker with single parts of AL-DSGD switched on."
     notes = (
         "Weights and forces are given for the best worker, then for the maximum-degree worker. A gain is a row minus "
         "D-PSGD in the same block, in percentage points, paired by seed."

@@ -46,7 +46,7 @@ def bytes_to_reach(run: Run, target: float) -> float:
 def target_cell(row: Row, target: float, unit_size: float) -> Cell | str:
     measure = partial(bytes_to_reach, target=target)
     if missed := sum(map(math.isnan, row.values(measure).values())):
-        return f"missed in {missed} of {len(row.runs)}"
+        return f"{missed} of {len(row.runs)} seeds miss it"
     return wording.estimate(row.interval(measure), scale=1 / unit_size, spread=True)
 
 
@@ -54,21 +54,21 @@ def communication_table(results: Results) -> Table:
     unit, unit_size = byte_unit(results)
     reference = reference_row(results)
     target = math.nan if reference is None else target_accuracy(reference)
-    lines: list[wording.Line] = []
-    for rows in results.groups:
-        lines.append(wording.heading(wording.group_name(results, rows[0])))
-        for row in rows:
-            line = wording.row_head(row)
-            line[f"{unit} in total"] = wording.estimate(row.interval(bytes_sent), scale=1 / unit_size)
-            line[f"{unit} to target"] = target_cell(row, target, unit_size)
-            for name, measure in MEASURES.items():
-                line[f"{name} worker"] = wording.estimate(row.interval(measure), spread=True)
-            lines.append(line)
+
+    def line_of(row: Row) -> wording.Line:
+        line = wording.row_head(row)
+        line[f"{unit} in total"] = wording.estimate(row.interval(bytes_sent), scale=1 / unit_size)
+        line[f"{unit} to target"] = target_cell(row, target, unit_size)
+        for name, measure in MEASURES.items():
+            line[f"{name} worker"] = wording.estimate(row.interval(measure), spread=True)
+        return line
+
+    lines = [line for rows in results.groups for line in wording.block(results, rows, [*map(line_of, rows)])]
     subject = "Bytes sent by all workers together, and test accuracy (%) after the last epoch."
     note = ""
     if reference is not None:
         note = (
             f"The target is a mean-worker accuracy of {100 * target:.1f} %, which is 95 % of what {reference.label} "
-            f"reaches {reference.trial.comparison}; 'missed' counts the seeds that never reach it."
+            f"reaches {reference.trial.comparison}."
         )
     return wording.make_table(wording.caption(results, subject, note, curve_note(results)), lines)

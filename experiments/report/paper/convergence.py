@@ -6,9 +6,9 @@ from functools import partial
 import numpy as np
 
 from aldsgd.records.runs import Run
-from experiments.report.cells import Cell, Table
+from experiments.report.cells import Table
 from experiments.report.paper import wording
-from experiments.report.paper.results import Results
+from experiments.report.paper.results import Results, Row
 
 #: Reads epoch -> value from a run.
 Curve = Callable[[Run], dict[int, float]]
@@ -48,30 +48,30 @@ def value_at(run: Run, *, curve: Curve, epoch: int) -> float:
 
 def convergence_table(results: Results) -> Table:
     epochs = common_epochs([run for row in results.rows for run in row.runs.values()], worst_accuracy)
-    shown = list(dict.fromkeys(epochs[max(0, round(share * len(epochs)) - 1)] for share in (0.25, 0.5, 1) if epochs))
+    shown = list(dict.fromkeys(epochs[max(0, round(share * len(epochs)) - 1)] for share in (0.25, 1) if epochs))
 
     def average_accuracy(run: Run) -> float:
         accuracies = worst_accuracy(run)
         return float(np.mean([accuracies[epoch] for epoch in epochs])) if epochs else float("nan")
 
-    lines: list[wording.Line] = []
-    for rows in results.groups:
-        lines.append(wording.heading(wording.group_name(results, rows[0])))
-        for row in rows:
-            line: dict[str, Cell | str] = wording.row_head(row)
-            for epoch in shown:
-                loss = row.interval(partial(value_at, curve=worst_loss, epoch=epoch))
-                line[f"loss, epoch {epoch}"] = wording.estimate(loss, scale=1, digits=3)
-            for epoch in shown:
-                accuracy = row.interval(partial(value_at, curve=worst_accuracy, epoch=epoch))
-                line[f"accuracy, epoch {epoch}"] = wording.estimate(accuracy)
-            line["average accuracy"] = wording.estimate(row.interval(average_accuracy))
-            if results.baseline_of(row) is not None:
-                line["gain in average"] = wording.difference(results.gain(row, average_accuracy))
-            lines.append(line)
+    def line_of(row: Row) -> wording.Line:
+        line = wording.row_head(row)
+        for epoch in shown:
+            loss = row.interval(partial(value_at, curve=worst_loss, epoch=epoch))
+            line[f"train loss, epoch {epoch}"] = wording.estimate(loss, scale=1, digits=3)
+        for epoch in shown:
+            line[f"accuracy, epoch {epoch}"] = wording.estimate(
+                row.interval(partial(value_at, curve=worst_accuracy, epoch=epoch))
+            )
+        line["average accuracy"] = wording.estimate(row.interval(average_accuracy))
+        if results.baseline_of(row) is not None:
+            line["gain in average"] = wording.difference(results.gain(row, average_accuracy))
+        return line
+
+    lines = [line for rows in results.groups for line in wording.block(results, rows, [*map(line_of, rows)])]
     subject = (
-        "Training loss and test accuracy (%) of the worst worker during training: the highest loss and the lowest "
-        "accuracy of any worker at each epoch."
+        "Training loss and test accuracy (%) of the worst worker at the given epochs: the highest loss and the "
+        "lowest accuracy of any worker."
     )
-    average = "The average is taken over the evaluated epochs; it is higher for a method that learns sooner."
+    average = "The average over the epochs is higher for a method that learns sooner."
     return wording.make_table(wording.caption(results, subject, curve_note(results), average, wording.GAINS), lines)

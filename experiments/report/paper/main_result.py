@@ -114,7 +114,7 @@ def third_party_line() -> wording.Line:
     columns = {str(worker): accuracy for worker, accuracy in accuracies.items()}
     columns["mean"] = sum(accuracies.values()) / len(accuracies)
     cells = {title: Cell(accuracy, "{:.1f}".format) for title, accuracy in columns.items()}
-    return {"method": "AL-DSGD (their code)", "graphs": "A", "seeds": Cell(1), **cells}
+    return {"method": "AL-DSGD, their code", "graphs": "A", **cells}
 
 
 def comparison_lines(results: Results) -> list[wording.Line]:
@@ -126,23 +126,24 @@ def comparison_lines(results: Results) -> list[wording.Line]:
         cells = {f"gain, {name}": wording.difference(gain) for name, gain in leaders.items()}
         lines.append({"method": "AL-DSGD minus control", **cells})
     announced = {f"gain, {name}": Cell(points, "{:+.1f}".format) for name, points in ANNOUNCED.items()}
-    return [*lines, {"method": "announced for AL-DSGD", **announced}]
+    return [*lines, {"method": "announced gain", **announced}]
 
 
 def main_result_table(results: Results) -> Table:
     lines: list[wording.Line] = []
     for rows in results.groups:
-        lines.append(wording.heading(wording.group_name(results, rows[0])))
-        lines += [worker_line(results, row) for row in rows]
-        if rows[0].trial.comparison == AUTHORS:
-            lines += comparison_lines(results)
+        below = comparison_lines(results) if rows[0].trial.comparison == AUTHORS else []
+        lines += wording.block(results, rows, [*(worker_line(results, row) for row in rows), *below])
     notes = [
         "The control is AL-DSGD without its leaders. A gain is a row minus the first row of its block, in percentage "
-        "points, paired by seed. The announced gains are for the paper's setting; we read their 'output model' as the "
-        "mean worker."
+        "points, paired by seed. The announced gains are for the paper's setting, and we take their output model "
+        "to be the mean worker."
     ]
     if THIRD_PARTY_LOG.exists():
-        lines += [wording.heading("Outside check: a third party's run in the paper's setting"), third_party_line()]
+        lines += [
+            wording.heading("Outside check: a third party's run in the paper's setting (1 seed)"),
+            third_party_line(),
+        ]
         notes.append(
             "The outside check is a public log of the authors' code, given as the mean of workers 0 and 4 and the "
             "mean of the other six."

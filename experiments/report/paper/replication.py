@@ -51,6 +51,7 @@ def replication_table(results: Results) -> Table:
     lines = []
     for row in results.rows:
         line = wording.row_head(row)
+        line["seeds"] = Cell(len(row.runs))
         line["worst worker"] = wording.estimate(row.interval(worst_worker), digits=2, spread=True)
         if comparison := comparisons.get(row.label):
             line["gain"] = wording.difference(comparison.gain)

@@ -15,14 +15,14 @@ NOT_RECORDED = "\N{EN DASH}"
 SCALES = {
     "smoke": "This is a smoke test; no conclusion may be drawn from it.",
     "cpu": "This setting is far smaller than the paper's and says nothing about the paper's numbers.",
-    "mid": "The paper trains a larger network for 200 epochs.",
-    "long": "The paper trains a larger network.",
+    "mid": "The authors train a larger network for 200 epochs.",
+    "long": "The authors train a larger network.",
     "paper": "This is the paper's setting.",
 }
-EQUAL_TERMS_MEANS = "On equal terms: D-PSGD uses every edge, and all methods use the same graphs."
+EQUAL_TERMS_MEANS = "On equal terms: D-PSGD uses every edge, and all methods have the same graphs."
 COMPARISONS = {
-    AUTHORS: "As the authors compare (our conjecture): D-PSGD follows the schedule of the authors' code, which uses "
-    "only two matchings of a graph, and the baselines stay on graph A.",
+    AUTHORS: "As the authors compare (our conjecture): the baselines stay on graph A, and D-PSGD uses only two "
+    "matchings, as in their code.",
     AUTHORS_SCHEDULE: "The authors' schedule alternates between two matchings of a graph and never uses the others.",
     EQUAL_TERMS: EQUAL_TERMS_MEANS,
     EQUAL_TERMS_ONE_GRAPH: EQUAL_TERMS_MEANS,
@@ -44,14 +44,18 @@ def graphs_of(config: RunConfig) -> str:
     return ", ".join("ABC"[: config.graphs]) if config.uses_graph else "none"
 
 
-def data_of(config: RunConfig) -> str:
-    return f"{SPOKEN.get(config.dataset, config.dataset)}, {SPOKEN.get(config.model, config.model)}"
+def dataset_of(config: RunConfig) -> str:
+    return SPOKEN.get(config.dataset, config.dataset)
+
+
+def model_of(config: RunConfig) -> str:
+    return SPOKEN.get(config.model, config.model)
 
 
 def group_name(results: Results, row: Row) -> str:
     """Return the name of a row's group: its comparison, after whatever else differs between the groups."""
     parts = []
-    for describe in (data_of, lambda config: f"{level_of(config)} graphs"):
+    for describe in (dataset_of, model_of, lambda config: f"{level_of(config)} graphs"):
         if len({describe(other.config) for other in results.rows}) > 1:
             parts.append(describe(row.config))
     return ", ".join([*parts, row.trial.comparison]) if parts else capitalized(row.trial.comparison)
@@ -70,8 +74,8 @@ def setting(results: Results) -> str:
     graphs = f" on the {levels.pop()} graphs" if len(levels) == 1 else ""
     scale = "" if results.changes and results.preset not in ("smoke", "cpu") else SCALES[results.preset]
     sentences = [
-        f"Setting: {distinct(SPOKEN.get(config.dataset, config.dataset) for config in configs)}{subset}, "
-        f"{distinct(SPOKEN.get(config.model, config.model) for config in configs)}, {first.workers} workers{graphs}, "
+        f"Setting: {distinct(map(dataset_of, configs))}{subset}, "
+        f"{distinct(map(model_of, configs))}, {first.workers} workers{graphs}, "
         f"{first.epochs} epoch{'s' * (first.epochs != 1)}, learning rate {first.lr:g}.",
         f"Changed settings: `{results.changes}`." if results.changes else "",
         scale,
@@ -86,7 +90,7 @@ def statistics(results: Results) -> str:
     if counts and max(counts) == 1:
         sentences.append("Each number comes from a single run.")
     elif counts:
-        sentences.append(f"Numbers are means over {span(counts)} seeds, ± the half-width of the 95 % interval.")
+        sentences.append(f"Means over {span(counts)} seeds, ± the half-width of the 95 % interval.")
     if len(counts) < len(results.rows):
         sentences.append("A dash marks runs that are not recorded yet.")
     return " ".join(sentences)
@@ -122,13 +126,21 @@ def difference(interval: Interval | None) -> Cell:
 
 
 def row_head(row: Row) -> dict[str, Cell | str]:
-    """Return the first cells of a line: what was trained, and how often."""
-    return {"method": row.label, "graphs": graphs_of(row.config), "seeds": Cell(len(row.runs))}
+    """Return the first cells of a line, which say what was trained."""
+    return {"method": row.label, "graphs": graphs_of(row.config)}
 
 
 def heading(text: str) -> Line:
     """Return a line that names the block below it."""
     return {"method": f"**{text}**"}
+
+
+def block(results: Results, rows: Sequence[Row], lines: Sequence[Line]) -> list[Line]:
+    """Return the lines of a group under its heading. A group without runs is only named, unless all are like that."""
+    name, counts = group_name(results, rows[0]), [len(row.runs) for row in rows if row.runs]
+    if counts:
+        return [heading(f"{name} ({span(counts)} seed{'s' * (max(counts) > 1)})"), *lines]
+    return [heading(f"{name}: not recorded yet")] if results.recorded_share else [heading(name), *lines]
 
 
 def make_table(text: str, lines: Sequence[Line]) -> Table:

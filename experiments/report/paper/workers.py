@@ -35,6 +35,5 @@ def worker_line(results: Results, row: Row) -> wording.Line:
 def workers_table(results: Results) -> Table:
     lines = []
     for rows in results.groups:
-        lines.append(wording.heading(wording.group_name(results, rows[0])))
-        lines += [worker_line(results, row) for row in rows]
+        lines += wording.block(results, rows, [worker_line(results, row) for row in rows])
     return wording.make_table(wording.caption(results, SUBJECT, wording.GAINS), lines)
