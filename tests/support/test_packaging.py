@@ -31,7 +31,7 @@ def source_files() -> set[Path]:
         and not any(part.startswith((".", "__pycache__")) for part in path.relative_to(ROOT).parts)
         and path.suffix not in NOT_INSTALLED
         and path.name != "README.md"
-        and (folder != "figures" or path.suffix not in (".md", ".csv"))  # generated tables
+        and (folder != "figures" or path.suffix not in (".md", ".csv", ".txt"))  # generated tables and captions
     }
 
 
