@@ -26,29 +26,34 @@ from experiments.shared.scales import OTHERWISE
 
 PRESETS = ("paper", "mid", "long")
 NAMES = {BASELINE: "baseline", AL_DSGD: "AL-DSGD", CONTROL: "control (no leaders)"}
-STATISTICS = "± is the half-width of the 95 % interval over seeds. A dash marks a run that is not recorded."
+GAIN_TITLES = {"worst": "worst worker", "mean": "mean over workers"}
+STATISTICS = "Values are means over seeds, with 95 % confidence intervals. A dash means no results yet."
 
 
 def rows_by_setting(root: Path) -> Iterator[tuple[str, dict[str, Row]]]:
-    """Yield the name of each preset's setting with its baseline, AL-DSGD and control."""
+    """Yield the name of each preset's setting with its baseline, AL-DSGD and control.
+
+    The pre-registered runs of preset paper are listed even before they are recorded.
+    """
     for preset in PRESETS:
         rows = preregistered_rows(studies()["published"].STUDY.load(root, preset))
         config = rows[BASELINE].config
         network = "the paper's ResNet-50" if preset == "paper" else SPOKEN[config.model]
-        yield f"{network}, {config.epochs} epochs", rows
+        shown = {label: row for label, row in rows.items() if row.runs or preset == "paper"}
+        yield f"{network}, {config.epochs} epochs", shown
 
 
 def gains_table(root: Path) -> Table:
     """Return the gains of AL-DSGD and of the control over the baseline, below the announced ones."""
-    announced = {f"{name} worker": Cell(ANNOUNCED[name], "{:+.1f}".format) for name in ("worst", "mean")}
-    lines: list[wording.Line] = [{"setting": "announced by the authors", "run": "AL-DSGD", "seeds": "", **announced}]
+    announced = {title: Cell(ANNOUNCED[name], "{:+.1f}".format) for name, title in GAIN_TITLES.items()}
+    lines: list[wording.Line] = [{"setting": "reported by the authors", "method": "AL-DSGD", "seeds": "", **announced}]
     for setting, rows in rows_by_setting(root):
-        for label in (AL_DSGD, CONTROL):
-            gains = {name: rows[label].minus(rows[BASELINE], MEASURES[name]) for name in ("worst", "mean")}
+        for label in (label for label in (AL_DSGD, CONTROL) if {label, BASELINE} <= rows.keys()):
+            gains = {name: rows[label].minus(rows[BASELINE], MEASURES[name]) for name in GAIN_TITLES}
             seeds = len(rows[label].runs.keys() & rows[BASELINE].runs.keys())
-            cells = {f"{name} worker": wording.difference(gain) for name, gain in gains.items()}
-            lines.append({"setting": setting, "run": NAMES[label], "seeds": Cell(seeds), **cells})
-    return Table.of(f"Gain over the baseline in percentage points of CIFAR-10 test accuracy. {STATISTICS}", lines)
+            cells = {GAIN_TITLES[name]: wording.difference(gain) for name, gain in gains.items()}
+            lines.append({"setting": setting, "method": NAMES[label], "seeds": Cell(seeds), **cells})
+    return Table.of(f"Gain in test accuracy over the baseline, in percentage points. {STATISTICS}", lines)
 
 
 def group_accuracy(run: Run, *, disconnected: bool) -> float:
@@ -67,11 +72,11 @@ def accuracy_table(root: Path) -> Table:
                 title: wording.estimate(row.interval(partial(group_accuracy, disconnected=disconnected)), spread=True)
                 for title, disconnected in groups.items()
             }
-            head = {"setting": setting, "run": NAMES[label], "graphs": wording.graphs_of(row.config)}
+            head = {"setting": setting, "method": NAMES[label], "graphs": wording.graphs_of(row.config)}
             lines.append({**head, "seeds": Cell(len(row.runs)), **cells})
     log = third_party_accuracies()
     logged = {title: Cell(log[worker], "{:.1f}".format) for title, worker in zip(groups, (0, 1), strict=True)}
-    head = {"setting": str(lines[0]["setting"]), "run": "third party's AL-DSGD", "graphs": "A"}
+    head = {"setting": str(lines[0]["setting"]), "method": "third party's AL-DSGD", "graphs": "A"}
     lines.insert(len(NAMES), {**head, "seeds": Cell(1), **logged})
     return Table.of(f"Final CIFAR-10 test accuracy (%). {STATISTICS}", lines)
 
