@@ -22,6 +22,7 @@ FLAGS = ZERO.union(("1", "1.0"))
 LINK = frozenset("true yes on up active enabled".split())
 #: How programs write a missing value. In other letter cases these are ordinary names, such as "Nan".
 MISSING = frozenset("nan NaN NAN NA N/A n/a <NA> NaT None none null NULL nil undefined missing ? (blank) \\N".split())
+MISSING |= {"inf", "Inf", "-inf", "Infinity", "-Infinity"}
 #: A spreadsheet's error value: in English, in other languages, in LibreOffice, and in a column that is too narrow.
 ERROR_CELL = re.compile(
     r"#(?:(?:REF|VALUE|NUM|NULL|DIV/0|SPILL|CALC|ERROR|FIELD|BEZUG|WERT|ZAHL|VALEUR|NOMBRE|RIF|VALORE?|VERW|WAARDE)!"

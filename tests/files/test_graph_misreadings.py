@@ -102,7 +102,7 @@ ERRORS = ["#REF!", "#N/A", "#DIV/0!", "#NAME?", "#VALUE!", "#SPILL!", "#BEZUG!",
 
 @pytest.mark.parametrize("text, line", DAMAGED.values(), ids=DAMAGED)
 def test_an_error_or_a_missing_value_is_no_comment_and_no_worker(text, line, read):
-    for cell in (*ERRORS, "NaN", "nan", "None", "NULL", "<NA>"):
+    for cell in (*ERRORS, "NaN", "nan", "None", "NULL", "<NA>", "inf"):
         with pytest.raises(ConfigError, match=f"line {line} of"):
             read(text.format(cell))
 
