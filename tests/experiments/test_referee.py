@@ -202,7 +202,7 @@ def test_all_that_is_judged_is_tried_again_on_cifar10_first_what_is_confirmed(ma
     with monkeypatch.context() as patched:
         patched.setattr(style, "save", lambda fig, stem: kept.append(fig) or [])
         figure.draw(root, tmp_path)
-    assert sum(line.get_marker() == "D" for line in kept[0].axes[0].lines) == len(tried)
+    assert sum(line.get_markerfacecolor() == "white" for line in kept[0].axes[0].lines) == len(tried)
     p, gaps, smaller = {}, {}, read(made_up, "referee")
     for name in tried:
         claim = claims[name]
@@ -264,7 +264,7 @@ def test_the_figure_is_sorted_and_has_every_claim_that_was_measured(made_up, tmp
     monkeypatch.setattr(style, "save", lambda fig, stem: kept.append(fig) or [])
     figure.draw(made_up, tmp_path)
     (axes,) = kept[0].axes
-    means = [line.get_xdata()[0] for line in axes.lines if line.get_marker() == "o"]
+    means = [line.get_xdata()[0] for line in axes.lines if line.get_marker() in ("^", "o", "v", "s")]
     assert means == sorted(means, reverse=True) and len(means) == len(SOME)
 
 
