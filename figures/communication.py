@@ -80,7 +80,9 @@ def times(axes: Axes, experiment: Experiment, shown: Runs) -> list[tuple[str, fl
         )
         named.append((variant, mean[-1], look.color))
     axes.set(
-        xlabel="link (Gb/s), 50 us a message", ylabel="modelled time (s)", title="time until all seeds reach the target"
+        xlabel="bandwidth (Gb/s), latency 50 us",
+        ylabel="modelled time (s)",
+        title="time until all seeds reach the target",
     )
     axes.set_xscale("log")
     axes.set_xticks(BANDWIDTHS, map(str, BANDWIDTHS))

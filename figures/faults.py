@@ -11,13 +11,14 @@ PLACE = "one high"
 SHOWN = (REFERENCE, LED, "AL-DSGD, three graphs", "LSGD")
 #: What a faulty worker sends, in words; its kinds: ``aldsgd.network.faults``.
 SENDS = {
-    "honest": "its honest model", "random": "random numbers", "scaled": "its model, far too large",
-    "flipped": "a wrongly trained model", "nan": "no numbers at all", "growing": "a model that grows",
-    "noise": "its model plus noise", "sign": "steps uphill", "stopped": "what it had at first", "old": "an old model",
+    "honest": "its true model", "random": "a random model", "scaled": "its model, scaled up",
+    "flipped": "a model trained on flipped labels", "nan": "NaN", "growing": "a model that grows",
+    "noise": "its model plus noise", "sign": "gradient ascent steps", "stopped": "its initial model",
+    "old": "a stale model",
 }  # fmt: skip
 DEFENCES = {
-    "none": "none", "clip": "clipping", "trimmed": "trimmed mean", "median": "median", "cap": "nobody leads for long",
-    "average": "running averages judge", "receiver": "the receiver judges",
+    "none": "none", "clip": "clipping", "trimmed": "trimmed mean", "median": "median", "cap": "cap on leading",
+    "average": "running average of losses", "receiver": "receiver evaluates models",
 }  # fmt: skip
 
 
@@ -30,7 +31,7 @@ def draw(runs: Experiment) -> Figure:
     defended = list(dict.fromkeys(fault for _, fault, place, defence in found if place and defence != "none"))
     value, note = (
         "accuracy lost (points)",
-        "what the mean honest worker loses to one faulty worker of the highest degree",
+        "accuracy that the mean honest worker loses to one faulty worker of the highest degree",
     )
     fig, (panels,) = style.grid(1, 2, 3.6, 2.4)
     shown = {m: [over_seeds(losses(found, m, fault, PLACE, "none")) for fault in faults] for m in methods}
@@ -40,7 +41,7 @@ def draw(runs: Experiment) -> Figure:
         pair = {m: [over_seeds(losses(found, m, fault, PLACE, d)) for d in defences] for m in (REFERENCE, LED)}
         categories(panels[1], [DEFENCES.get(defence, defence) for defence in defences], pair, value, flat=True)
         panels[1].set_title("by defence")
-        note += f"; by defence: to {SENDS.get(fault, fault)}"
+        note += f"; the defences are tested against {SENDS.get(fault, fault)}"
     for axes in panels:
         axes.axvline(0, color="0.4", linewidth=0.6)
     return finish(fig, runs, methods, note=note)

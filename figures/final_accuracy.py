@@ -42,7 +42,8 @@ def over_epochs(runs: Experiment) -> Figure:
     """The worst worker of every seed; on the right from the first drop of the rate on, where the lines lie close."""
     fig, (panels,) = style.grid(1, 2, 2.8, 1.8)
     looks, (drop, _) = looks_by_label(runs), runs[0].run.config["lr_drops"][0]
-    for axes, after, named in zip(panels, (0, drop), ("all epochs", "after the rate's first drop"), strict=True):
+    titles = "all epochs", "after the first learning-rate drop"
+    for axes, after, named in zip(panels, (0, drop), titles, strict=True):
         for label, own in runs.by_label.items():
             worst = 100 * curves((entry.run for entry in own), "worst_accuracy").loc[after + 1 :]
             axes.plot(worst, **looks[label]._asdict(), markevery=0.25, linewidth=0.9)

@@ -19,7 +19,7 @@ def draw(runs: Experiment, lowest: float = -np.inf) -> Figure:
     gains = {name: [a.minus(b, "worst") for a, b in zip(own, plain, strict=True)] for name, own in cells.items()}
     means = {name: mean_by_seed(own) for name, own in gains.items()}
     order = sorted(gains, key=lambda name: -np.mean([*means[name].values()]) if means[name] else np.inf)
-    panels = {"mean of all": means} if len(runs.conditions) > 1 else {}
+    panels = {"mean over conditions": means} if len(runs.conditions) > 1 else {}
     for place, number in enumerate(runs.conditions):
         panels[spoken(runs.named(number) or str(number))] = {name: own[place] for name, own in gains.items()}
     rows, high = -(-len(panels) // ACROSS), 0.17 * len(order)

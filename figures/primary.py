@@ -44,7 +44,7 @@ def draw(decided: dict[Primary, Decision]) -> Figure:
     ]  # fmt: skip
     style.key(fig, handles)
     style.heading(
-        fig, "Eight comparisons named before the runs: CIFAR-10, small networks, each method at its own best rate"
+        fig, "Eight pre-registered comparisons: CIFAR-10, small networks, each method at its tuned learning rate"
     )
     return fig
 

@@ -37,11 +37,11 @@ def draw(results: Path, out: Path, width: float = style.PAGE_WIDTH, preset: str 
         added.set(title="what each adds", xlabel="points, worst worker")
         handles = [
             *groups(apart),
-            Line2D([], [], color=style.INK, linestyle=":", label="what a gain must exceed to count"),
+            Line2D([], [], color=style.INK, linestyle=":", label="pre-registered threshold"),
         ]
         told = (
-            "D-PSGD as the released code runs it, two matchings in turn",
-            "public log: its AL-DSGD on 8 GPUs, one run, means over epochs and workers",
+            "D-PSGD uses the authors' schedule, which alternates between two matchings",
+            "public log: the authors' AL-DSGD on 8 GPUs, one run, means over epochs and workers",
             tested_on(entry.run for entry in runs),
         )
         style.heading(fig, title(runs))
@@ -61,7 +61,7 @@ def at_length(runs: Experiment, out: Path, width: float) -> list[Path]:
         for axes, (family, graphs) in zip(conditions, cells, strict=True):
             one_condition(axes, conditions[0], runs, family, graphs, apart)
         public_log(public)
-        told = "public log: the released code on 8 GPUs, one run, means over epochs and workers"
+        told = "public log: the authors' code on 8 GPUs, one run, means over epochs and workers"
         style.heading(fig, title(runs))
         style.key(fig, groups(apart), note="; ".join(filter(None, (told, tested_on(entry.run for entry in runs)))))
         return style.save(fig, out / "published_long")
@@ -81,7 +81,7 @@ def one_condition(axes: Axes, first: Axes, runs: Runs, family: str, graphs: int,
 def groups(apart: list[int]) -> list[Line2D]:
     """What the colours of workers mean."""
     return [
-        Line2D([], [], color=style.ALERT, label=f"workers {' and '.join(map(str, apart))}, cut off on graph A"),
+        Line2D([], [], color=style.ALERT, label=f"workers {' and '.join(map(str, apart))}, disconnected on graph A"),
         Line2D([], [], color=REST, label="the others"),
     ]
 

@@ -10,7 +10,7 @@ from figures.common import Figure, categories, figure, finish, script, within_pe
 def draw(runs: Experiment) -> Figure:
     places = [(graph, graphs) for graph in runs.field("graph") for graphs in sorted(runs.field("graphs"))]
     links = {graph: len(parse(graph, runs[0].run.config["workers"]).edges) for graph, _ in places}
-    names = [f"{links[g]} links, {'one graph' if k == 1 else f'{k} graphs in turn'}" for g, k in places]
+    names = [f"{links[g]} edges, {'one graph' if k == 1 else f'{k} rotating graphs'}" for g, k in places]
     cells = {family: [runs.select(family=family, graph=g, graphs=k) for g, k in places] for family in runs.families}
     worst = {family: [cell.interval("worst") for cell in own] for family, own in cells.items()}
     gains = {
@@ -25,7 +25,7 @@ def draw(runs: Experiment) -> Figure:
     categories(right, names, gains, "points", flat=True)
     right.axvline(0, color="0.4", linewidth=0.6)
     left.set_title("the worst worker")
-    right.set_title("what leaders add to it")
+    right.set_title("gain from leaders")
     return finish(fig, runs, runs.families)
 
 

@@ -13,7 +13,7 @@ def draw(runs: Experiment) -> Figure:
     fig, panels = style.grid(2, 1, 4.2, 3.4, turned=True, sharex="all", sharey="all")
     under_conditions(panels[:, 0], runs, names, flat=style.narrow())
     for axes in panels.flat:
-        what = "start, and BatchNorm statistics of the tested models"
+        what = "initial models, and BatchNorm statistics used for evaluation"
         axes.set(**{"ylabel" if style.narrow() else "xlabel": what})
     return finish(fig, runs, runs.variants)
 

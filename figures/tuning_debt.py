@@ -29,19 +29,19 @@ def draw(runs: Runs) -> Figure:
         stays = own[-1] >= MARGIN
         curves.plot(tried[: len(own)], 100 * np.array(own), color=style.INK if stays else style.ASIDE, linewidth=0.9)
     curves.axhline(100 * MARGIN, color=style.ALERT, linewidth=0.8, linestyle="--")
-    curves.set(ylim=SHOWN, title="what each method gains", ylabel="points of test accuracy")
+    curves.set(ylim=SHOWN, title="gain of each method", ylabel="gain in validation accuracy (points)")
     counts.step(tried, [reaching(found, int(k)) for k in tried], where="mid", color=style.INK)
     same = itself(runs, found)
     counts.step(tried, [reaching(same, int(k)) for k in tried], where="mid", color=style.INK, linestyle=":")
-    counts.set(ylim=(0, len(found) + 0.5), title=f"how many of {len(found)} look like gains", ylabel="claims")
+    counts.set(ylim=(0, len(found) + 0.5), title=f"claims that show a gain, out of {len(found)}", ylabel="claims")
     for axes in (curves, counts):
         axes.set_xlabel("configurations that the baseline tried")
         axes.set_xlim(1, min(map(len, found.values())))
     style.heading(fig, "published gains, by how much the baseline was tuned")
     lines: dict[str, dict[str, Any]] = {
-        "still a gain when the baseline has tried all": dict(color=style.INK),
-        "no longer one": dict(color=style.ASIDE),
-        "the least gain that counts": dict(color=style.ALERT, linestyle="--"),
+        "still a gain with a fully tuned baseline": dict(color=style.INK),
+        "no gain with a fully tuned baseline": dict(color=style.ASIDE),
+        "smallest gain that counts": dict(color=style.ALERT, linestyle="--"),
         "each baseline against itself": dict(color=style.INK, linestyle=":"),
     }
     handles = [Line2D([], [], label=label, **how) for label, how in lines.items()]

@@ -1,7 +1,7 @@
 """What captions say: on what was run, how far it carries, and how a table is read."""
 
 import re
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
 
 from aldsgd.support.statistics import WHEN
 from experiments.report.cells import PERCENT, Unit
@@ -9,9 +9,9 @@ from experiments.report.runs import REFERENCE, Experiment, Runs
 
 PRESETS = {
     "smoke": "Preset smoke only shows that the code runs; no conclusion may be drawn from it.",
-    "cpu": "Preset cpu is scaled down from the paper's setting: it says nothing about the paper's numbers.",
-    "mid": "Preset mid: a small network, and fewer epochs than the paper's.",
-    "long": "Preset long: a small network, and as many epochs as the paper's.",
+    "cpu": "Preset cpu is scaled down from the paper's setting, so it says nothing about the paper's numbers.",
+    "mid": "Preset mid uses a small network and fewer epochs than the paper.",
+    "long": "Preset long uses a small network and as many epochs as the paper.",
     "paper": "Preset paper uses the paper's setting.",
 }
 #: Recorded name of a data set or a model -> what a reader calls it, where that is another.
@@ -23,9 +23,11 @@ SPOKEN = {
 }  # fmt: skip
 #: The same for conditions; a number stands in the place of N.
 CONDITIONS = {
-    "identical": "workers alike", "noise at N": "wrong labels at N", "skew N": "label skew",
-    "one broken": "a broken worker",
-    "lr rises with degree": "rates rise with degree", "lr falls with degree": "rates fall with degree",
+    "identical": "identical workers", "noise at N": "label noise at N workers", "skew N": "label skew",
+    "one broken": "one worker with only wrong labels",
+    "lr rises with degree": "learning rate rises with degree",
+    "lr falls with degree": "learning rate falls with degree",
+    "own rate": "tuned learning rate", "D-PSGD's rate": "D-PSGD's learning rate", "first grid": "unequal grids",
     "one_peer": "one peer", "equidyn": "EquiDyn", "matching": "random matchings",
 }  # fmt: skip
 DIGITS = "Digits are a small stand-in for the paper's data: this says nothing about the paper's numbers."
@@ -35,7 +37,7 @@ FOR_PRINT = {
     r"Preset smoke only shows": "This smoke test only shows",
     r"Preset cpu is": "This setting is",
     r"Preset paper uses": "These runs use",
-    r"Preset (mid|long): a small": "These runs use a small",
+    r"Preset (mid|long)(:| uses) a small": "These runs use a small",
     r"Preset \w+: ": "Setting: ",
     r"This preset is": "This is",
     r"(?<= seeds) \([\d, ]+\)|(?<= seed) \(\d+\)": "",
@@ -65,8 +67,8 @@ def legend(unit: Unit) -> str:
         "over the seeds. "
         f"Differences to {REFERENCE} are {'in percentage points, ' if unit == PERCENT else ''}paired by seed; "
         f"{WHEN}. "
-        "Consensus distance: ||X - JX||²/n. Logical MB: 10⁶ bytes sent by all workers together in the whole run. "
-        "Modelled s: computation plus communication under the cost model in the runs' configurations."
+        "Consensus distance: ||X - JX||²/n. MB sent: 10⁶ bytes sent by all workers together in the whole run. "
+        "Modelled time: computation plus communication, under the cost model of the runs."
     )
 
 
@@ -127,18 +129,32 @@ def span(numbers: Iterable[int]) -> str:
     return " to ".join(map(str, dict.fromkeys((found[0], found[-1]))))
 
 
+def plain_name(name: str) -> str:
+    """Return what a reader calls a recorded data set or model."""
+    return SPOKEN.get(name, name)
+
+
+def graph_name(graph: str) -> str:
+    """Return what a reader calls a recorded graph: "the paper's 53.8 % graph" for "paper:53.8"."""
+    if level := re.fullmatch(r"paper:([\d.]+)", graph):
+        return f"the paper's {level[1]} % graph"
+    if number := re.fullmatch(r"matcha:(\d)", graph):
+        return f"MATCHA's graph {number[1]}"
+    return f"graph {graph}"
+
+
 def setting(runs: Experiment) -> str:
     """The sentences of a caption that say on what an experiment was run, and how far its preset carries."""
 
-    def shared(name: str) -> str:
-        return " and ".join(str(value) for value in runs.field(name) if value is not None)
+    def shared(name: str, describe: Callable[[str], str] = str) -> str:
+        return " and ".join(describe(str(value)) for value in runs.field(name) if value is not None)
 
     digits = runs.preset == "paper" and shared("dataset") == "digits"
     seeds = sorted({entry.seed for entry in runs})
     workers = "one worker" if shared("workers") == "1" else f"{shared('workers')} workers"
-    graph = f", graph {shared('graph')}" if shared("graph") else ""
+    graph = f", {shared('graph', graph_name)}" if shared("graph") else ""
     return (
-        f"preset {runs.preset}, {shared('dataset')}, model {shared('model')}, {workers}{graph}, "
+        f"preset {runs.preset}, {shared('dataset', plain_name)}, {shared('model', plain_name)}, {workers}{graph}, "
         f"{shared('epochs')} epochs, "
         f"{len(seeds)} {'seed' if len(seeds) == 1 else 'seeds'} ({', '.join(map(str, seeds))}). "
         + (DIGITS if digits else PRESETS.get(runs.preset, "This preset is not the paper's setting."))

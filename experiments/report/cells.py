@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 
 from aldsgd.support.errors import ConfigError
 from aldsgd.support.statistics import Interval, verdict
+from experiments.report.headings import default_heading
 from experiments.report.runs import Runs
 
 if TYPE_CHECKING:
@@ -26,11 +27,38 @@ class Table(NamedTuple):
     titles: Mapping[str, str] = {}
 
     @classmethod
-    def of(cls, caption: str, rows: Sequence[Mapping[str, Any]], titles: Mapping[str, str] | None = None) -> "Table":
-        """Of one dictionary a row, title -> cell."""
+    def of(
+        cls,
+        caption: str,
+        rows: Sequence[Mapping[str, Any]],
+        titles: Mapping[str, str] | None = None,
+        *,
+        shown: Mapping[str, str] | None = None,
+    ) -> "Table":
+        """Make a table from one dictionary per row, title -> cell.
+
+        ``shown`` maps titles of columns and names of rows to what a reader sees instead. The frame and the CSV format
+        keep the titles and names, because programs read them.
+        """
         import pandas as pd
 
-        return cls(caption, pd.DataFrame(rows or [{"": UNKNOWN}], dtype=object), titles or {})
+        frame = pd.DataFrame(rows or [{"": UNKNOWN}], dtype=object)
+        frame.attrs["shown"] = dict(shown or {})
+        return cls(caption, frame, titles or {})
+
+    @property
+    def shown(self) -> Mapping[str, str]:
+        """Title of a column or name of a row -> what a reader sees instead."""
+        return self.rows.attrs.get("shown", {})
+
+    def heading(self, title: str) -> str:
+        """Return what a reader sees above a column."""
+        if title in self.shown:
+            return self.shown[title]
+        # The column of a study's run labels has the study's name as its title, and the caption begins with that name.
+        if title == self.rows.columns[0] and self.caption.startswith(f"{title.partition('.')[0]}: "):
+            return "configuration"
+        return default_heading(title)
 
     def column(self, name: str) -> "pd.Series":
         """A column by its name, or by its title, as pages of earlier versions have it."""
@@ -38,19 +66,28 @@ class Table(NamedTuple):
 
     def cell(self, row: str, column: str) -> "Cell | str | None":
         """None where there is no such row. Rows are called by their first cell, and by the second as well where that
-        does not tell them apart. Raises ConfigError where there is no column of this name or title."""
-        if (title := self.titles.get(column, column)) not in self.rows:
+        does not tell them apart. Raises ConfigError where there is no column of this name or title.
+
+        What a reader sees of a row or a column finds it as well.
+        """
+        title = self.titles.get(column, column)
+        if title not in self.rows:
+            title = next((known for known in self.rows if self.heading(known) == column), title)
+        if title not in self.rows:
             raise ConfigError(f"there is no column {title!r}; there are: {', '.join(self.rows)}")
         names = self.rows.iloc[:, 0].astype(str)
         if not names.is_unique:
             names += ", " + self.rows.iloc[:, 1].astype(str)
-        own = self.rows[names == row]
+        own = self.rows[(names == row) | (names.map(self.shown.get) == row)]
         return own.iloc[0][title] if len(own) == 1 else None
 
     @property
     def text(self) -> list[list[str]]:
-        """The names of the columns, then each row as it is written."""
-        return [list(self.rows.columns), *(list(map(str, row)) for row in self.rows.to_numpy().tolist())]
+        """The headings of the columns, then each row as it is written."""
+        lines = [list(map(str, row)) for row in self.rows.to_numpy().tolist()]
+        shown = self.shown
+        headings = [self.heading(title) for title in self.rows.columns]
+        return [headings, *([shown.get(name, name), *cells] for name, *cells in lines)]
 
 
 @dataclass(frozen=True)

@@ -31,6 +31,7 @@ from aldsgd.support.statistics import WHEN, by_seed, mean_interval, paired_by_se
 from baselines.discovery import source_hash, variant_of
 from experiments.report.captions import brief
 from experiments.report.cells import Cell, Table, Unit
+from experiments.report.headings import MODELS
 from experiments.report.runs import REFERENCE, Entry, Runs, agree, own_fields
 from experiments.running.configuration import DEFAULTS
 from experiments.running.outdated import check_current
@@ -300,7 +301,7 @@ def compared(
     if axis == "time" and (real := [one.name for one in selections if one.first.config.get("real")]):
         raise ConfigError(f"{real[0]} ran in real time, of which no modelled seconds are known: name another --at")
     columns, x = columns_of(selections, metric), common_end(selections, axis)
-    told = "the most that every run has reached"
+    told = "the furthest point that every run has reached"
     if x < (first := common_start(selections, axis)):
         others = [name for name in AXES if common_start(selections, name) <= common_end(selections, name)]
         way = f"take --at {' or '.join(others)}" if others else "train them for as long"
@@ -331,11 +332,13 @@ def compared(
         rows.append(row)
     titles = list(dict.fromkeys(title for row in rows for title in row))
     rows = [{title: row.get(title, "") for title in titles} for row in rows]
-    points = "in percent, differences in percentage points" if unit.scale == 100 else "as it is"
+    points = "in percent, differences in percentage points" if unit.scale == 100 else "in its own unit"
     caption = (
-        f"{samples_of(selections).capitalize()} {named} {points}, at {x:g} {UNITS[axis]}, {told} (where none was "
-        "tested there, interpolated); "
+        f"{samples_of(selections).capitalize()} {named} {points}, at {x:g} {UNITS[axis]}, {told} "
+        "(interpolated between evaluations where necessary); "
         f"mean ± half-width of the 95 % Student-t interval over seeds. {setting(selections)}. "
         f"Differences are paired by seed; {WHEN}."
     )
-    return Table.of(caption, rows)
+    first_name = selections[0].name
+    headings = {f"{model}, less {first_name}'s": f"{heading}, minus {first_name}" for model, heading in MODELS.items()}
+    return Table.of(caption, rows, shown=headings)

@@ -22,6 +22,8 @@ class Excerpt(NamedTuple):
     rows: Mapping[str, str]
     columns: Mapping[str, str | list[str]]
     head: str = "method"
+    #: Name of a row or title of a column -> what a reader sees instead.
+    shown: Mapping[str, str] = {}
 
     def name(self, row: str, column: str) -> str:
         texts = self.columns[column]
@@ -46,4 +48,4 @@ def excerpt(entry: Excerpt, root: Path, source: Callable[[str], Table]) -> Table
             cells[column] = "-" if shown is None or str(shown) == "" else shown
             groups += [runs(name).of(label)] if label in runs(name).labels else []
         rows.append(cells)
-    return Table.of(f"{entry.told}. {brief(groups or runs(name).by_label.values())}.", rows)
+    return Table.of(f"{entry.told}. {brief(groups or runs(name).by_label.values())}.", rows, shown=entry.shown)

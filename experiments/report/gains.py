@@ -89,8 +89,24 @@ def each(one: Decision) -> str:
 
 #: What an interval of published claims is over.
 OVER = (
-    f"the {SEARCHES} searches, and so holds the luck of tuning; before all are there it is over the seeds of the first"
+    f"the {SEARCHES} searches, so it includes the variance of tuning (with fewer searches, it is over the seeds of the "
+    "first)"
 )
+#: Title of a column -> its heading.
+SHOWN = {
+    "verdict there": "verdict on CIFAR-10",
+    "what it was shown on": "the paper's setting",
+    "compared with": "baseline",
+    "with": "condition",
+    "the other (%)": "baseline (%)",
+    "points": "difference (points)",
+    "what speaks against it": "limitation",
+    "itself": "its accuracy",
+    "compared first": "original comparison",
+    "points then": "original difference (points)",
+    "verdict then": "original verdict",
+    "compared now": "redefined comparison",
+}
 
 
 def caption(runs: Experiment, published: bool) -> str:
@@ -99,17 +115,19 @@ def caption(runs: Experiment, published: bool) -> str:
     on = f"{brief(groups)}. {PRESETS.get(runs.preset, '')}" if groups else "Nothing has been measured yet."
     tried = [len(own.labels) for name, own in runs.by_name.items() if ", search of " in name]
     return (
-        f"{'Published gains' if published else 'Gains of your method'}, each method and baseline at the best of as "
-        f"many configurations ({span(tried or [BUDGET])}, on held-out images). {on} "
-        "Percentage points of test accuracy at the end, paired by seed, mean ± half-width of the 95 % Student-t "
-        "interval: of the averaged model, under label skew of the mean worker. Confirmed and worse here need Holm's p "
-        f"below {LEVEL}, over all that this table judges, and {100 * MARGIN:g} points. At equal bytes and time: where "
-        "who spends less ends, on the line between two tests of the other; nan: not tested by then."
+        f"{'Published gains' if published else 'Gains of your method'} when method and baseline are each tuned over "
+        f"the same number of configurations ({span(tried or [BUDGET])}, on validation images). {on} Differences are "
+        "in percentage points of final test accuracy, paired by seed, mean ± half-width of the 95 % Student-t "
+        "interval. They refer to the averaged model, and under label skew to the mean worker. The verdicts "
+        f"'confirmed' and 'worse here' need a difference of at least {100 * MARGIN:g} points and p below {LEVEL} "
+        "after Holm's correction over all judged claims. At equal bytes or time, the runs are compared where the "
+        "cheaper one ends, by interpolating between two evaluations of the other; nan means that it was not yet "
+        "evaluated there."
         + (
-            f" The interval of the difference is over {OVER}; p is the largest of all searches, and what "
-            "follows it is of the first. The rules, and what was changed in them: "
-            "experiments/studies/other_methods/referee.py. Claims and "
-            "conditions in our own words, from abstracts."
+            f" The interval of the difference is over {OVER}. The p value is the largest of all searches, and the "
+            "columns after it use the first search. The rules and their amendments: "
+            "experiments/studies/other_methods/referee.py. We paraphrased the claims and conditions from the "
+            "abstracts."
         )
         * published
     )
@@ -124,7 +142,7 @@ def table(root: Path, name: str) -> Table:
     found = rows(runs, larger, claims, others)
     if not published:
         found = [{title: cell for title, cell in row.items() if title not in OF_PAPERS} for row in found]
-    return Table.of(caption(runs, published), found)
+    return Table.of(caption(runs, published), found, shown=SHOWN)
 
 
 def settled(root: Path) -> list[tuple[Decision, Decision | None]]:
@@ -168,18 +186,17 @@ def in_short(root: Path) -> Table:
         found.append(row | {"what speaks against it": claim.doubt})
     on = f" {brief([pair(own[0], one.claim)[0] for own, one, *_ in judged])}." if judged else ""
     return Table.of(
-        "Test accuracy, both at the best of as many configurations, and the difference in points. Tested is the mean "
-        "of all models; under label skew single workers, of whose accuracies this is the mean. Confirmed: better than "
-        f"what it is compared with by {100 * MARGIN:g} points or more, with Holm's p below {LEVEL}, in every search; "
-        f"worse here: by as much, on this small network.{on} ± is the half-width of the 95 % interval over "
-        f"{OVER}."
+        "Test accuracy of each method and its baseline after equal tuning. It is that of the averaged model, and "
+        "under label skew that of the mean worker. 'Confirmed' means that the method is better by at least "
+        f"{100 * MARGIN:g} points in every search, with p below {LEVEL} after Holm's correction. 'Worse here' means "
+        f"the opposite, on this small network.{on} ± is the half-width of the 95 % interval over {OVER}."
         + (
-            f" On CIFAR-10: tried again with a small CNN, in one search; ± is over {AGAIN} seeds"
-            + "; -: not yet" * untried
-            + "."
+            f" The column on CIFAR-10 repeats the comparison with a small CNN and one search; its ± is over {AGAIN} "
+            "seeds" + ", and - means not run yet" * untried + "."
         )
         * bool(larger),
         found,
+        shown=SHOWN,
     )
 
 
@@ -195,13 +212,14 @@ def beside(root: Path) -> Table:
     claims = [one.claim for one, _ in settled(root) if one.word == CONFIRMED]
     return Table.of(
         "Test accuracy (%) of each method whose gain is confirmed, and of the simplest methods under the same "
-        "condition, searched alike, in the first search. Local SGD averages all models every 16 steps, all-reduce at "
-        "every step and without momentum.",
+        "condition and with the same tuning. All values are from the first search. Local SGD averages all models "
+        "every 16 steps. All-reduce averages at every step and has no momentum.",
         [
             {"confirmed": claim.method, "with": claim.condition, "itself": reached(claim.method, claim.condition)}
             | {label: reached(label, claim.condition) for label in ("local SGD", "local SGD, momentum", "all-reduce")}
             for claim in claims
         ],
+        shown=SHOWN | {"confirmed": "method"},
     )
 
 
@@ -228,7 +246,7 @@ def redefined(root: Path) -> Table:
             rows.append(
                 row | {"compared now": claim.name, "points": points(now[claim].difference), "verdict": now[claim].word}
             )
-    return Table.of("Comparisons that were redefined after their first results had been read.", rows)
+    return Table.of("Comparisons that were redefined after their first results were known.", rows, shown=SHOWN)
 
 
 def first_count(root: Path) -> str:

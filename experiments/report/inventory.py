@@ -72,9 +72,9 @@ def catalogue(root: Path) -> Table:
             }
         )
     caption = (
-        f"{len(rows)} methods. `{call('run')} --method NAME` runs one, `--help NAME` prints its options; "
-        "more forms of it, with other graphs or cores, are among them. In Python: `from aldsgd import KGT`, and "
-        "`help(KGT)` for its arguments."
+        f"{len(rows)} methods, including variants with other graphs or base algorithms. `{call('run')} --method "
+        "NAME` trains one, and `--help NAME` prints its options. In Python, import the class, as in `from aldsgd "
+        "import KGT`, and call `help(KGT)` for its arguments."
     )
     return Table.of(caption, rows)
 
@@ -142,10 +142,17 @@ def cost(root: Path) -> Table:
             }
         )
     caption = (
-        "What the recorded runs took: one process with one thread each, by the clock, two and more at a time on two "
-        "cores, so that most waited for each other; the least is nearest to a quiet core."
+        "Wall-clock time of the recorded runs. Each run had one thread, and two or more ran at once on two cores, "
+        "so the shortest time is closest to that on an idle core. A run that several experiments share counts in "
+        "the first of them."
     )
-    return Table.of(caption, rows)
+    shown = {
+        "not in a row above": "runs not counted above",
+        "hours of those": "their hours",
+        "seconds a run, least": "shortest run (s)",
+        "median": "median run (s)",
+    }
+    return Table.of(caption, rows, shown=shown)
 
 
 #: Further tables by name.

@@ -12,12 +12,21 @@ from experiments.report.latex_tables import to_latex
 from experiments.report.terminal import to_terminal
 
 
+def holds_sentences(cells: list[str]) -> bool:
+    """Return whether every cell of a column that is not blank ends with a full stop."""
+    return any(cells) and all(cell.endswith(".") for cell in cells if cell)
+
+
 def to_markdown(table: Table) -> str:
     lines = [escaped(line) for line in table.text]
     width = [max(map(len, column)) for column in zip(*lines, strict=True)]
-    # Labels to the left, everything else to the right, as numbers are read.
-    rule = ["-" * width[0], *("-" * (w - 1) + ":" for w in width[1:])]
-    padded = [[line[0].ljust(width[0]), *map(str.rjust, line[1:], width[1:])] for line in lines]
+    # Labels and sentences to the left, everything else to the right, as numbers are read.
+    left = [index == 0 or holds_sentences(cells) for index, (_, *cells) in enumerate(zip(*lines, strict=True))]
+    rule = ["-" * w if to_left else "-" * (w - 1) + ":" for w, to_left in zip(width, left, strict=True)]
+    padded = [
+        [cell.ljust(w) if to_left else cell.rjust(w) for cell, w, to_left in zip(line, width, left, strict=True)]
+        for line in lines
+    ]
     return "\n".join([table.caption, "", *("| " + " | ".join(line) + " |" for line in [padded[0], rule, *padded[1:]])])
 
 

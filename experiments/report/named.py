@@ -74,7 +74,8 @@ def found_all(root: Path, readme: bool = False) -> Table:
             anchor = re.sub(r"[^\w -]", "", question.lower()).replace(" ", "-")
             link = f"[{question}]({'docs/' * readme}found/{one['page']}.md#{anchor})"
             rows.append({"question": link} | {part: numbers.filled(one[part]) for part in ("answer", "limit")})
-    return Table.of("In points of test accuracy over plain gossip unless said, with 95 % intervals.", rows)
+    caption = "Points are percentage points of test accuracy, and ± is the half-width of the 95 % interval."
+    return Table.of(caption, rows, shown={"limit": "main limitation"})
 
 
 class Numbers:

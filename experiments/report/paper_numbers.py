@@ -42,7 +42,8 @@ def from_tables(root: Path) -> Table:
                 "ours is of": brief([own]) if own else "",
             }
         )
-    return Table.of("The paper's own numbers, typed from its tables, beside ours of the same method and graph.", rows)
+    caption = "The numbers copied from the paper's tables, beside ours for the same method and graph."
+    return Table.of(caption, rows, shown={"ours is of": "our setting"})
 
 
 def is_number(text: str) -> bool:

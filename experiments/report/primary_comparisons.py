@@ -209,7 +209,8 @@ def primary(root: Path) -> Table:
     caption = (
         "The eight primary comparisons, named before the runs. Preset mid: all of CIFAR-10, small networks, every "
         "method at its own best rate; percentage points of test accuracy, paired by seed, mean ± half-width of the "
-        f"95 % Student-t interval. Better and worse need Holm's p below {LEVEL}. All-reduce: less the same reference. "
+        f"95 % Student-t interval. Better and worse need Holm's p below {LEVEL}. All-reduce: its gain over the same "
+        "reference. "
         "Three things were changed after the results were known. First, the rule: the last column has the verdicts by "
         "the pre-registered rule, under which a smaller loss counts as better and a claimed gain above that of "
         "all-reduce could not have been seen. Second, P6 and P7 now leave out the last evaluation, which uses "
@@ -237,11 +238,17 @@ def then_and_now(root: Path) -> Table:
         if one.name not in ("P6", "P8")  # of the experiments that were made once
     ]
     caption = (
-        "The primary comparisons as they were first made, each method at its best rate of half the epochs, and as they "
-        "stand, at the best of all epochs; points as in the table of the eight. Holm's correction is over the same "
-        "eight, the two that are not here as they stand."
+        "The primary comparisons under two ways of tuning the learning rates: on runs of half the epochs, as was "
+        "done first, and on full-length runs, as in all other tables. Differences are in percentage points of test "
+        "accuracy, paired by seed, with 95 % intervals. Holm's correction covers all eight comparisons, including "
+        "the two that were run only once and are not shown."
     )
-    return Table.of(caption, rows)
+    shown = {
+        "at rates of half the epochs": "tuned on half the epochs",
+        "verdict then": "its verdict",
+        "as they stand": "tuned on all epochs",
+    }
+    return Table.of(caption, rows, shown=shown)
 
 
 def points(interval: Interval | None) -> Estimate:

@@ -12,13 +12,14 @@ SUMMARY = (r"seeds", r"worst( \w+)?( \(.*\))?", r"mean( \w+)?( \(.*\))?", r".*\b
 #: Columns are not narrowed below this; it holds a difference, its interval and its verdict.
 NARROWEST = 24
 GAP = "  "
-NOTE = "± 95 % interval; --wide prints every column and what it means"
+NOTE = "± marks the 95 % interval; --wide prints and explains every column"
 
 
 def to_terminal(table: Table, width: int | None = None) -> str:
     """``table`` in lines of at most ``width`` characters (default: those of the terminal, or ``$COLUMNS``)."""
     width = width or shutil.get_terminal_size().columns
-    columns = summary([list(column) for column in zip(*table.text, strict=True)])
+    titled = summary([list(column) for column in zip(table.rows.columns, *table.text[1:], strict=True)])
+    columns = [[table.heading(title), *cells] for title, *cells in titled]
     widths = fitted(columns, width)
     shown = [[wrap(cell, w) or [""] for cell in column] for column, w in zip(columns, widths, strict=False)]
     lines = []

@@ -81,5 +81,5 @@ table = columns.by_label(
         Column.less("mean, less its core's", core, "mean", optional=True, name="mean gain on core"),
         columns.RATE, Column("epochs", lambda row: Cell(row.config["epochs"])), columns.MEGABYTES,
     ],
-    "Differences are to D-PSGD, or to what a method wraps, under the same condition.",
+    "Differences are to D-PSGD, or to a method's base algorithm, under the same condition.",
 )  # fmt: skip

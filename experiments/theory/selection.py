@@ -261,7 +261,10 @@ def found_rare_class(root: Path) -> Table:
             }
         )
     count = sets["data_set"].nunique()
-    return Table.of(f"Recall of a rare class in logistic regression, on {count} synthetic data sets.", rows)
+    shown = {f"{who} finds (%)": f"{who}'s recall (%)" for who in ("D-PSGD", "AL-DSGD")}
+    shown["on each data set"] = "range over the data sets"
+    caption = f"Recall of a rare class in logistic regression, on {count} synthetic data sets."
+    return Table.of(caption, rows, shown=shown)
 
 
 #: Further tables by name.

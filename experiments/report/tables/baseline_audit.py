@@ -16,6 +16,6 @@ table = beside_dpsgd(
     Column.less("mean, less released schedule's", released, "mean"),
     MEGABYTES,
     Column("groups", groups),
-    note="Groups: workers between which nothing ever passes under the schedule. Logical MB: 10⁶ bytes sent by all "
+    note="Groups: sets of workers that the schedule disconnects from each other. MB sent: 10⁶ bytes sent by all "
     "workers together in the whole run.",
 )

@@ -64,14 +64,16 @@ def table(root: Path, name: str) -> Table:
             }
         )
     note = (
-        "Models per step: logical bytes in units of one model, all workers together; ring all-reduce sends 2(n - 1) = "
-        "14 and gossip on a ring of 8 sends 16, slightly more. Target: 95 % of what D-PSGD's mean worker comes to on "
-        "the same graph, on the samples of the tests during training; then epochs, logical MB and modelled seconds to "
-        "the first test at which the mean worker reaches it, mean over seeds, - where a seed does not. Modelled "
-        "computation: 10 ms a step."
+        "Models per step: the bytes that all workers send together, in units of one model. With 8 workers, ring "
+        "all-reduce sends 2(n - 1) = 14 and gossip on a ring sends 16. The target is 95 % of the accuracy that "
+        "D-PSGD's mean worker reaches on the same graph, on the samples that are evaluated during training. Epochs, "
+        "MB and modelled seconds are counted up to the first evaluation at which the mean worker reaches the "
+        "target, and averaged over seeds. A dash means that some seed does not reach it. The modelled computation "
+        "takes 10 ms per step."
     )
     titles = {"models": "models per step", "reached": "reach it", "megabytes": "MB"}
-    return Table.of(caption(experiment, note), rows, titles)
+    shown = {title: f"seconds{title.removeprefix('s')} latency" for title in links}
+    return Table.of(caption(experiment, note), rows, titles, shown=shown | {"reach it": "seeds that reach it"})
 
 
 def bytes_to_target(runs: Mapping[str, Experiment]) -> list[Measure]:

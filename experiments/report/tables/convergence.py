@@ -16,7 +16,7 @@ table = by_label(
         Column.less("less its core's on the same graphs", core, "area"),
         Column.end("last mean worker", "mean"), Column.mean("last training loss", "loss"), MEGABYTES, SECONDS,
     ],
-    "Accuracy over epochs: the mean worker's test accuracy, averaged over the tested epochs but the last.",
+    "Accuracy over epochs: the mean worker's test accuracy, averaged over all evaluated epochs except the last.",
 )  # fmt: skip
 
 

@@ -52,7 +52,8 @@ def table(root: Path, name: str) -> Table:
         for label, mean in means.items()
     ]
     note = (
-        "Least-squares slope of a worker's accuracy over its degree in graph A, one slope per run, in percentage "
-        "points; then the mean accuracy of the workers of each degree. It counts where its interval excludes 0."
+        "Points per neighbour: the least-squares slope of a worker's accuracy against its degree in graph A, fitted "
+        "once per run. A slope is significant if its interval excludes zero. The other columns give the mean "
+        "accuracy of the workers of each degree."
     )
     return Table.of(caption(experiment, note, words(PERCENT)), rows)

@@ -91,11 +91,19 @@ def table(root: Path, name: str) -> Table:
     lies = {fault: extra(known, fault) for fault in LIES}
     shown = "; ".join(f"{fault} {PERCENT.show(found)} ({verdict_of(found)})" for fault, found in lies.items() if found)
     note = (
-        "Accuracy of the workers that are not faulty. Lost: the same workers under the same method with neither fault "
-        "nor defence, less this; without a fault it is what the defence costs. Lost more: less what D-PSGD loses to "
-        "the same fault at the same place under the same defence. The liar leads: share of the steps in which an "
-        "honest worker, if it hears the liar, follows it. One or two faulty workers at the places of the highest or "
-        f"lowest degree. Leaders are a security hole: {verdict(lies)}; {LED} loses more than {REFERENCE} to one liar, "
-        f"in points: {shown or 'not measured'}."
+        "Accuracy of the honest workers. Each row names the method, the fault, the number and degree of the faulty "
+        "workers, and the defence. Accuracy lost is measured against the same workers and method with neither fault "
+        "nor defence; without a fault, it is the cost of the defence. The next column subtracts what D-PSGD loses "
+        "in the same situation. Faulty worker leads: the share of steps in which its honest neighbours choose it as "
+        f"their leader. The claim that leaders are a security hole is {verdict(lies)}. With one faulty worker, {LED} "
+        f"loses this many points more than {REFERENCE}: {shown or 'not measured'}."
     )
-    return Table.of(caption(runs, note, words(PERCENT)), rows, {"lost": "mean lost", "led": "liar leads (%)"})
+    titles = {"lost": "mean lost", "led": "liar leads (%)"}
+    headings = {
+        "worst honest": "worst honest worker",
+        "mean honest": "mean honest worker",
+        "mean lost": "accuracy lost",
+        f"lost more than by {REFERENCE}": f"accuracy lost, minus {REFERENCE}",
+        "liar leads (%)": "faulty worker leads (%)",
+    }
+    return Table.of(caption(runs, note, words(PERCENT)), rows, titles, shown=headings)

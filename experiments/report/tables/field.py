@@ -59,10 +59,11 @@ def table(root: Path, name: str) -> Table:
         spent("equal bytes", "bytes"), *(spent(f"equal time, {link}", link) for link in LINKS), RATE, MEGABYTES,
     ]  # fmt: skip
     note = (
-        f"Mean worker's test {runs.metric}, in percent, at the end of every run; at half of the bytes that {REFERENCE} "
-        "sends in all; and in half of the time that it takes on a link, 50 us a message and 10 ms of computation a "
-        "step. Between two tests on the line that joins them; who has ended before stands there with its end; nan: not "
-        "tested by then. Mean ± half-width of the 95 % Student-t interval over seeds; differences are paired by seed."
+        f"Mean worker's test {runs.metric} in percent. Equal epochs: at the end of each run. Equal bytes: after half "
+        f"of the bytes that {REFERENCE} sends. Equal time: after half of the time that {REFERENCE} takes on that "
+        "link, with a latency of 50 us and 10 ms of computation per step. Values between two evaluations are "
+        "interpolated, a run that has already ended counts with its final value, and nan means not yet evaluated. "
+        "Mean ± half-width of the 95 % Student-t interval over seeds; differences are paired by seed."
     )
     return filled(caption(runs, note), runs, name, columns)
 
@@ -89,8 +90,16 @@ def links(root: Path) -> Table:
             "others that cannot be told from it": f"{len(alike)} of {len(runs.labels) - 1}",
             "of these with leaders": Cell(sum("AL-DSGD" in runs.of(label)[0].variant for label in alike)),
         })  # fmt: skip
-    told = f"In half of the modelled time that {REFERENCE} takes, 50 us a message and 10 ms of computation a step"
-    return Table.of(f"{told}. {brief(runs.by_label.values())}.", rows)
+    told = (
+        f"The best method after half of the modelled time that {REFERENCE} takes, with a latency of 50 us and 10 ms of "
+        "computation per step"
+    )
+    shown = {
+        "reaches most": "best method",
+        "others that cannot be told from it": "methods that are not significantly worse",
+        "of these with leaders": "of these, with leaders",
+    }
+    return Table.of(f"{told}. {brief(runs.by_label.values())}.", rows, shown=shown)
 
 
 #: Further tables by name.

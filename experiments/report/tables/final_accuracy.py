@@ -60,10 +60,16 @@ def policies(root: Path) -> Table:
     ]
     images = " and ".join(f"{count:,}" for count in main.field("bn_images"))
     note = (
-        f"Each run tested under three policies of BatchNorm's statistics. Anew: from {images} training images, "
-        "augmented as in training. The worst worker is the worst under the policy named."
+        "Each run is evaluated with three kinds of BatchNorm statistics: each worker's own, their average over the "
+        f"workers, and statistics re-estimated from {images} augmented training images. The worst worker is "
+        "determined separately for each kind."
     )
-    return Table.of(caption(runs, note), rows)
+    shown = {
+        "estimated anew, less own": "re-estimated minus own",
+        "averaged model, estimated anew": "averaged model, re-estimated statistics",
+        "mean of the workers' statistics, less anew": "averaged minus re-estimated",
+    }
+    return Table.of(caption(runs, note), rows, shown=shown)
 
 
 #: Column of ``same_graphs`` -> one of ``report.runs.VALUES``.
@@ -90,7 +96,13 @@ def same_graphs(root: Path) -> Table:
                 gains = {title: PERCENT.gain(led.less(plain, column)) for title, column in ENDS.items()}
                 rows.append({"graphs": graphs, "AL-DSGD's rate": f"{lr:g}", "D-PSGD's rate": f"{other:g}", **gains})
     return Table.of(
-        f"AL-DSGD less D-PSGD on the same graphs, in points of test accuracy. {brief(found.values())}.", rows
+        f"AL-DSGD minus D-PSGD on the same graphs, in points of test accuracy. {brief(found.values())}.",
+        rows,
+        shown={
+            "three in turn": "three, rotating",
+            "AL-DSGD's rate": "AL-DSGD's learning rate",
+            "D-PSGD's rate": "D-PSGD's learning rate",
+        },
     )
 
 

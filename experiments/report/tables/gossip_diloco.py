@@ -109,10 +109,12 @@ def ends(root: Path) -> Table:
                for name, link in LINKS.items()},
         })  # fmt: skip
     note = (
-        "Test loss at the end in nats, with 95 % intervals; what all workers have sent; modelled seconds at 0.1 Gb/s, "
-        "and with 0.01 Gb/s at one worker, 10 ms a message and 10 ms of computation a step."
+        "Final test loss in nats, with 95 % intervals, and the bytes that all workers sent. Times are modelled, "
+        "with a latency of 10 ms and 10 ms of computation per step. Equal links have 0.1 Gb/s; the slow link has "
+        "0.01 Gb/s."
     )
-    return Table.of(note, rows)
+    shown = {f"s, {name}": f"time, {name} (s)" for name in LINKS}
+    return Table.of(note, rows, shown=shown | {"MB": "MB sent"})
 
 
 #: Further tables by name.

@@ -127,10 +127,11 @@ def table(root: Path, name: str) -> Table:
         Column("unequal links, less DiLoCo's s", later),
     ]
     note = (
-        "Test loss at the last epoch: the mean worker's, and that of the averaged model. Then what was spent until the "
-        f"mean worker came to {target:.3f} nats, 5 % above the end of all-reduce, on the line between two tests; blank "
-        "where a seed did not. Slow links: 0.1 Gb/s; unequal: 1 Gb/s, and 0.01 Gb/s at one worker; 10 ms a message and "
-        "10 ms of computation a step. Mean ± half-width of the 95 % Student-t interval over seeds; differences are "
-        "paired by seed."
+        "Final test loss of the mean worker and of the averaged model. The target is a mean worker's loss of "
+        f"{target:.3f} nats, 5 % above the final loss of all-reduce. Steps, MB and time to the target are "
+        "interpolated between two evaluations, and blank if some seed does not reach it. Slow links have 0.1 Gb/s. "
+        "Unequal links have 1 Gb/s, except for one worker with 0.01 Gb/s. The latency is 10 ms, and computation "
+        "takes 10 ms per step. Mean ± half-width of the 95 % Student-t interval over seeds; differences are paired "
+        "by seed."
     )
     return filled(caption(runs, note), runs, name, columns)

@@ -134,11 +134,11 @@ def sentence(runs: Experiment) -> str:
     if runs.preset == "long":
         return at_length(runs)
     found, gains = verdict(runs)
-    hypothesis = "That connecting the workers again, not leaders, gives the gain here"
+    hypothesis = "The hypothesis that the gain comes from reconnecting the workers, and not from leaders,"
     if not found:
-        return f"{hypothesis} is not decided: that takes all runs of preset {' or '.join(DECIDING)}, {MIN_PAIRS} seeds."
+        return f"{hypothesis} is not decided: it needs all runs of preset {' or '.join(DECIDING)}, {MIN_PAIRS} seeds."
     return (
-        f"{hypothesis} is {found} by the rule set beforehand: rotation adds {gains['rotation']} points to D-PSGD's "
+        f"{hypothesis} is {found} by the pre-registered rule: rotation adds {gains['rotation']} points to D-PSGD's "
         f"worst worker, and leaders {gains['leaders']} on the same rotating graphs."
     )
 
@@ -164,8 +164,8 @@ def table(root: Path, name: str) -> Table:
         blank: dict[str, Cell | str] = dict.fromkeys(rows[-1], Cell(None))
         rows.append({**blank, name: "the gain that was announced", **announced()})
     note = (
-        f"D-PSGD is the schedule that the released code runs as such: on graph A alone it cuts workers "
-        f"{' and '.join(map(str, apart))} off from the others. Logical MB: 10⁶ bytes sent by all workers together."
+        "D-PSGD uses the authors' schedule here. On graph A alone, it disconnects workers "
+        f"{' and '.join(map(str, apart))} from the others. MB sent: 10⁶ bytes sent by all workers together."
     )
     return Table.of(caption(runs, note, words(unit), sentence(runs)), rows)
 
@@ -203,8 +203,8 @@ def reported(root: Path) -> Table:
         for row in log().itertuples()
     ]
     caption = (
-        "Test accuracy in a public log of the released AL-DSGD code, with leaders, on graph A alone, with the paper's "
-        "network and length: means over epochs and workers of one run, which is not ours "
+        "Test accuracy in a third party's log of the authors' AL-DSGD code, on graph A alone, with the paper's "
+        "network and number of epochs. Values are means over epochs and workers of one run "
         "(github.com/tomasz-kanas/Adjacent_Leader_Dencentralized_SGD, commit 05bd9f9, `results/LLDSGD_8_athena`)."
     )
     return Table.of(caption, rows)

@@ -60,9 +60,10 @@ def table(root: Path) -> Table:
         for each in timed(root)
     ]
     return Table.of(
-        f"Seconds a step between {HOSTS} hosts over real links, and as modelled; mean ± half-width of the 95 % "
-        f"interval over {REPEATS} repetitions. Small ResNet.",
+        f"Measured and modelled seconds per step between {HOSTS} emulated hosts with rate-limited links; mean ± "
+        f"half-width of the 95 % interval over {REPEATS} repetitions. Small ResNet.",
         rows,
+        shown={"measured (s a step)": "measured (s per step)"},
     )
 
 
@@ -76,10 +77,10 @@ def in_short(root: Path) -> Table:
             over = f" ({each.ratio:.2f})" * (each.method != ALONE)
             row[each.links] = f"{each.measured.mean:.2f}{over}"
     caption = (
-        f"Seconds a step between {HOSTS} emulated hosts, over links of a set speed; in brackets over the modelled "
-        "time. Small ResNet."
+        f"Measured seconds per step between {HOSTS} emulated hosts with rate-limited links. In brackets: the "
+        "measured time divided by the modelled time. Small ResNet."
     )
-    return Table.of(caption, [*rows.values()])
+    return Table.of(caption, [*rows.values()], shown={"100 Mb/s, one of 10": "100 Mb/s, one link at 10 Mb/s"})
 
 
 def error_table(root: Path) -> Table:
@@ -90,9 +91,11 @@ def error_table(root: Path) -> Table:
         ends = {"least": Cell(own[0], "{:.2f}".format), "most": Cell(own[-1], "{:.2f}".format)}
         rows.append({"links": f"{megabits:g} Mb/s", "runs": Cell(len(own)), **ends})
     return Table.of(
-        "Measured over modelled seconds a step of DiLoCo: four GPU machines, 31 million parameters, an exchange every "
-        "1 to 128 steps. Measured by others (github.com/Adnan082/diloco-measured, commit 07b7885).",
+        "Measured time per step of DiLoCo divided by the modelled time: four GPU machines, 31 million parameters, "
+        "an exchange every 1 to 128 steps. Measured by others (github.com/Adnan082/diloco-measured, commit "
+        "07b7885).",
         rows,
+        shown={"least": "smallest ratio", "most": "largest ratio"},
     )
 
 

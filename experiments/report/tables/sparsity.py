@@ -41,8 +41,8 @@ def table(root: Path, name: str) -> Table:
                 }
             )
     note = (
-        "Accuracy of the worst worker. Leaders: AL-DSGD less its core on the same graphs; rotation: D-PSGD less D-PSGD "
-        "on one graph; both: AL-DSGD less D-PSGD on one graph."
+        "Accuracy of the worst worker. Leaders: AL-DSGD minus its base algorithm on the same graphs. Rotation "
+        "alone: D-PSGD minus D-PSGD on one graph. Both: AL-DSGD minus D-PSGD on one graph."
     )
     titles = {"gain of leaders": f"leaders, on {REFERENCE}", "gain of rotation": "rotation alone"}
     return Table.of(caption(runs, note, words(unit)), rows, titles)

@@ -87,10 +87,11 @@ GRADIENTS = Column("gradients", lambda row: Cell(gradients(row.own), "{:.0f}".fo
 def note(runs: Experiment) -> str:
     told = [sentence(runs, variant) for variant in runs.variants if variant in FORMS]
     return (
-        "All runs of a condition have the same virtual time; gradients: of all workers together. One worker k times "
-        f"slower, the synchronous form is overtaken by: {'; '.join(told)}. (From: the interval of the difference lies "
-        "above zero there and at every larger k; passing: where the difference, linear in log k, last passes zero, one "
-        "per seed; the smallest k that was run where it is never behind.)"
+        "All runs of a condition have the same virtual time. Gradients are counted over all workers. If one worker "
+        f"is k times slower, each method overtakes its synchronous form as follows: {'; '.join(told)}. 'From k times "
+        "on' means that the interval of the difference lies above zero at that k and at every larger one. 'Passing' "
+        "is the k at which the difference, interpolated in log k for each seed, last crosses zero, or the smallest "
+        "k that was run if the method is never behind."
     )
 
 

@@ -82,8 +82,8 @@ def debt(runs: Runs, claims: Iterable[Claim]) -> Table:
     found, rows = every(runs, claims), []
     if not found:
         return Table.of(
-            "This takes searches with several seeds, of which some choose and another one judges, as those of preset "
-            f"cpu have: {call('referee', '--preset', 'cpu')}, with --method for one of your own.",
+            "This table needs searches with several seeds, so that some seeds choose a configuration and another "
+            f"evaluates it. Run {call('referee', '--preset', 'cpu')}, with --method for your own method.",
             [],
         )
     for claim, own in sorted(found.items(), key=lambda item: item[1][-1], reverse=True):
@@ -93,12 +93,14 @@ def debt(runs: Runs, claims: Iterable[Claim]) -> Table:
     for name, each in ((counted, found), (f"{counted}, baseline against itself", itself(runs, claims))):
         rows.append({"claim": name} | {title: Cell(reaching(each, tried)) for title, tried in TRIED.items()})
     return Table.of(
-        "Percentage points of test accuracy that a method gains where its baseline has tried so many configurations, "
-        f"within {WITHIN} times its best learning rate, and the method all 18. Chosen with two seeds and judged on the "
-        "third, mean over the three, median over all draws; held-out images of Fashion-MNIST, narrow MLP, 8 workers. "
-        "No test: the counts go by these gains alone. Last row: the same for each baseline with its whole search "
-        "against itself.",
+        "Gain of a fully tuned method (18 configurations) over a baseline that tried only the given number of "
+        "configurations, in percentage points of validation accuracy. The baseline's configurations are drawn at "
+        f"random, with learning rates within a factor of {WITHIN} of its best one; we take the median over all "
+        "draws. Two seeds choose the configuration and the third evaluates it, averaged over the three choices. "
+        "Fashion-MNIST, narrow MLP, 8 workers. The counts use no significance test. The last row compares each "
+        "fully tuned baseline with its less tuned self.",
         rows,
+        shown={"how many of the claims": "number of claims with"},
     )
 
 
@@ -120,8 +122,8 @@ def in_short(root: Path) -> str:
     if not found:
         return "not measured"
     return (
-        f"{reaching(found, 1)} of {len(found)} if the baseline tried one configuration, {reaching(found, 3)} if three, "
-        f"{reaching(found, 10**6)} if all"
+        f"{reaching(found, 1)} of {len(found)} if the baseline tried one configuration, {reaching(found, 3)} if it "
+        f"tried three, and {reaching(found, 10**6)} if it tried all"
     )
 
 

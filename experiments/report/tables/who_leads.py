@@ -40,7 +40,7 @@ COLUMNS = (
 )  # fmt: skip
 table = beside_dpsgd(
     *COLUMNS,
-    note="Epochs are equal, time is not: modelled s, and how many times D-PSGD's under the same condition, stand "
-    "beside the accuracies, which were tested at the end alone. What the time of leaders that judge would gain "
-    "otherwise: equal_time.",
+    note="All methods train for the same number of epochs and are evaluated only at the end. Their modelled time "
+    "differs, and is also given relative to D-PSGD under the same condition. The comparison in equal time: "
+    "equal_time.",
 )

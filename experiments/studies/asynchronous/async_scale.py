@@ -60,9 +60,9 @@ def times(row: Row) -> Cell:
 def note(runs: Experiment) -> str:
     told = [growth(runs, variant) for variant in runs.variants if variant in FORMS]
     return (
-        "All runs have the same virtual time for each worker, those of 128 workers a third more; gradients: of all "
-        "workers together. What not waiting "
-        f"gains with the most workers, less that with the fewest, points of the mean worker: {'; '.join(told)}."
+        "Each worker has the same virtual time in all runs, except for a third more with 128 workers. Gradients are "
+        "counted over all workers. The mean worker's gain over the synchronous form changes by this many points "
+        f"from the fewest workers to the most: {'; '.join(told)}."
     )
 
 

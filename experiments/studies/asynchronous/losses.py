@@ -55,7 +55,7 @@ table = by_label(
         Column.less("mean, less itself without losses", whole, "mean", name="mean change"),
         Column.less("worst, less itself without losses", whole, "worst"),
     ],
-    "All runs have the same virtual time. A synchronous method sends a lost message again, and waits.",
+    "All runs have the same virtual time. A synchronous method resends a lost message and waits for it.",
 )  # fmt: skip
 
 

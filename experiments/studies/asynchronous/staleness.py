@@ -57,8 +57,8 @@ table = by_label(
         Column.less("mean, less ADSGD's", leaderless, "mean"),
         Column.less("mean, less any age's", any_age, "mean", name="mean gain on any age"),
     ],
-    "All runs have the same virtual time. Delay: gradients that a message is on its way. Staleness: how many newer "
-    "models its sender had made when a copy was mixed.",
+    "All runs have the same virtual time. Delay: the travel time of a message, in gradient steps. Staleness: the "
+    "number of updates that the sender had made since, when a received model was used.",
 )  # fmt: skip
 
 

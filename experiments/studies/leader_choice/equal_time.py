@@ -39,8 +39,8 @@ def configurations(preset: str, seed: int) -> list[Entry]:
 
 table = beside_dpsgd(
     *COLUMNS,
-    note="D-PSGD, all-reduce and the paper's rule have twice the epochs, and twice the bytes: about the modelled time "
-    "that the repository's own rule spends on its judges.",
+    note="D-PSGD, all-reduce and AL-DSGD train for twice the epochs and send twice the bytes. This takes about the "
+    "same modelled time as fading leaders, whose workers evaluate every model that they receive.",
 )
 
 

@@ -71,12 +71,13 @@ def promises(root: Path) -> Table:
     ]
     seeds = ", ".join(map(str, sorted({entry.seed for entry in runs})))
     caption = (
-        f"What {PROPOSED} promises, on seeds that its choice never saw ({seeds or 'none yet'}); percentage points of "
-        "test accuracy of the worst worker, paired by seed, mean ± half-width of the 95 % Student-t interval. All "
-        "send the same bytes, but the proposal takes about twice as long, and in equal time it loses to D-PSGD "
-        "(`experiments.equal_time`). The best of several is chosen on the same runs, against the proposal."
+        f"Pre-registered predictions for fading leaders ({PROPOSED}), on seeds that were not used to choose this "
+        f"method ({seeds or 'none yet'}). Differences are in percentage points of the worst worker's test accuracy, "
+        "paired by seed, mean ± half-width of the 95 % Student-t interval. All methods send the same bytes, but "
+        "fading leaders take about twice as long and lose to D-PSGD in equal time (`experiments.equal_time`). The "
+        "best of several rivals is chosen on the same runs, which favours the rival."
     )
-    return Table.of(caption, rows)
+    return Table.of(caption, rows, shown={"promise": "prediction"})
 
 
 #: Further tables by name.

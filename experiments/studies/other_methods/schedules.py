@@ -109,13 +109,14 @@ def leaders_today(root: Path) -> Table:
         for i, c in enumerate(found)
     ]
     note = (
-        "AL-DSGD less the same without leaders, or less the drift corrector whose mean worker ends best among those "
-        "that send as much, chosen on the same runs, which favours it. Each at its own rate, found with one seed; "
-        "where rates differ, part of a difference may be theirs. Equal bytes to 3 %. "
+        "AL-DSGD minus the same method without leaders, or minus the best drift-correcting method that sends as "
+        "many bytes (within 3 %). That method is chosen on the same runs, which favours it. Each method has its own "
+        "learning rate, tuned with one seed; where these differ, they may explain part of a difference. "
     )
     shown = next((run.preset for run in (experiment(root, "schedules"), experiment(root, "skew")) if run), "none")
     titles = {"p": "p of the mean, Holm", "question": "does AL-DSGD add anything"}
-    return Table.of(f"leaders_today: preset {shown}. {note}{words(PERCENT)}", rows, titles)
+    headings = {"rates": "learning rates", "p of the mean, Holm": "Holm's p, mean worker"}
+    return Table.of(f"leaders_today: preset {shown}. {note}{words(PERCENT)}", rows, titles, shown=headings)
 
 
 def today_in_short(root: Path) -> Table:
@@ -132,9 +133,17 @@ def today_in_short(root: Path) -> Table:
             for shown, said in (("better", "yes"), ("worse", "no, it costs"))
         }
         found.append({"AL-DSGD": question, "comparisons": Cell(int(asked.sum()))} | counts)
-    told = "Comparisons of the mean worker at equal bytes in which AL-DSGD is better, or worse, than the same without "
+    told = (
+        "Number of comparisons in which AL-DSGD's mean worker is significantly better or worse at equal bytes, before "
+        "and after Holm's correction"
+    )
+    shown = {
+        "under momentum": "with momentum",
+        "to DSGD-AC": "on top of DSGD-AC",
+        "against the best drift corrector": "against the best drift correction, under label skew",
+    }
     groups = [own for name in ("schedules", "skew") for own in experiment(root, name).by_label.values()]
-    return Table.of(f"{told}leaders, or than a drift corrector. {brief(groups)}.", found)
+    return Table.of(f"{told}. {brief(groups)}.", found, shown=shown)
 
 
 def answer(difference: Interval) -> str:

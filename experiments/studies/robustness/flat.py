@@ -113,14 +113,17 @@ def flat(root: Path) -> Table:
             for c, title in list(COLUMNS.items())[:2]
         }
         found.append({"flat": name, "seeds": Cell(int((rows["method"] == name).sum())), **cells, **less})
+    headings = {f"{title}, less {REFERENCE}'s": f"{title}, minus {REFERENCE}" for title in COLUMNS.values()}
     caption = (
-        f"flat: preset {record['preset']}, identical workers, at the mean of the workers; barrier: the highest point "
-        "of the straight way between the two workers furthest apart above the line between its ends, in training loss; "
-        "distance relative to their norms. Mean ± half-width of the 95 % Student-t interval over seeds; better is less "
-        "curvature, and less rise; where a barrier is left, the mean lies between basins, and its flatness is no "
-        "merit." + " Preset smoke: no conclusion may be drawn." * (record["preset"] == "smoke")
+        f"flat: preset {record['preset']}, identical workers. Curvature, rise and loss are measured at the averaged "
+        "model; lower curvature and rise are better. The barrier is the largest excess of the training loss on the "
+        "straight path between the two most distant workers, over the linear interpolation of their losses. Their "
+        "distance is relative to their norms. If a barrier remains, the averaged model lies between basins, and its "
+        "flatness is no advantage. Mean ± half-width of the 95 % Student-t interval over seeds."
+        + " Preset smoke: no conclusion may be drawn."
+        * (record["preset"] == "smoke")
     )
-    return Table.of(caption, found)
+    return Table.of(caption, found, shown=headings)
 
 
 def shown(interval: Interval) -> Estimate:

@@ -63,8 +63,8 @@ def table(root: Path, name: str) -> Table:
         for variant, own in tried.items()
     ]
     note = (
-        "Mean worker over the learning rate. The best rate is chosen on the same runs, which favours a method with a "
-        "flat optimum. The maps of the coefficients are in the figure."
+        "Mean worker's accuracy at each learning rate. The best learning rate is chosen on the same runs, which "
+        "favours a method with a flat optimum. The figure shows the sweep of the coefficients."
     )
     return Table.of(caption(runs, note, words(unit)), rows)
 

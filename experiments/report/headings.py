@@ -1,0 +1,47 @@
+"""Headings that readers see for the columns that many tables share.
+
+A column keeps its title for good, because programs read it: it is the header of ``--format csv``, and pages name cells
+by it. Only the heading in Markdown, LaTeX and the terminal is reworded.
+"""
+
+import re
+
+MODELS = {"worst": "worst worker", "mean": "mean worker", "averaged": "averaged model"}
+#: Title of a column -> its heading.
+HEADINGS = {
+    "logical MB": "MB sent",
+    "MB in all": "MB sent",
+    "modelled s": "modelled time (s)",
+    "times D-PSGD's": "time relative to D-PSGD",
+    "times its synchronous form's": "gradients relative to its synchronous form",
+    "nats a character": "loss (nats per character)",
+    "worst worker, statistics anew": "worst worker, re-estimated BatchNorm statistics",
+    "mean worker, statistics anew": "mean worker, re-estimated BatchNorm statistics",
+    "averaged model, mean of the workers' statistics": "averaged model, averaged BatchNorm statistics",
+    "s, slow links": "time to the target, slow links (s)",
+    "s, unequal links": "time to the target, unequal links (s)",
+    "unequal links, less DiLoCo's s": "time on unequal links, minus DiLoCo (s)",
+}
+#: What a difference is taken to, as a title has it -> as the heading has it.
+REFERENCES = {
+    "released schedule's": "the authors' schedule",
+    "its core's": "its base algorithm",
+    "its core's on the same graphs": "its base algorithm on the same graphs",
+    "itself without losses": "the same method without message loss",
+    "itself without delay": "the same method without delay",
+    "any age's": "leaders of any age",
+    "second draw's": "a second mini-batch",
+    "chance's": "a random leader",
+    "D-PSGD's, mean over conditions": "D-PSGD, averaged over the conditions",
+    "D-PSGD's, each at its best": "D-PSGD, each at its best learning rate",
+}
+DIFFERENCE = re.compile(r"(?:(?P<model>worst|mean|averaged), )?less (?P<reference>.+)")
+
+
+def default_heading(title: str) -> str:
+    """Return the heading of a column that its table does not reword itself."""
+    difference = DIFFERENCE.fullmatch(title)
+    if difference is None:
+        return HEADINGS.get(title, title)
+    reference = REFERENCES.get(difference["reference"], difference["reference"].removesuffix("'s"))
+    return f"{MODELS[difference['model']]}, minus {reference}" if difference["model"] else f"minus {reference}"
