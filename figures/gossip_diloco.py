@@ -11,7 +11,7 @@ from figures.common import Figure, along_spent, figure, script
 
 #: What an axis is called -> what a run has spent by each tested epoch.
 SPENT: dict[str, Callable] = {
-    "sent by all (MB)": lambda run: run.network["logical_bytes"] / 1e6,
+    "sent by all workers (MB)": lambda run: run.network["logical_bytes"] / 1e6,
     **{f"time, {name} (s)": partial(seconds_on, link=link) for name, link in LINKS.items()},
 }
 

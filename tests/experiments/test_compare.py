@@ -173,10 +173,10 @@ def test_a_difference_over_fewer_seeds_says_so(store):
     ring, sparse = select(store, "method=dpsgd,graph=ring"), select(store, "fewer@method=dpsgd,graph=paper:100")
     mine = select(store, "method=my.module:Mine")
     head, _, fewer, whole = compared([ring, sparse, mine]).text
-    place = head.index("worst, less D-PSGD's")
+    place = head.index("worst worker, minus D-PSGD")
     assert fewer[place].endswith("(n = 2)") and "(n = " not in whole[place]
     head, _, only = compared([sparse, sparse]).text
-    assert "(n = " not in only[head.index("worst, less fewer (1)'s")]
+    assert "(n = " not in only[head.index("worst worker, minus fewer (1)")]
 
 
 @pytest.mark.parametrize(("changes", "name"), [
@@ -201,7 +201,7 @@ def test_any_metric_can_be_compared(tmp_path):
     assert columns_of(selections, None)[0] == "worst_r2"
     for metric, word in (("r2", "better"), ("rmse", "worse")):
         head, *rows = compared(selections, metric=metric).text
-        assert rows[1][head.index("worst, less D-PSGD's")].endswith(word)
+        assert rows[1][head.index("worst worker, minus D-PSGD")].endswith(word)
     with pytest.raises(ConfigError, match="not every run has the metric 'accuracy'; all have: r2, rmse"):
         compared(selections, metric="accuracy")
 
@@ -225,7 +225,7 @@ def test_a_run_that_ends_in_nan_shows_no_earlier_value(tmp_path):
 def test_the_command_prints_a_table_and_draws(store, tmp_path):
     ended = call(compare, "method=dpsgd,graph=ring", "mine@method=my.module:Mine", "--results", store, "--at", "bytes",
                  "--out", tmp_path)  # fmt: skip
-    assert ended.code == 0 and "worst, less D-PSGD's" in ended.out and "| mine" in ended.out
+    assert ended.code == 0 and "worst worker, minus D-PSGD" in ended.out and "| mine" in ended.out
     assert {path.name for path in tmp_path.iterdir()} == {"compare.pdf", "compare.png", "compare.caption.txt"}
     again = call(compare, "method=dpsgd,graph=ring", "method=dpsgd,graph=ring", "--results", store, "--format", "csv")
     assert "D-PSGD (1)" in again.out and "D-PSGD (2)" in again.out
@@ -269,7 +269,7 @@ def test_without_a_name_the_newest_run_is_compared_with_what_is_like_it(tmp_path
     for method in ("single", "dpsgd"):
         write("my_results", method, range(2), batch=4)
     ended = call(compare)
-    assert ended.code == 0 and "less D-PSGD's" in ended.out and "lr 0.5" not in ended.out
+    assert ended.code == 0 and "minus D-PSGD" in ended.out and "lr 0.5" not in ended.out
     assert "warning: 3 configurations under other conditions are left out" in ended.err
 
 

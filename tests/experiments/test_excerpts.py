@@ -8,6 +8,7 @@ import pytest
 import paper_tables
 from aldsgd.support.errors import ConfigError
 from experiments.report.excerpts import EXCERPTS
+from experiments.report.layouts import to_csv
 
 RESULTS = Path(__file__).resolve().parents[2] / "results"
 table = cache(paper_tables.table)
@@ -15,7 +16,8 @@ table = cache(paper_tables.table)
 
 def cells(name: str) -> dict[str, dict[str, str]]:
     """row -> column -> what stands there."""
-    head, *rows = table(name, RESULTS).text
+    frame = table(name, RESULTS).rows
+    head, rows = list(frame), [list(map(str, row)) for row in frame.to_numpy().tolist()]
     return {first: dict(zip(head[1:], others, strict=True)) for first, *others in rows}
 
 
@@ -30,8 +32,8 @@ def test_every_row_and_column_shows_something(name):
 def test_cells_are_those_of_the_table_they_are_cut_out_of():
     sparsity, momentum = (table(name, RESULTS).rows for name in ("sparsity", "momentum"))
     sparse = sparsity[(sparsity["level"] == "38.5 %") & (sparsity["graphs"].astype(str) == "3")].iloc[0]
-    shown = cells("found_sparse")["leaders, on three rotating graphs"]
-    assert shown["sparse: 5 edges"] == str(sparse["leaders, on D-PSGD"])
+    shown = cells("found_sparse")["from leaders, on three graphs in turn"]
+    assert shown["sparse: 5 links"] == str(sparse["leaders, on D-PSGD"])
     first = momentum.set_index("momentum").loc["AL-DSGD, three graphs, first grid"]
     shown = cells("found_rates")["momentum, D-PSGD's grid too short"]
     assert [shown["difference"], shown["AL-DSGD's rate"]] == [str(first["worst, less D-PSGD's"]), "0.32"]
@@ -47,6 +49,27 @@ def test_a_column_is_found_by_its_name_whatever_its_title_says():
     renamed = momentum._replace(rows=momentum.rows.rename(columns={"worst, less D-PSGD's": "gain of the worst"}),
                                 titles=momentum.titles | {"worst gain": "gain of the worst"})  # fmt: skip
     assert renamed.cell(row, "worst gain") is own and renamed.text[0][5] == "gain of the worst"
+
+
+@pytest.mark.parametrize("name", EXCERPTS)
+def test_only_rows_and_columns_that_exist_are_reworded(name):
+    entry = EXCERPTS[name]
+    assert set(entry.shown) <= {entry.head, *entry.rows, *entry.columns}
+    head, *rows = table(name, RESULTS).text
+    assert len(set(head)) == len(head) and len({row[0] for row in rows}) == len(rows)
+
+
+def test_readers_see_new_wording_while_pages_and_csv_keep_the_released_names():
+    rates = table("found_rates", RESULTS)
+    released = rates.cell("step decay, both at D-PSGD's", "D-PSGD's rate")
+    assert str(released) == "0.4"
+    assert rates.cell("step decay, both at D-PSGD's learning rate", "D-PSGD's learning rate") is released
+    assert rates.text[0] == ["schedule and tuning", "AL-DSGD's learning rate", "D-PSGD's learning rate", "difference"]
+    assert to_csv(rates).split("\n")[1].startswith("rates,AL-DSGD's rate,D-PSGD's rate,")
+    momentum = table("momentum", RESULTS)
+    assert momentum.text[0][0] == "configuration" and "worst worker, minus D-PSGD" in momentum.text[0]
+    header = to_csv(momentum).split("\n")[1]
+    assert header.startswith("momentum,seeds,") and "worst, less D-PSGD's, mean" in header
 
 
 def test_the_answers_of_the_page_are_those_of_its_tables():

@@ -145,7 +145,7 @@ def test_values_by_hand(small):
 
 def test_caption_says_what_was_run(small):
     caption = quickstart_table(small).caption
-    assert "preset cpu, digits, model mlp, 8 workers, graph paper:53.8, 30 epochs, 5 seeds (0, 1, 2, 3, 4)" in caption
+    assert "preset cpu, digits, MLP, 8 workers, the paper's 53.8 % graph, 30 epochs, 5 seeds (0, 1, 2, 3, 4)" in caption
     assert "scaled down" in caption and "\n" not in caption
 
 

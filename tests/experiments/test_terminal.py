@@ -44,9 +44,10 @@ def test_a_comparison_shows_its_main_columns():
     starts = [i for i in range(len(lines[rule])) if lines[rule][max(i - 1, 0)] == " " and lines[rule][i] == "-"]
     cells = [[line[a:b].strip() for a, b in zip([0, *starts], [*starts, None], strict=True)] for line in lines]
     heads = [" ".join(filter(None, column)) for column in zip(*cells[2:rule], strict=True)]
-    assert heads == ["method", "worst worker (%)", "mean worker (%)", "worst, less D-PSGD's", "logical MB"]
+    assert heads == ["method", "worst worker (%)", "mean worker (%)", "worst worker, minus D-PSGD", "MB sent"]
     rows = list(zip(*cells[rule + 1 : -2], strict=True))
-    assert rows[0] == texts["method"] and rows[3] == texts["worst, less D-PSGD's"] and rows[4] == texts["logical MB"]
+    assert rows[0] == texts["method"]
+    assert rows[3] == texts["worst worker, minus D-PSGD"] and rows[4] == texts["MB sent"]
     assert rows[1] == tuple(cell.split(" ± ")[0] for cell in texts["worst worker (%)"])
 
 

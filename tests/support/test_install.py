@@ -81,7 +81,7 @@ def test_the_command_trains_and_compares(site, tmp_path):
     assert len(list((tmp_path / "my_results" / "runs").glob("*.csv"))) == 2
     both = ("my_results:method=dpsgd", "my_results:method=aldsgd")
     done = called(site, tmp_path, "-m", "aldsgd.support.console", "compare", *both, "--out", "drawn")
-    assert done.returncode == 0 and "less D-PSGD's" in done.stdout, done.stderr
+    assert done.returncode == 0 and "minus D-PSGD" in done.stdout, done.stderr
     assert (tmp_path / "drawn" / "compare.png").is_file()
 
 
