@@ -44,7 +44,7 @@ def test_differences_are_within_a_run(tmp_path):
         cell = table.rows[title][0].value
         interval = stats.ttest_1samp(numbers, 0.0).confidence_interval(0.95)
         assert (cell.mean, cell.low, cell.high) == pytest.approx((numbers.mean(), *interval), rel=1e-9)
-    assert "from 512 training images" in paper_tables.render("batchnorm", tmp_path)
+    assert "from 512 augmented training images" in paper_tables.render("batchnorm", tmp_path)
 
 
 def test_runs_under_one_policy_are_refused(tmp_path):

@@ -117,8 +117,8 @@ def test_pandas_and_scipy_find_the_same_differences_and_verdict(store, tmp_path)
         expected = "confirmed"
     else:
         expected = "undecided"
-    said = table.caption[table.caption.index("That connecting the workers again") :]
-    assert re.search(r" here is (\w+)", said)[1] == expected
+    said = table.caption[table.caption.index("The hypothesis that the gain comes") :]
+    assert re.search(r" from leaders, is (\w+)", said)[1] == expected
     shown = [f"{mean:+.2f} ± {high - mean:.2f}" for mean, _, high in (rotation, leaders)]
     assert all((text in said) == (expected != "not") for text in shown)
     for place, cell in enumerate(CELLS):
@@ -162,7 +162,7 @@ def test_the_rule_is_the_one_that_was_written_before_the_runs():
 @pytest.mark.parametrize(("leaders", "word"), [(0.0, "confirmed"), (0.04, "refuted"), (0.015, "undecided")])
 def test_the_sentence_of_the_readme_follows_the_verdict(tmp_path, leaders, word):
     root = made_up(tmp_path, leaders=leaders)
-    assert f"is {word} by the rule set beforehand: rotation adds +5." in paper_tables.table("published", root).caption
+    assert f"is {word} by the pre-registered rule: rotation adds +5." in paper_tables.table("published", root).caption
     said = published.reason(root)
     assert said.partition("{")[0].startswith(published.REASONS[word].partition("{")[0]) and "+5." in said
     assert all(other == word or published.REASONS[other].partition("{")[0] not in said for other in published.REASONS)

@@ -49,6 +49,6 @@ def test_a_new_study_needs_one_file(larger, tmp_path):
             entries.append((label, seed, config.record()))
     write_experiment(tmp_path, "larger", "smoke", entries)
     head, *rows = paper_tables.table("larger", tmp_path).text
-    assert head == ["larger", "seeds", "worst worker", "mean worker", "averaged model", "mean, minus at 0.1"]
+    assert head == ["configuration", "seeds", "worst worker", "mean worker", "averaged model", "mean, minus at 0.1"]
     assert [row[:2] for row in rows] == [["lr 0.1", "2"], ["lr 0.2", "2"]]
     assert rows[0][-1] == "" and rows[1][-1].startswith("+10.00 ± 0.00")

@@ -93,5 +93,5 @@ def test_a_search_with_one_seed_cannot_both_choose_and_judge(tmp_path):
         assert ("several seeds" in table.caption) == (len(seeds) == 1) and len(table.rows) == len(seeds)
     assert table.rows["all tried"][0].value == pytest.approx(10, abs=1)
     referee = gains.table(tmp_path, "referee")  # by who has not searched, and knows the method from its runs alone
-    assert "configurations (2, on held-out images)" in referee.caption
+    assert "configurations (2, on validation images)" in referee.caption
     assert referee.rows["configurations"][0].count("(lr and k at the edge)") == 2
