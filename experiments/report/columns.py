@@ -152,7 +152,7 @@ def by_label(columns: Iterable[Column], note: str | Callable[[Experiment], str] 
     return table
 
 
-def beside_dpsgd(*columns: Column, note: str = "", **fields: Any) -> Maker:
+def beside_dpsgd(*columns: Column, note: str | Callable[[Experiment], str] = "", **fields: Any) -> Maker:
     """The table of a study that compares methods with D-PSGD, with ``columns`` of its own behind those that all have.
 
     fields: what the runs of D-PSGD must have besides the condition, such as ``graphs=1``.
