@@ -1,11 +1,14 @@
-"""Claim: on the bundled digits, in under two minutes, eight methods side by side.
+"""Train eight methods on the bundled digit images and compare them. Takes about a minute on two CPU cores.
 
-What:     no exchange, released-schedule D-PSGD, D-PSGD, MATCHA, all-reduce, AL-DSGD on each core, and AL-DSGD with
-          three rotating graphs; 8 workers on the paper's 53.8 % graph, five seeds.
-Command:  python -m experiments.quickstart
-Hardware: two CPU cores. Time: about one minute.
-Expect:   released-schedule D-PSGD leaves the workers apart and D-PSGD does not; MATCHA sends about half the bytes.
-          Digits are too easy to rank the methods: intervals overlap.
+    python -m experiments.quickstart
+
+The methods are: no communication, D-PSGD, D-PSGD with the schedule of the authors' code, MATCHA,
+all-reduce, AL-DSGD on D-PSGD, AL-DSGD on MATCHA, and AL-DSGD with three rotating graphs. Each
+trains 8 workers on the paper's 53.8 % graph (7 edges), with five seeds.
+
+You should see that the workers reach consensus under D-PSGD but not under the authors' schedule,
+and that MATCHA sends about half the bytes. The task is too easy to rank the methods by accuracy:
+their confidence intervals overlap.
 """
 
 from experiments.running.configuration import RunConfig

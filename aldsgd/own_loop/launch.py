@@ -1,13 +1,15 @@
-"""Start the workers of a script with ``DecentralizedOptimizer(..., elastic=True)``, and another for each that is lost:
+"""Start the workers of an elastic training script, and replace each worker that fails.
 
     python -m aldsgd.own_loop.launch --nproc_per_node 4 mine.py ARGUMENTS
 
-Options are called as by torchrun, and each worker finds RANK and WORLD_SIZE in its environment; one that takes the
-place of another has its rank. On several machines, give all the address of the first:
+The script must use ``DecentralizedOptimizer(..., elastic=True)``. The options have the same names
+as in torchrun, and each worker finds RANK and WORLD_SIZE in its environment. A replacement gets the
+rank of the worker that failed. To use several machines, give each of them the address of the first:
 
     python -m aldsgd.own_loop.launch --nnodes 2 --node_rank 0 --master_addr 10.0.0.1 --nproc_per_node 4 mine.py
 
-The first listens there, by default on this machine alone. Whoever reaches that address can join, and see the models.
+The first machine listens at that address. By default it accepts only local connections. There is no
+authentication: anyone who can reach the address can join the training and read the models.
 """
 
 import argparse
@@ -114,18 +116,18 @@ def main() -> int:
     p = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     vars(p)["error"] = lambda message: p.exit(2, f"error: {message}\n")  # one line
     for name, default, what in (
-        ("nproc_per_node", 1, "workers on each machine"),
-        ("nnodes", 1, "machines"),
-        ("node_rank", 0, "number of this machine"),
-        ("master_addr", "127.0.0.1", "where the first listens"),
-        ("master_port", 29500, "and at which port"),
-        ("max_restarts", 10, "lost workers to replace, in all"),
+        ("nproc_per_node", 1, "number of workers on each machine"),
+        ("nnodes", 1, "number of machines"),
+        ("node_rank", 0, "index of this machine, from 0"),
+        ("master_addr", "127.0.0.1", "address at which the first machine listens"),
+        ("master_port", 29500, "port at which the first machine listens"),
+        ("max_restarts", 10, "total number of failed workers to replace"),
     ):
         names = dict.fromkeys((f"--{name}", f"--{name.replace('_', '-')}"))  # torchrun takes both
         p.add_argument(*names, type=type(default), default=default, help=f"{what} (default: {default})")
-    p.add_argument("--standalone", action="store_true", help="as without it: this machine alone, unless told otherwise")
-    p.add_argument("script")
-    p.add_argument("arguments", nargs=argparse.REMAINDER)
+    p.add_argument("--standalone", action="store_true", help="accepted as in torchrun; has no effect")
+    p.add_argument("script", help="the training script")
+    p.add_argument("arguments", nargs=argparse.REMAINDER, help="arguments for the script")
     options = p.parse_args()
     if FORK is None:
         p.error("this launcher forks its workers, which Windows cannot do; run it under WSL")

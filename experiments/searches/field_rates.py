@@ -1,13 +1,17 @@
-"""Claim: in preset cpu of the experiments on today's gossip each method has its best rate, chosen beforehand.
+"""Search the learning rates for the studies of other methods, at preset cpu.
 
-What:     each search that a row of ``schedules``, ``skew``, ``compression``, ``local_steps`` or ``field`` names, over a
-          grid of at least five rates; where a method has a gamma, at one of these, and at one rate three or more of
-          them. One seed (100) that no experiment uses. The rule: the largest mean worker accuracy at the end on 1,000
-          images held out of the training images; the test set is never looked at. A grid whose best lies at an edge is
-          extended (``MORE``).
-Command:  python -m experiments.searches.field_rates --data DIR
-Hardware: one CPU core; 648 runs of about 2 s.
-Expect:   each best rate lies inside its grid; a test compares it with the one that is used.
+    python -m experiments.searches.field_rates --data DIR
+
+This covers every search that ``schedules``, ``skew``, ``compression``, ``local_steps`` and
+``field`` use. Each grid has at least five learning rates. If a method has a parameter gamma, the
+learning rates are tried at one value of gamma, and three or more values of gamma at one learning
+rate. A grid is extended if its best value is at either end (``MORE`` in the source).
+
+The search uses seed 100, which no experiment uses. It selects the highest final mean worker
+accuracy on 1,000 validation images, held out of the training set. The test set is not used. A test
+checks that each best learning rate lies inside its grid and is the one that the studies use.
+
+Cost: one CPU core; 648 runs of about 2 s.
 """
 
 from collections.abc import Iterator, Mapping

@@ -1,14 +1,20 @@
-"""Claim: each method of ``gossip_diloco`` has the best of as many tries, chosen without the text that it is tested on.
+"""Search the learning rates for ``gossip_diloco``, with the same number of trials for every method.
 
-What:     eight whole runs of each method and model, with one seed (100) that no experiment uses. A method with an outer
-          step tries four inner rates, each with its own defaults and with an outer rate of 1.2 at a momentum of 0.5;
-          any other tries eight rates. The rule: the lowest loss of the averaged model on validation windows.
-Command:  python -m experiments.searches.gossip_diloco_rates --preset cpu --results DIR
-Hardware: one CPU core; 112 runs of about 35 s.
-Expect:   written before the runs: each best rate lies inside its grid. Where that of DiLoCo, NoLoCo or GASLoC lies at
-          an edge, every method of that model gets two more tries, once: one more inner rate for these three, on the
-          side of that edge, and two more rates for the others. DiLoCo's was the smallest with both models, so that the
-          grids have the smallest rate of each now, and 1.4 times the model's.
+    python -m experiments.searches.gossip_diloco_rates --preset cpu --results DIR
+
+Each method gets eight full-length trials per model, with seed 100, which no experiment uses.
+A method with an outer step tries four inner learning rates, each with the method's defaults and
+with outer learning rate 1.2 and momentum 0.5. Every other method tries eight learning rates. The
+search selects the lowest validation loss of the averaged model. The test text is not used.
+
+Pre-registered rule: each best learning rate should lie inside its grid. If that of DiLoCo, NoLoCo
+or GASLoC is at an end of the grid, every method gets two more trials on that model, once. These
+three get one more inner learning rate beyond that end, and the others get two more learning rates.
+
+This rule applied to both models, because DiLoCo was best at its smallest learning rate. The eight
+trials include the extension: the smallest value of each grid, and 1.4 times the model's default.
+
+Cost: one CPU core; 112 runs of about 35 s.
 """
 
 import math

@@ -1,12 +1,15 @@
-"""Claim: each method of ``language`` has the rate that is best for it, chosen without the text that it is tested on.
+"""Search the learning rate of each method in the language-model study, ``language``.
 
-What:     every method over a grid of rates, in shorter runs on less text than those of the preset: two epochs instead
-          of eight (mid) or four (cpu). One seed (100) that no experiment uses. The rule: the mean worker that predicts
-          most characters of 256 windows held out of the training text.
-Command:  python -m experiments.searches.language_rates --preset cpu --data DIR
-          python -m experiments.searches.language_rates --preset mid --data DIR
-Hardware: one CPU core; 45 runs of about 1 minute. mid: 36 runs of about 3.5 minutes.
-Expect:   each best rate lies inside its grid; where one lies at an edge, the grid is extended for all.
+    python -m experiments.searches.language_rates --preset cpu --data DIR
+    python -m experiments.searches.language_rates --preset mid --data DIR
+
+The search runs are shorter and use less text than the study: two epochs instead of four (preset
+cpu) or eight (preset mid). They use seed 100, which no experiment uses. The search selects the
+highest mean worker accuracy in predicting the next character, on 256 windows held out of the
+training text. The test text is not used. If a best learning rate is at an end of its grid, the grid
+is extended for all methods.
+
+Cost: one CPU core; 45 runs of about 1 minute. Preset mid: 36 runs of about 3.5 minutes.
 """
 
 from experiments.report.tables.searches import table

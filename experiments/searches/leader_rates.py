@@ -1,13 +1,16 @@
-"""Claim: each rule of who leads has the learning rate that is best for it, chosen before any comparison.
+"""Search the learning rate of each rule for choosing leaders, before the rules are compared.
 
-What:     the methods of ``who_leads`` and ``leaders`` under their conditions, those of
-          ``leaders_cifar10`` where workers are alike and those of ``equal_time`` at twice the
-          epochs, over grids of at least four rates; one seed (100) that no comparison uses. The rule: the largest mean
-          worker accuracy at the last epoch on 2,000 of 5,000 images held out of the training images; the test set is
-          never looked at.
-Command:  python -m experiments.searches.leader_rates --data DIR
-Hardware: one CPU core; 659 runs of about 1.5 s, 31 of them of 15 s.
-Expect:   each best rate lies inside its grid; a test compares it with the one that is used.
+    python -m experiments.searches.leader_rates --data DIR
+
+This covers the methods of ``who_leads`` and ``leaders`` under each of their conditions, those of
+``leaders_cifar10`` with identical workers, and those of ``equal_time`` at twice the epochs. Each
+grid has at least four learning rates.
+
+The search uses seed 100, which no comparison uses. It selects the highest final mean worker
+accuracy on 2,000 of 5,000 images held out of the training set. The test set is not used. A test
+checks that each best learning rate lies inside its grid and is the one that the studies use.
+
+Cost: one CPU core; 659 runs. Most take about 1.5 s, and 31 take 15 s.
 """
 
 from experiments.report.tables.searches import table

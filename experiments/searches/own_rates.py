@@ -1,18 +1,27 @@
-"""Claim: in preset mid each method has the learning rate that is best for it, chosen without the test images.
+"""Search the learning rate of each method in each setting of preset mid.
 
-What:     every method in every setting that preset mid compares, over a grid of at least four rates; one seed (100)
-          that no experiment uses. The rule: the largest mean worker accuracy at the last epoch on 5,000 images held out
-          of the training images; the test set is never looked at. Methods that are compared have the same grid, which
-          was extended for all where the choice of one lay at an edge. Where an epoch has all images, at half the epochs
-          first; then, since longer runs may want another rate, each rate within a point of the best is tried at all
-          epochs, and the best of these counts; for ``resnet_small`` and ``cnn`` these came after first runs at the
-          best rates of half the epochs, which are kept (``half_rates``).
-          D-PSGD's rate serves every method, as in the paper; each one's own is in ``experiments.shared.rates``.
-Alone:    one worker with all the images reaches 79.8 % (ResNet, 20 epochs) and 63.3 % (three convolutions, 12).
-Command:  python -m experiments.searches.own_rates --preset mid --data DIR
-Hardware: one CPU core; 641 runs: 378 of about 3 s on Fashion-MNIST, the rest on CIFAR-10, of half a minute
-          to 16 minutes.
-Expect:   each best rate lies inside its grid; a test compares it with the one that is used.
+    python -m experiments.searches.own_rates --preset mid --data DIR
+
+Each grid has at least four learning rates. Methods that are compared share a grid, which was
+extended for all of them if one was best at an end. The search uses seed 100, which no experiment
+uses. It selects the highest final mean worker accuracy on 5,000 images held out of the training
+set. The test set is not used.
+
+On the full dataset the search has two stages, because longer runs may need another learning rate.
+The whole grid is tried at half the epochs. Then every learning rate within one point of the best is
+tried at the full length, and the best of these is selected. For ``resnet_small`` and ``cnn``, the
+second stage came after the first comparisons had been run. ``half_rates`` reports those
+comparisons.
+
+The experiments use D-PSGD's learning rate for every method, as the paper does, and each method's
+own, which is in ``experiments.shared.rates``. A test checks that each best learning rate lies
+inside its grid and is the one that is used.
+
+For reference, a single worker with all the images reaches 79.8 % (small ResNet, 20 epochs) and
+63.3 % (three-layer CNN, 12 epochs).
+
+Cost: one CPU core; 641 runs. The 378 on Fashion-MNIST take about 3 s each, and those on CIFAR-10
+from half a minute to 16 minutes.
 """
 
 from collections.abc import Callable, Mapping

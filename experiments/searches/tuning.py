@@ -1,11 +1,13 @@
-"""Claim: the learning rates of preset cpu are those at which D-PSGD ends best, chosen before any comparison.
+"""Search D-PSGD's learning rate for each dataset of preset cpu, before any methods are compared.
 
-What:     D-PSGD alone on the base graph, each data set of preset cpu, a grid of learning rates, one seed (100) that no
-          experiment uses. The rule: the largest mean worker accuracy at the last epoch.
-Command:  python -m experiments.searches.tuning --data DIR
-Hardware: one CPU core; 18 runs of about 12 s. paper: the same grid in the paper's setting, 200 epochs each.
-Expect:   the best rate lies inside the grid, and is the one that ``experiments.shared.scales`` holds; a test compares
-them.
+    python -m experiments.searches.tuning --data DIR
+
+D-PSGD is trained on the base graph over a grid of learning rates, with seed 100, which no
+experiment uses. The search selects the highest final mean worker accuracy. A test checks that the
+best learning rate lies inside the grid and is the one in ``experiments.shared.scales``. Preset
+paper tries the same grid in the paper's setting, with 200 epochs per run.
+
+Cost: one CPU core; 18 runs of about 12 s.
 """
 
 from experiments.report.tables.searches import table

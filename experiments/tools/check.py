@@ -1,12 +1,17 @@
-"""Compare a method as another code has it with the reference: where it first differs, and what is known to do that.
+"""Compare your implementation of a method with the reference trajectory, and show where it first differs.
 
-What:     FILE holds what the code did on the problem of results/reference, whose README.md says how to write it. Named
-          are other forms of the method, and mistakes: wrong signs, another order of mixing, moving and momentum, a
-          schedule or a rate that is a step late, a missing neighbour. Without FILE the library itself is compared with
-          the whole reference. Exit code 1: something differs.
-Command:  python -m experiments.tools.check FILE
-          python -m experiments.tools.check --write results/reference     after a rule was corrected
-Time:     seconds.
+    python -m experiments.tools.check FILE
+
+FILE holds the models that your code computes on the small problem in results/reference. The
+README.md there describes the format. If the trajectories differ, the command names known causes
+that would explain it: another form of the method, a wrong sign, another order of mixing, gradient
+step and momentum, a schedule or learning rate that is one step late, or a missing neighbour. It
+takes seconds, and exits with 1 if anything differs.
+
+Without FILE, it compares this library with all reference trajectories. After correcting a method in
+the library, regenerate them:
+
+    python -m experiments.tools.check --write results/reference
 """
 
 import json
@@ -32,10 +37,10 @@ FLOAT32, ROUNDING = 1e-4, 1e-11
 
 def main(session: Session) -> None:
     p = Parser(description=__doc__)
-    p.add_argument("files", nargs="*", type=Path, metavar="FILE", help="a trajectory (default: those of the library)")
-    p.add_argument("--write", type=Path, metavar="DIR", help="write the reference anew from the library")
+    p.add_argument("files", nargs="*", type=Path, metavar="FILE", help="your trajectory (default: check the library)")
+    p.add_argument("--write", type=Path, metavar="DIR", help="regenerate the reference from the library")
     p.add_argument(
-        "--tolerance", type=float, default=FLOAT32, help=f"differences that do not count (default: {FLOAT32:g})"
+        "--tolerance", type=float, default=FLOAT32, help=f"largest difference that is ignored (default: {FLOAT32:g})"
     )
     options = p.parse_args()
     checked_numbers({"--tolerance": options.tolerance})

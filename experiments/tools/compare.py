@@ -1,11 +1,16 @@
-"""Recorded runs side by side: a table of paired differences with intervals, and a figure. Nothing is trained.
+"""Compare recorded runs: print paired differences with confidence intervals, and draw a figure. Nothing is trained.
 
-Command:  python -m experiments.tools.compare            what ``experiments.run`` trained last, with what is like it
-          python -m experiments.tools.compare method=dpsgd,dataset=digits method=aldsgd,dataset=digits,graphs=1
-Names:    a run's file, or the key at its end (its other seeds come along), fields of configurations, a method as tables
-          call it ("AL-DSGD, three graphs", also before fields), or a folder of results, alone or with these
-          (FOLDER:method=dpsgd); NAME@ before it is what it is called. The first one is what others are compared with.
-          Runs are looked for in results, then in my_results.
+    python -m experiments.tools.compare
+    python -m experiments.tools.compare method=dpsgd,dataset=digits method=aldsgd,dataset=digits,graphs=1
+
+Without arguments, this compares the last run of ``experiments.run`` with similar runs. Otherwise
+each argument selects runs, and the first selection is the baseline. A selection is one of:
+- a run's file, or the key at the end of its name, which also selects the run's other seeds;
+- values of configuration fields, such as method=dpsgd,dataset=digits;
+- a method's label in the tables, such as "AL-DSGD, three graphs", optionally followed by fields;
+- a results folder, alone or with one of the above, such as FOLDER:method=dpsgd.
+
+Put NAME@ before a selection to label it. Runs are looked up in results, and then in my_results.
 """
 
 import contextlib
@@ -24,11 +29,14 @@ from figures.options import PAGE_WIDTH, WIDTHS, WIDTHS_HELP
 
 def main(session: Session) -> None:
     p = Parser(description=__doc__)
-    p.add_argument("runs", nargs="*", metavar="RUNS", help="two selections of runs or more, named as above")
+    p.add_argument("runs", nargs="*", metavar="RUNS", help="two or more selections of runs, as described above")
     p.add_argument(
-        "--at", choices=AXES, default="epochs", help="what is made equal, and the axis of the figure (default: epochs)"
+        "--at",
+        choices=AXES,
+        default="epochs",
+        help="budget at which runs are compared, and x-axis of the figure (default: epochs)",
     )
-    p.add_argument("--until", type=float, help="how many of these (default: as many as every run has reached)")
+    p.add_argument("--until", type=float, help="size of that budget (default: the largest that every run reached)")
     p.add_argument("--metric", help="metric to compare (default: the first that the runs have)")
     p.add_argument("--results", type=Path, help="folder of the runs (default: results, then my_results)")
     p.add_argument("--format", choices=FORMATS, help="how to print the table (default: markdown)")

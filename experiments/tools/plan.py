@@ -1,15 +1,17 @@
-"""Question: does a second machine pay, and which method suits a model and its links?
+"""Estimate whether more machines would speed up your training, and which method suits your model and network.
 
-What:     from the size of a model, the time of its step and the links between workers: what each method sends, how much
-          of the time it waits, and how many times as many samples as one worker alone all get through. Then the advice
-          in a sentence, what our records say the choice costs in accuracy, and the lines of Python that take it. Times
-          are modelled as in aldsgd/graphs/links.py; ``real_links`` holds the model against emulated networks,
-          and the last row against times that others measured on real ones.
-Command:  python -m experiments.tools.plan --parameters 50M --step 0.35 --workers 4 --bandwidth 100Mb/s
-          python -m experiments.tools.plan --model mine:build --dataset cifar10 ...    measures your own model here
-          torchrun --nnodes 2 ... -m experiments.tools.plan --parameters 50M --step 0.35
-              measures links between processes
-Time:     seconds.
+    python -m experiments.tools.plan --parameters 50M --step 0.35 --workers 4 --bandwidth 100Mb/s
+    python -m experiments.tools.plan --model mine:build --dataset cifar10 ...    measure your model on this machine
+    torchrun --nnodes 2 ... -m experiments.tools.plan --parameters 50M --step 0.35    measure your network
+
+From the model size, the time per step and the network links, this estimates each method's traffic,
+its share of time spent waiting, and its throughput relative to a single worker. It then recommends
+a method, says what that choice cost in accuracy in our recorded runs, and prints the Python code to
+use it. It takes seconds.
+
+The times come from the model in aldsgd/graphs/links.py. ``real_links`` checks that model against
+emulated networks, and the last row of the table compares it with times that others measured on real
+networks.
 """
 
 import argparse
@@ -260,17 +262,21 @@ def compared(found: Sequence[Planned], best: Planned | None) -> Table:
 
 def main(session: Session) -> None:
     p = Parser(description=__doc__)
-    p.add_argument("--parameters", metavar="NUMBER", help="size of the model: 50M, 1.2B")
-    p.add_argument("--step", metavar="TIME", help="time of a worker's step without any exchange: 0.35, 350ms")
-    p.add_argument("--model", help="measure what of both is not given on this model, as experiments.run takes it")
-    p.add_argument("--dataset", help="its data (default: digits)")
-    p.add_argument("--data", metavar="DIR", help="folder of the data sets, or data by --dataset's names")
-    p.add_argument("--batch", type=int, default=16, help="samples a worker takes a step (default: 16)")
+    p.add_argument("--parameters", metavar="NUMBER", help="number of parameters, such as 50M or 1.2B")
+    p.add_argument("--step", metavar="TIME", help="time per step without communication, such as 0.35 or 350ms")
+    p.add_argument("--model", help="measure size and step time on this model, named as in experiments.run")
+    p.add_argument("--dataset", help="dataset for --model (default: digits)")
+    p.add_argument("--data", metavar="DIR", help="folder of the datasets, or any value of --dataset")
+    p.add_argument("--batch", type=int, default=16, help="batch size per worker (default: 16)")
     p.add_argument("--workers", type=positive, help="number of workers (default: the processes of torchrun)")
-    p.add_argument("--bandwidth", metavar="SPEED", help="of a worker's link, each way: 100Mb/s, 12.5MB/s")
+    p.add_argument(
+        "--bandwidth", metavar="SPEED", help="bandwidth of a worker's link in each direction: 100Mb/s, 12.5MB/s"
+    )
     p.add_argument("--latency", metavar="TIME",
-                   help="of a message: 1ms (default: 1 ms, and 10 us from 10 Gb/s on)")  # fmt: skip
-    p.add_argument("--slow-link", nargs="+", metavar="WORKER=SPEED", help="a worker with another link: 2=10Mb/s")
+                   help="latency per message (default: 1ms, or 10us at 10 Gb/s and above)")  # fmt: skip
+    p.add_argument(
+        "--slow-link", nargs="+", metavar="WORKER=SPEED", help="bandwidth of one worker that differs, such as 2=10Mb/s"
+    )
     p.add_argument("--timeout", type=float, default=TIMEOUT, help="seconds to wait for another process of torchrun")
     p.add_argument("--format", choices=FORMATS, help="how to print the table (default: markdown)")
     add_wide(p)

@@ -1,14 +1,21 @@
-"""Question: does a step take as long on a real network as the model says, and does AL-DSGD need less communication?
+"""Do modelled step times match those on an emulated network, and does AL-DSGD need less communication?
 
-What:     four hosts of this machine's own, joined by links of a set speed, a process on each; a small ResNet and
-          D-PSGD, AL-DSGD on one and on three graphs, MATCHA, all-reduce, CHOCO-SGD and DiLoCo. Links of 1000, 100 and
-          10 Mb/s, 100 Mb/s with one of 10, and 100 that become 10 half-way. Measured seconds a step beside the modelled
-          ones (aldsgd/graphs/links.py), whose time of a gradient is that of workers that exchange nothing.
-Command:  python -m experiments.tools.real_links        prints what is recorded; --results DIR measures anew
-Hardware: Linux and root (network namespaces and tc). Two cores, otherwise idle: some minutes.
-Expect:   written before the first run: measured and modelled time at most 1.33 apart for every method and link of 100
-          Mb/s or less; on 1000 Mb/s the exchange itself, which the model leaves out, may show. AL-DSGD takes as long as
-          D-PSGD: it sends as many models, and a loss with each.
+    python -m experiments.tools.real_links                  print the recorded results
+    python -m experiments.tools.real_links --results DIR    measure again
+
+Four emulated hosts on this machine each run one process and train a small ResNet. The methods are
+D-PSGD, AL-DSGD on one graph and on three, MATCHA, all-reduce, CHOCO-SGD and DiLoCo. The links have
+1000, 100 or 10 Mb/s; or 100 Mb/s with one link of 10; or they drop from 100 to 10 Mb/s halfway
+through. The table shows the measured seconds per step and those modelled by aldsgd/graphs/links.py.
+The model's computation time is measured on workers that do not communicate.
+
+Pre-registered rule: measured and modelled times differ by a factor of at most 1.33, for every
+method on links of 100 Mb/s or less. At 1000 Mb/s the overhead of the exchange itself, which the
+model ignores, may show. AL-DSGD should take as long as D-PSGD, because it sends the same models
+plus one loss with each.
+
+This needs Linux and root (for network namespaces and tc), and takes a few minutes on two idle CPU
+cores.
 """
 
 from pathlib import Path
@@ -44,7 +51,7 @@ def measured(world: Any, made: Hosts) -> list[dict]:
 
 def main(session: Session) -> None:
     p = Parser(description=__doc__)
-    p.add_argument("--results", type=Path, help="measure anew, and keep it in this folder")
+    p.add_argument("--results", type=Path, help="measure again, and store the results in this folder")
     options = p.parse_args()
     if options.results:
         from experiments.tools.bench.common import write

@@ -1,11 +1,11 @@
 """Correct the bytes and the modelled time of stored runs whose first outer step was charged too much.
 
-What:     Versions up to 0.5.0 charged DiLoCo, SlowMo, Streaming DiLoCo and SparseLoCo for averaging their starting
-          models even when all workers started from one model. This command removes that charge from the columns
-          logical_bytes, rounds and modelled_communication_s. Losses, accuracies and keys do not change, and nothing is
-          trained. The runs as they were are kept in DIR/before_recount.
-Command:  python -m experiments.tools.recount --results my_results
-Time:     seconds.
+    python -m experiments.tools.recount --results my_results
+
+Versions up to 0.5.0 charged DiLoCo, SlowMo, Streaming DiLoCo and SparseLoCo for averaging their
+starting models even when all workers started from one model. This command removes that charge from
+the columns logical_bytes, rounds and modelled_communication_s. Losses, accuracies and keys do not
+change, and nothing is trained. It takes seconds, and keeps the original runs in DIR/before_recount.
 """
 
 from collections.abc import Mapping

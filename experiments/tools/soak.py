@@ -1,14 +1,18 @@
-"""Many short runs of every kind, killed at random: no record is lost or doubled, nothing hangs, every number is right.
+"""Stress test: kill many short runs at random, and check that no record is lost, duplicated or wrong.
 
-What:     runs that differ in method, graph, number of workers, optimizer, faults, defences and number of processes R,
-          all drawn from a seed; each is started as its command line would, some are killed (SIGKILL, SIGTERM, SIGINT)
-          after a random while and started again until they are complete. Then every record is read: it is there once,
-          its rows are those of its epochs and workers, its sum fits, nothing of a checkpoint is left. A part of the
-          runs is made once more without any kill, in one process, and must have the same rows: bit for bit where R was
-          1, within rounding where it was more.
-Command:  python -m experiments.tools.soak --runs 500 --results DIR
-Hardware: two CPU cores. Each run is on 64 digits and takes a second or less.
-Expect:   0 lost, 0 doubled, 0 hangs, 0 wrong.
+    python -m experiments.tools.soak --runs 500 --results DIR
+
+The runs have a random method, graph, number of workers, optimizer, faults, defences and number of
+processes. Each is started as from the command line. Some are killed after a random time (SIGKILL,
+SIGTERM or SIGINT) and restarted until they finish.
+
+Each record must then exist exactly once, with the rows of all its epochs and workers, a correct
+checksum, and no leftover checkpoint. Some runs are repeated in one process without interruption.
+Their rows must be identical if the original used one process, and equal up to rounding otherwise.
+
+Target: no lost, duplicated or wrong record, and no run that hangs.
+
+Cost: two CPU cores. Each run trains on 64 digit images and takes at most a second.
 """
 
 import json
@@ -201,8 +205,8 @@ TABLES = {"soak": soak}
 
 def main(_session: Session) -> None:
     p = Parser(description=__doc__)
-    p.add_argument("--runs", type=positive, default=500, help="how many (default: 500)")
-    p.add_argument("--seed", type=int, default=0, help="of all that is drawn (default: 0)")
+    p.add_argument("--runs", type=positive, default=500, help="number of runs (default: 500)")
+    p.add_argument("--seed", type=int, default=0, help="seed of all random choices (default: 0)")
     p.add_argument("--results", required=True, metavar="DIR", help="an empty folder for the runs and soak.json")
     options = p.parse_args()
     if not hasattr(os, "fork"):

@@ -1,16 +1,26 @@
-"""Claim under test: not waiting gains more the more workers there are, since the slowest of many is slower.
+"""Do asynchronous methods gain more over synchronous ones as the number of workers grows?
 
-What:     D-PSGD combining while adapting, all-reduce, ADSGD, AD-PSGD, the asynchronous server and asynchronous AL-DSGD
-          with leaders of any age; 8, 32 and 128 workers on an exponential graph, exponential times; each run has the
-          time of as many gradients of a worker, with 128 workers of a third more, since an epoch is whole batches. cpu:
-          Fashion-MNIST, 3,000 images, an MLP, five seeds; paper: also 512.
-Command:  python -m experiments.studies.asynchronous.async_scale --data DIR
-Hardware: one CPU core; 105 runs of 1 to 35 s.
-Expect:   written before the runs. Gradients, of all workers together, beside those of the synchronous form: the mean of
-          the largest of n exponential times, 1 + 1/2 + ... + 1/n, for all-reduce (2.7, 4.1, 5.4 times fewer); fewer
-          than that for D-PSGD, which waits for neighbours alone. Judged by the mean worker at the end, each method less
-          its synchronous form, paired by seed: the gain grows with n where the interval of the difference between the
-          gains at 128 and at 8 workers lies above zero.
+    python -m experiments.studies.asynchronous.async_scale --data DIR
+
+They might, because a synchronous method waits for the slowest worker, and the slowest of many is
+slower. The synchronous methods are all-reduce and D-PSGD in its combine-while-adapting form. The
+asynchronous ones are ADSGD, AD-PSGD, a parameter server, and asynchronous AL-DSGD with no limit on
+the staleness of leaders.
+
+There are 8, 32 or 128 workers on an exponential graph, with exponentially distributed computation
+times. Every run gets the simulated time for the same number of gradients per worker. With 128
+workers it gets a third more, because an epoch consists of whole batches. Preset cpu trains an MLP
+on 3,000 Fashion-MNIST images, with five seeds. Preset paper adds 512 workers.
+
+Pre-registered rule: the gain is the final mean worker accuracy of a method minus that of its
+synchronous form, paired by seed. It grows with the number of workers n if the confidence interval
+of the gain at 128 workers minus the gain at 8 lies above zero.
+
+Pre-registered expectation: all-reduce computes fewer gradients than an asynchronous method by a
+factor of 1 + 1/2 + ... + 1/n (2.7, 4.1 and 5.4), the mean of the largest of n exponential times.
+The factor is smaller for D-PSGD, whose workers wait only for their neighbours.
+
+Cost: one CPU core; 105 runs of 1 to 35 s.
 """
 
 from aldsgd.support.statistics import paired_by_seed, verdict

@@ -1,15 +1,23 @@
-"""Claim under test: lost messages cost a method that goes on with what it has less than one that sends them again.
+"""When messages are lost, is it better to continue without them than to resend them?
 
-What:     D-PSGD combining while adapting, which sends a lost message again and waits, and ADSGD, AD-PSGD and
-          asynchronous AL-DSGD with leaders of any age, which do not; SWIFT, and a bound on the age of leaders;
-          lognormal times; no message lost, or 10, 30 or 50 %. Each run has the time of as many epochs of unhindered
-          workers. cpu: Fashion-MNIST, 3,000 images, an MLP, 4 epochs, five seeds; paper: also AL-DSGD.
-Command:  python -m experiments.studies.asynchronous.losses --data DIR
-Hardware: one CPU core; 120 runs of about 1 s.
-Expect:   written before the runs. Judged by the mean and the worst worker at the end, each method less itself without
-          losses, paired by seed: it suffers where the 95 % interval lies below zero. Likely: below two points
-          for all, since a link takes a twentieth of a gradient's time, and a copy that is one gradient older is not
-          much worse.
+    python -m experiments.studies.asynchronous.losses --data DIR
+
+D-PSGD, in its combine-while-adapting form, resends a lost message and waits for it. ADSGD, AD-PSGD,
+SWIFT and asynchronous AL-DSGD (with and without a limit on the staleness of leaders) do not. The
+share of lost messages is 0, 10, 30 or 50 %. Computation times are lognormal. Every run gets the
+simulated time that undisturbed workers need for the given number of epochs.
+
+Preset cpu trains an MLP on 3,000 Fashion-MNIST images for 4 epochs, with five seeds. Preset paper
+adds synchronous AL-DSGD.
+
+Pre-registered rule: each method is compared with itself without lost messages, on the final
+accuracy of the mean and the worst worker, paired by seed. It suffers if the 95 % interval of the
+difference lies below zero.
+
+Pre-registered expectation: every method loses less than two points. A message takes a twentieth of
+the time of a gradient, and a model that is one gradient step older is not much worse.
+
+Cost: one CPU core; 120 runs of about 1 s.
 """
 
 import numpy as np

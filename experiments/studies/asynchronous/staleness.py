@@ -1,14 +1,23 @@
-"""Claim under test: old copies of models cost accuracy, and old leaders more than old neighbours.
+"""Do stale copies of models cost accuracy, and do stale leaders cost more than stale neighbours?
 
-What:     ADSGD, SWIFT and asynchronous AL-DSGD with leaders of any age, with a bound on it (three gradients) and with a
-          weight that fades, where a message is 0, 1, 4, 8 or 16 gradients on its way; lognormal times. Each run has the
-          time of as many epochs of unhindered workers. cpu: Fashion-MNIST, 3,000 images, an MLP, 4 epochs, five seeds.
-Command:  python -m experiments.studies.asynchronous.staleness --data DIR
-Hardware: one CPU core; 125 runs of about 1 s.
-Expect:   written before the runs. Judged by the mean and the worst worker at the end, paired by seed. Staleness costs
-          where a method less itself without delay lies below zero; old leaders hurt where asynchronous AL-DSGD, any
-          age, less ADSGD at the same delay lies below zero; a rule of age helps where its method less the one of any
-          age lies above zero. Likely: nothing up to 4 gradients; at 16 leaders of any age hurt, the bound does not.
+    python -m experiments.studies.asynchronous.staleness --data DIR
+
+This compares ADSGD, SWIFT and three forms of asynchronous AL-DSGD: with no limit on the staleness
+of leaders, with a limit of three gradient steps, and with a weight that decays with staleness.
+Messages are delayed by the time of 0, 1, 4, 8 or 16 gradients. Computation times are lognormal.
+Every run gets the simulated time that undisturbed workers need for the given number of epochs.
+Preset cpu trains an MLP on 3,000 Fashion-MNIST images for 4 epochs, with five seeds.
+
+Pre-registered rule, on the final accuracy of the mean and the worst worker, paired by seed:
+- Staleness costs accuracy if a method minus the same method without delay lies below zero.
+- Stale leaders hurt if asynchronous AL-DSGD with no limit minus ADSGD, at the same delay, lies
+  below zero.
+- The limit or the decay helps if that form minus the form with no limit lies above zero.
+
+Pre-registered expectation: no effect up to a delay of 4. At 16, leaders hurt without the limit but
+not with it.
+
+Cost: one CPU core; 125 runs of about 1 s.
 """
 
 from aldsgd.support.statistics import mean_interval

@@ -1,20 +1,34 @@
-"""Claim under test: with slow workers, methods that do not wait end ahead of those that do, in the same virtual time.
+"""With slow workers, do asynchronous methods beat synchronous ones in the same simulated time?
 
-What:     synchronous methods and their asynchronous forms, where one worker of eight is 1.5 to 10 times slower, or all
-          times are exponential. D-PSGD combining while adapting: ADSGD, SWIFT, AD-PSGD, A2CiD2; all-reduce: the
-          asynchronous server, DOWNPOUR; AL-DSGD: asynchronous AL-DSGD, with leaders of any age and with a bound on it;
-          LSGD, EASGD and EAMSGD: each its own. Each run has the time of as many epochs of unhindered workers. cpu:
-          Fashion-MNIST, 3,000 images, an MLP, 4 epochs, five seeds; paper: also five times, and two slow workers. The
-          rate is D-PSGD's for all, a tenth of it where momentum multiplies steps by ten. Metropolis weights: combining
-          while adapting diverges at this rate with the equal ones, whose matrix has an eigenvalue near -1.
-Command:  python -m experiments.studies.asynchronous.stragglers --data DIR
-Hardware: one CPU core; 510 runs of about 1 s.
-Expect:   written before the runs. Judged by the mean worker at the end. An asynchronous method has overtaken its
-          synchronous form at a factor k where the paired 95 % interval of the difference lies above zero at one slow
-          worker k times slower, and at every larger k that was run; the factor itself is where the difference, linear
-          in log k between those that were run, last passes zero, one per seed, with the interval of its logarithm.
-          Leaders that may be old help (or hurt) where the interval of asynchronous AL-DSGD, any age, less ADSGD lies
-          above (or below) zero. Likely: overtaken between 1.5 and 3; no gain of leaders.
+    python -m experiments.studies.asynchronous.stragglers --data DIR
+
+One of eight workers is 1.5 to 10 times slower than the others, or all computation times are
+exponentially distributed. Each synchronous method is compared with its asynchronous forms:
+- D-PSGD (combine while adapting) with ADSGD, SWIFT, AD-PSGD and A2CiD2;
+- all-reduce with an asynchronous parameter server and DOWNPOUR;
+- AL-DSGD with asynchronous AL-DSGD, with and without a limit on the staleness of leaders;
+- LSGD, EASGD and EAMSGD each with its own asynchronous form.
+
+Every run gets the simulated time that undisturbed workers need for the given number of epochs. All
+methods use D-PSGD's learning rate, or a tenth of it if momentum makes their steps ten times as
+long. They use Metropolis weights: with equal weights the mixing matrix has an eigenvalue near -1,
+and combining while adapting diverges at this learning rate.
+
+Preset cpu trains an MLP on 3,000 Fashion-MNIST images for 4 epochs, with five seeds. Preset paper
+adds a worker that is five times slower, and two slow workers.
+
+Pre-registered rule, on the final mean worker accuracy, paired by seed:
+- An asynchronous method has overtaken its synchronous form at slowdown k if the 95 % interval of
+  their difference lies above zero with one worker k times slower, and at every larger k that was
+  run.
+- The break-even slowdown is where the difference, interpolated linearly in log k, last crosses
+  zero. It is computed per seed, and its interval is that of its logarithm.
+- Stale leaders help (or hurt) if the interval of asynchronous AL-DSGD with no limit minus ADSGD
+  lies above (or below) zero.
+
+Pre-registered expectation: break-even at a slowdown between 1.5 and 3, and no gain from leaders.
+
+Cost: one CPU core; 510 runs of about 1 s.
 """
 
 from experiments.report.tables.stragglers import table

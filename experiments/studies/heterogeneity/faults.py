@@ -1,20 +1,29 @@
-"""Claim under test: leaders are a security hole, since a worker leads by a number that it reports about itself.
+"""Are leaders a security risk, given that a worker becomes a leader through a loss that it reports itself?
 
-What:     one faulty worker at the place of the highest degree of the 53.8 % graph, or another one, or two, under every
-          method; where a method has leaders, the faulty worker also lies, of every loss that it reports it says 0.
-          Accuracy is that of the honest workers. Defences: how a worker combines what it hears, how long one may lead
-          it, and leaders told by running averages or by the batch of whoever hears them.
-          cpu: Fashion-MNIST cut to 3,000 training and 2,000 test images, an MLP, 8 epochs, lr 0.2 (tuned for D-PSGD
-          with identical workers), five seeds; a part of the faults, places and defences. Gradient tracking, which
-          diverges there, at 0.05 with Metropolis weights. paper: CIFAR-10, narrow ResNet-50, all of them.
-Command:  python -m experiments.studies.heterogeneity.faults --data DIR
-Hardware: one CPU core; 310 runs of about 2 s each, 10 minutes.
-Expect:   written before the runs. E is what the mean honest worker loses to one faulty worker under AL-DSGD on D-PSGD,
-          less what it loses under D-PSGD, paired by seed. For each of three lies about a bad model (random, scaled,
-          flipped labels): the hole is confirmed where the 95 % interval of E lies above 0, refuted where it lies below
-          0 or within 1 point of it, and open otherwise; as a whole it is what two of three are. The radius of clipped
-          pulls is the smallest of 0.1, 0.3, 1 and 3 at which D-PSGD without faults loses less than a point with a seed
-          of its own; that run is not recorded, and over the five seeds it loses more.
+    python -m experiments.studies.heterogeneity.faults --data DIR
+
+Every method is trained on the paper's 53.8 % graph with one faulty worker at the node of highest
+degree, one at another node, or two faulty workers. If the method has leaders, a faulty worker also
+lies: it always reports a loss of 0. Accuracy is measured on the honest workers. The defences are
+robust ways to combine the received models, a limit on how long one worker may lead, and choosing
+leaders by a running average of the loss or on the receiver's batch.
+
+Preset cpu covers some of the faults, positions and defences. It trains an MLP on 3,000 training and
+2,000 test images of Fashion-MNIST for 8 epochs, with five seeds. The learning rate is 0.2, tuned
+for D-PSGD with identical workers. Gradient tracking diverges there, so it uses 0.05 and Metropolis
+weights. Preset paper covers all cases, with the narrow ResNet-50 on CIFAR-10.
+
+Pre-registered rule: let E be the accuracy that the mean honest worker loses to one faulty worker
+under AL-DSGD on D-PSGD, minus what it loses under D-PSGD, paired by seed. E is measured for a liar
+with each of three bad models: random, scaled, and trained on flipped labels. The risk is confirmed
+if the 95 % interval of E lies above 0, refuted if it lies below 0 or within 1 point of 0, and
+undecided otherwise. The overall verdict is the one that two of the three cases share.
+
+The clipping radius is the smallest of 0.1, 0.3, 1 and 3 at which D-PSGD without faults loses less
+than one point, on a separate seed. That run is not recorded, and over the five seeds D-PSGD loses
+more.
+
+Cost: one CPU core; 310 runs of about 2 s, 10 minutes in total.
 """
 
 from typing import Any

@@ -1,16 +1,23 @@
-"""Claim under test: leaders help where workers are not alike, and plain gossip survives there.
+"""Do leaders help when workers differ in quality, and how well does D-PSGD cope?
 
-What:     identical workers (as in the paper) against learning rates spread log-uniformly over two decades about the
-          tuned one, rising or falling with the worker's degree; 60 % wrong labels at two, four and six of the eight
-          workers (which ones follows from the seed); shards in proportion to 1, 2, ..., 8. 53.8 % graph, five seeds.
-          Tested on clean labels.
-          mid: leaders judged by a second draw as well; each method at its own best rate under each condition, ten
-          seeds, each with 10,000 training images of its own; all 10,000 test images.
-          cpu: Fashion-MNIST cut to 10,000 training and 2,000 test images, an MLP, 8 epochs, lr 0.2 (tuned for identical
-          workers with D-PSGD). paper: CIFAR-10, narrow ResNet-50, 200 epochs.
-Command:  python -m experiments.studies.heterogeneity.heterogeneous --data DIR
-Hardware: one CPU core; 210 runs of about 3 s each, 11 minutes. mid: 490 runs of about 3 s each.
-Expect:   open. A worker with clean labels has the smaller loss, so leaders should find it.
+    python -m experiments.studies.heterogeneity.heterogeneous --data DIR
+
+Identical workers, as in the paper, are compared with three kinds of unequal workers:
+- learning rates spread log-uniformly over two orders of magnitude around the tuned value, rising or
+  falling with the worker's degree;
+- 60 % wrong labels at two, four or six of the eight workers, chosen by the seed;
+- shard sizes in the proportion 1 : 2 : ... : 8.
+
+All runs use the paper's 53.8 % graph and are evaluated on clean labels. No outcome was predicted,
+but leaders should find the workers with clean labels, whose loss is lower.
+
+Preset cpu trains an MLP on 10,000 training and 2,000 test images of Fashion-MNIST for 8 epochs,
+with five seeds and learning rate 0.2 (tuned for D-PSGD with identical workers). Preset mid tunes
+each method under each condition, and adds leaders that are chosen on a second mini-batch. It has
+ten seeds, each with its own 10,000 training images, and uses all 10,000 test images. Preset paper
+trains the narrow ResNet-50 on CIFAR-10 for 200 epochs.
+
+Cost: one CPU core; 210 runs of about 3 s, 11 minutes in total. Preset mid: 490 runs of about 3 s.
 """
 
 from experiments.report.columns import beside_dpsgd

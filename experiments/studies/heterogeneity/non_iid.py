@@ -1,12 +1,17 @@
-"""Claim under test: leaders help where the workers' data differ. The paper studies IID shards only.
+"""Do leaders help when the workers' data are not IID? The paper studies only IID data.
 
-What:     Dirichlet label skew alpha = 10 (mild), 1, 0.1 (a few classes per worker), at least 32 images a worker, every
-          method; 8 workers on the paper's 53.8 % graph, five seeds. Tested on all classes.
-          cpu: Fashion-MNIST cut to 10,000 training and 2,000 test images, an MLP, 8 epochs, lr 0.2 (tuned for D-PSGD on
-          IID shards). paper: CIFAR-10, narrow ResNet-50, 200 epochs.
-Command:  python -m experiments.studies.heterogeneity.non_iid --data DIR
-Hardware: one CPU core; 150 runs of about 3 s each, 8 minutes.
-Expect:   open. The worker with the smallest loss may just have the easiest classes.
+    python -m experiments.studies.heterogeneity.non_iid --data DIR
+
+Labels are split among the workers by a Dirichlet distribution with alpha = 10 (mild skew), 1 or 0.1
+(a few classes per worker), with at least 32 images per worker. Every method trains 8 workers on the
+paper's 53.8 % graph, with five seeds, and is evaluated on all classes. No outcome was predicted:
+the worker with the lowest loss may simply have the easiest classes.
+
+Preset cpu trains an MLP on 10,000 training and 2,000 test images of Fashion-MNIST for 8 epochs,
+with learning rate 0.2 (tuned for D-PSGD on IID data). Preset paper trains the narrow ResNet-50 on
+CIFAR-10 for 200 epochs.
+
+Cost: one CPU core; 150 runs of about 3 s, 8 minutes in total.
 """
 
 from experiments.report.columns import beside_dpsgd

@@ -1,19 +1,28 @@
-"""Claim under test: where labels are skewed, leaders add something to gossip that corrects its drift, or replace it.
+"""Under label skew, can leaders match or beat the methods that correct the workers' drift?
 
-What:     D-PSGD, AL-DSGD, QG-DSGDm, DecentLaM, gradient tracking, D2, exact diffusion without and with momentum,
-          momentum tracking, and all-reduce as the ceiling; D-PSGD, AL-DSGD and all-reduce with Nesterov momentum 0.9
-          too. Labels dealt by Dirichlet 1 and 0.1, 8 workers on the paper's 53.8 % graph and a ring of 16, five seeds.
-          Metropolis weights for all: on the paper's equal ones D2 diverges, on the ring also with these, so that it is
-          missing there. No BatchNorm. Gradient and momentum tracking send two rows: they are there at the same epochs,
-          and at half of them, for the same bytes ("half the epochs").
-          cpu: Fashion-MNIST, 4,096 training images of its own for each seed, 2,000 test images, a narrow MLP, 8 epochs.
-          paper: CIFAR-10, a small ResNet with GroupNorm, 200 epochs.
-Rates:    a search for each method on each graph at Dirichlet 0.1, which serves Dirichlet 1 and half the epochs as well.
-Command:  python -m experiments.studies.heterogeneity.skew --data DIR
-Hardware: one CPU core; 290 runs of about 2 s.
-Expect:   written before the runs. AL-DSGD adds something where its mean worker, less that of the best drift corrector
-          at equal bytes, paired by seed, has an interval above zero; it loses where that lies below. Without momentum
-          it meets those without (GT, D2, exact diffusion), with momentum the others.
+    python -m experiments.studies.heterogeneity.skew --data DIR
+
+The methods are D-PSGD, AL-DSGD, QG-DSGDm, DecentLaM, gradient tracking, D2, exact diffusion with
+and without momentum, momentum tracking, and all-reduce as the upper reference. D-PSGD, AL-DSGD and
+all-reduce also run with Nesterov momentum 0.9. Gradient tracking and momentum tracking send twice
+the bytes per step, so they also run for "half the epochs", at equal bytes.
+
+Labels are split by a Dirichlet distribution with alpha = 1 or 0.1, among 8 workers on the paper's
+53.8 % graph or 16 on a ring, with five seeds. All methods use Metropolis weights, because D2
+diverges with the paper's equal weights. On the ring D2 diverges with both and is left out. No
+network has BatchNorm. Each method's learning rate is tuned on each graph at alpha = 0.1, and is
+also used for alpha = 1 and for half the epochs.
+
+Preset cpu trains a narrow MLP on Fashion-MNIST for 8 epochs, with 4,096 training images drawn per
+seed and 2,000 test images. Preset paper trains a small ResNet with GroupNorm on CIFAR-10 for 200
+epochs.
+
+Pre-registered rule: take AL-DSGD's mean worker accuracy minus that of the best drift-correcting
+method at equal bytes, paired by seed. AL-DSGD adds something if the confidence interval lies above
+zero, and loses if it lies below. Without momentum it is compared with the methods that have none
+(gradient tracking, D2, exact diffusion), and with momentum with the others.
+
+Cost: one CPU core; 290 runs of about 2 s.
 """
 
 from collections.abc import Iterator

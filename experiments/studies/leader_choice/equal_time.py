@@ -1,16 +1,22 @@
-"""Claim under test: the repository's own rule is worth its time: what its judges cost would gain less as more epochs.
+"""Are fading leaders worth their extra computation, or is that time better spent on more epochs?
 
-What:     the rule (``baselines.fading_leaders``), whose workers judge each neighbour by a forward pass, beside D-PSGD,
-          all-reduce and the paper's rule with twice the epochs, which is about as long under the clock that every run
-          records (10 ms a step, a forward pass a third of it, 10 Gb/s). Drops of the rate at the same shares of the
-          run. They send twice the bytes then.
-          cpu: conditions and seeds of ``proposal``; each at its own rate for that many epochs
-          (``leader_rates``).
-Command:  python -m experiments.studies.leader_choice.equal_time --data DIR
-Hardware: one CPU core; 120 runs of 1.5 to 3 s, 30 of them those of ``proposal``.
-Expect:   written before the runs. On a link that is no bottleneck D-PSGD uses the time better: in the mean over the
-          conditions the rule's worst worker is not better than its at twice the epochs. If the rule is better, with an
-          interval without zero, judging is worth what it costs even where time is what counts.
+    python -m experiments.studies.leader_choice.equal_time --data DIR
+
+With fading leaders (this repository's rule, ``baselines.fading_leaders``), each worker evaluates
+every neighbour's model by a forward pass. The rule is compared with D-PSGD, all-reduce and the
+paper's AL-DSGD at twice the epochs. These take about the same modelled time (10 ms per step, a
+third of that per forward pass, 10 Gb/s) and send twice the bytes. The learning rate drops at the
+same fractions of every run.
+
+Preset cpu uses the conditions and seeds of ``proposal``. Each method has the learning rate that
+``leader_rates`` selected for its number of epochs.
+
+Pre-registered rule: take the worst worker's accuracy, averaged over the conditions. The forward
+passes are worth their time if fading leaders beat D-PSGD at twice the epochs, with a confidence
+interval that excludes zero. The expectation was that they do not, when the network is not the
+bottleneck.
+
+Cost: one CPU core; 120 runs of 1.5 to 3 s, of which 30 are shared with ``proposal``.
 """
 
 from experiments.report.columns import beside_dpsgd

@@ -1,15 +1,24 @@
-"""Claim under test: what a leader brings is what it knows, and it costs because the luckiest batch is followed.
+"""Does a leader help because it is really better, and hurt because it only had the luckiest batch?
 
-What:     AL-DSGD on D-PSGD whose best worker is told by the mini-batch whose gradient is taken (the paper), by a second
-          one, by a running average, or by chance, and D-PSGD; identical workers, and 60 % wrong labels at 2, 4, 6 of
-          the eight. All at D-PSGD's best rate under the condition; 53.8 % graph, ten seeds.
-          mid: Fashion-MNIST, 10,000 training images of its own for each seed, an MLP, 8 epochs.
-Command:  python -m experiments.studies.leader_choice.judges --preset mid --data DIR
-Hardware: one CPU core; 200 runs of about 4 s each, 14 minutes.
-Expect:   written before the runs. Identical workers: if leaders lose by the winner's curse, the second draw is better
-          than the mini-batch, and D-PSGD is not better than the second draw; if they lose by averaging over fewer
-          workers, D-PSGD is better than the second draw too, and than chance. Wrong labels: if leaders gain by what
-          they know, the mini-batch is better than chance; if by their matrix alone, it is not.
+    python -m experiments.studies.leader_choice.judges --preset mid --data DIR
+
+D-PSGD is compared with AL-DSGD on D-PSGD, whose best neighbour is chosen in one of four ways: by
+the loss on the training mini-batch (as in the paper), by the loss on a second mini-batch, by a
+running average of the loss, or at random. The workers are identical, or 2, 4 or 6 of the eight have
+60 % wrong labels.
+
+All methods use D-PSGD's best learning rate for the condition, the paper's 53.8 % graph and ten
+seeds. Preset mid trains an MLP on Fashion-MNIST for 8 epochs, with 10,000 training images drawn per
+seed.
+
+Pre-registered rule:
+- With identical workers, leaders lose through the winner's curse if the second mini-batch beats the
+  training mini-batch and D-PSGD does not beat the second mini-batch. They lose through averaging
+  over fewer workers if D-PSGD beats both the second mini-batch and the random choice.
+- With wrong labels, leaders gain through the information in the loss if the training mini-batch
+  beats the random choice. If it does not, they gain only through their mixing matrix.
+
+Cost: one CPU core; 200 runs of about 4 s, 14 minutes in total.
 """
 
 from functools import partial

@@ -1,17 +1,30 @@
-"""Claim under test: a leader of all, or of groups, serves as well as a leader among neighbours, and for less traffic.
+"""Does one leader for all workers, or one per group, work as well as local leaders while sending less?
 
-What:     LSGD with one group, two of four and four of two, LSGD+, EASGD, MGRAWA, WASGD+ and DPPF at their defaults
-          (exchanges every 4 to 32 steps, no momentum) against AL-DSGD on D-PSGD, D-PSGD and all-reduce (every step):
-          equal epochs, with bytes and modelled time beside. Identical workers; rates over two decades; 60 % wrong
-          labels at 2, 4, 6 of eight; Dirichlet skew 0.1; one worker with nothing but wrong labels.
-          cpu: Fashion-MNIST, 2,500 training and 2,000 test images of their own for each seed, an MLP, 8 epochs, ten
-          seeds; each at its own best rate under each condition (``leader_rates``).
-          paper: CIFAR-10, narrow ResNet-50, 200 epochs, all at one rate.
-Command:  python -m experiments.studies.leader_choice.leaders --data DIR
-Hardware: one CPU core; 770 runs of about 1.5 s.
-Expect:   open. Judged by batches of their own shards, leaders of all should suffer most from skew. Before the runs of
-          rates, noise at 2 and 6, and one broken: if losses tell whom to follow, LSGD's worst worker is better than
-          all-reduce's with noise at 6 and with spread rates; where all-reduce's is better, they tell less than a mean.
+    python -m experiments.studies.leader_choice.leaders --data DIR
+
+The methods with global or group leaders are LSGD (one group, two groups of four, four groups of
+two), LSGD+, EASGD, MGRAWA, WASGD+ and DPPF. They use their defaults: communication every 4 to 32
+steps, and no momentum. They are compared at equal epochs with AL-DSGD on D-PSGD, D-PSGD and
+all-reduce, which communicate at every step. The table also shows bytes and modelled time.
+
+The conditions are: identical workers; learning rates spread over two orders of magnitude; 60 %
+wrong labels at 2, 4 or 6 of the eight workers; Dirichlet label skew with alpha = 0.1; and one
+worker with only wrong labels.
+
+Preset cpu trains an MLP on Fashion-MNIST for 8 epochs, with 2,500 training and 2,000 test images
+drawn for each of ten seeds. Each method is tuned under each condition (``leader_rates``). Preset
+paper trains the narrow ResNet-50 on CIFAR-10 for 200 epochs, with one learning rate for all
+methods.
+
+Global leaders should suffer most from label skew, since each worker's loss is measured on its own
+shard. The following rule was fixed only before the runs with spread learning rates, with wrong
+labels at 2 and 6 workers, and with the one broken worker.
+
+Pre-registered rule: the losses identify whom to follow if LSGD's worst worker beats all-reduce's
+with wrong labels at 6 workers and with spread learning rates. Where all-reduce's is better,
+following the losses is worse than plain averaging.
+
+Cost: one CPU core; 770 runs of about 1.5 s.
 """
 
 from experiments.report.tables.who_leads import table

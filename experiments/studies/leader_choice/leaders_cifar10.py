@@ -1,17 +1,23 @@
-"""Claim under test: what leaders do on small images of clothes they do on CIFAR-10 with a convolutional network.
+"""Do the findings on leaders carry over from Fashion-MNIST to a convolutional network on CIFAR-10?
 
-What:     of ``leaders`` and ``proposal`` what matters: D-PSGD, all-reduce, DSGD-AC on
-          Metropolis weights (with equal ones its order is unstable), AL-DSGD on D-PSGD, the repository's own rule, LSGD
-          and EASGD at their defaults. Identical workers, 60 % wrong labels at four of eight, and Dirichlet skew 0.1.
-          cpu: 53.8 % graph, CIFAR-10 cut to 6,000 training and 2,000 test images, a small convolutional network,
-          8 epochs, five seeds. Each method at its best rate of at least four (``leader_rates``, "cifar10"),
-          searched where workers are alike and used under every condition.
-Command:  python -m experiments.studies.leader_choice.leaders_cifar10 --data DIR
-Hardware: one CPU core; 105 runs of about 15 s.
-Expect:   written before the runs. If Fashion-MNIST told something about leaders and not about itself, then here too the
-          repository's own rule is above the paper's in the mean over the conditions, and all-reduce above both under
-          each. If the paper's rule or LSGD is above D-PSGD where workers are alike, with an interval without zero, what
-          the README says of leaders is too narrow.
+    python -m experiments.studies.leader_choice.leaders_cifar10 --data DIR
+
+This repeats the main comparisons of ``leaders`` and ``proposal``: D-PSGD, all-reduce, DSGD-AC,
+AL-DSGD on D-PSGD, fading leaders (this repository's rule), and LSGD and EASGD at their defaults.
+DSGD-AC uses Metropolis weights, because its update is unstable with equal weights. The conditions
+are identical workers, 60 % wrong labels at four of the eight workers, and Dirichlet label skew with
+alpha = 0.1.
+
+Preset cpu trains a small CNN on 6,000 training and 2,000 test images for 8 epochs, on the paper's
+53.8 % graph, with five seeds. Each method uses the best of at least four learning rates
+(``leader_rates``, "cifar10"), tuned with identical workers and used under every condition.
+
+Pre-registered rule: the findings carry over if fading leaders beat the paper's AL-DSGD on average
+over the conditions, and all-reduce beats both under each condition. If the paper's AL-DSGD or LSGD
+beats D-PSGD with identical workers, with a confidence interval that excludes zero, then our
+conclusion about leaders is too narrow.
+
+Cost: one CPU core; 105 runs of about 15 s.
 """
 
 from experiments.report.tables.who_leads import table

@@ -1,13 +1,20 @@
-"""Claim under test: what the rule that won ``who_leads`` gained there, it gains on fresh seeds.
+"""Does the gain of fading leaders, the rule that ``who_leads`` selected, replicate on fresh seeds?
 
-What:     the repository's own rule (``baselines.fading_leaders``) beside D-PSGD, DSGD-AC on either weights, all-reduce
-          and the paper's, under the conditions of ``who_leads``, at the rates chosen there.
-          cpu: as there, seeds 20 to 29, which neither choice nor rates saw. paper: as there.
-Command:  python -m experiments.studies.leader_choice.proposal --data DIR
-Hardware: one CPU core; 180 runs of about 1.5 s.
-Expect:   written before the runs: F1, in the mean over the conditions its worst worker is better than D-PSGD's; F2,
-          than under the paper's rule; F3 to F5, under each condition than the best of D-PSGD, DSGD-AC and all-reduce,
-          which send the same bytes on this graph. Better: a 95 % interval, paired by seed, above zero.
+    python -m experiments.studies.leader_choice.proposal --data DIR
+
+Fading leaders (``baselines.fading_leaders``) are compared with D-PSGD, DSGD-AC with equal and with
+Metropolis weights, all-reduce, and the paper's AL-DSGD. The presets, conditions and learning rates
+are those of ``who_leads``. Preset cpu uses seeds 20 to 29, which were used neither to select the
+rule nor to tune it.
+
+Pre-registered rule: one method beats another if the 95 % interval of the difference in the worst
+worker's accuracy, paired by seed, lies above zero. The hypotheses are that fading leaders beat:
+- F1: D-PSGD, on average over the conditions;
+- F2: the paper's AL-DSGD, on average over the conditions;
+- F3 to F5: the best of D-PSGD, DSGD-AC and all-reduce, under each of the three conditions. These
+  methods send the same bytes on this graph.
+
+Cost: one CPU core; 180 runs of about 1.5 s.
 """
 
 from pathlib import Path

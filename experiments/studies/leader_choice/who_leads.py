@@ -1,29 +1,44 @@
-"""Claim under test: some rule of who leads is better than plain gossip, and better than the paper's own.
+"""Is there a rule for choosing and following leaders that beats both D-PSGD and the paper's rule?
 
-What:     one factor at a time around AL-DSGD on D-PSGD (own mini-batch, argmin, weights and force, constant): judged by
-          the receiver's next mini-batch; soft; a translation; fading with the rate; in the second half alone. Soft
-          gossip is the tilted W alone, on Metropolis weights, judged by the sender's batch or by the receiver's.
-          Controls: the worker itself in its leader's place (lazy gossip), Metropolis weights, DSGD-AC on either
-          weights (with equal ones its order is unstable), all-reduce.
-          Identical workers; 60 % wrong labels at four of eight; Dirichlet skew 0.1. 53.8 % graph; each method at
-          its own best rate (``leader_rates``).
-          cpu: Fashion-MNIST, 2,500 training and 2,000 test images of their own for each seed, an MLP, 8 epochs, ten
-          seeds. paper: CIFAR-10, narrow ResNet-50, 200 epochs, all at one rate.
-          Explored after the rule had been chosen, and no candidates for it: judged by the norm of the sender's
-          gradient, or by its loss on samples that all share (not under skew, where a shard may be smaller than what it
-          would give); soft by ranks.
-          Not among the runs: judges running average, chance, second draw (``judges``); weight, force, best
-          and degree alone (``experiments.ablation``); other conditions.
-Command:  python -m experiments.studies.leader_choice.who_leads --data DIR
-Hardware: one CPU core; 530 runs of about 1.5 s. Without a rate (``leader_rates``) a method is left out.
-Expect:   criterion, written before the runs: of the rules that know something (not the controls), the one with the
-          largest mean over the three conditions of the gain in worst-worker accuracy over D-PSGD, paired by seed, seeds
-          0-9; within 0.05 points the one with less modelled computation. It is then confirmed on seeds 20-29, which
-          neither the choice nor the rates saw. By DSGD-AC's and DPPF's evidence none gains where workers are alike. The
-          combination of receiver and fading joined after three seeds had shown what each does alone. Of what was
-          explored, before its runs: by ranks as soft; to judge all by the same samples should have helped under skew,
-          where it cannot be done. What gains more than the chosen rule is said to; the choice stays, since these seeds
-          cannot confirm another.
+    python -m experiments.studies.leader_choice.who_leads --data DIR
+
+The paper's AL-DSGD on D-PSGD picks the neighbour with the lowest loss on its own mini-batch, and
+follows it through both the mixing weights and a force, with constant coefficients. The candidates
+change one factor at a time:
+- the receiver evaluates its neighbours on its own next mini-batch;
+- the choice is soft instead of an argmin;
+- the pull is a translation of the neighbourhood;
+- the coefficients fade with the learning rate;
+- leaders act only in the second half of training;
+- "soft gossip" only tilts the Metropolis weights toward low losses, measured on the sender's or the
+  receiver's batch.
+The combination of the receiver's batch and fading was added after three seeds had shown the effect
+of each.
+
+The controls are lazy gossip (each worker is its own leader), Metropolis weights, DSGD-AC with equal
+weights (unstable) and with Metropolis weights, and all-reduce. For other ways to measure the loss
+see ``judges``, and for the parts of AL-DSGD see ``experiments.ablation``.
+
+The conditions are identical workers, 60 % wrong labels at four of the eight workers, and Dirichlet
+label skew with alpha = 0.1, all on the paper's 53.8 % graph. Preset cpu trains an MLP on
+Fashion-MNIST for 8 epochs, with 2,500 training and 2,000 test images drawn for each of ten seeds.
+Each method uses its best learning rate from ``leader_rates``, and is left out if it has none.
+Preset paper trains the narrow ResNet-50 on CIFAR-10 for 200 epochs, with one learning rate for all
+methods.
+
+Pre-registered rule: among the candidates, select the one with the largest gain in worst worker
+accuracy over D-PSGD, averaged over the three conditions and paired over seeds 0 to 9. Within 0.05
+points, select the one with less modelled computation. Then confirm it on seeds 20 to 29, which are
+used neither for the selection nor for tuning (``proposal``). From the evidence on DSGD-AC and DPPF,
+no candidate was expected to gain with identical workers.
+
+Three more rules were explored after the selection: choosing by the sender's gradient norm, choosing
+by the loss on samples that all workers share, and a soft choice by ranks. Ranks were expected to
+match the soft choice. Shared samples should help under label skew, but cannot be run there, because
+a shard may be smaller than its contribution. If one of these gains more than the selected rule,
+that is reported, but the selection stands, because these seeds cannot confirm another rule.
+
+Cost: one CPU core; 530 runs of about 1.5 s.
 """
 
 from experiments.report.tables.who_leads import table

@@ -1,15 +1,22 @@
-"""Claim under test: compressed gossip reaches at a fraction of the bits what plain gossip and AL-DSGD reach.
+"""Does compressed gossip reach the accuracy of D-PSGD and AL-DSGD with a fraction of the bits?
 
-What:     CHOCO-SGD with top-k and random-k (1 % and 10 % of the entries), sign, and QSGD (4 and 8 bits beside the
-          sign), against D-PSGD and AL-DSGD uncompressed and no exchange; 8 workers on the paper's 53.8 % graph, a
-          common start, since CHOCO-SGD would first have to send it; five seeds. Bits are those of the packed rows.
-          cpu: Fashion-MNIST, 4,096 training images of its own for each seed, 2,000 test images, a narrow MLP, 8 epochs.
-          paper: CIFAR-10, narrow ResNet-50, 200 epochs.
-Rates:    a search for each row; for CHOCO-SGD over gamma as well, each at the rate in the middle of the grid.
-Command:  python -m experiments.studies.other_methods.compression --data DIR
-Hardware: one CPU core; 50 runs of about 3 s.
-Expect:   written before the runs. A compressor costs nothing that can be seen where the interval of its mean worker
-          less D-PSGD's, paired by seed, holds zero.
+    python -m experiments.studies.other_methods.compression --data DIR
+
+CHOCO-SGD runs with top-k and random-k (1 % and 10 % of the entries), sign compression, and QSGD (4
+or 8 bits plus the sign). It is compared with uncompressed D-PSGD and AL-DSGD, and with no
+communication. Bits are counted on the packed messages. There are 8 workers on the paper's 53.8 %
+graph, with five seeds. All workers start from the same model, which CHOCO-SGD would otherwise have
+to send first.
+
+Each method's learning rate is tuned. For CHOCO-SGD, gamma is also tuned, at the middle learning
+rate of the grid. Preset cpu trains a narrow MLP on Fashion-MNIST for 8 epochs, with 4,096 training
+images drawn per seed and 2,000 test images. Preset paper trains the narrow ResNet-50 on CIFAR-10
+for 200 epochs.
+
+Pre-registered rule: a compressor has no measurable cost if the confidence interval of its mean
+worker accuracy minus D-PSGD's, paired by seed, contains zero.
+
+Cost: one CPU core; 50 runs of about 3 s.
 """
 
 from experiments.running.script import script

@@ -1,22 +1,32 @@
-"""Claim under test: which method of this repository to use, and whether AL-DSGD is ever it, at equal epochs or bytes or
-on three links.
+"""Which method is best at equal epochs, equal bytes or equal time, and is it ever AL-DSGD?
 
-What:     every method, LSGD's and EASGD's families included, on 8 workers, the paper's 53.8 % graph, IID shards, five
-          seeds; D-PSGD, AL-DSGD and all-reduce with Nesterov momentum 0.9 too. What exchanges every tau steps does so
-          every 16. Methods differ in bytes by a factor of hundreds, so that no run is stretched here: accuracy at equal
-          bytes and at equal modelled time lies on the line between two tests; a method that has ended before stands
-          there with its end. Budgets: half of what D-PSGD sends in all, and half of the time that it takes on the link.
-          cpu: Fashion-MNIST, 4,096 training images of its own for each seed, 2,000 test images, a narrow MLP, 8 epochs,
-          tested after each. paper: CIFAR-10, narrow ResNet-50, 200 epochs.
-Links:    1, 0.1 and 0.01 Gb/s, 50 us a message, 10 ms of computation a step. Runs are recorded on ``COUNTED``, a link
-          of which any other's time follows exactly; their own modelled seconds mean nothing.
-Rates:    a search for each row, in part that of ``schedules`` or ``local_steps``; close methods
-          share one (``CLOSE``).
-Command:  python -m experiments.studies.other_methods.field --data DIR
-Hardware: one CPU core; 260 runs of about 4 s.
-Expect:   written before the runs. On fast links what averages most (all-reduce), with momentum; on slow ones what
-          exchanges rarely. The best is named with how many others cannot be told from it: their difference to it,
-          paired by seed, has an interval that holds zero.
+    python -m experiments.studies.other_methods.field --data DIR
+
+Every method, including the LSGD and EASGD families, trains 8 workers on the paper's 53.8 % graph,
+with IID data and five seeds. D-PSGD, AL-DSGD and all-reduce also run with Nesterov momentum 0.9.
+Methods with local steps communicate every 16 steps. Learning rates are tuned per method, partly in
+the searches for ``schedules`` and ``local_steps``. Closely related methods share a search
+(``CLOSE`` in the source).
+
+The methods' traffic differs by a factor of several hundred, so no run is lengthened to fill a
+budget. Accuracy at equal bytes or equal modelled time is interpolated linearly between two
+evaluations. A run that ends earlier counts with its final accuracy. The budgets are half of
+D-PSGD's total bytes and half of its time on the link.
+
+Time is modelled for links of 1, 0.1 and 0.01 Gb/s, with 50 us per message and 10 ms of computation
+per step. The runs are recorded with an artificial link (``COUNTED``), from which the time on any
+link follows exactly. Do not read the modelled seconds in their logs as real times.
+
+Preset cpu trains a narrow MLP on Fashion-MNIST for 8 epochs and evaluates after each, with 4,096
+training images drawn per seed and 2,000 test images. Preset paper trains the narrow ResNet-50 on
+CIFAR-10 for 200 epochs.
+
+Pre-registered rule: report the best method, and the number of methods that cannot be distinguished
+from it because the confidence interval of their difference, paired by seed, contains zero. The
+expectation was that all-reduce with momentum wins on fast links, and methods that communicate
+rarely on slow ones.
+
+Cost: one CPU core; 260 runs of about 4 s.
 """
 
 from experiments.report.tables.field import table

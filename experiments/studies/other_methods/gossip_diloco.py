@@ -1,27 +1,43 @@
-"""Claim under test: workers who train alone for long and then average with one neighbour do as well as DiLoCo.
+"""Is averaging with one neighbour after many local steps as good as DiLoCo's averaging over all workers?
 
-What:     four workers, each with a text of its own (``experiments/shared/four_texts.py``), from one model, with AdamW
-          and a cosine schedule. DiLoCo and local SGD average all, NoLoCo and GASLoC one random neighbour, twelve times
-          in a run; all-reduce, D-PSGD with one random neighbour, and DeMo, which has SGD, exchange at every step.
-          From scratch: the small GPT on characters, 192 steps, an exchange every 16. Fine-tuned: pythia-14m with frozen
-          embeddings, 96 steps, an exchange every 8; it needs transformers and the model hub. Loss on held-out windows
-          of all four texts, three seeds. smoke: a few steps from scratch.
-Links:    "equal": 0.1 Gb/s. "one slow": 0.01 Gb/s at one worker. 10 ms a message, 10 ms of computation a step. In each
-          of these methods every worker takes part in every round of messages, so that the slowest link sets the pace.
-Rates:    each method's own, of as many tries on validation text (``gossip_diloco_rates``).
-Command:  python -m experiments.studies.other_methods.gossip_diloco
-          python -m experiments.studies.other_methods.gossip_diloco --preset cpu --results DIR
-Hardware: one CPU core; 42 runs of about 40 s.
-Expect:   written before the searches and the runs. It is the test loss of the averaged model that decides, for each
-          model by itself, by the 95 % interval of a difference, paired by seed; three seeds are enough for these
-          rules alone. A claim *holds* where the whole interval lies below its limit, is *refuted* where it lies above
-          or a run of the first method ends at no number, and is *open* otherwise. After as many steps (a) NoLoCo and
-          (b) GASLoC end less than 0.02 nats above DiLoCo, which is 2 % of perplexity. With one slow link (c) NoLoCo and
-          (d) GASLoC are below DiLoCo when the first of the two ends, the other on the line between two tests.
-          (e) DiLoCo ends below local SGD: its outer step pays. (f) DeMo ends less than 0.02 nats above all-reduce.
-          The same differences of the mean worker stand beside them, and decide nothing.
-Verdicts: the table prints "not seen at this scale" where this rule says *refuted*. The wording was changed after the
-          runs, the rule was not: 192 steps of a small model cannot refute a claim about long runs of large ones.
+    python -m experiments.studies.other_methods.gossip_diloco
+    python -m experiments.studies.other_methods.gossip_diloco --preset cpu --results DIR
+
+The first command prints the recorded results, and the second retrains. Four workers, each with a
+different text (``experiments/shared/four_texts.py``), start from one model and use AdamW with a
+cosine schedule. Twelve times per run, DiLoCo and local SGD average over all workers, and NoLoCo and
+GASLoC with one random neighbour. All-reduce, D-PSGD with one random neighbour, and DeMo (which uses
+SGD) communicate at every step. Every method gets the same number of tuning trials on validation
+text (``gossip_diloco_rates``).
+
+There are two models, each with three seeds. The loss is measured on held-out windows of all four
+texts.
+- A small character-level GPT is trained from scratch for 192 steps, with communication every 16.
+  Preset smoke runs a few steps of this.
+- pythia-14m is fine-tuned with frozen embeddings for 96 steps, with communication every 8. This
+  needs transformers and access to the model hub.
+
+Time is modelled for "equal" links of 0.1 Gb/s, and for "one slow" link of 0.01 Gb/s at one worker,
+with 10 ms per message and 10 ms of computation per step. In all these methods every worker takes
+part in every round, so the slowest link sets the pace.
+
+Pre-registered rule (fixed before the searches too): each claim is judged for each model by the 95 %
+interval of a difference in the averaged model's test loss, paired by seed. A claim holds if the
+whole interval lies below its limit. It is refuted if the interval lies above the limit or a run of
+the first method diverges, and is open otherwise. Three seeds suffice only for these rules. The
+differences for the mean worker are shown but decide nothing. The claims are:
+- After the same number of steps, (a) NoLoCo and (b) GASLoC end less than 0.02 nats (2 % of
+  perplexity) above DiLoCo.
+- With one slow link, (c) NoLoCo and (d) GASLoC are below DiLoCo at the time when the first of the
+  two runs ends. The other run is interpolated linearly between two evaluations.
+- (e) DiLoCo ends below local SGD, that is, its outer step helps.
+- (f) DeMo ends less than 0.02 nats above all-reduce.
+
+The table prints "not seen at this scale" where the rule says refuted, because 192 steps of a small
+model cannot refute a claim about long runs of large models. This wording was chosen after the runs.
+The rule did not change.
+
+Cost: one CPU core; 42 runs of about 40 s.
 """
 
 from experiments.report.tables.gossip_diloco import table

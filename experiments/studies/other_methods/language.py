@@ -1,29 +1,42 @@
-"""Claim under test: on a language model too, rare exchanges are the best use of slow links, and on unequal links gossip
-beats DiLoCo.
+"""For a language model, is rare communication best on slow links, and does gossip beat DiLoCo on unequal links?
 
-What:     eight workers train a small GPT on Shakespeare's plays with AdamW, from one initial model: all-reduce, D-PSGD,
-          AL-DSGD on one graph and on three, and adaptive consensus (DSGD-AC) exchange at every step; DiLoCo, Streaming
-          DiLoCo, NoLoCo and SparseLoCo every 49 steps, five times an epoch. Nats a character on 256 held-out windows of
-          64, each seed on the same ones, against steps, bytes and modelled time. The paper's 53.8 % graph, three seeds.
-          mid: the whole text, 8 epochs of 245 steps. cpu: a quarter of it, 4 epochs, an exchange every 14 steps. smoke:
-          a few words in any order, which need no file.
-Links:    "slow": 0.1 Gb/s everywhere. "unequal": 1 Gb/s, but 0.01 Gb/s at one worker, as ``LINKS`` has them;
-          10 ms a message, 10 ms of computation a step. Workers wait for those they hear and for nobody else. That a
-          fragment of Streaming DiLoCo travels during a step is not counted.
-Rates:    each method's own, of a search in shorter runs (``language_rates``).
-Command:  python -m experiments.studies.other_methods.language --preset cpu --data DIR
-          python -m experiments.studies.other_methods.language --preset mid --data DIR
-Hardware: one CPU core; 30 runs of about 2 minutes. mid: as many of about 18 minutes, after
-          ``language_rates --preset mid``, whose choices go into rates.csv; not run yet.
-Expect:   written before the runs. Time and bytes are those until the mean worker comes within 5 % of what all-reduce
-          ends at. (a) All-reduce ends lowest, D-PSGD within 0.02 nats of it, DiLoCo within 0.05. Wrong where an
-          interval, paired by seed, lies wholly beyond that. (b) On slow links everything that exchanges rarely is there
-          before everything that exchanges at every step. Wrong where one of the latter is sooner. (c) On unequal links
-          NoLoCo, whose pairs do not wait for all, is there before DiLoCo: so where the interval of the difference lies
-          below zero; refuted where it lies above, or NoLoCo does not get there. (d) Leaders follow the luckiest
-          passage: AL-DSGD ends no lower than D-PSGD on the same graph. Wrong where the interval lies below zero.
-          (e) added when AL-DSGD on three graphs had ended lower than D-PSGD on one: that is due to the graphs, and
-          D-PSGD on the same three ends as low. Wrong where the interval of AL-DSGD's difference to it lies below zero.
+    python -m experiments.studies.other_methods.language --preset cpu --data DIR
+    python -m experiments.studies.other_methods.language --preset mid --data DIR
+
+Eight workers train a small GPT on Shakespeare's plays with AdamW, from one initial model, on the
+paper's 53.8 % graph, with three seeds. All-reduce, D-PSGD, AL-DSGD (one graph and three) and
+DSGD-AC communicate at every step. DiLoCo, Streaming DiLoCo, NoLoCo and SparseLoCo communicate
+rarely. The loss, in nats per character on 256 fixed held-out windows of 64 characters, is shown
+against steps, bytes and modelled time. Each method's learning rate is tuned in shorter runs
+(``language_rates``).
+
+Preset mid uses the whole text for 8 epochs of 245 steps, with rare communication every 49 steps. It
+has not been run yet: first run ``language_rates --preset mid`` and enter its choices in rates.csv.
+Preset cpu uses a quarter of the text for 4 epochs, with rare communication every 14 steps. Preset
+smoke uses random words and needs no file.
+
+Time is modelled for "slow" links of 0.1 Gb/s, and for "unequal" links of 1 Gb/s with 0.01 Gb/s at
+one worker. A message takes 10 ms, and so does a step's computation. A worker waits only for the
+workers from which it receives. The model ignores that Streaming DiLoCo overlaps communication with
+computation.
+
+Pre-registered rule: time and bytes are counted until the mean worker reaches the target, which is
+within 5 % of all-reduce's final loss. Confidence intervals are paired by seed.
+- (a) All-reduce has the lowest final loss, D-PSGD is within 0.02 nats of it, and DiLoCo within
+  0.05. Refuted if an interval lies wholly beyond its limit.
+- (b) On slow links, every method that communicates rarely reaches the target before every method
+  that communicates at each step. Refuted if one of the latter is earlier.
+- (c) On unequal links, NoLoCo, whose pairs do not wait for all workers, reaches the target before
+  DiLoCo. Confirmed if the interval of the difference lies below zero. Refuted if it lies above zero
+  or NoLoCo never reaches the target.
+- (d) Leaders only follow the easiest passage, so AL-DSGD's final loss is no lower than D-PSGD's on
+  the same graph. Refuted if the interval lies below zero.
+
+One claim was added after AL-DSGD on three graphs had beaten D-PSGD on one:
+- (e) That gain is due to the graphs, and D-PSGD on the same three does as well. Refuted if the
+  interval of AL-DSGD's loss minus D-PSGD's lies below zero.
+
+Cost: one CPU core; 30 runs of about 2 minutes. Preset mid has as many, of about 18 minutes each.
 """
 
 from typing import TYPE_CHECKING

@@ -1,19 +1,33 @@
-"""Claim under test: bytes are better spent on rare exchanges, or late, than at every step; leaders do not change that.
+"""Are bytes better spent rarely, or late in training, than at every step? Do leaders change the answer?
 
-What:     local SGD (all-reduce every tau steps), the same with gossip and with AL-DSGD inside, SlowMo, DiLoCo and
-          NoLoCo, tau = 4 and 16; post-local SGD (tau = 16 after half the epochs); the bytes of tau = 16 spent late
-          (gossip at every step of the last sixteenth) and models averaged once at the end; that merge alone; and
-          all-reduce, D-PSGD and AL-DSGD at every step. 8 workers, the paper's 53.8 % graph, IID shards, five seeds.
-          cpu: Fashion-MNIST, 4,096 training images of its own for each seed, 2,000 test images, a narrow MLP, 8 epochs
-          of 32 steps. paper: CIFAR-10, narrow ResNet-50, 200 epochs.
-          Workers start from different models, whose mean is no model: what merges late has rows with a common start
-          too, which were added when the others had been seen.
-Rates:    a search for each row, except that the merge alone takes that of the late bytes, and local D-PSGD from a
-          common start that from different ones; D-PSGD and AL-DSGD have that of ``schedules``.
-Command:  python -m experiments.studies.other_methods.local_steps --data DIR
-Hardware: one CPU core; 105 runs of about 2 s.
-Expect:   written before the runs. Bytes spent late are better than the same bytes spent evenly where the interval of
-          the mean worker after the merge, less that of gossip every 16 steps, paired by seed, lies above zero.
+    python -m experiments.studies.other_methods.local_steps --data DIR
+
+All methods train 8 workers on the paper's 53.8 % graph, with IID data and five seeds:
+- communication every tau = 4 or 16 steps: local SGD (with all-reduce, gossip or AL-DSGD), SlowMo,
+  DiLoCo and NoLoCo;
+- post-local SGD, which switches to tau = 16 after half the epochs;
+- the bytes of tau = 16 spent late: gossip at every step of the last sixteenth of training, then one
+  final merge (an average of all models);
+- the final merge alone;
+- communication at every step: all-reduce, D-PSGD and AL-DSGD.
+
+Workers start from different models, whose average is not a useful model. The methods that merge
+late therefore also run from a common initial model. Those runs were added after the other results
+were known.
+
+Each row's learning rate is tuned, with three exceptions. The merge alone uses that of late
+communication. Local D-PSGD from a common model uses that from different models. D-PSGD and AL-DSGD
+use those of ``schedules``.
+
+Preset cpu trains a narrow MLP on Fashion-MNIST for 8 epochs of 32 steps, with 4,096 training images
+drawn per seed and 2,000 test images. Preset paper trains the narrow ResNet-50 on CIFAR-10 for 200
+epochs.
+
+Pre-registered rule: spending the bytes late beats spending them evenly if the confidence interval
+of the mean worker accuracy after the merge, minus that of gossip every 16 steps, paired by seed,
+lies above zero.
+
+Cost: one CPU core; 105 runs of about 2 s.
 """
 
 from experiments.running.script import script

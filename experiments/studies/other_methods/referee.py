@@ -1,59 +1,83 @@
-"""Claim under test: what was published as a gain is one when method and baseline are tuned alike.
+"""Do published gains remain when the method and its baseline are tuned equally?
 
-What:     the claims of ``claimed.toml``, each against the baseline and under the condition that it was made for.
-          Fashion-MNIST, 4,096 training images of its own for each seed, 2,000 test images, a narrow MLP, 8 workers that
-          begin alike on the paper's 53.8 % graph, 8 epochs, the rate on a cosine to zero; Metropolis weights; what
-          exchanges rarely does so every 16 steps; Nesterov momentum where the label says so.
-          equal workers: IID shards. label skew: Dirichlet 0.1. slow links: 0.1 Gb/s and 1 ms a message, 10 ms a
-          gradient, one worker at half the speed of the others; all have the same virtual time, so that who sends more
-          or waits takes fewer steps. That fewer bytes do is judged there too, since sending is what takes time.
-          slow links alone: no worker is slower, and the graph has 12 links instead of 7.
-Search:   18 configurations for every method and every baseline under each condition: six learning rates, a doubling
-          apart, times three values of the parameter that matters most to it, or, without one, 18 rates a third of a
-          doubling apart. Seeds 100 to 102; the best on 1,000 images held out of the training images. No grid is
-          extended, so that none has more; a choice at its edge is marked.
-Rule:     written before any of these runs. Judged is the difference in test accuracy at the end, paired by the seeds 30
-          to 39, which nothing was chosen with: of the workers' averaged model; under label skew, where workers' own
-          models are what is corrected, of the mean worker. A run that diverged to nan has accuracy 0. p is that of the
-          paired t test, two-sided, with Holm's correction over all claims that are judged, measured or not.
-          confirmed: p below 0.05, and better by half a point or more. worse here: the same, worse. no difference found:
-          all else. Nothing is said before all ten seeds are there.
-          not testable at this scale: what the claim needs is no matter of a small network. made for another condition:
-          than these, the ones that most claims name. What the paper itself trained stands beside each.
-Amended:  nine comparisons were not of what was published. They got runs of their own, by rules that were written
-          before these runs, but after the verdicts on the first ones had been read; the first search lists those, too.
-          Late merging had been trained without any exchange before its last steps, and lost 16 points; its authors
-          gossip sparsely until they merge. That fewer bytes do had been judged in equal time, and no difference was
-          found; then against a baseline that stops when as many bytes are spent, and the methods gained. But that one
-          has far fewer gradients. What decides is a baseline that spends its bytes over the whole
-          time, in batches 8 times as large, which take 8 times as long, and with a search of its own. It sends about as
-          much as CHOCO-SGD, and as much as local SGD every 8 steps; this period is no longer searched.
-          ADSGD and SWIFT had models wait for a busy link, which arrived ever later; now a worker sends none while its
-          link is busy. Asynchronous EASGD had half of its authors' pull. MATCHA and SGP had a tree, which has no link
-          to spare, and a slow worker, who holds back all that wait: they have slow links alone, and SGP sends to one
-          other worker in turn, as its authors do. AD-PSGD and SWIFT, who send while they compute, had been compared
-          with a D-PSGD that does not; now it does, as first published.
-Searches: the whole is done three times, each time with seeds of its own: a search has 100 to 102, the next 110 to 112,
-          then 120 to 122, and 30 to 39, 40 to 49, 50 to 59 judge. Each search gives verdicts by the rule above. One
-          stands where all complete searches give it; else the table says how many do. With all three the interval is
-          that of the mean over the searches, and so holds the luck of tuning.
-Again:    preset mid tries the claims once more, what is confirmed first, on 16,000 images of CIFAR-10 of its own for
-          each seed with a small CNN, 12 epochs. Its main parameter stays as chosen; eight learning rates, a doubling
-          apart, are tried with seed 100 on 4,000 images held out of them, and seeds 30 to 34 judge it by the same rule,
-          with Holm's correction over all that is confirmed, tried there yet or not, and apart from these over the rest.
-          All this was fixed before any result was read, except for the two highest rates: at first there were six, and
-          several methods were best at the last; that others than the confirmed claims are tried, which was added before
-          their runs; and the two groups, which were those of the first search until all results here had been read: by
-          these, three of the other claims were confirmed there instead of one.
-Command:  python -m experiments.studies.other_methods.referee --data DIR --jobs 2
-          python -m experiments.studies.other_methods.referee --search 2 --data DIR --jobs 2
-              and 3: the same on other seeds
-          python -m experiments.studies.other_methods.referee --preset mid --data DIR --jobs 2
-          python -m experiments.studies.other_methods.referee --method mine:Mine --data DIR --jobs 2
-              a method of your own, judged alike
-Hardware: one CPU core; 3,520 runs of about 2 s, all but 550 of them of the search. No recorded run is one of them,
-          since workers begin alike here.
-Expect:   open. Of AL-DSGD what CLAIMS.md says of it: no difference, or a loss.
+    python -m experiments.studies.other_methods.referee --data DIR --jobs 2
+    python -m experiments.studies.other_methods.referee --search 2 --data DIR --jobs 2
+    python -m experiments.studies.other_methods.referee --preset mid --data DIR --jobs 2
+    python -m experiments.studies.other_methods.referee --method mine:Mine --data DIR --jobs 2
+
+The first command tests the claims in ``claimed.toml``, each against the baseline and under the
+condition for which it was made. --search 2 (or 3) repeats everything on other seeds, --preset mid
+repeats the test on CIFAR-10, and --method tests your own method in the same way. No outcome was
+predicted, except no difference or a loss for AL-DSGD, as in CLAIMS.md.
+
+Setting: 8 workers train a narrow MLP from one initial model, on the paper's 53.8 % graph with
+Metropolis weights. They use Fashion-MNIST (4,096 training images drawn per seed, 2,000 test
+images), 8 epochs and a cosine schedule to zero. Methods with local steps communicate every 16
+steps. Nesterov momentum is used where the label says so. The conditions are:
+- equal workers: IID data.
+- label skew: a Dirichlet split with alpha = 0.1.
+- slow links: 0.1 Gb/s, 1 ms per message, 10 ms per gradient, and one worker at half speed. All
+  methods get the same simulated time, so one that sends more or waits takes fewer steps. Claims
+  that fewer bytes suffice are also tested here.
+- slow links alone: the same without the slow worker, on a graph with 12 edges instead of 7.
+
+Tuning: every method and every baseline gets 18 configurations per condition. These are six learning
+rates, a factor of 2 apart, times three values of the method's main parameter. A method without such
+a parameter gets 18 learning rates, a factor of 2^(1/3) apart. The best is selected with seeds 100
+to 102, on 1,000 images held out of the training set. No grid is extended, and a choice at the end
+of a grid is marked.
+
+Pre-registered rule: the gain is the difference in final test accuracy, paired over seeds 30 to 39,
+which are not used for tuning. It is measured on the averaged model, or on the mean worker under
+label skew, where the methods correct the workers' own models. A run that diverges to NaN has
+accuracy 0. The p-value is that of a two-sided paired t-test, with Holm's correction over all claims
+under test, whether measured yet or not. No verdict is given until all ten seeds are recorded.
+- "confirmed": p < 0.05, and the method is better by at least 0.5 points.
+- "worse here": p < 0.05, and the method is worse by at least 0.5 points.
+- "no difference found": any other result.
+- "not testable at this scale": the claim cannot be tested with a small network.
+- "made for another condition": the claim is about none of the conditions above, which are those
+  that most claims name.
+The table also shows what each paper itself trained.
+
+Amendments: nine comparisons did not match what had been published, and got new runs. Their rules
+were fixed before the new runs but after the first verdicts were known. The first search lists the
+original comparisons too.
+- Late merging had no communication before its last steps, and lost 16 points. Its authors gossip
+  sparsely until they merge.
+- The claims that fewer bytes suffice were first tested at equal time (no difference), and then
+  against a baseline that stops at the same bytes (the methods gained, but that baseline computes
+  far fewer gradients). The verdict now uses a separately tuned baseline that spreads its bytes over
+  the whole time, with batches that are 8 times as large and take 8 times as long. It sends about as
+  much as CHOCO-SGD, and as much as local SGD with a period of 8 steps, which is no longer tuned.
+- In ADSGD and SWIFT, models queued for a busy link and arrived later and later. Now a worker sends
+  nothing while its link is busy.
+- Asynchronous EASGD had half of the pull that its authors use.
+- MATCHA and SGP ran on a tree, which has no redundant edge, and with a slow worker, which delays
+  every synchronous method. They now use "slow links alone", and SGP sends to one other worker per
+  step, as its authors do.
+- AD-PSGD and SWIFT send while they compute, but their D-PSGD baseline did not. Now it does, as in
+  the original D-PSGD paper.
+
+Repetitions: the whole study is run three times. The searches use seeds 100 to 102, 110 to 112 and
+120 to 122, and their verdicts use seeds 30 to 39, 40 to 49 and 50 to 59. A verdict stands if all
+complete searches agree on it. Otherwise the table says how many do. With all three, the interval is
+that of the mean over the searches, so it includes the variance of tuning.
+
+Preset mid retests the claims, the confirmed ones first, with a small CNN, 12 epochs and 16,000
+CIFAR-10 images drawn per seed. The main parameter keeps its selected value. Eight learning rates, a
+factor of 2 apart, are tried with seed 100 on 4,000 images held out of those. Seeds 30 to 34 give
+the verdict by the same rule. Holm's correction is applied separately to the confirmed claims
+(retested yet or not) and to the others. This was fixed before any result was known, with three
+exceptions:
+- The two highest learning rates were added because several methods were best at the highest of the
+  first six.
+- Retesting the unconfirmed claims was decided later, but before their runs.
+- The two groups followed the first search alone until all results of this preset were known. With
+  those groups, three of the other claims were confirmed here instead of one.
+
+Cost: one CPU core; 3,520 runs of about 2 s, all but 550 of them for tuning. No run is shared with
+another experiment, because the workers start from one model here.
 """
 
 import sys
@@ -232,12 +256,12 @@ def main(session: Session) -> None:
     p = parser(__doc__, None, preset=RECORDED, jobs=True, presets=JUDGING)
     add_wide(p)
     p.add_argument("--method", metavar="MODULE:CLASS",
-                   help="judge a method of your own; its runs are kept in my_results")  # fmt: skip
-    p.add_argument("--baseline", metavar="LABEL", help="what your method is compared with (default: D-PSGD)")
+                   help="test your own method; its runs are stored in my_results")  # fmt: skip
+    p.add_argument("--baseline", metavar="LABEL", help="baseline for your method (default: D-PSGD)")
     p.add_argument("--vary", nargs=4, metavar=("OPTION", "VALUE", "VALUE", "VALUE"),
                    help="your method's main option and its three values (default: more learning rates)")  # fmt: skip
     p.add_argument("--search", type=int, choices=range(1, SEARCHES + 1), default=1,
-                   help="2, 3: the whole once more, on seeds of its own and in a folder of its own, searches/2 of the "
+                   help="2 or 3 repeats the study on other seeds, in the subfolder searches/2 or searches/3 of the "
                         "results (default: 1)")  # fmt: skip
     p.add_argument("--debt", action="store_true",
                    help="show how the gains depend on how much the baseline was tuned")  # fmt: skip

@@ -1,23 +1,36 @@
-"""Claim under test: at equal bytes leaders add something to gossip by a good schedule, with momentum, or on DSGD-AC.
+"""At equal bytes, do leaders improve on gossip with a good communication schedule, with momentum, or on DSGD-AC?
 
-What:     D-PSGD, DSGD-AC, AL-DSGD, and AL-DSGD on DSGD-AC (leaders that fade with its gossip); on a static graph (the
-          paper's 53.8 % graph of 8 workers, MATCHA's first graph of 16), the hypercube, the directed one-peer
-          exponential graph, OU-EquiDyn with h = 1/2, and random matchings; on the first two with Nesterov momentum 0.9
-          too, and AL-DSGD on DSGD-AC there alone. base:2 is the hypercube at these n (a test compares them).
-          Equal bytes: who sends less trains for more epochs, as near to the bytes of the static graph as whole epochs
-          come, its schedule of rates stretched over them. One-peer schedules of 8 workers so have 14 epochs for 8, of
-          16 workers 22. IID shards, five seeds.
-          cpu: Fashion-MNIST, 4,096 training images of its own for each seed, 2,000 test images, a narrow MLP.
-          paper: CIFAR-10, narrow ResNet-50, 200 epochs on the static graph.
-          DSGD-AC mixes before it moves, which the negative eigenvalues of equal weights make unstable unless the rate
-          is small: on the static graph it has Metropolis weights, with and without leaders.
-Rates:    each method has a search of its own on the static graph and on the hypercube, with and without momentum, for
-          either number of workers; other one-peer schedules take that of the hypercube.
-Command:  python -m experiments.studies.other_methods.schedules --data DIR
-Hardware: one CPU core; 250 runs of about 3 s.
-Expect:   written before the runs. Leaders add something where the interval of the difference to the same core, same
-          schedule, same momentum, paired by seed, lies above zero for the mean worker. The field predicts no gain: a
-          pull is more contraction, of which the hypercube has enough and DSGD-AC wants less.
+    python -m experiments.studies.other_methods.schedules --data DIR
+
+The methods are D-PSGD, DSGD-AC, AL-DSGD, and AL-DSGD on DSGD-AC, whose leaders fade together with
+its gossip. They train 8 or 16 workers with IID data and five seeds, on these schedules:
+- a static graph: the paper's 53.8 % graph (8 workers) or MATCHA's first graph (16 workers);
+- the hypercube, which equals base:2 for these numbers of workers;
+- the directed one-peer exponential graph;
+- OU-EquiDyn with h = 1/2;
+- random matchings.
+
+Only the first two are also run with Nesterov momentum 0.9, and with AL-DSGD on DSGD-AC. On the
+static graph DSGD-AC uses Metropolis weights, with and without leaders. It mixes before the gradient
+step, so the negative eigenvalues of equal weights make it unstable unless the learning rate is
+small.
+
+A schedule that sends less trains for more epochs, to match the bytes of the static graph as closely
+as whole epochs allow, and its learning-rate schedule is stretched to fit. Instead of 8 epochs, the
+one-peer schedules get 14 with 8 workers and 22 with 16 workers. Each method is tuned on the static
+graph and on the hypercube, with and without momentum, for both numbers of workers. The other
+one-peer schedules use the hypercube's learning rate.
+
+Preset cpu trains a narrow MLP on Fashion-MNIST, with 4,096 training images drawn per seed and 2,000
+test images. Preset paper trains the narrow ResNet-50 on CIFAR-10, for 200 epochs on the static
+graph.
+
+Pre-registered rule: leaders add something if the confidence interval of their gain in mean worker
+accuracy lies above zero. The gain is over the same base algorithm with the same schedule and
+momentum, paired by seed. The literature suggests no gain: leaders speed up consensus, but the
+hypercube is already fast enough and DSGD-AC deliberately slows it.
+
+Cost: one CPU core; 250 runs of about 3 s.
 """
 
 from collections.abc import Iterator

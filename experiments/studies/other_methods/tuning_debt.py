@@ -1,15 +1,19 @@
-"""Question: how much of a published gain is the search that its baseline did not get?
+"""How much of a published gain comes from tuning the method more than its baseline?
 
-What:     the searches of ``referee``, 18 configurations for each method and each baseline, read again;
-          nothing is trained. The method has its whole search. The baseline tries so many configurations, drawn at
-          random from those whose learning rate is within 4 times its best one, and takes the best of them. What is
-          chosen with two seeds is judged on the third, for each of the three. The gain is the median over all draws:
-          the mean would mostly be that of rates at which the baseline nearly diverges.
-Command:  python -m experiments.studies.other_methods.tuning_debt
-          python -m experiments.studies.other_methods.referee --method mine:Mine --debt
-              the same of a method of your own
-Time:     seconds.
-Expect:   the fewer configurations the baseline tried, the more claims look like gains.
+    python -m experiments.studies.other_methods.tuning_debt
+    python -m experiments.studies.other_methods.referee --method mine:Mine --debt
+
+The second command does the same for your own method. This script trains nothing and takes seconds.
+It reanalyses the searches of ``referee``, which have 18 configurations for each method and each
+baseline.
+
+The method keeps its whole search. The baseline gets the best of a given number of configurations,
+drawn at random from those whose learning rate is within a factor of 4 of its best. Configurations
+are selected on two seeds and evaluated on the third, for each of the three seeds. The gain is the
+median over all draws, because the mean would be dominated by learning rates at which the baseline
+nearly diverges.
+
+Expectation: the fewer configurations the baseline tries, the more claims look like gains.
 """
 
 from pathlib import Path

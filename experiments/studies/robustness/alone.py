@@ -1,11 +1,16 @@
-"""Claim under test: the networks of preset mid learn; what one worker reaches that has all the images to itself.
+"""What accuracy do the networks of preset mid reach when a single worker has all the images?
 
-What:     plain SGD of one worker on all images of CIFAR-10, with batches as large as those of one of the eight workers
-          elsewhere, so eight times their steps; each network at its own best rate, five seeds.
-          mid: an eight-layer ResNet, 20 epochs (79.8 %); three convolutions, 12 epochs (63.3 %).
-Command:  python -m experiments.studies.robustness.alone --preset mid --data DIR
-Hardware: one CPU core; 10 runs of about 8 and 2 minutes.
-Expect:   more than any gossip of eight workers at the same epochs.
+    python -m experiments.studies.robustness.alone --preset mid --data DIR
+
+One worker trains with plain SGD on all of CIFAR-10. Its batch size is that of one of the eight
+workers in the other experiments, so it takes eight times as many steps. Each network uses its best
+learning rate and five seeds. The eight-layer ResNet reaches 79.8 % in 20 epochs, and the
+three-layer CNN reaches 63.3 % in 12 epochs.
+
+Expectation: this is higher than what any gossip method reaches with eight workers in the same
+epochs.
+
+Cost: one CPU core; 10 runs of about 8 minutes (ResNet) or 2 minutes (CNN).
 """
 
 from experiments.report.columns import AT_RATES, beside_dpsgd

@@ -1,11 +1,16 @@
-"""Claim: D-PSGD and AL-DSGD train the paper's network on the paper's data, on a CPU, from a different model per worker.
+"""Check on a CPU that D-PSGD and AL-DSGD can train the paper's network on CIFAR-10.
 
-What:     CIFAR-10 (all of it, crop and flip), the narrow ResNet-50, 8 workers, batch 16, lr 0.4, 100 % graph A; only
-          the first 3 of the paper's 200 epochs. All 10,000 test images for every worker after the last epoch.
-Command:  python -m experiments.studies.robustness.cifar10_short --data DIR
-Hardware: one CPU core; 2 runs of about 30 minutes. paper preset: all 200 epochs, tested after each.
-Expect:   both methods learn: mean accuracy above 30 %, every worker above chance (10 %). Three epochs of one seed rank
-          nothing.
+    python -m experiments.studies.robustness.cifar10_short --data DIR
+
+This runs the first 3 of the paper's 200 epochs: the narrow ResNet-50 on all of CIFAR-10 with random
+crops and flips, 8 workers that start from different models, batch size 16, learning rate 0.4, and
+the 100 % graph A. Every worker is evaluated on all 10,000 test images at the end. Preset paper runs
+all 200 epochs and evaluates after each.
+
+Expectation: both methods learn, with a mean accuracy above 30 % and every worker above chance
+(10 %). Three epochs with one seed cannot rank the methods.
+
+Cost: one CPU core; 2 runs of about 30 minutes.
 """
 
 from experiments.running.script import script

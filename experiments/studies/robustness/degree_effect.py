@@ -1,12 +1,16 @@
-"""Claim: on a static graph a worker with few neighbours ends worse; rotating graphs even this out.
+"""Do workers with few neighbours end up less accurate, and do rotating graphs even this out?
 
-What:     every worker's accuracy against its degree in graph A, with one graph and with three in turn, D-PSGD and
-          AL-DSGD, at 100 % (degrees 1 to 5) and 53.8 % (1 to 3). The slope is fitted per run, so that an interval over
-          seeds counts runs, not workers.
-          cpu and paper: the runs of ``sparsity``; nothing else is trained.
-Command:  python -m experiments.studies.robustness.degree_effect --data DIR
-Hardware: one CPU core; 40 runs of about 13 s each, 9 minutes, none where ``sparsity`` has been run.
-Expect:   a slope above zero where degree matters, closer to zero with three graphs.
+    python -m experiments.studies.robustness.degree_effect --data DIR
+
+Shows each worker's accuracy against its degree in graph A, for D-PSGD and AL-DSGD, with one graph
+and with three rotating graphs. It uses the paper's 100 % graphs (degrees 1 to 5) and 53.8 % graphs
+(degrees 1 to 3). The slope is fitted per run, so that the confidence interval counts seeds and not
+workers.
+
+Expectation: the slope is positive if the degree matters, and closer to zero with three graphs.
+
+Cost: one CPU core; 40 runs of about 13 s, 9 minutes in total. At presets cpu and paper these are
+runs of ``sparsity``, so nothing is trained if they are already recorded.
 """
 
 from typing import TYPE_CHECKING

@@ -1,20 +1,30 @@
-"""Claim under test: that no gain is seen after 20 epochs hangs neither on five seeds nor on one choice of ours.
+"""Does finding no gain after 20 epochs depend on having only five seeds, or on one of our choices?
 
-What:     the headline pair of ``final_accuracy``, each at its own rate, with five more seeds; and AL-DSGD on three
-          graphs at 0.8, between its two recorded rates, where D-PSGD on the same graphs has its own. On three
-          graphs also, each at the rate that ``own_rates`` chooses for it: the order that the paper prints, with the
-          force times the rate; and leaders as weak as the released defaults (forces of 0.1, at every 40th batch).
-          mid: all of CIFAR-10, an eight-layer ResNet, 20 epochs, 8 workers on the paper's 53.8 % graph.
-Alone:    one worker with all the images reaches 79.8 % (``alone``).
-Command:  python -m experiments.studies.robustness.doubts --preset mid --data DIR
-Hardware: one CPU core; mid: 50 runs of 9 to 20 minutes, 25 of them of ``final_accuracy`` and ``half_rates``.
-Expect:   written before the runs, on the worst worker's accuracy, 95 % intervals paired by seed, without correction for
-          several looks, which favours a finding. Where the interval of a row of AL-DSGD less D-PSGD on one graph lies
-          above zero, the README names that gain. That leaders end lower on the same graphs is said only of the rows
-          whose interval lies below zero. The primary comparisons keep their five seeds. Weak leaders are
-          plain gossip at 39 steps of 40, so we expect them near D-PSGD on three graphs: a gain over D-PSGD on one graph
-          is put down to leaders only where the interval against D-PSGD on three lies above zero, too.
-          Added when two rows had gained: D-PSGD at 1.6, recorded earlier, where it ends higher.
+    python -m experiments.studies.robustness.doubts --preset mid --data DIR
+
+Preset mid trains an eight-layer ResNet on all of CIFAR-10 for 20 epochs, with 8 workers on the
+paper's 53.8 % graph. For reference, a single worker with all the images reaches 79.8 % (``alone``).
+The checks are:
+- five more seeds for the main pair of ``final_accuracy``, each method at its own learning rate;
+- AL-DSGD on three graphs at learning rate 0.8, which lies between its two recorded values and is
+  the best for D-PSGD on the same graphs;
+- the update in the order printed in the paper, with the force scaled by the learning rate;
+- leaders as weak as the defaults of the authors' code (forces of 0.1, at every 40th batch).
+The last two use three graphs and the learning rates that ``own_rates`` selects for them.
+
+Pre-registered rule, on the worst worker's accuracy, with 95 % intervals paired by seed. There is no
+correction for multiple comparisons, which favours finding a gain.
+- A gain is reported if the interval of an AL-DSGD row minus D-PSGD on one graph lies above zero.
+- That gain is attributed to leaders only if the interval against D-PSGD on three graphs also lies
+  above zero. Weak leaders are D-PSGD at 39 of 40 steps, so they are expected to be close to it.
+- Leaders are said to be worse on the same graphs only for rows whose interval lies below zero.
+- The primary comparisons keep their five seeds.
+
+One comparison was added after two rows had shown a gain: D-PSGD at learning rate 1.6, which had
+been recorded earlier and is more accurate.
+
+Cost: one CPU core. Preset mid: 50 runs of 9 to 20 minutes, of which 25 are shared with
+``final_accuracy`` and ``half_rates``.
 """
 
 from experiments.report.columns import AVERAGED, MEGABYTES, RATE, WORST, Column, by_label

@@ -1,15 +1,23 @@
-"""Claim under test: leaders reach flatter minima, and bring workers that start in different basins into one.
+"""Do leaders find flatter minima, and do they bring workers that start in different basins into one?
 
-What:     at the end of runs of identical workers (preset cpu of ``leaders``), each method at its own rate
-          as far as one has been chosen: at the mean of the workers the largest curvature of the training loss (power
-          iteration), and how much that loss rises in random directions of 5 % of the parameters' norm; between the two
-          workers furthest apart the highest point of the straight way above the line between its ends, at the start,
-          where every worker has a model of its own, and at the end. "No exchange" is the control without any meeting.
-          (Workers mirrored about a saddle, with a leader and without: ``theory_lsgd``, L3.)
-          cpu: Fashion-MNIST, an MLP, 8 epochs, five seeds; 2,048 training images. smoke: digits, D-PSGD alone.
-Command:  python -m experiments.studies.robustness.flat --data DIR
-Hardware: one CPU core; 40 runs of about 4 s.
-Expect:   open. Without meeting, the barrier stays; with any method it vanishes, leader or not.
+    python -m experiments.studies.robustness.flat --data DIR
+
+This uses the identical workers of ``leaders`` at preset cpu, with each method at its own learning
+rate if one was tuned. "No exchange" is the control. Three quantities are measured:
+- the largest curvature of the training loss at the final averaged model, by power iteration;
+- the rise of that loss in random directions whose length is 5 % of the parameter norm;
+- the loss barrier between the two most distant workers, at the start (when every worker has a
+  different model) and at the end. The barrier is the largest excess of the loss on the straight
+  path between them over the linear interpolation of their losses.
+
+Preset cpu trains an MLP on Fashion-MNIST for 8 epochs, with five seeds, and measures on 2,048
+training images. Preset smoke runs only D-PSGD, on digits. For workers on opposite sides of a saddle
+point, see statement L3 of ``theory_lsgd``.
+
+Expectation: none for flatness. The barrier should remain without communication, and vanish with any
+method, whether or not it has leaders.
+
+Cost: one CPU core; 40 runs of about 4 s.
 """
 
 from functools import partial

@@ -1,12 +1,16 @@
-"""Claim under test: what is found does not hang on how BatchNorm's statistics are treated.
+"""Do the findings depend on how BatchNorm's statistics are handled? Repeat them with GroupNorm.
 
-What:     D-PSGD, AL-DSGD with three graphs and all-reduce with GroupNorm in place of BatchNorm, each at its own best
-          rate; 8 workers on the paper's 53.8 % graph, five seeds. No policy of statistics is mixed into any model.
-          mid: all of CIFAR-10, an eight-layer ResNet, 12 epochs.
-Command:  python -m experiments.studies.robustness.groupnorm --preset mid --data DIR
-Hardware: one CPU core; mid: 15 runs of about 10 minutes.
-Expect:   where BatchNorm does not matter, what ``final_accuracy`` finds: no gain of leaders, and one of all-reduce. An
-          interval above zero for leaders would mean that what is found there hangs on BatchNorm, or on its 20 epochs.
+    python -m experiments.studies.robustness.groupnorm --preset mid --data DIR
+
+D-PSGD, AL-DSGD with three graphs, and all-reduce train a network with GroupNorm, which has no
+running statistics. Each method uses its best learning rate, 8 workers on the paper's 53.8 % graph,
+and five seeds. Preset mid trains an eight-layer ResNet on all of CIFAR-10 for 12 epochs.
+
+Expectation: if BatchNorm does not matter, the result is that of ``final_accuracy``, where
+all-reduce gains and leaders do not. A confidence interval above zero for leaders would mean that
+this result depends on BatchNorm, or on training for 20 epochs.
+
+Cost: one CPU core. Preset mid: 15 runs of about 10 minutes.
 """
 
 from experiments.report.columns import AT_RATES, beside_dpsgd

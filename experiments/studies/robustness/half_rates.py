@@ -1,13 +1,19 @@
-"""Claim under test: what is found does not hang on the epochs at which the rates were chosen.
+"""Do the findings depend on whether the learning rates are tuned at half or at full training length?
 
-What:     the runs that were made first, before any at these rates at all epochs: each method at the rate that is the
-          best of its grid at half the epochs (then from 0.1), as ``final_accuracy`` (eight-layer ResNet, 20 epochs,
-          53.8 %) and ``sparsity`` (three convolutions, 12 epochs, 100 % and 38.5 %) have it at the best at all epochs
-          (``own_rates``). The primary comparisons that they decide, then and now.
-Alone:    one worker with all the images reaches 79.8 % (ResNet, 20 epochs) and 63.3 % (three convolutions, 12).
-Command:  python -m experiments.studies.robustness.half_rates --preset mid --data DIR
-Hardware: one CPU core; 80 runs of 2 to 10 minutes, of which some are those of ``final_accuracy`` and ``sparsity``.
-Expect:   the same words; where a word changes, it was the rate's.
+    python -m experiments.studies.robustness.half_rates --preset mid --data DIR
+
+Here each method uses the learning rate that was best at half the epochs, in a grid that started at
+0.1. These runs were made first. ``final_accuracy`` (eight-layer ResNet, 20 epochs, 53.8 % graph)
+and ``sparsity`` (three-layer CNN, 12 epochs, 100 % and 38.5 % graphs) use the learning rate that is
+best at the full length (``own_rates``). The table shows the primary comparisons with both choices.
+
+For reference, a single worker with all the images reaches 79.8 % with the ResNet and 63.3 % with
+the CNN.
+
+Expectation: the verdicts are the same. A verdict that changes was due to the learning rate.
+
+Cost: one CPU core; 80 runs of 2 to 10 minutes, some of them shared with ``final_accuracy`` and
+``sparsity``.
 """
 
 from itertools import product

@@ -1,19 +1,23 @@
-"""Claim under test: leaders add something to gossip as it is trained today, with momentum and a cosine schedule.
+"""Do leaders help when training uses momentum and a cosine schedule? The paper uses no momentum.
 
-What:     D-PSGD and AL-DSGD, each with one and with three graphs, and all-reduce, each worker with Nesterov momentum
-          0.9 of its own and the rate on a cosine to zero, each method at its own best rate and all at D-PSGD's; 8
-          workers on the paper's 53.8 % graph, five seeds. The paper trains without momentum.
-          The named comparison is of AL-DSGD with three graphs and D-PSGD with one, so a gain may be the rotation's. If
-          D-PSGD gains as much from three graphs, it is; if AL-DSGD is still better on the same three, it is the
-          leaders'.
-          "First grid": the named comparison as it was first made, when D-PSGD's rate was the best of a grid up to 0.16
-          and AL-DSGD's of one up to 0.64. The same grid for all, and each rate within a point of the best at all
-          epochs, were tried after those runs, and are what counts.
-          mid: all of CIFAR-10, an eight-layer ResNet, 12 epochs.
-Alone:    one worker with all the images reaches 79.8 % without momentum (ResNet, 20 epochs; ``alone``).
-Command:  python -m experiments.studies.robustness.momentum --preset mid --data DIR
-Hardware: one CPU core; 35 runs of about 4 minutes.
-Expect:   open; a gain of leaders, if it is theirs, over the same graphs without them.
+    python -m experiments.studies.robustness.momentum --preset mid --data DIR
+
+This compares all-reduce with D-PSGD and AL-DSGD, each on one graph and on three. Every worker has
+its own Nesterov momentum of 0.9, and the learning rate follows a cosine to zero. Each method runs
+at its own best learning rate and at D-PSGD's, with 8 workers on the paper's 53.8 % graph and five
+seeds. Preset mid trains an eight-layer ResNet on all of CIFAR-10 for 12 epochs. For reference, a
+single worker with all the images reaches 79.8 % in 20 epochs without momentum (``alone``).
+
+No outcome was predicted. The primary comparison is AL-DSGD on three graphs against D-PSGD on one. A
+gain is due to rotating the graphs if D-PSGD gains as much from three graphs, and due to leaders if
+AL-DSGD is still better on the same three.
+
+"First grid" is the primary comparison as it was first run, when D-PSGD's grid of learning rates
+ended at 0.16 and AL-DSGD's at 0.64. The result that counts comes from a later search, with the same
+grid for all methods, in which every learning rate within one point of the best was tried at the
+full length.
+
+Cost: one CPU core; 35 runs of about 4 minutes.
 """
 
 from experiments.report.columns import AT_RATES, beside_dpsgd

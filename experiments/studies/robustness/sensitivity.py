@@ -1,14 +1,24 @@
-"""Claim: the ranking of the methods holds at each method's own best learning rate; coefficients have a stable region.
+"""For which coefficients is AL-DSGD stable, and does the ranking of methods depend on the learning rate?
 
-What:     (a) (c1, c2) swept with p = 0 in the released order, to sums of 2.5. There C = a W + b1 S_N + b2 S_tau with
-          b = (1 - p1 - p2) c + p, so this map holds every choice of all four coefficients (a test proves it); README's
-          values are the point b = (0.38, 0.26). (b) (p1, p2) swept with c = 0 in the printed order, where the force
-          comes first and is something else. (c) learning rates per method, since lr was tuned for D-PSGD alone.
-          cpu: Fashion-MNIST cut to 10,000 training and 2,000 test images, an MLP (101,770 parameters), 8 epochs (632
-          steps), lr 0.2 (tuned for D-PSGD), five seeds. paper: CIFAR-10, narrow ResNet-50, 200 epochs.
-Command:  python -m experiments.studies.robustness.sensitivity --data DIR
-Hardware: one CPU core; 460 runs of about 3 s each, 25 minutes.
-Expect:   an edge of stability at sums between 1 and 2; one ranking or several over lr.
+    python -m experiments.studies.robustness.sensitivity --data DIR
+
+There are three sweeps:
+- (a) The mixing weights (c1, c2) of the two leaders, up to a sum of 2.5, with forces p = 0 and the
+  update order of the authors' code. In that order the mixing matrix is C = a W + b1 S_N + b2 S_tau,
+  with b = (1 - p1 - p2) c + p. This sweep therefore covers every choice of all four coefficients,
+  which a test checks. The values in the authors' README correspond to b = (0.38, 0.26).
+- (b) The forces (p1, p2), with c = 0 and the order printed in the paper. There the force is applied
+  first and has a different effect.
+- (c) Each method's learning rate, because the default was tuned only for D-PSGD.
+
+Preset cpu trains an MLP (101,770 parameters) on 10,000 training and 2,000 test images of
+Fashion-MNIST for 8 epochs (632 steps), with learning rate 0.2 and five seeds. Preset paper trains
+the narrow ResNet-50 on CIFAR-10 for 200 epochs.
+
+Expectation: training becomes unstable when the sum of the coefficients is between 1 and 2. The
+ranking may or may not change with the learning rate.
+
+Cost: one CPU core; 460 runs of about 3 s, 25 minutes in total.
 """
 
 from pathlib import Path

@@ -1,12 +1,18 @@
-"""Claim: what holds for eight workers holds for sixteen, on MATCHA's four graphs.
+"""Do the results for eight workers also hold for sixteen?
 
-What:     D-PSGD, MATCHA and AL-DSGD on each, and AL-DSGD with three rotating graphs (permuted copies),
-          16 workers, MATCHA's graphs 1 to 4 (22 to 65 edges), five seeds.
-          cpu: Fashion-MNIST cut to 10,000 training and 2,000 test images, an MLP, 8 epochs (320 steps), lr 0.2 (tuned
-          for D-PSGD with 8 workers). paper: CIFAR-10, narrow ResNet-50, 200 epochs.
-Command:  python -m experiments.studies.robustness.sixteen_workers --data DIR
-Hardware: one CPU core; 100 runs of about 3 s each, 5 minutes.
-Expect:   smaller differences on the denser graphs.
+    python -m experiments.studies.robustness.sixteen_workers --data DIR
+
+This compares D-PSGD, MATCHA, AL-DSGD on each of them, and AL-DSGD with three rotating graphs
+(permuted copies of one graph). It uses graphs 1 to 4 of MATCHA, which have 16 nodes and 22 to 65
+edges, with five seeds.
+
+Preset cpu trains an MLP on 10,000 training and 2,000 test images of Fashion-MNIST for 8 epochs (320
+steps), with learning rate 0.2 (tuned for D-PSGD with 8 workers). Preset paper trains the narrow
+ResNet-50 on CIFAR-10 for 200 epochs.
+
+Expectation: the methods differ less on the denser graphs.
+
+Cost: one CPU core; 100 runs of about 3 s, 5 minutes in total.
 """
 
 from experiments.report.columns import beside_dpsgd

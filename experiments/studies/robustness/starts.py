@@ -1,13 +1,24 @@
-"""Claim under test: how the workers start, and whose BatchNorm statistics are tested, does not decide the comparison.
+"""Does the comparison depend on the workers' initial models, or on the BatchNorm statistics used for evaluation?
 
-What:     D-PSGD and AL-DSGD from the same model, from the mean of random ones (MATCHA's code), from different ones (the
-          released code), and from different ones with each tensor scaled by U(0, 2) (the released three-graph script).
-          Statistics of tested models: each worker's own, averaged over workers, re-estimated for the averaged model.
-          8 workers on the paper's 53.8 % graph, five seeds.
-          cpu: as ``convergence`` (CIFAR-10 cut to 6,000 images, 8 epochs). paper: 200 epochs of all of it.
-Command:  python -m experiments.studies.robustness.starts --data DIR
-Hardware: one CPU core; 80 runs of about 13 s each, 17 minutes (20 of them are shared with other experiments).
-Expect:   the averaged model of workers that started apart needs its own statistics; workers themselves do not.
+    python -m experiments.studies.robustness.starts --data DIR
+
+D-PSGD and AL-DSGD train 8 workers on the paper's 53.8 % graph, with five seeds. The workers start
+from:
+- the same model;
+- the mean of random models, as in MATCHA's code;
+- different models, as in the authors' code;
+- different models with each tensor scaled by a factor from U(0, 2), as in the authors' three-graph
+  script.
+
+Models are evaluated with each worker's own BatchNorm statistics, with statistics averaged over the
+workers, and with statistics re-estimated for the averaged model. Preset cpu trains on 6,000
+CIFAR-10 images for 8 epochs, as ``convergence`` does. Preset paper trains on all images for 200
+epochs.
+
+Expectation: if the workers start from different models, their averaged model needs re-estimated
+statistics. The workers' own models do not.
+
+Cost: one CPU core; 80 runs of about 13 s, 17 minutes in total. Other experiments share 20 of them.
 """
 
 from typing import Any

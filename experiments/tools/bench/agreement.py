@@ -1,14 +1,25 @@
-"""Claim: the worker-stacked path trains the same models as the plain one, whatever the network.
+"""Check that the stacked engine, which trains all workers in one batch, gives the same models as the plain loop.
 
-What:     AL-DSGD on a line of workers, random images; the largest difference between the parameters and the buffers of
-          the two paths, and whether they chose the same leaders. "free": each path goes on from its own state, 20 steps
-          in float64, 10 in float32, lr 0.05. "from the plain state": each of 20 steps in float64 starts both paths from
-          the plain one's. A network that amplifies rounding parts freely from any other order of summation
-          (tests/workers/test_stacked.py shows it for the narrow ResNet-50 and the plain path itself). The second form
-          then tells whether the paths agree.
-Command:  python -m experiments.tools.bench.agreement    (--models vgg16_bn for one)
-Hardware: one CPU core, 5 GB. Time: 10 minutes, most of it WRN-28-10. Writes results/bench/engines.csv.
-Expect:   below 1e-9 in float64 and 1e-4 in float32 where a network does not amplify rounding.
+    python -m experiments.tools.bench.agreement
+    python -m experiments.tools.bench.agreement --models vgg16_bn
+
+Both engines run AL-DSGD on a path graph with random images, for each network. The table shows the
+largest difference between their parameters and buffers, and whether they chose the same leaders.
+There are two modes:
+- "free": each engine continues from its own state, for 20 steps in float64 and 10 in float32, with
+  learning rate 0.05.
+- "from the plain state": both engines start each of 20 steps in float64 from the plain loop's
+  state.
+
+The second mode is the one to read for a network that amplifies rounding errors, because any change
+in the order of summation makes its free runs drift apart. tests/workers/test_stacked.py shows this
+for the narrow ResNet-50 with the plain loop alone.
+
+Target: differences below 1e-9 in float64 and 1e-4 in float32, unless the network amplifies rounding
+errors.
+
+Cost: 10 minutes on one CPU core, mostly for WRN-28-10, and 5 GB of memory. Writes
+results/bench/engines.csv.
 """
 
 from collections.abc import Iterator
@@ -114,8 +125,8 @@ def measure(name: str) -> list[dict]:
 
 def main(_session) -> None:
     p = Parser(description=__doc__)
-    p.add_argument("--models", nargs="+", choices=SIZES, default=list(SIZES), help="which (default: all)")
-    p.add_argument("--results", metavar="DIR", help="where the CSV goes (default: results; of a part: my_results)")
+    p.add_argument("--models", nargs="+", choices=SIZES, default=list(SIZES), help="networks to check (default: all)")
+    p.add_argument("--results", metavar="DIR", help="folder for the CSV (default: results; for a subset: my_results)")
     options = p.parse_args()
     path, rows = place(options.results, "engines.csv", set(options.models) != set(SIZES)), []
     for name in dict.fromkeys(options.models):

@@ -1,18 +1,25 @@
-"""Claim: all workers of a run share one GPU at a speed near what their arithmetic and memory traffic allow.
+"""Measure how fast all workers train on one GPU, compared with the limit that the hardware sets.
 
-What:     a whole training step of AL-DSGD on a ring (gather, augmentation, forward, backward, leaders, SGD, mixing) for
-          n workers on every path, against n plain sequential PyTorch steps on ready batches; and the test of all
-          workers. Milliseconds, images per second, the fraction of the floor, peak memory.
-Command:  python -m experiments.tools.bench --gpu    (``--quick``: a few small cases, also on a CPU, to try the script)
-          python -m experiments.tools.bench.gpu --models resnet50_narrow --workers 8    for some of the cases
-Hardware: one CUDA device; nothing has been measured on one yet. A case whose floor is above a second is left out.
-Expect:   8 x narrow ResNet-50 at batch 16: the best path at least 8 times as fast as the loop, 3.8 ms or less.
+    python -m experiments.tools.bench --gpu
+    python -m experiments.tools.bench --gpu --quick                  a few small cases; also works on a CPU
+    python -m experiments.tools.bench.gpu --models resnet50_narrow --workers 8
 
-The floor is the larger of operations / rate and bytes / bandwidth, both measured first on the same device: the rate by
-a large matrix product in the precision at hand, the bandwidth by a copy. Operations are those of convolutions and
-products, forward and backward. Bytes count each layer's output five times (written and read forward; read, and its
-gradient written and read, backward) and each parameter eleven times (read forward and backward, gradient written;
-decay 3, SGD 3, mixing 2).
+For each engine, this times a whole AL-DSGD step of n workers on a ring: loading and augmenting the
+batch, forward and backward pass, choice of leaders, SGD and mixing. The reference is n sequential
+steps of plain PyTorch on prepared batches. Evaluating all workers is also timed. The table shows
+milliseconds, images per second, the fraction of the hardware limit, and peak memory.
+
+The hardware limit (the "floor") is the larger of operations / throughput and bytes / bandwidth.
+Throughput is measured first by a large matrix product in the same precision, and bandwidth by a
+copy. The operations are those of convolutions and matrix products, forward and backward. The bytes
+count each layer's output five times (written and read in the forward pass; read, and its gradient
+written and read, in the backward pass). They count each parameter eleven times (2 reads, 1 gradient
+write, 3 for weight decay, 3 for SGD, 2 for mixing). Cases whose floor exceeds one second are
+skipped.
+
+Target: for 8 narrow ResNet-50 at batch size 16, the best engine is at least 8 times as fast as the
+loop and takes at most 3.8 ms. This benchmark needs one CUDA device, and has not been run on one
+yet.
 """
 
 import argparse
@@ -302,15 +309,15 @@ def run(options: argparse.Namespace) -> None:
 
 def main(_session) -> None:
     p = Parser(description=__doc__)
-    p.add_argument("--quick", action="store_true", help="a few small cases, also on a CPU")
-    p.add_argument("--repeats", type=positive, default=5, help="repeats; the median is reported (default: 5)")
-    p.add_argument("--results", metavar="DIR", help="where the CSV goes (default: results; of a part: my_results)")
+    p.add_argument("--quick", action="store_true", help="run a few small cases; also works on a CPU")
+    p.add_argument("--repeats", type=positive, default=5, help="number of timings per median (default: 5)")
+    p.add_argument("--results", metavar="DIR", help="folder for the CSV (default: results; for a subset: my_results)")
     p.add_argument("--models", nargs="+", choices=MODELS)
     p.add_argument("--workers", nargs="+", type=positive)
     p.add_argument("--batches", nargs="+", type=positive)
     p.add_argument("--precisions", nargs="+", choices=("float32", "tf32", "bf16"))
     p.add_argument("--paths", nargs="+", choices=PATHS)
-    p.add_argument("--profile", action="store_true", help="print what the time of the first case goes to instead")
+    p.add_argument("--profile", action="store_true", help="only print a profile of the first case")
     run(p.parse_args())
 
 

@@ -1,11 +1,15 @@
-"""Claim: momentum, drift correction and compression cost little beside a training step, and bytes are those of a count.
+"""Measure the cost of momentum, drift correction and compression, and check the sizes of compressed messages.
 
-What:     a step of 8 narrow ResNet-50 with quasi-global momentum and with gradient tracking against the same step of
-          D-PSGD; what a codec makes of 8 rows of 11.2 M float32 against copying them; bytes of a packed row against a
-          count by hand: values, places and signs in as few bits as they need.
-Command:  python -m experiments.tools.bench.methods
-Hardware: two CPU cores, otherwise idle. Time: about 4 minutes. Writes results/bench/methods.csv.
-Expect:   at most 1.15 of D-PSGD's step; top-k of 1 % at most 6 copies, signs at most 4; bytes equal.
+    python -m experiments.tools.bench.methods
+
+Run it on two idle CPU cores. It takes about 4 minutes, writes results/bench/methods.csv, and
+measures:
+- a step of 8 narrow ResNet-50 with quasi-global momentum and with gradient tracking, compared with
+  D-PSGD (target: at most 1.15 times as long);
+- compressing 8 models of 11.2 M float32 parameters, compared with copying them (target: at most 6
+  times as long for top-k with 1 %, and 4 times for signs);
+- the bytes of a packed message, compared with the fewest bits that its values, indices and signs
+  need (target: equal).
 """
 
 import math
@@ -105,9 +109,9 @@ def wire() -> Iterator[dict]:
 def main(_session) -> None:
     p = Parser(description=__doc__)
     p.add_argument("--repeats", type=positive, default=REPEATS,
-                   help=f"rounds; the median is reported (default: {REPEATS})")  # fmt: skip
+                   help=f"number of timings per median (default: {REPEATS})")  # fmt: skip
     p.add_argument(
-        "--results", metavar="DIR", help="where the CSV goes (default: results; of other rounds: my_results)"
+        "--results", metavar="DIR", help="folder for the CSV (default: results; with other repeats: my_results)"
     )
     options = p.parse_args()
     path, repeats = place(options.results, "methods.csv", options.repeats != REPEATS), options.repeats

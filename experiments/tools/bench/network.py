@@ -1,13 +1,20 @@
-"""The exchange between processes on loopback: beside bare sends, decent-dp, DistributedDataParallel (see __main__.py).
+"""Measure communication between processes on one machine, compared with plain PyTorch and decent-dp.
 
-What:     (1) one edge both ways against a bare pair of isend and irecv of the same bytes, and against pickled
-          objects; (2) a training step of ring D-PSGD against decent-dp, and of all-reduce against
-          DistributedDataParallel, on the same model, batches, processes and final loss; (3) 8 workers in one process
-          against 8 processes. ``--own-loop``: (2) in two processes, with ``DecentralizedOptimizer`` in a plain loop.
-Command:  python -m experiments.tools.bench --network   (decent-dp: pip install decent-dp)
-Hardware: two CPU cores, otherwise idle, one thread a process. Time: about 5 minutes (``--quick``: 2).
-Expect:   ratios of at most 1.15 (11.2 M and 23.5 M parameters) and 1.05, in a plain loop 1.00 of
-          DistributedDataParallel's. Medians of at least 5, order alternated.
+    python -m experiments.tools.bench --network
+
+Run it on two idle CPU cores. Each process uses one thread. It takes about 5 minutes (2 with
+--quick). The comparison with decent-dp needs ``pip install decent-dp``. It measures:
+- an exchange over one edge in both directions, compared with a bare isend and irecv of the same
+  bytes (target: at most 1.15 times as long, for 11.2 M and 23.5 M parameters) and with pickled
+  objects;
+- a training step of D-PSGD on a ring compared with decent-dp, and of all-reduce compared with
+  DistributedDataParallel, with the same model, batches, processes and final loss (target: at most
+  1.05 times as long);
+- 8 workers in one process, compared with 8 processes.
+
+--own-loop measures the training step on two processes with ``DecentralizedOptimizer`` in a plain
+training loop (target: no slower than DistributedDataParallel). Each time is the median of at least
+5 repeats, which alternate between the candidates.
 """
 
 import argparse

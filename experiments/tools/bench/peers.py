@@ -1,11 +1,15 @@
-"""Whether averaging in pairs between real processes ever hangs, on random connected graphs.
+"""Check that pairwise averaging between real processes never deadlocks.
 
-What:     AD-PSGD in real time, one worker a process, 10 gradients each of logistic regression on digits at rate 0, on
-          200 random connected graphs one after another: a random tree, and each other pair with probability 0.3.
-          Seconds, averages asked for and refused (all processes), and how far the sum of the models moved.
-Command:  torchrun --nproc_per_node 4 -m experiments.tools.bench.peers
-Hardware: two CPU cores, 4 processes. Time: 2 minutes.
-Expect:   no graph takes 60 s, where a job would end with a sentence; the sum moves by rounding alone.
+    torchrun --nproc_per_node 4 -m experiments.tools.bench.peers
+
+This runs AD-PSGD in real time, with one worker per process, on 200 random connected graphs. Each
+graph is a random tree plus every other edge with probability 0.3. Each worker computes 10 gradients
+of logistic regression on digits, with learning rate 0. The table shows the seconds taken, the
+averaging requests made and declined by all processes, and the change in the sum of the models.
+
+Target: no graph reaches the timeout of 60 s, and the sum changes only by rounding errors.
+
+Cost: 2 minutes with 4 processes on two CPU cores.
 """
 
 import time
@@ -38,8 +42,8 @@ def random_graph(n: int, number: int) -> Topology:
 
 def main(session: Session) -> None:
     p = Parser(description=__doc__.strip())
-    p.add_argument("--results", help="folder of the table (default: results; of fewer graphs: my_results)")
-    p.add_argument("--graphs", type=positive, default=200, help="how many graphs (default: 200)")
+    p.add_argument("--results", help="folder for the CSV (default: results; with fewer graphs: my_results)")
+    p.add_argument("--graphs", type=positive, default=200, help="number of graphs (default: 200)")
     options = p.parse_args()
     path = place(options.results, "peers.csv", part=options.graphs < 200)
     config = RunConfig(model="logistic", batch=16, precision="float64", test_images=100)

@@ -1,14 +1,18 @@
-"""What the engine of virtual time costs: a gradient beside a synchronous run's, many workers, and where it goes.
+"""Measure the overhead of simulating asynchronous training in virtual time.
 
-What:     (1) CPU time of a gradient of 8 workers under ADSGD, exponential times, beside the same workers under D-PSGD
-          that combines while it adapts, trained in steps, on digits: cnn and mlp; the median of rounds in alternating
-          order; (2) gradients a second of CPU time of 512 MLP workers on a ring under ADSGD, and the shares of it that
-          gradients, mixing, the local rule, copies of rows and the heap of events have, in an epoch of its own, since
-          measuring costs as well; (3) the most rows that were held at once, by the number of workers.
-Command:  python -m experiments.tools.bench.virtual
-Hardware: one CPU core. Time: 2 minutes. CPU time, so that other programs count little; on a busy machine they share
-          caches and memory all the same.
-Expect:   (1) a ratio of at most 1.25 for cnn; (2) at least 5,000; (3) at most 4 rows a worker.
+    python -m experiments.tools.bench.virtual
+
+It takes 2 minutes on one CPU core, and measures:
+- the time per gradient of 8 workers under ADSGD with exponential computation times, compared with
+  synchronous D-PSGD (combine while adapting), for cnn and mlp on digits (target: at most 1.25 times
+  as long for cnn). This is the median of rounds that alternate between the two;
+- the gradients per second of 512 MLP workers on a ring under ADSGD (target: at least 5,000). A
+  separate, profiled epoch splits the time into gradients, mixing, the local optimizer, copies of
+  models and the event queue;
+- the peak number of model copies in memory, by the number of workers (target: at most 4 per
+  worker).
+
+All times are CPU times. Other programs affect them little, but still compete for caches and memory.
 """
 
 import heapq
@@ -121,8 +125,8 @@ def lines(rounds: int) -> Iterator[dict]:
 
 def main(session: Session) -> None:
     p = Parser(description=__doc__)
-    p.add_argument("--results", help="folder of the table (default: results; of other rounds: my_results)")
-    p.add_argument("--rounds", type=positive, default=ROUNDS, help=f"rounds of each comparison (default: {ROUNDS})")
+    p.add_argument("--results", help="folder for the CSV (default: results; with other rounds: my_results)")
+    p.add_argument("--rounds", type=positive, default=ROUNDS, help=f"number of timings per median (default: {ROUNDS})")
     options = p.parse_args()
     path = place(options.results, "virtual.csv", part=options.rounds != ROUNDS)
     torch.set_num_threads(1)
