@@ -1,6 +1,6 @@
 """The table `communication`, and the measure of claim C6."""
 
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from pathlib import Path
 
 import numpy as np
@@ -44,7 +44,7 @@ def table(root: Path, name: str) -> Table:
         done = [(run, at) for run, at in reached if at is not None]
         whole = len(done) == len(runs)
 
-        def mean(function, done=done, whole=whole) -> Cell:
+        def mean(function: Callable[..., float], done: list = done, whole: bool = whole) -> Cell:
             value = float(np.mean([function(run, at) for run, at in done])) if whole else None
             return Cell(value, number, missing="-")
 
