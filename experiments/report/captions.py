@@ -131,6 +131,9 @@ def span(numbers: Iterable[int]) -> str:
 
 def plain_name(name: str) -> str:
     """Return what a reader calls a recorded data set or model."""
+    module, _, own = name.partition(":")
+    if module.endswith(".four_texts"):
+        return "Pythia-14M" if own == "Pretrained" else f"four texts as {own.partition('_')[0]}"
     return SPOKEN.get(name, name)
 
 

@@ -56,7 +56,7 @@ class Table(NamedTuple):
         if title in self.shown:
             return self.shown[title]
         # The column of a study's run labels has the study's name as its title, and the caption begins with that name.
-        if title == self.rows.columns[0] and self.caption.startswith(f"{title.partition('.')[0]}: "):
+        if title == self.rows.columns[0] and self.caption.startswith(f"{title}: "):
             return "configuration"
         return default_heading(title)
 

@@ -18,6 +18,8 @@ HEADINGS = {
     "worst worker, statistics anew": "worst worker, re-estimated BatchNorm statistics",
     "mean worker, statistics anew": "mean worker, re-estimated BatchNorm statistics",
     "averaged model, mean of the workers' statistics": "averaged model, averaged BatchNorm statistics",
+    "own best lr": "best learning rate",
+    "by the rule before the runs": "verdict by the pre-registered rule",
     "s, slow links": "time to the target, slow links (s)",
     "s, unequal links": "time to the target, unequal links (s)",
     "unequal links, less DiLoCo's s": "time on unequal links, minus DiLoCo (s)",

@@ -207,10 +207,10 @@ def primary(root: Path) -> Table:
             }
         )
     caption = (
-        "The eight primary comparisons, named before the runs. Preset mid: all of CIFAR-10, small networks, every "
-        "method at its own best rate; percentage points of test accuracy, paired by seed, mean ± half-width of the "
-        f"95 % Student-t interval. Better and worse need Holm's p below {LEVEL}. All-reduce: its gain over the same "
-        "reference. "
+        "The eight pre-registered comparisons. All of CIFAR-10, small networks, each method at its tuned learning "
+        "rate. Differences are in percentage points of test accuracy, paired by seed, mean ± half-width of the 95 % "
+        f"Student-t interval. Better and worse need Holm's p below {LEVEL}. The column all-reduce gives the gain of "
+        "all-reduce over the same reference. "
         "Three things were changed after the results were known. First, the rule: the last column has the verdicts by "
         "the pre-registered rule, under which a smaller loss counts as better and a claimed gain above that of "
         "all-reduce could not have been seen. Second, P6 and P7 now leave out the last evaluation, which uses "

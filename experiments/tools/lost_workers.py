@@ -252,9 +252,9 @@ def table(root: Path) -> Table:
             }
         )
     return Table.of(
-        "Workers that are lost: seconds from the first step to the last, the longest step of any worker, and accuracy "
-        "on digits. Of several runs the median; of the longest step and the worst worker the extreme. Apart: those "
-        "that are left do not hold models of one run.",
+        "Training on digits while workers fail: the total time, the longest step of any worker, and the accuracy in "
+        "percent. Over several runs, the longest step and the worst worker are extremes, and the other values are "
+        "medians. 'Apart' means that the remaining workers do not hold models of the same run.",
         rows,
     )
 

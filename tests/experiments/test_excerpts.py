@@ -68,6 +68,7 @@ def test_readers_see_new_wording_while_pages_and_csv_keep_the_released_names():
     assert to_csv(rates).split("\n")[1].startswith("rates,AL-DSGD's rate,D-PSGD's rate,")
     momentum = table("momentum", RESULTS)
     assert momentum.text[0][0] == "configuration" and "worst worker, minus D-PSGD" in momentum.text[0]
+    assert table("momentum.mid", RESULTS).text[0][0] == "configuration"
     header = to_csv(momentum).split("\n")[1]
     assert header.startswith("momentum,seeds,") and "worst, less D-PSGD's, mean" in header
 
