@@ -170,7 +170,7 @@ def add_override_options(parser: argparse.ArgumentParser) -> None:
         "changed settings",
         "Changed settings are other runs. They are stored in my_results, the table and the figure\n"
         "name the change, and the recorded results stay as they are. Without --data or --preset\n"
-        "they are tried on the bundled digits, which takes a minute or less.",
+        "they are tried on the bundled digits, which takes a minute or two.",
     )
     group.add_argument(
         "--methods",

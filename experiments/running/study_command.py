@@ -108,7 +108,7 @@ def on_digits_if_no_data(study: Study, options: Namespace, overrides: Overrides)
     if options.preset or overrides.dataset or data_is_available(options) or not adds_runs(study, overrides, "mid"):
         return overrides
     print(
-        "No --data was given, so the changed settings are tried on the bundled digits, which takes a minute or less.\n"
+        "No --data was given, so the changed settings are tried on the bundled digits, which takes a minute or two.\n"
         "For CIFAR-10, add --data DIR, and --download if DIR does not have it yet.\n",
         file=sys.stderr,
     )

@@ -13,9 +13,12 @@ from aldsgd.records.store import RunStore
 from experiments import ablation, baseline_audit, communication, convergence, final_accuracy, main_result, sparsity
 from experiments.report.paper.terminal import to_terminal
 from experiments.running import study_output
+from experiments.running.one_run import train_run
+from experiments.running.options import Execution
 from experiments.running.overrides import Overrides
 from experiments.running.study_command import make_parser
-from experiments.shared.trials import AUTHORS, EQUAL_TERMS, EQUAL_TERMS_ONE_GRAPH
+from experiments.shared.scales import CIFAR10
+from experiments.shared.trials import AUTHORS, EQUAL_TERMS, EQUAL_TERMS_ONE_GRAPH, equivalent_configs
 from tests.helpers.calling import files
 from tests.helpers.made_up_runs import write_run
 from tests.helpers.studies import run_study
@@ -164,6 +167,17 @@ def test_a_second_dataset_that_is_absent_only_skips_its_rows(here):
     ended = run_study(final_accuracy, *arguments.split())
     assert ended.code == 0 and "the rows of cifar100 are not trained" in ended.err, ended.err
     assert "CIFAR-100, on equal terms: not recorded yet" in ended.out
+
+
+def test_equivalent_configurations_train_the_same_models(here):
+    """With BatchNorm and augmentation, where an evaluation could disturb the statistics or the random numbers."""
+    config = CIFAR10["smoke"].but(
+        model="cnn", batchnorm="augmented", augment=True, train_images=128, bn_images=32, graph="paper:38.5", graphs=3
+    )
+    how = Execution(results="mine", quiet=True, checkpoint_every=0)
+    runs = [train_run(RunStore("mine"), each, how) for each in equivalent_configs(config.but(eval_every=2))]
+    assert len({run.key for run in runs}) == 3
+    assert runs[0].ends("test_loss") == runs[1].ends("test_loss") == runs[2].ends("test_loss")
 
 
 def test_another_method_is_added_where_it_can_run():
