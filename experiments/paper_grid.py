@@ -27,6 +27,7 @@ from aldsgd.records.store import RunStore
 from aldsgd.support.errors import ConfigError
 from experiments.report.paper.grid import comparison, listing
 from experiments.report.paper.results import as_stored, find_runs
+from experiments.running.absent_data import without_absent_datasets
 from experiments.running.command import Session, command
 from experiments.running.options import Execution, Parser, execution, parser
 from experiments.running.paper_plan import PRESETS, SCRIPT_STAGES, STAGES, Line, grid, prepare_weights
@@ -102,7 +103,7 @@ def train(session: Session, lines: list[Line], options: argparse.Namespace, how:
     missing_before = find_runs(configs, [folder]).count(None)
     entries = as_stored([(label, config.seed, config) for _, label, config in lines], folder)
     try:
-        train_missing(session, "paper_grid", entries, how)
+        train_missing(session, "paper_grid", without_absent_datasets(entries, how), how)
     finally:
         # Also after a time limit or an error, unless nothing was trained before it.
         missing = find_runs(configs, [folder]).count(None)

@@ -3,7 +3,6 @@
 import os
 import shlex
 import sys
-import warnings
 from argparse import Namespace
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
@@ -16,6 +15,7 @@ from aldsgd.support.errors import ConfigError
 from experiments.report.paper.results import Planned, Results, as_stored, load_rows
 from experiments.report.paper.wording import group_name
 from experiments.running import study_output
+from experiments.running.absent_data import without_absent_datasets
 from experiments.running.command import Session, command
 from experiments.running.options import OWN, RECORDED, Execution, Parser, add_wide, execution, parser, positive
 from experiments.running.overrides import Overrides, add_override_options, read_overrides
@@ -195,23 +195,6 @@ def preset_entries(request: Request, preset: str) -> list[Planned]:
     return [*trial_entries(other.load(), request.folders[0]), *listed]
 
 
-def absent_datasets(request: Request, results: Results) -> set[str]:
-    """Return the datasets after the table's first that cannot be loaded, with a warning. Their rows are skipped."""
-    from experiments.running.samples import samples_of
-
-    first_dataset = results.rows[0].config.dataset
-    needed = {row.config.dataset: row.config for row, _ in results.missing() if row.config.dataset != first_dataset}
-    absent = set()
-    for dataset, config in needed.items():
-        try:
-            if not request.execution.download:
-                samples_of(config, request.execution)
-        except ConfigError as error:
-            warnings.warn(f"the rows of {dataset} are not trained: {error}", stacklevel=2)
-            absent.add(dataset)
-    return absent
-
-
 def entries_at(request: Request, preset: str) -> list[Planned]:
     """Return the runs that the same request would have at another preset, for the runner's estimates of time."""
     other = replace(request, preset=preset)
@@ -227,8 +210,6 @@ def train(session: Session, request: Request, results: Results) -> None:
     session.presets = {preset: partial(preset_entries, request, preset) for preset in study.seeds}
     session.presets = {preset: partial(entries_at, request, preset) for preset in study.seeds}
     trials = [] if request.options.workers else trial_entries(results, folder)
-    absent = absent_datasets(request, results)
-    trials = [entry for entry in trials if entry[2].dataset not in absent]
     if request.details:
         name, listed = request.details.name, detail_entries(request, request.details)
         conditions = conditions_of(request.details.configurations, request.preset)
@@ -236,9 +217,11 @@ def train(session: Session, request: Request, results: Results) -> None:
         name, listed, conditions = study.name, trials, None
     else:
         if results.missing():
-            train_missing(session, study.name, distinct(trials), request.execution)
+            entries = without_absent_datasets(distinct(trials), request.execution)
+            train_missing(session, study.name, entries, request.execution)
         return
-    train_missing(session, name, distinct([*trials, *listed]), request.execution, request.preset)
+    entries = without_absent_datasets(distinct([*trials, *listed]), request.execution)
+    train_missing(session, name, entries, request.execution, request.preset)
     records = [(label, seed, config.record()) for label, seed, config in listed]
     write_experiment(folder, name, request.preset, records, conditions)
 

@@ -76,7 +76,7 @@ def plot(results: Results) -> Figure:
             axes.sharey(panels[0])
         plot_workers(axes, row)
     handles = [
-        Line2D([], [], label="edge that the authors' schedule uses", **USED_EDGE),
+        Line2D([], [], label="edge used by the baseline", **USED_EDGE),
         Line2D([], [], label="unused edge", **UNUSED_EDGE),
         Line2D([], [], label="workers 0 and 4", **MARKED),
         Line2D([], [], label="the other six workers", **OTHERS),

@@ -96,6 +96,17 @@ def test_runs_that_earlier_versions_of_the_grid_stored_count_and_are_not_trained
     }
 
 
+def test_runs_on_an_absent_dataset_are_skipped_unless_every_dataset_is_absent(tmp_path):
+    words = ("--preset", "mid", "--stages", "10", "14", "--data", tmp_path / "nowhere", "--results", tmp_path)
+    refused = call(paper_grid, *words)
+    assert refused.code == 2 and "no cifar10 data" in refused.err and not list(tmp_path.glob("experiments/*"))
+    for _, _, config in paper_grid.grid("mid", stages=[10]):
+        write_run(tmp_path, config, [0.7] * 8)
+    ended = call(paper_grid, *words)
+    assert ended.code == 0 and "skipping 21 runs on cifar100" in ended.err, ended.err
+    assert "24 runs: 3 recorded, 21 missing" in ended.out
+
+
 def test_the_runs_that_preset_mid_lacks_fit_into_ten_hours():
     """At five minutes per run of the small ResNet for 20 epochs."""
     configs = [config for _, _, config in paper_grid.grid("mid")]

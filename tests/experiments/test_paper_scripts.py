@@ -165,7 +165,7 @@ def test_a_second_dataset_that_is_absent_only_skips_its_rows(here):
         write_run(Path("mine"), trial.config, [0.7] * 8)
     arguments = "--preset mid --seeds 0 --methods dpsgd --data nowhere --results mine"
     ended = run_study(final_accuracy, *arguments.split())
-    assert ended.code == 0 and "the rows of cifar100 are not trained" in ended.err, ended.err
+    assert ended.code == 0 and "skipping 2 runs on cifar100" in ended.err, ended.err
     assert "CIFAR-100, on equal terms: not recorded yet" in ended.out
 
 

@@ -1,0 +1,36 @@
+"""Train on the datasets that are there when a script needs several, such as CIFAR-10 and CIFAR-100."""
+
+import warnings
+from collections.abc import Sequence
+
+from aldsgd.support.errors import ConfigError, amount
+from experiments.report.paper.results import Planned, find_runs
+from experiments.running.options import Execution
+
+
+def without_absent_datasets(entries: Sequence[Planned], execution: Execution) -> list[Planned]:
+    """Drop the missing runs whose dataset cannot be loaded, with one warning per dataset.
+
+    If that is the case for every dataset, nothing is dropped, so that the runner reports the error.
+    """
+    datasets = {config.dataset for _, _, config in entries}
+    if len(datasets) < 2 or execution.download:
+        return list(entries)
+    from experiments.running.samples import samples_of  # only here, since it loads torch
+
+    runs = find_runs([config for _, _, config in entries], [str(execution.results)])
+    missing = [config for (_, _, config), run in zip(entries, runs, strict=True) if run is None]
+    errors = {}
+    for dataset, config in {config.dataset: config for config in missing}.items():
+        try:
+            samples_of(config, execution)
+        except ConfigError as error:
+            errors[dataset] = error
+    if set(errors) == datasets:
+        return list(entries)
+    for dataset, reason in errors.items():
+        count = sum(config.dataset == dataset for config in missing)
+        warnings.warn(f"skipping {amount(count, 'run')} on {dataset}: {reason}", stacklevel=2)
+    return [
+        entry for entry, run in zip(entries, runs, strict=True) if run is not None or entry[2].dataset not in errors
+    ]
