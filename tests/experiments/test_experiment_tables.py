@@ -219,7 +219,7 @@ def test_the_audit_draws_methods_of_one_number_of_graphs_by_their_names(tmp_path
     audit.draw(tmp_path, tmp_path)
     ((methods, note),) = drawn
     assert {"D-PSGD", "AL-DSGD, three graphs"} <= set(methods) and "AL-DSGD on D-PSGD" not in methods
-    assert "different start" in note and "2,000 images" in note
+    assert "different start" in note and "2,000 test images" in note
 
 
 def test_the_audit_marks_the_workers_that_never_exchange():
