@@ -128,7 +128,7 @@ def test_targets_have_the_type_of_the_outputs(precision, dtype):
     assert final["averaged_r2"] > 0
 
 
-@pytest.mark.parametrize("engine", [name for name in BY_NAME if name != "compiled"])
+@pytest.mark.parametrize("engine", [name for name in BY_NAME if name not in ("compiled", "fused")])
 def test_regression_is_the_same_on_every_engine(engine):
     data = regression(2)
     found = [

@@ -26,7 +26,8 @@ from baselines.single import Single
 from tests.helpers import zoo
 from tests.helpers.processes import launch
 
-QUICK = [name for name in BY_NAME if name != "compiled"]  # to compile each model takes long
+# To compile each model takes long, and the fused engine, which has no float64, is tested in test_fused.py.
+QUICK = [name for name in BY_NAME if name not in ("compiled", "fused")]
 ENGINES = [name for name in QUICK if name != "loop"]
 
 
