@@ -163,7 +163,7 @@ def test_only_the_paper_preset_on_its_data_is_called_the_papers(tmp_path, monkey
     monkeypatch.setattr(sys.modules[__name__], "DATASET", "cifar10")
     entry = record(tmp_path, "D-PSGD", 3, [network_row(0.5, 0.6, 0.7, 1.0, 1)])
     write_experiment(tmp_path, "quickstart", "paper", [entry])
-    assert "cifar10, " in (caption := quickstart_table(tmp_path).caption)
+    assert "CIFAR-10, " in (caption := quickstart_table(tmp_path).caption)
     assert "uses the paper's setting." in caption and "stand-in" not in caption
 
 
