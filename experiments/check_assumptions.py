@@ -7,7 +7,7 @@ No data is needed. THEORY.md explains each row of the table.
 Examples:
     python -m experiments.check_assumptions
     python -m experiments.check_assumptions --graph paper:100:A --base authors
-    python -m experiments.check_assumptions --graph file:edges.txt --alpha 0.25 --w-n 0.2 --lr 0.01 --figure
+    python -m experiments.check_assumptions --graph edges.txt --alpha 0.25 --w-n 0.2 --lr 0.01 --figure
     python -m experiments.check_assumptions --base matcha --graphs 3 --order printed --format csv
 """
 
@@ -45,7 +45,12 @@ def build_parser() -> Parser:
     # Options that are not given stay out of the result, so that Setting supplies every default.
     parser = Parser(description=__doc__, argument_default=argparse.SUPPRESS)
     add = parser.add_argument_group("graph").add_argument
-    add("--graph", action="append", metavar="NAME", help=f"one of {KNOWN}; repeat the option to rotate several graphs")
+    add(
+        "--graph",
+        action="append",
+        metavar="NAME",
+        help=f"the path of a graph file, or one of {KNOWN}; repeat the option to rotate several graphs",
+    )
     add("--workers", type=int, metavar="N", help=f"number of workers for a graph such as ring (2 to {MOST_WORKERS})")
     add(
         "--graphs", type=int, metavar="N", help="number of rotating copies of the graph (default: 1; 2 without --graph)"
@@ -66,7 +71,13 @@ def build_parser() -> Parser:
         "code does, and matcha activates matchings at random (default: dpsgd; authors without --graph)",
     )
     add("--budget", type=float, metavar="X", help="MATCHA's communication budget, in (0, 1] (default: 0.5)")
-    add("--alpha", type=float, metavar="X", help="edge weight in W = I - alpha * Laplacian (default: as in training)")
+    add(
+        "--alpha",
+        type=float,
+        metavar="X",
+        help="edge weight in W = I - alpha * Laplacian (default: the value "
+        "that minimises rho for D-PSGD on the whole graph, or for MATCHA at its budget)",
+    )
     add("--matrix", metavar="FILE", help="a custom W instead of --alpha: a text file with one row per line, or .npy")
 
     leaders = parser.add_argument_group("leaders")
@@ -88,7 +99,12 @@ def build_parser() -> Parser:
     bound.add_argument("--steps", type=int, metavar="K", help=f"number of steps (default: {Setting.steps}, 200 epochs)")
 
     add = parser.add_argument_group("output").add_argument
-    add("--format", choices=("table", "csv"), default="table", help="csv has unrounded numbers (default: table)")
+    add(
+        "--format",
+        choices=("table", "csv"),
+        default="table",
+        help="csv has unrounded numbers and one column per option (default: table)",
+    )
     add(
         "--figure",
         nargs="?",
@@ -106,12 +122,14 @@ def main(_session: Session | None = None, arguments: list[str] | None = None) ->
     output_format, figure = options.pop("format"), options.pop("figure")
     if figure is not None and figure.suffix.lower() not in FIGURE_FORMATS:
         raise ConfigError(f"the file for --figure must end in one of {', '.join(FIGURE_FORMATS)}")
-    if "matrix" in options:
-        options["matrix"] = read_matrix(options["matrix"])
+    matrix_file = options.get("matrix")
+    if matrix_file is not None:
+        options["matrix"] = read_matrix(matrix_file)
     setting = Setting(**options)
     checks = check_assumptions(setting)
     width = min(max(shutil.get_terminal_size((120, 24)).columns, 70), 160)
-    print(as_csv(checks) if output_format == "csv" else as_text(setting, checks, width), end="", flush=True)
+    output = as_csv(setting, checks, matrix_file) if output_format == "csv" else as_text(setting, checks, width)
+    print(output, end="", flush=True)
     if figure is not None:
         draw_rate_map(setting, checks, figure)
         print(f"Wrote {figure}", file=sys.stderr)

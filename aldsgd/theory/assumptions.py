@@ -14,6 +14,7 @@ from aldsgd.theory.bounds import largest_step, rate_bound
 from aldsgd.theory.contraction import BELOW_ONE, Contraction, Range
 from aldsgd.theory.mixing import can_list_outcomes, distinct
 from aldsgd.theory.orders import CORE
+from aldsgd.theory.rounding import in_full, round_inward, round_up
 from aldsgd.theory.setting import Setting
 from aldsgd.theory.spectra import union_components
 
@@ -26,12 +27,12 @@ ASSUMPTIONS = {
     "w_rows": ("Rows of W sum to 1", "Averaging changes the models even when they are all equal."),
     "w_columns": ("Columns of W sum to 1", "Averaging moves the mean model, so the bound does not apply."),
     "w_nonnegative": ("W has no negative entry",
-                      "W is not doubly stochastic in the strict sense, but the bound does not need that."),
+                      "W is not strictly doubly stochastic, but the bound can still apply."),
     "rho": ("ρ < 1 at every step", "A single step need not bring the workers closer, so the bound does not apply."),
     "connected": ("The edges in use connect all workers", "The separate groups train separate models."),
     "base_rate": ("r < 1 without leaders", "The base algorithm alone does not reach consensus."),
     "mixing_rows": ("Rows of C sum to 1", "Mixing changes the models even when they are all equal."),
-    "mixing_columns": ("Columns of C sum to 1", "The leaders move the mean model, so the bound does not cover them."),
+    "mixing_columns": ("Columns of C sum to 1", "Mixing moves the mean model, so the bound does not apply."),
     "random_rate": ("r < 1 with random leaders", "The expected consensus distance does not go to zero."),
     "worst_rate": ("r < 1 with worst-case leaders", "Some sequence of losses keeps the workers apart."),
     "base_alpha_range": ("α gives consensus without leaders", "The base algorithm needs a different α or graph."),
@@ -39,7 +40,7 @@ ASSUMPTIONS = {
     "weight_range": ("ω gives consensus with random leaders", "This α and graph need different coefficients."),
     "step_size": ("η is small enough for the bound", "The bound does not apply, although training may still converge."),
     "bound": ("The bound applies to the base algorithm",
-              "The theory gives no guarantee; it only covers D-PSGD and MATCHA without leaders."),
+              "The theory gives no guarantee even without leaders."),
 }
 # fmt: on
 
@@ -54,7 +55,8 @@ class Check(NamedTuple):
         consequence: what follows if the assumption does not hold.
         low, high: the value as numbers. They are equal for a single number, the two ends for a range or for bounds, and
             NaN if there is no value. Of several ranges, they give the one nearest to the current setting.
-        method: "exact", "bounds" (proved lower and upper bounds), "estimate" (from a seeded simulation) or "none".
+        method: "exact", "search" (a range from exact rates on a grid, with its ends refined by bisection), "bounds"
+            (proved lower and upper bounds), "estimate" (from a seeded simulation) or "none".
     """
 
     assumption: str
@@ -141,7 +143,7 @@ def _check_connectivity(setting: Setting) -> _Result:
     if len(groups) == 1:
         return _Result(f"one group of {graph.n} workers", True, 1)
     largest = max(groups, key=len)
-    names = [str(graph.workers[i] if graph.workers else i) for i in range(graph.n) if i not in largest]
+    names = [name for i, name in enumerate(setting.worker_names) if i not in largest]
     if len(names) == 1:
         subject = f"worker {names[0]} is"
     else:
@@ -183,7 +185,7 @@ def _check_consensus(setting: Setting) -> dict[str, _Result]:
         "base_alpha_range": _describe_ranges("α", base.alpha_ranges(), alpha, base_rate),
         "alpha_range": _describe_ranges("α", with_leaders.alpha_ranges(weights), alpha, rate),
         "weight_range": _describe_ranges(
-            "ω", with_leaders.weight_ranges(weights), omega, rate._replace(method=weight_method)
+            "ω", with_leaders.weight_ranges(weights), omega, rate._replace(method=weight_method), max(omega, 1.0)
         ),
     }
 
@@ -218,14 +220,24 @@ def _round_bound(value: float, direction: Callable[[float], int]) -> str:
     return f"{rounded:.8g}"
 
 
-def _describe_ranges(symbol: str, ranges: list[Range], current: float, rate: _Result) -> _Result:
+def _describe_ranges(
+    symbol: str, ranges: list[Range], current: float, rate: _Result, largest_tested: float = math.inf
+) -> _Result:
     """Describe where r < 1. The setting lies in that region exactly if its own rate is below 1."""
+    method, digits = ("search", 4) if rate.method == "exact" else (rate.method, 2)
     if not ranges:
-        return _Result(f"no {symbol} does", rate.holds, method=rate.method)
-    digits = 4 if rate.method == "exact" else 2
-    text = ", ".join(f"{low:.{digits}g} to {high:.{digits}g}" for low, high in ranges)
-    low, high = min(ranges, key=lambda ends: max(ends[0] - current, current - ends[1]))
-    return _Result(f"{symbol} from {text}".replace("to inf", "upward"), rate.holds, low, high, rate.method)
+        return _Result(f"no {symbol} gives consensus", rate.holds, method=method)
+    text = " or ".join(_as_inequality(symbol, interval, current, digits) for interval in ranges)
+    if ranges[-1].high == largest_tested < math.inf:
+        text += ", the whole range tested" if ranges == [Range(0.0, largest_tested)] else ", the largest value tested"
+    nearest = min(ranges, key=lambda interval: max(interval.low - current, current - interval.high))
+    return _Result(text, rate.holds, nearest.low, nearest.high, method)
+
+
+def _as_inequality(symbol: str, interval: Range, current: float, digits: int) -> str:
+    low, high = round_inward(interval.low, interval.high, current, digits)
+    start = f"{in_full(low)} {'≤' if interval.includes_low else '<'} {symbol}"
+    return start if math.isinf(high) else f"{start} ≤ {in_full(high)}"
 
 
 def _check_bound(setting: Setting, results: dict[str, _Result]) -> dict[str, _Result]:
@@ -235,11 +247,14 @@ def _check_bound(setting: Setting, results: dict[str, _Result]) -> dict[str, _Re
         return dict.fromkeys(("step_size", "bound"), _undefined("it needs ρ < 1", False))
     rho, workers = results["rho"].low, setting.topologies[0].n
     limit = largest_step(setting.smoothness, rho)
-    allowed, lr = bool(setting.lr <= limit), min(setting.lr, limit)
+    _, printed_limit = round_inward(0.0, limit, setting.lr, 3)
+    allowed = bool(setting.lr <= limit)
+    lr = setting.lr if allowed else printed_limit
     bound = rate_bound(
         setting.gap, lr, setting.steps, setting.smoothness, setting.sigma**2, setting.zeta**2, workers, rho
     )
-    text = f"mean ‖∇F‖² ≤ {bound:.3g}" + ("" if allowed else f" if η is lowered to {limit:.3g}")
+    text = f"mean ‖∇F‖² ≤ {round_up(bound):g}" + ("" if allowed else f" if η is lowered to {in_full(lr)}")
     if setting.leading != CORE:
         text += "; not proved with leaders"
-    return {"step_size": _Result(f"η ≤ {limit:.3g}", allowed, limit), "bound": _Result(text, allowed, bound)}
+    comparison = f"η = {in_full(setting.lr)}; the bound needs η ≤ {in_full(printed_limit)}"
+    return {"step_size": _Result(comparison, allowed, limit), "bound": _Result(text, allowed, bound)}

@@ -3,6 +3,7 @@
 import math
 
 from aldsgd.support.errors import ConfigError
+from aldsgd.theory.rounding import in_full, round_down
 
 
 def largest_step(smoothness: float, rho: float) -> float:
@@ -38,7 +39,8 @@ def consensus_bound(eta: float, smoothness: float, sigma2: float, zeta2: float, 
     _check(1, n=n)
     if not 0 < eta <= allowed * (1 + 1e-12):
         raise ConfigError(
-            f"the step {eta:.3g} is outside (0, {allowed:.3g}], where the bound is proved: use a smaller one"
+            f"the step {in_full(eta)} is outside (0, {round_down(allowed):g}], where the bound is proved: "
+            "use a smaller one"
         )
     gap = 1 - math.sqrt(rho)
     return rho * eta**2 * (4 * sigma2 * (1 - 1 / n) / (3 * gap) + 16 * zeta2 / (9 * gap**2))

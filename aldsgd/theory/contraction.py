@@ -7,6 +7,7 @@ of THEORY.md). Small problems are solved exactly; large ones are estimated by a 
 import math
 from collections.abc import Callable, Sequence
 from functools import cached_property, reduce
+from typing import NamedTuple
 
 import numpy as np
 
@@ -21,7 +22,14 @@ BELOW_ONE = 1 - 1e-9
 MOST_EXACT_WORKERS = 16
 MOST_EXACT_ENTRIES = 64 * 16**4
 SIMULATED_STEPS = 160
-Range = tuple[float, float]
+
+
+class Range(NamedTuple):
+    """An interval of a parameter in which r < 1. ``high`` belongs to it, and so does ``low`` unless stated."""
+
+    low: float
+    high: float
+    includes_low: bool = True
 
 
 class Contraction:
@@ -158,7 +166,7 @@ class Contraction:
     def alpha_ranges(self, weights: Sequence[float] = CORE.weights) -> list[Range]:
         """The intervals of alpha >= 0, shared by all steps, in which the workers reach consensus."""
         if weights[0] == 0:  # W has no weight, so alpha has no effect
-            return [(0.0, math.inf)] if self.rate(weights) < BELOW_ONE else []
+            return [Range(0.0, math.inf)] if self.rate(weights) < BELOW_ONE else []
         limit, current = self.alpha_limit(weights), self.schedule[0].alpha
         # Without leaders r is exactly one at alpha = 0, and consensus may need an alpha below the first grid point.
         extra = [current, limit / 256] if current < limit or self.rate(weights, current) < BELOW_ONE else [limit / 256]
@@ -173,7 +181,10 @@ class Contraction:
         return self._ranges(lambda omega: self.rate(with_total(weights, omega)), max(total, 1.0), [total], exact)
 
     def _ranges(self, rate: Callable[[float], float], limit: float, extra: list[float], exact: bool) -> list[Range]:
-        """Scan [0, limit] on a grid and refine every crossing of r = 1 by bisection."""
+        """Scan [0, limit] on a grid and refine every crossing of r = 1 by bisection.
+
+        Each end is the last value found with r < 1. A range that begins just above zero is given as open at zero.
+        """
         if not self.is_connected:
             return []
         points, halvings = (48, 16) if exact and self.n <= 64 else (8, 12 if exact else 6)
@@ -185,10 +196,13 @@ class Contraction:
             for _ in range(halvings):
                 middle = (low + high) / 2
                 low, high = (middle, high) if (rate(middle) < BELOW_ONE) == inside[k] else (low, middle)
-            ends.append(0.0 if high < 1e-4 * limit and not inside[k] else (low + high) / 2)
+            if inside[k]:
+                ends.append(low)
+            else:
+                ends.append(0.0 if high < 1e-4 * limit and not ends else high)
         if inside[-1]:
             ends.append(grid[-1])
-        return list(zip(ends[::2], ends[1::2], strict=True))
+        return [Range(low, high, low > 0 or inside[0]) for low, high in zip(ends[::2], ends[1::2], strict=True)]
 
 
 def with_total(weights: Sequence[float], omega: float) -> tuple[float, float, float]:

@@ -1,6 +1,9 @@
 """The configuration whose assumptions are checked: its defaults, its validation and its description."""
 
 import numbers
+import os
+import re
+import warnings
 from collections.abc import Sequence
 from dataclasses import dataclass
 from functools import cached_property
@@ -8,18 +11,21 @@ from functools import cached_property
 import numpy as np
 from numpy.typing import ArrayLike
 
-from aldsgd.graphs import Topology, as_graphs, dynamic_set, parse, parse_set
+from aldsgd.graphs import KNOWN, Topology, as_graphs, dynamic_set, parse, parse_set
 from aldsgd.graphs.schedules import KINDS
 from aldsgd.graphs.weights import square
 from aldsgd.support.errors import ConfigError, amount, brief, checked_choice, checked_counts, plain
 from aldsgd.theory.mixing import BaseStep, base_schedule, distinct
 from aldsgd.theory.orders import Leading
+from aldsgd.theory.rounding import in_full
 
 MOST_WORKERS = 256
 #: Limits that keep every product within the range of floats: on weights, and on the constants of the bound.
 LARGEST_WEIGHT, LARGEST_CONSTANT = 1e3, 1e15
 BASES = {"dpsgd": "D-PSGD", "authors": "the authors' D-PSGD schedule", "matcha": "MATCHA"}
 Graph = str | Topology
+#: The graph names in KNOWN. A name that takes arguments ends in a colon, such as "torus:".
+GRAPH_NAMES = frozenset(re.findall(r"(?:^|, )([a-z_]+:?)", KNOWN))
 
 
 @dataclass(frozen=True, kw_only=True, eq=False)
@@ -27,7 +33,7 @@ class Setting:
     """One configuration of AL-DSGD. The defaults are the command in the authors' README.
 
     Args:
-        graph: a name such as "ring" or "file:edges.txt", a ``Topology``, or a list of these that rotate.
+        graph: a name such as "ring", the path of a graph file, a ``Topology``, or a list of these that rotate.
             The default is the paper's 100 % graphs.
         workers: the number of workers, for a graph whose name does not fix it.
         graphs: how many rotating copies of ``graph`` to use: 2 in the paper's setting, otherwise 1.
@@ -107,6 +113,10 @@ class Setting:
         return "authors" if self.base == "dpsgd_released" else self.base  # the name that training uses
 
     @property
+    def matcha_budget(self) -> float:
+        return 0.5 if self.budget is None else self.budget
+
+    @property
     def rotation_name(self) -> str:
         if self.rotation is not None:
             return self.rotation
@@ -153,9 +163,12 @@ class Setting:
         """One period of the base algorithm."""
         graph, matrix = self.topologies[0], self.custom_matrix
         if matrix is None:
-            budget = 0.5 if self.budget is None else self.budget
             return base_schedule(
-                self.topologies, self.base_name, rotation=self.rotation_name, budget=budget, alpha=self.alpha
+                self.topologies,
+                self.base_name,
+                rotation=self.rotation_name,
+                budget=self.matcha_budget,
+                alpha=self.alpha,
             )
         if len(self.topologies) > 1:
             raise ConfigError("a matrix W belongs to one graph: leave out --graphs and give at most one --graph")
@@ -173,26 +186,63 @@ class Setting:
             return Leading.released(*coefficients)
         return Leading.printed(*coefficients, scale=1.0 if self.force_scale == "one" else self.lr)
 
+    @cached_property
+    def worker_names(self) -> tuple[str, ...]:
+        """The workers' names or numbers, as the first graph or its file gives them."""
+        graph = self.topologies[0]
+        return graph.workers or tuple(map(str, _numbers_in_file(graph) or range(graph.n)))
+
+    def as_columns(self) -> dict[str, str | float]:
+        """Return the options by name, with every default filled in. An option that does not apply is empty."""
+        alphas = dict.fromkeys(in_full(step.alpha) for step in distinct(self.schedule))
+        constants = ("lr", "steps", "smoothness", "sigma", "zeta", "gap")
+        return {
+            "graph": "; ".join(graph.name for graph in self.topologies),
+            "workers": self.topologies[0].n,
+            "graphs": len(self.topologies),
+            "rotation": self.rotation_name if len(self.topologies) > 1 else "",
+            "base": self.base_name,
+            "budget": self.matcha_budget if self.base_name == "matcha" else "",
+            "alpha": "; ".join(alphas) if self.matrix is None else "",
+            "matrix": "" if self.matrix is None else "custom",
+            **{name: getattr(self, name) for name in ("w_n", "w_tau", "lambda_n", "lambda_tau", "order")},
+            "force_scale": (self.force_scale or "lr") if self.order == "printed" else "",
+            **{name: getattr(self, name) for name in constants},
+        }
+
+    def _describe_graphs(self) -> str:
+        graphs = self.topologies
+        edge_counts = [len(graph.edges) for graph in graphs]
+        facts = [amount(graphs[0].n, "worker")]
+        if all(name.isdecimal() for name in self.worker_names):
+            first = min(self.worker_names, key=int)
+            facts[0] += f" numbered from {first}" if first != "0" else ""
+        if len(set(edge_counts)) == 1:
+            facts.append(amount(edge_counts[0], "edge") + (" each" if len(graphs) > 1 else ""))
+        else:
+            facts.append(f"{min(edge_counts)} to {max(edge_counts)} edges")
+        if len(graphs) > 1:
+            facts.append("rotating as in the authors' code" if self.rotation_name == "released" else "rotating")
+        return f"{', '.join(plain(graph.name) for graph in graphs)} ({', '.join(facts)})"
+
     def describe(self) -> list[str]:
         """Describe the setting with every default filled in, one line per topic."""
-        names = ", ".join(plain(graph.name) for graph in self.topologies)
-        rotation = ""
-        if len(self.topologies) > 1:
-            rotation = ", rotating as in the authors' code" if self.rotation_name == "released" else ", rotating"
         alphas = ", ".join(dict.fromkeys(f"{step.alpha:.4g}" for step in distinct(self.schedule)))
+        if self.alpha is not None:
+            alphas = in_full(self.alpha)
         base = BASES[self.base_name]
         if self.base_name == "matcha":
-            base += f" with budget {0.5 if self.budget is None else self.budget:g}"
+            base += f" with budget {self.matcha_budget:g}"
         base += f", α = {alphas}" if self.matrix is None else " with a custom W (α = 1 stands for this W)"
         order = f"{self.order} order"
         if self.order == "printed":
             order += ", pull not scaled" if self.force_scale == "one" else ", pull scaled by η"
         return [
-            f"Graph:    {names} ({amount(self.topologies[0].n, 'worker')}{rotation})",
+            f"Graph:    {self._describe_graphs()}",
             f"Base:     {base}",
             f"Leaders:  w_N = {self.w_n:g}, w_τ = {self.w_tau:g}, λ_N = {self.lambda_n:g}, λ_τ = {self.lambda_tau:g}, "
             f"{order}; total weight ω = {sum(self.leading.weights[1:]):.4g}",
-            f"Bound:    η = {self.lr:g}, K = {self.steps}, L = {self.smoothness:g}, σ = {self.sigma:g}, "
+            f"Bound:    η = {in_full(self.lr)}, K = {self.steps}, L = {self.smoothness:g}, σ = {self.sigma:g}, "
             f"ζ = {self.zeta:g}, Δ = {self.gap:g}",
         ]
 
@@ -202,11 +252,27 @@ def _check_worker_count(count: int) -> None:
         raise ConfigError(f"the check needs 2 to {MOST_WORKERS} workers, not {count}")
 
 
+def _numbers_in_file(graph: Topology) -> list[int]:
+    """Return the workers' numbers in the graph's file if reading it renumbered them, and otherwise an empty list."""
+    path = graph.name.removeprefix("file:")
+    if path == graph.name or not os.path.isfile(path):  # a pipe cannot be read a second time
+        return []
+    from aldsgd.files.graph_file import read_graph  # which imports networkx and pandas
+
+    with warnings.catch_warnings(action="ignore"):  # the first reading has already warned
+        ids = sorted({worker for edge in read_graph(path).edges.values() for worker in edge})
+    return ids if len(ids) == graph.n else []
+
+
 def _load_graph(graph: Graph, workers: int | None) -> Topology:
     if isinstance(graph, str) and graph.partition(":")[0] in KINDS:
         raise ConfigError(
             f"{plain(graph)} is a schedule with its own weights, not a graph: see docs/theory/schedules.md"
         )
+    if isinstance(graph, str) and "".join(graph.partition(":")[:2]) not in GRAPH_NAMES:
+        if not os.path.exists(graph):
+            raise ConfigError(f"{brief(graph)} is neither an existing file nor one of the graphs {KNOWN}")
+        graph = f"file:{graph}"
     topology = graph if isinstance(graph, Topology) else parse(graph, workers)
     _check_worker_count(topology.n)
     if workers not in (None, topology.n):

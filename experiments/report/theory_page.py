@@ -11,6 +11,7 @@ from aldsgd.support.commands import call
 from aldsgd.support.statistics import Interval, mean_interval
 from aldsgd.theory.assumptions import check_assumptions
 from aldsgd.theory.leaders import README, pulls
+from aldsgd.theory.rounding import round_down
 from aldsgd.theory.setting import Setting
 from experiments.report.assumptions_table import as_text
 from experiments.report.cells import markdown
@@ -34,6 +35,16 @@ SOURCES = {
     "assumptions": "theory_assumptions", "floor": "theory_floor", "leader_mixing": "theory_leader_mixing",
     "leader_runs": "theory_leader_mixing", "selection_points": "theory_selection", "selection_sets": "theory_selection",
 }  # fmt: skip
+
+#: The models and data sets of the table of assumptions, in words.
+IN_WORDS = {
+    "logistic": "logistic regression",
+    "mlp": "an MLP",
+    "resnet_small": "a small ResNet",
+    "digits": "the digits data set",
+    "fashionmnist": "Fashion-MNIST",
+    "cifar10": "CIFAR-10",
+}
 
 #: What tells one run from another in the table of assumptions, whose first row of each is of its start.
 RUN = ["dataset", "model", "split", "seed"]
@@ -80,7 +91,9 @@ def assumptions(frames: Mapping[str, Frames], limits: dict[tuple[str, str], Inte
     seen = pick(runs, core="dpsgd", graphs=1)
     seen = pick(seen, level=seen["level"].iloc[0])  # the densest graph
     own = pick(led, level=seen["level"].iloc[0])
-    steep, each = (training["lr"] * training["curvature"]).max(), training.groupby(RUN)
+    steepest = training.iloc[(training["lr"] * training["curvature"]).argmax()]
+    model, dataset = (IN_WORDS.get(steepest[name], steepest[name]) for name in ("model", "dataset"))
+    each = training.groupby(RUN)
     grown, spread_out = ((training[name] / each[name].transform("first")).max() for name in ("variance", "zeta2"))
     chance = float((1 / (paper_graph("100").degrees + 1)).mean())
     equal = "quadratics, zeta = 0"
@@ -95,16 +108,15 @@ def assumptions(frames: Mapping[str, Frames], limits: dict[tuple[str, str], Inte
             "The columns of C sum to 1, so the mean model is preserved.",
             "no",
             "A worker that leads many others counts more.",
-            f"On the 100 % graph, the RMS error of a column sum is {number(one(own, 'column_rms'))}.",
+            "With all edges of the 100 % graph active, the RMS error of a column sum is "
+            f"{number(one(own, 'column_rms'))}.",
         ],
         [
             "C is independent of earlier steps.",
-            "no",
-            "The models determine the losses, and the losses determine the leaders.",
-            "Leaders repeat no more often than chance. "
-            * repeats_by_chance
-            + f"On the 100 % graph, a fraction {over(seen, 'repeats')} of the workers keep their leader from one step "
-            f"to the next (chance: {number(chance)}).",
+            "not in principle, but we measured no dependence" if repeats_by_chance else "no",
+            "Earlier steps determine the models, whose losses determine the leaders.",
+            f"In training on the 100 % graph, a fraction {over(seen, 'repeats')} of the workers keep their leader from "
+            f"one step to the next. Independent leaders would give {number(chance)}.",
         ],
         [
             "C is independent of the gradients that it mixes.",
@@ -123,19 +135,20 @@ def assumptions(frames: Mapping[str, Frames], limits: dict[tuple[str, str], Inte
             "The losses are L-smooth and η is small enough.",
             "not at usual learning rates",
             "The condition on η is strict on sparse graphs.",
-            f"In training, ηL reaches {number(steep)}, while the bound allows {number(allowed_step())}.",
+            f"When {model} trains on {dataset} with the 53.8 % graph and η = {steepest['lr']:g}, ηL reaches "
+            f"{number(steepest['lr'] * steepest['curvature'])}. The bound allows {round_down(allowed_step()):g}.",
         ],
         [
             "σ² is bounded.",
             "not testable",
             "A finite run cannot show it.",
-            f"In training, σ² reaches at most {number(grown)} times its initial value.",
+            f"In all training runs on that graph, σ² reaches at most {number(grown)} times its initial value.",
         ],
         [
             "ζ² is bounded.",
             "same as D-PSGD",
             "It depends on the data.",
-            f"In training, ζ² reaches at most {number(spread_out)} times its initial value.",
+            f"In the same runs, ζ² reaches at most {number(spread_out)} times its initial value.",
         ],
     ]
     return "\n".join(markdown(rows))

@@ -1,12 +1,14 @@
 """check_assumptions against an independent NumPy computation and against simulation, and its command line."""
 
 import csv
+import dataclasses
 import io
 import itertools
 import math
+import re
 import subprocess
 import sys
-from functools import cache, reduce
+from functools import cache, partial, reduce
 from pathlib import Path
 
 import numpy as np
@@ -15,15 +17,16 @@ import torch
 
 from aldsgd.al_dsgd import ALDSGD
 from aldsgd.files.matrix_file import read_matrix
-from aldsgd.graphs import Rotation, Topology, paper_graph, paper_set, ring
+from aldsgd.graphs import KNOWN, Rotation, Topology, paper_graph, paper_set, ring
 from aldsgd.graphs.weights import matcha_weights, metropolis_matrix
 from aldsgd.theory import contraction
 from aldsgd.theory.assumptions import ASSUMPTIONS, check_assumptions
 from aldsgd.theory.gossip import products
+from aldsgd.theory.rounding import round_inward
 from aldsgd.theory.setting import Setting
 from baselines.dpsgd import ReleasedDPSGD
 from experiments.check_assumptions import main
-from experiments.report.assumptions_table import as_text, rate_map
+from experiments.report.assumptions_table import as_text, colour_bar_ticks, rate_map
 from experiments.running.command import command
 
 LEVELS = ("100", "84.6", "69.2", "53.8", "38.5")
@@ -126,6 +129,10 @@ class Reference:
 NO_LEADERS = dict.fromkeys(("w_n", "w_tau", "lambda_n", "lambda_tau"), 0.0)
 
 
+def advised_lr(checks):
+    return float(re.search(r"lowered to ([^;]+)", checks["bound"].value)[1])
+
+
 def compare(checks, reference):
     n, events = reference.n, [event for step in reference.steps for event in step]
     for key in ("w_symmetric", "w_rows", "w_columns", "mixing_rows"):
@@ -164,7 +171,10 @@ def compare(checks, reference):
 
     if rho < 1 - 1e-9:
         limit = min(1, (rho**-0.5 - 1) / 4) if rho > 1e-12 else 1
-        lr, slack = min(reference.coefficients["lr"], limit), 1 - math.sqrt(rho)
+        lr, slack = reference.coefficients["lr"], 1 - math.sqrt(rho)
+        if lr > limit:
+            lr = advised_lr(checks)
+            assert 0.99 * limit <= lr <= limit * (1 + 1e-6)
         bound = 2 / (lr * 78200) + lr / n + rho * lr**2 * (4 * (1 - 1 / n) / (3 * slack) + 16 / (9 * slack**2))
         assert (checks["step_size"].low, checks["bound"].low) == pytest.approx((limit, bound), rel=1e-5)
         assert checks["step_size"].holds == checks["bound"].holds == (reference.coefficients["lr"] <= limit)
@@ -211,6 +221,85 @@ def test_the_range_of_the_leaders_weight_ends_where_the_rate_is_one():
     assert start > 0.2 and rates[0] > 1 > rates[1] and checks["weight_range"].holds is False
 
 
+@pytest.mark.parametrize("seed", range(8))
+def test_the_printed_limits_pass_the_check(seed):
+    rng = np.random.default_rng(seed)
+    edges = {(0, 1), (1, 2), (2, 3), *(pair for pair in itertools.combinations(range(4), 2) if rng.random() < 0.3)}
+    options = {"graph": Topology.from_edges(4, sorted(edges)), "smoothness": rng.uniform(3, 30)}
+    options |= dict(zip(NO_LEADERS, rng.uniform(0, 0.2, 4).tolist(), strict=True))
+    checks = check_assumptions(**options)
+
+    lowered = check_assumptions(**options, lr=advised_lr(checks))
+    assert checks["step_size"].value == f"η = 0.4; the bound needs η ≤ {advised_lr(checks)}"
+    assert lowered["step_size"].holds and lowered["bound"].low == checks["bound"].low
+    assert lowered["bound"].low <= float(re.search(r"≤ ([^;]+)", lowered["bound"].value)[1])
+
+    for key in ("base_alpha_range", "alpha_range"):
+        for alpha in (float(checks[key].value.split()[-1]), checks[key].high):
+            again = check_assumptions(**options, alpha=alpha)[key]
+            assert again.holds and alpha <= float(again.value.split()[-1])
+
+
+def test_a_range_is_rounded_inward_without_becoming_empty_or_losing_the_current_value():
+    assert round_inward(0.123412, 0.411454, 0.3, 4) == (0.1235, 0.4114)
+    assert round_inward(0.0, 0.026887, 0.02688, 3) == (0.0, 0.02688)
+    assert round_inward(0.41141, 0.41148, 0.3, 4) == (0.41141, 0.41148)
+    assert round_inward(0.0, math.inf, 0.3, 4) == (0.0, math.inf)
+
+
+def test_ranges_say_which_ends_they_include():
+    checks = check_assumptions(graph=ring(4))
+    assert checks["base_alpha_range"].value == "0 < α ≤ 0.4999"
+    assert checks["alpha_range"].value.startswith("0 ≤ α ≤ ")  # the leaders alone bring the workers together
+    assert checks["weight_range"].value == "0 ≤ ω ≤ 1, the whole range tested"
+    too_large = check_assumptions(graph=ring(4), alpha=0.6)["weight_range"]
+    assert re.fullmatch(r"0\.\d+ ≤ ω ≤ 1, the largest value tested", too_large.value)
+
+
+def test_only_failing_rows_state_their_consequence_as_a_fact():
+    setting = Setting(graph=ring(4), lr=0.01)
+    checks = check_assumptions(setting)
+    table, summary = as_text(setting, checks, width=400).split("\nSummary\n")
+    for check in checks.values():
+        (row,) = [line for line in table.splitlines() if line.startswith(check.assumption)]
+        assert check.consequence[1:] in row and ("Otherwise, " in row) == check.holds
+    assert "NO is expected with leaders" in table
+    assert "yes with random leaders" in summary
+    assert all(checks[key].value in summary for key in ("random_rate", "alpha_range", "bound"))
+
+
+@pytest.mark.parametrize(
+    "options, expected",
+    [
+        ({"graph": Topology.from_edges(3, [(0, 1)])}, "NO, because worker 2 is disconnected"),
+        ({"graph": ring(4), "alpha": 0.6, **NO_LEADERS}, "NO without leaders, r = 1.96"),
+        ({"matrix": [[0.5, 0.4], [0.4, 0.5]]}, "not computed, because the rows of W"),
+    ],
+)
+def test_the_summary_says_why_there_is_no_consensus(options, expected):
+    setting = Setting(**options)
+    summary = as_text(setting, check_assumptions(setting)).split("\nSummary\n")[1]
+    assert expected in summary and "does not apply, because it needs" in summary
+
+
+@pytest.mark.parametrize("prefix", ["", "file:"])
+@pytest.mark.parametrize("first, numbering", [(0, ""), (1, " numbered from 1")])
+def test_a_graph_file_is_described_with_its_own_numbers(tmp_path, prefix, first, numbering):
+    path = tmp_path / "lab.csv"
+    path.write_text("source,target\n" + "".join(f"{i + first},{j + first}\n" for i, j in [(0, 1), (1, 2), (3, 4)]))
+    setting = Setting(graph=f"{prefix}{path}")
+    assert setting.describe()[0].endswith(f"(5 workers{numbering}, 3 edges)")
+    assert check_assumptions(setting)["connected"].value.startswith(f"workers {3 + first} and {4 + first} are")
+
+
+def test_the_help_and_the_error_list_the_same_graphs(capsys):
+    for arguments in (["--help"], ["--graph", "rign"], ["--graph", "ring:4"]):
+        with pytest.raises(SystemExit):
+            command(partial(main, arguments=arguments))
+        output = " ".join("".join(capsys.readouterr()).split())
+        assert KNOWN in output and "hypercube" not in output
+
+
 def test_the_default_schedule_is_the_one_that_training_runs():
     method = ReleasedDPSGD(paper_set("100", 2), Rotation(2, "released", 391))
     expected = reduce(np.matmul, [step.gossip for step in reversed(Setting().schedule)])
@@ -245,7 +334,7 @@ def test_a_large_graph_is_estimated_and_says_so():
     setting = Setting(graph="ring", workers=20)
     checks = check_assumptions(setting)
     assert checks["random_rate"].method == "estimate" and checks["random_rate"].value.endswith("(estimate)")
-    assert checks["base_alpha_range"].method == "exact" and checks["base_alpha_range"].high == pytest.approx(0.5, 1e-4)
+    assert checks["base_alpha_range"].method == "search" and checks["base_alpha_range"].high == pytest.approx(0.5, 1e-4)
     assert "too large for an exact computation" in " ".join(as_text(setting, checks).split())
 
 
@@ -286,6 +375,9 @@ def test_csv_has_the_values_of_the_function_and_both_spellings_work(capsys):
         rows = list(csv.DictReader(io.StringIO(capsys.readouterr().out)))
         assert [(row["key"], row["value"]) for row in rows] == [(key, one.value) for key, one in expected.items()]
         assert [float(row["high"]) for row in rows] == pytest.approx([one.high for one in expected.values()])
+        settings = {(row["graph"], row["workers"], row["base"], row["w_tau"], row["lr"]) for row in rows}
+        assert settings == {("ring", "5", "dpsgd", "0.2", "0.4")} and float(rows[0]["alpha"]) == pytest.approx(0.4)
+        assert {field.name for field in dataclasses.fields(Setting)} <= set(rows[0])
 
 
 def test_the_figure_shows_the_rates_of_the_table(tmp_path, capsys):
@@ -294,8 +386,16 @@ def test_the_figure_shows_the_rates_of_the_table(tmp_path, capsys):
     alphas, omegas, rates = rate_map(setting, checks)
     assert omegas[0] == 0 and rates[0] == pytest.approx(np.maximum((1 - 2 * alphas) ** 2, (1 - 4 * alphas) ** 2))
     main(arguments=["--graph", "ring", "--workers", "4", "--figure", str(tmp_path / "map.svg")])
-    assert f"chosen setting: {checks['random_rate'].value}" in (tmp_path / "map.svg").read_text(encoding="utf-8")
+    picture = (tmp_path / "map.svg").read_text(encoding="utf-8")
+    assert f"chosen setting: {checks['random_rate'].value}" in picture
+    assert "w_N = 0.3, w_τ = 0.1, λ_N = 0.2, λ_τ = 0.2" in picture
     assert "Assumption" in capsys.readouterr().out
+
+
+def test_the_colour_bar_has_round_ticks():
+    assert colour_bar_ticks(0.0).tolist() == [0, 0.2, 0.4, 0.6, 0.8, 1]
+    assert colour_bar_ticks(0.57).tolist() == [0.5, 0.6, 0.7, 0.8, 0.9, 1]
+    assert colour_bar_ticks(1.3).tolist() == [0.96, 0.97, 0.98, 0.99, 1]
 
 
 @pytest.mark.parametrize(

@@ -113,6 +113,7 @@ def test_the_script_and_its_verdicts(tmp_path, monkeypatch):
     drift.loc[drift["age"] == "fade", "ratio"] = 1.01
     drift.loc[drift["age"] == "bound", "excess"] = 1e-3
     after = verdicts()
-    assert after[exact] == "confirmed in 3 of 4. Refuted: staleness of the others"
-    assert after[bound].startswith("confirmed in 2 of 3. Refuted: fade") and after[rule].endswith("Confirmed: fade 3")
+    assert after[exact] == "confirmed in 3 of 4 cases. Refuted for: staleness of the others"
+    assert after[bound].startswith("confirmed in 2 of 3 cases. Refuted for: fade")
+    assert after[rule].endswith("Confirmed for: fade 3")
     assert set(product(("none", "bound", "fade"), (5.0,))) == set(map(tuple, drift[["age", "slower"]].to_numpy()))
