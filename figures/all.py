@@ -45,7 +45,7 @@ SEARCHES = tuple(name for name, entry in registry().items() if entry.module.star
 
 def recorded(results: Path) -> list[str]:
     """Return the name of everything that has results to draw. Raises ConfigError if there is nothing."""
-    # These have no list of runs: theory scripts, benchmarks, and the analysis of the referee's search.
+    # These have no list of runs: theory scripts and benchmarks.
     unlisted = [
         name
         for name, entry in registry().items()
@@ -57,7 +57,9 @@ def recorded(results: Path) -> list[str]:
         if not unlisted:
             raise
         listed = []
-    return [*listed, *unlisted, *["tuning_debt"] * ("referee" in listed)]
+    # These are computed from the runs of other experiments.
+    derived = {"tuning_debt": "referee" in listed, "primary": "mid" in lists(results, "final_accuracy")}
+    return [*listed, *unlisted, *(name for name, possible in derived.items() if possible)]
 
 
 def usual(results: Path) -> list[str]:
@@ -93,7 +95,7 @@ def selected(results: Path, request: str) -> list[Draw]:
     """Return the functions that draw NAME or NAME.PRESET. Raises ConfigError if that is not recorded."""
     name, _, preset = request.partition(".")
     entry, available = find(name), recorded(results)
-    stored_as = entry.listed_as if entry else script_drawn_by(name) or name
+    stored_as = entry.listed_as if entry else name if name in available else script_drawn_by(name) or name
     if stored_as not in available:
         raise ConfigError(f"there is no experiment {name} in {results}; choose one of: {', '.join(available)}")
     if not preset:

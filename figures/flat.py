@@ -1,6 +1,6 @@
 """Flatness at the mean of the workers, and the barrier between them. python -m figures.flat
 
-No page shows this figure, so ``figures.all`` does not draw it. `paper_tables.py --table flat` has the same numbers.
+`paper_tables.py --table flat` has the same numbers.
 """
 
 from figures import style

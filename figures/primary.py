@@ -1,6 +1,6 @@
 """The eight primary comparisons, what was claimed, and what all-reduce gains. python -m figures.primary
 
-No page shows this figure, so ``figures.all`` does not draw it. `paper_tables.py --table primary` has the same numbers.
+`paper_tables.py --table primary` has the same numbers.
 """
 
 import numpy as np

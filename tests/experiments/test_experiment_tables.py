@@ -138,7 +138,7 @@ def test_figures_and_tables_come_back_byte_for_byte(smoke, tmp_path):
         for name in ("convergence", "sensitivity", "baseline_audit"):
             importlib.import_module(f"figures.{name}").draw(smoke, tmp_path / folder)
         (tmp_path / folder / "tables.md").write_text(paper_tables.render("all", smoke), encoding="utf-8")
-    assert len(list((tmp_path / "first").iterdir())) == 7
+    assert len(list((tmp_path / "first").iterdir())) == 10  # a PDF, a PNG and a caption of each, and the tables
     for path in sorted((tmp_path / "first").iterdir()):
         assert path.read_bytes() == (tmp_path / "second" / path.name).read_bytes(), path.name
 
@@ -323,7 +323,7 @@ def test_the_rule_at_equal_time_meets_others_with_twice_the_epochs():
 
 def test_gains_pair_seeds_weigh_conditions_alike_and_meet_the_best():
     def entry(variant, condition, seed, worst):
-        run = SimpleNamespace(final={"worst_accuracy": worst}, metrics=("accuracy",), config={})
+        run = SimpleNamespace(final={"worst_accuracy": worst}, metrics=("accuracy",), config={}, meta={})
         return Entry(f"{variant}, {condition}", seed, run, variant, variant, condition, f"place {condition}")
 
     values = {(0, 0): (0.5, 0.4), (0, 1): (0.6, 0.4), (1, 0): (0.3, 0.4), (1, 1): (0.5, 0.4), (1, 2): (0.9, 0.1)}
