@@ -51,8 +51,8 @@ def drops(axes: Axes, runs: Runs) -> None:
     for place, (epoch, factor) in enumerate(runs[0].run.config.get("lr_drops") or ()):
         axes.axvline(epoch, color="0.5", linewidth=0.7, linestyle=":", zorder=0)
         if not place:
-            axes.annotate(f"learning rate \N{MULTIPLICATION SIGN} {factor:g}", (epoch, 0), (3, 4), ha="left",
-                          color="0.4", xycoords=("data", "axes fraction"), textcoords="offset points",
+            axes.annotate(f"lr \N{MULTIPLICATION SIGN} {factor:g}", (epoch, 0), (-3, 4), ha="right", color="0.4",
+                          xycoords=("data", "axes fraction"), textcoords="offset points",
                           fontsize=style.SMALLEST)  # fmt: skip
 
 

@@ -16,7 +16,7 @@ from aldsgd.records.listings import load_experiment, write_experiment
 from baselines.discovery import VARIANTS
 from experiments.report.comparison import select
 from figures import compare, style, theory_common
-from figures.all import SEARCHES, figure_of, usual
+from figures.all import SEARCHES, draw, figure_of, usual
 from figures.looks import look
 from tests.experiments.test_tables import network_row, record
 
@@ -69,9 +69,11 @@ def test_committed_figures_show_what_is_recorded(drawn):
     """Other versions of matplotlib smooth edges in another way, and texts that are laid out again move by a pixel; but
     hardly a pixel gets another colour."""
     stale = []
+    pages = [*ROOT.glob("*.md"), *ROOT.glob("docs/**/*.md"), *ROOT.glob("experiments/*.md")]
+    text = "".join(page.read_text(encoding="utf-8") for page in pages)
     for (name, width), fig in drawn.items():
         path = ROOT / "figures" / "generated" / f"{name}.png"
-        if width == style.PAGE_WIDTH and path.exists():
+        if width == style.PAGE_WIDTH and f"generated/{name}.png" in text:  # Git ignores the other PNG files
             committed = matplotlib.image.imread(path)
             same = committed.shape == fig.pixels.shape and (abs(committed - fig.pixels) > 0.5).any(axis=2).mean() < 5e-4
             stale += [] if same else [name]
@@ -120,7 +122,7 @@ def test_a_users_names_are_no_formulas(tmp_path):
     for name in ("alone", "final_accuracy", "heterogeneous", "judges", "losses", "own_rates", "quickstart", "skew"):
         write_experiment(tmp_path, name, "cpu", [("$odd^{label$", *run)], {"$odd^{label$": "$c^{$"})
         for width in style.WIDTHS:
-            assert len(figure_of(name)(tmp_path, tmp_path, width)) == 2
+            assert len(draw(tmp_path, tmp_path, width, only=[name])) == 2
 
 
 def test_no_text_is_small(drawn):
