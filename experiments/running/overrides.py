@@ -23,6 +23,9 @@ PAPER_METHODS = ("dpsgd", "matcha", "aldsgd", "aldsgd_matcha")
 #: The presets crop and flip these datasets, and take subsets of a fixed size from them.
 CIFAR = ("cifar10", "cifar100")
 LARGE_IMAGE_SETS = (*CIFAR, "fashionmnist", "mnist", "svhn")
+#: The tables show accuracy, so the text dataset and its models are left out.
+DATASETS = (*LARGE_IMAGE_SETS, "digits")
+MODELS = tuple(name for name in choices.MODELS if name not in ("gru", "gpt"))
 MAX_EPOCHS = 100_000
 
 
@@ -179,8 +182,8 @@ def add_override_options(parser: argparse.ArgumentParser) -> None:
         help=f"show only these of {', '.join(PAPER_METHODS)}. Any other method of docs/methods.md, or your own as "
         "module:Class, is added beside D-PSGD on equal terms",
     )
-    group.add_argument("--dataset", help=f"one of {', '.join(choices.DATASETS)}, or your own (docs/own_data.md)")
-    group.add_argument("--model", help=f"one of {', '.join(choices.MODELS)}, or your own as module:function")
+    group.add_argument("--dataset", help=f"one of {', '.join(DATASETS)}, or your own (docs/own_data.md)")
+    group.add_argument("--model", help=f"one of {', '.join(MODELS)}, or your own as module:function")
     group.add_argument("--epochs", type=int, help="number of epochs; the learning rate drops move in proportion")
     group.add_argument("--lr", type=number, help="learning rate of every method")
     defaults = discovery.METHODS["aldsgd"].defaults
@@ -195,10 +198,10 @@ def read_overrides(options: argparse.Namespace) -> Overrides:
         raise ConfigError(f"--epochs {options.epochs} must be between 1 and {MAX_EPOCHS}")
     if options.lr is not None and options.lr <= 0:
         raise ConfigError(f"--lr {options.lr:g} must be above zero")
-    for flag, known in (("dataset", choices.DATASETS), ("model", choices.MODELS)):
+    for flag, known in (("dataset", DATASETS), ("model", MODELS)):
         value = getattr(options, flag)
         if value is not None and value not in known and ":" not in value:
-            raise ConfigError(f"unknown --{flag} {value!r}; choose one of: {', '.join(known)}")
+            raise ConfigError(f"--{flag} {value!r} is not available here; choose one of: {', '.join(known)}")
     methods = list(dict.fromkeys(map(read_method, options.methods))) if options.methods else None
     return Overrides(
         methods=methods,

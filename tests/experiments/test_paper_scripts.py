@@ -196,7 +196,7 @@ def test_another_method_is_added_where_it_can_run():
         ("--epochs 0", "--epochs 0 must be"),
         ("--lr -1", "above zero"),
         ("--methods dpgsd", "unknown method 'dpgsd'"),
-        ("--dataset cifar", "unknown --dataset"),
+        ("--dataset tinyshakespeare", "choose one of: cifar10"),
         ("--methods dpsgd --w-n 0.1", "which --methods leaves out"),
         ("--details --lr 0.1", "omit --lr"),
         ("--lambda-n 0.1 --data nowhere", "--dataset digits"),

@@ -32,7 +32,7 @@ def to_terminal(table: Table, width: int | None = None) -> str:
         printed.append("")
         for number, line in enumerate(lines):
             if is_heading(line):
-                printed.append(fill(f"{line[0].strip('*')}:", width))
+                printed.append(fill(f"[{line[0].strip('*')}]", width))
             elif any(line[index] for index in block[1:]):
                 cells = [line[0].ljust(widths[0]), *(line[index].rjust(widths[index]) for index in block[1:])]
                 printed.append(GAP.join(cells).rstrip())
