@@ -30,7 +30,7 @@ def draw(runs: Experiment, lowest: float = -np.inf) -> Figure:
         strips(axes, {name: [100 * gain for gain in shown[name].values()] for name in order}, lowest)
         axes.axvline(0, color="0.4", linewidth=0.6)
         axes.set(
-            title=style.verbatim(title),
+            title=style.wrapped(style.verbatim(title), 7, 0.7) if style.narrow() else style.verbatim(title),
             xlabel="gain (points)" if style.narrow() else "worst worker, minus D-PSGD (points)",
         )
     for axes in grid.flat[len(panels) :]:

@@ -53,7 +53,7 @@ def sorted_gains(results: Path) -> Figure:
     axes.set_yticks(np.arange(len(found)), names, fontsize=style.SMALLEST)
     axes.set_ylim(len(found) - 0.5, -0.5)
     axes.grid(False, axis="y")
-    axes.set_xlabel("test accuracy, method minus baseline (points)")
+    axes.set_xlabel("gain (points)" if style.narrow() else "test accuracy, method minus baseline (points)")
     marks = {word: (color, MARKERS[word]) for word, color in COLORS.items()}
     if any(one.word not in COLORS for one, _ in found):
         marks["searches disagree, or too few seeds"] = "black", "s"
