@@ -159,7 +159,7 @@ class ALDSGD(al_dsgd.ALDSGD):
         if selection != "argmin" or shift:
             self.parts = dict(selection=selection, sharpness=sharpness if selection != "argmin" else 0.0, shift=shift)
         if order == "printed" and (self.parts or share):
-            raise ConfigError("selection, shift and timing are parts of the released order; leave out order='printed'")
+            raise ConfigError("selection, shift and timing need order='released'; leave out order='printed'")
         if judge in DRAWS:
             self.draw = judge
         if judge == "shared":

@@ -26,7 +26,8 @@ class ADPSGD(Asynchronous):
         graphs = as_graphs(graphs, allow_disconnected)
         if len(graphs) > 1:
             warnings.warn(
-                "graphs do not take turns where workers do not wait: each asks its neighbours of all", stacklevel=2
+                "graphs do not rotate in an asynchronous method: each worker uses its neighbours in all graphs",
+                stacklevel=2,
             )
         self.n, self.draw = graphs[0].n, uniform("random neighbour", seed)
         edges = {tuple(sorted(edge)) for graph in graphs for edge in graph.edges}

@@ -14,7 +14,7 @@ def momentum(given: Mapping[str, float]) -> None:
     """Raise ConfigError unless these are momenta."""
     for name, value in given.items():
         if not (isinstance(value, int | float) and 0 <= value < 1):
-            raise ConfigError(f"{name} = {value} is no momentum; give {name} from 0 to below 1")
+            raise ConfigError(f"{name} = {value} is not a valid momentum; give {name} in [0, 1)")
 
 
 def above_zero(given: Mapping[str, float]) -> None:

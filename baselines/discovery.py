@@ -304,7 +304,7 @@ def from_class(name: str, own: type) -> Method:
     try:
         first, *rest = taken(own if isinstance(own, type) else None)
     except (TypeError, ValueError):
-        raise ConfigError(f"{name} is no class of a method; its first argument is n or the graphs") from None
+        raise ConfigError(f"{name} is not a method class, whose first argument must be n or the graphs") from None
     arguments = [first]
     for argument in rest:
         if argument.default is argument.empty:
@@ -312,8 +312,10 @@ def from_class(name: str, own: type) -> Method:
                 f"{name}: its argument {argument.name} has no default; give it one, so that it is an option"
             )
         if isinstance(argument.default, list | dict | set):
-            raise ConfigError(f"{name}: its argument {argument.name} has a {type(argument.default).__name__} as its "
-                              "default, which is no option; give a tuple")  # fmt: skip
+            raise ConfigError(
+                f"{name}: its argument {argument.name} has a {type(argument.default).__name__} as its "
+                "default, which cannot be an option; give a tuple"
+            )
         if Option.of(argument) is None and argument.name not in ("seed", "rotation"):
             told = Annotated[kind_of(argument), Option(f"{argument.name} of {own.__name__}")]  # type: ignore[valid-type]
             argument = argument.replace(annotation=told)

@@ -62,7 +62,7 @@ class DPSGD(Algorithm):
         self.first, self.alphas, self.schedule = form == "combine_while_adapt", [], None
         if isinstance(graphs, Schedule):
             if weights != "equal" or matrix is not None or rotation is not None:
-                raise ConfigError(f"{graphs.name} has weights and an order of its own; give none")
+                raise ConfigError(f"{graphs.name} has its own weights and order; leave these arguments out")
             self.graphs, self.n, self.schedule = (), graphs.n, graphs
             return
         self.graphs = as_graphs(graphs, allow_disconnected)
@@ -73,8 +73,9 @@ class DPSGD(Algorithm):
                 raise ConfigError(f"one matrix for {len(self.graphs)} graphs; give a single graph")
             if not allow_disconnected and (kept := rho(matrix)) > 1 - 1e-9:
                 warnings.warn(
-                    f"with this matrix the workers never agree, since its rho is {kept:.3g}, not below 1: give weights "
-                    "to links that connect all, and more of each row to the worker itself, as (I + W) / 2 does",
+                    f"with this matrix the workers never reach consensus, since its rho is {kept:.3g}, not below 1: "
+                    "the weighted edges must connect all workers, and the diagonal may need more weight, as (I + W) / "
+                    "2 does",
                     stacklevel=2,
                 )
             rules = [Given(tuple(tuple(map(float, row)) for row in matrix))]
@@ -174,7 +175,7 @@ def gossip(o: Weights, s: Setting, form="adapt_then_combine") -> DPSGD:
         return DPSGD(s.topologies, s.rotation, form, o.weights, allow_disconnected=s.disconnected)
     if o.weights not in ("equal", type(o)().weights):
         raise ConfigError(
-            f"graph {s.graph} has weights of its own, not {o.weights} ones; leave out --weights, or take a fixed graph"
+            f"graph {s.graph} has its own weights, not {o.weights} ones; leave out --weights, or take a fixed graph"
         )
     return DPSGD(s.schedule, form=form)
 

@@ -42,7 +42,7 @@ class Teleportation(Wrapper):
     def step(self, t: int) -> Step:
         exchange, now, later = self.mixing(self.core.step(t)), self.active(t), self.active(t + 1)
         if not isinstance(exchange.links, Arcs | Pairs):
-            raise ConfigError("the core of Teleportation does not mix between neighbours; take D-PSGD")
+            raise ConfigError("the base algorithm of Teleportation does not mix between neighbours; use D-PSGD")
         mixed = replace(exchange, links=among(exchange.links, now))
         handed = Arcs((tuple((i, j) for i, j in zip(now, later, strict=True) if i != j),))
         return Step(after=(mixed, Exchange(handed, Gossip(1.0))), acting=tuple(sorted(now)))

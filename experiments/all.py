@@ -127,7 +127,9 @@ def main(session: Session) -> None:
     p.add_argument("--list", action="store_true", help="show the complete and missing runs, and train nothing")
     options = p.parse_args()
     if launched() > 1:
-        raise ConfigError("every process of a launcher would train all of this: start it without, with --jobs")
+        raise ConfigError(
+            "under a launcher, every process would train all runs: start this command without one, and use --jobs"
+        )
     how = execution(options)
     store = RunStore(how.results)
     print(f"preset {options.preset}, results in {how.results}", flush=True)

@@ -157,7 +157,7 @@ def test_every_judge_trains_and_judges_differ(judge):
 def test_unknown_judges_are_refused():
     with pytest.raises(ConfigError, match="unknown judge 'best'"):
         ALDSGD(DPSGD(GRAPH), judge="best")
-    with pytest.raises(ConfigError, match="what a step judges by has to travel as losses do"):
+    with pytest.raises(ConfigError, match="chooses leaders is sent like a loss"):
         Step(judge="second")
 
 

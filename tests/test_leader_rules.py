@@ -148,7 +148,7 @@ def test_parts_that_do_not_fit_are_refused():
         (dict(selection="best"), "unknown selection 'best'"),
         (dict(shift=-0.1), "shift = -0.1 is not a coefficient"),
         (dict(sharpness=float("nan"), selection="soft"), "sharpness = nan is not a coefficient"),
-        (dict(order="printed", shift=0.1), "parts of the released order"),
+        (dict(order="printed", shift=0.1), "need order='released'"),
         (dict(judge="shared", shared=0), "shared = 0 must be a whole number"),
     ):
         with pytest.raises(ConfigError, match=said):
@@ -157,5 +157,5 @@ def test_parts_that_do_not_fit_are_refused():
         RunConfig(options={"timing": "soon"}).algorithm(10)
     with pytest.raises(ConfigError, match="worker 0 has 3 samples, of which 3 would be shared"):
         set_apart([np.arange(3), np.arange(3, 9)], 6)
-    with pytest.raises(ConfigError, match="a receiver judges whole models"):
+    with pytest.raises(ConfigError, match="a receiver can only evaluate whole models"):
         Step(judge="receiver", losses="links")

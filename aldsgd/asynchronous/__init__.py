@@ -65,8 +65,8 @@ class AsynchronousGossip(Asynchronous):
     def __init__(self, core: Algorithm):
         if not is_plain(core):
             raise ConfigError(
-                f"{type(core).__name__} moves workers by a rule of its own, and {type(self).__name__} would take of it "
-                "links and weights alone; choose a core that is plain gossip, such as dpsgd or matcha"
+                f"{type(core).__name__} has its own update rule, but {type(self).__name__} would use only its edges "
+                "and weights; choose a base algorithm that only averages, such as dpsgd or matcha"
             )
         self.core, self.n = core, core.n
         self._tables = lru_cache(4096)(self._written_out)  # a schedule may never repeat
@@ -97,7 +97,10 @@ class AsynchronousGossip(Asynchronous):
     def exchange(self, step: Step) -> Exchange:
         """The one exchange of a step of the core. Raises ConfigError where there is none."""
         if len(step.exchanges) != 1 or step.losses or isinstance(step.exchanges[0].links, AllReduce):
-            raise ConfigError(f"the core does not mix once a step; {type(self).__name__} takes plain gossip")
+            raise ConfigError(
+                f"the base algorithm does not mix exactly once per step; {type(self).__name__} needs one that does, "
+                "such as D-PSGD"
+            )
         return step.exchanges[0]
 
     def helpers(self, i):

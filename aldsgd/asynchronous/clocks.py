@@ -74,7 +74,7 @@ class Clock:
             raise ConfigError(f"slowdown = {self.slowdown:g} must be 1 or more")
         checked_numbers(dict(message_loss=self.message_loss), most=1)
         if self.message_loss == 1:
-            raise ConfigError("message_loss = 1 loses every message; give less")
+            raise ConfigError("message_loss = 1 loses every message; give a value below 1")
         object.__setattr__(self, "faults", tuple(self.faults))
         self.parsed  # noqa: B018 - refuses what cannot be read
 
@@ -118,7 +118,7 @@ class ComputeTimes:
 
     def __init__(self, clock: Clock, n: int, seed: int, steps: int, compute_seconds: float):
         if clock.stragglers > n:
-            raise ConfigError(f"{clock.stragglers} stragglers among {n} workers; give at most as many")
+            raise ConfigError(f"{clock.stragglers} stragglers among {n} workers; give at most {n}")
         slow = set(rng("stragglers", seed).permutation(n)[: clock.stragglers].tolist())
         self.factors = [float(clock.slowdown) if worker in slow else 1.0 for worker in range(n)]
         self.faults: list[list[Outage]] = [[] for _ in range(n)]
@@ -140,8 +140,9 @@ class ComputeTimes:
             soonest = min(map(sum, zip(*rows, strict=True))) / len(rows)
             if not 0.5 <= soonest / compute_seconds <= 2:
                 warnings.warn(
-                    f"compute_seconds = {compute_seconds:g} makes the length of an epoch, and a gradient of the trace "
-                    f"takes {soonest:.3g} s or more in the mean: give {soonest:.3g} for as many gradients in an epoch",
+                    f"compute_seconds = {compute_seconds:g} sets the length of an epoch, but a gradient in the trace "
+                    f"takes at least {soonest:.3g} s on average: give {soonest:.3g} to keep the number of gradients "
+                    "per epoch",
                     stacklevel=2,
                 )
             return lambda worker, k: rows[k % len(rows)][worker] / compute_seconds
@@ -179,7 +180,9 @@ def trace(path: str, n: int) -> list[list[float]]:
         with open(user_path(path), newline="", encoding="utf-8-sig") as file:
             rows = [[float(cell) for cell in row] for row in csv.reader(file) if row]
     except (OSError, ValueError, UnicodeDecodeError) as error:
-        raise ConfigError(f"the trace {path} cannot be read ({error}); give a CSV of seconds without a head") from None
+        raise ConfigError(
+            f"the trace {path} cannot be read ({error}); give a CSV of seconds without a header"
+        ) from None
     rows = [row * n if len(row) == 1 else row for row in rows]
     if not rows or any(len(row) != n or not all(0 < cell < math.inf for cell in row) for row in rows):
         raise ConfigError(f"the trace {path} needs rows of 1 or {n} numbers of seconds, all above 0")

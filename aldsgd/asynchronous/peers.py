@@ -121,7 +121,9 @@ class PeerStepper(Steps):
                 f"torchrun --nproc_per_node {algorithm.n}"
             )
         if getattr(algorithm, "meets", None) not in ("pairs", "server"):
-            raise ConfigError(f"{type(algorithm).__name__} has no form between processes; leave out --real")
+            raise ConfigError(
+                f"{type(algorithm).__name__} cannot run asynchronously across processes; leave out --real"
+            )
         super().__init__(algorithm, settings, network, passes)
         x = self.state.x
         self.local = self.rule(x[:1], workers.hosted)

@@ -62,12 +62,14 @@ class TimedStepper(Stepper):
         super().__init__(algorithm, settings, network, passes)
         if algorithm.tells_time:
             raise ConfigError(
-                f"{type(algorithm).__name__} changes at certain steps of the run, and in virtual time none knows how "
-                "many there will be; leave out what names a time, as --timing, --late, --merge, --post-epoch and "
-                "--start-epoch do, or --virtual"
+                f"{type(algorithm).__name__} changes at fixed steps of the run, but in virtual time the number of "
+                "steps is not known in advance; leave out --timing, --late, --merge, --post-epoch and --start-epoch, "
+                "or leave out --virtual"
             )
         if any(fault.kind == "leave" for fault in settings.clock.parsed):
-            warnings.warn("a worker leaves for good, and those that wait for it stand still from then on", stacklevel=4)
+            warnings.warn(
+                "a worker leaves for good, so the workers that wait for it are blocked from then on", stacklevel=4
+            )
         self.times = ComputeTimes(settings.clock, algorithm.n, settings.seed, self.steps, settings.compute_seconds)
         self.clock = SynchronousClock(algorithm.n, algorithm.centres, self.times, self.meter, settings.link)
         self.taken = 0

@@ -223,7 +223,7 @@ def compressed(kind: Any, o: Any, s: Any, **own: Any) -> Any:
 def check_beta(beta: float) -> float:
     """baselines.arguments.MethodMomentum as the annotation of an argument"""
     if not (isinstance(beta, int | float) and 0 <= beta < 1):
-        raise ConfigError(f"beta = {beta} is no momentum; give a number from 0 to below 1")
+        raise ConfigError(f"beta = {beta} is not a valid momentum; give a number in [0, 1)")
     return beta
 
 

@@ -94,7 +94,7 @@ def set_rate(trainer: Any, epoch: int) -> None:
     rate, local = trainer.learning_rate(epoch), trainer.local
     rates = rate.tolist() if getattr(rate, "ndim", 0) else [float(rate)] * len(local.own)
     if len(rates) != len(local.own):
-        raise ConfigError("learning_rate gives each worker a rate of its own; give lr one for each, too")
+        raise ConfigError("learning_rate gives each worker its own learning rate; give lr one value per worker too")
     for own, lr in zip(local.own, rates, strict=True):
         for group in own.optimizer.param_groups:
             group["lr"] = lr

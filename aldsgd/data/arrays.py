@@ -45,7 +45,9 @@ def checked_arrays(
     tokens = inputs[0].dtype == torch.int64
     vocabulary = int(max(x.max() for x in inputs)) + 1 if tokens else None
     if tokens and vocabulary > LARGEST:
-        raise ConfigError(f"tokens up to {vocabulary - 1:,} would be as many rows of an embedding: number them from 0")
+        raise ConfigError(
+            f"tokens up to {vocabulary - 1:,} would need an embedding with that many rows: number them from 0"
+        )
     if (mean is None) != (std is None):
         raise ConfigError("mean and std belong together: give both or neither")
     if mean is None and inputs[0].dtype == torch.uint8:
@@ -67,14 +69,16 @@ def described(x: Tensor) -> str:
 def tensor_of(what: str, x: Any) -> Tensor:
     """A tensor of bytes, floats or int64 from whatever holds numbers."""
     if np.ma.is_masked(x):
-        raise ConfigError(f"{what} have masked values, which are no numbers: fill them first")
+        raise ConfigError(f"{what} have masked values: fill them first")
     if hasattr(x, "toarray"):
         raise ConfigError(f"{what} are a sparse {type(x).__name__}: give their toarray()")
     if not isinstance(x, Tensor):
         try:
             x = _numeric(x)
         except (TypeError, ValueError) as error:
-            raise ConfigError(f"{what} are no array ({one_line(error)}): give samples of one shape") from None
+            raise ConfigError(
+                f"{what} cannot be converted to an array ({one_line(error)}): give samples of one shape"
+            ) from None
         if x.dtype.kind not in "buif":
             words = (each for each in x.flat if not isinstance(each, Number)) if x.dtype.kind == "O" else ()
             held = "".join(f", with {brief(each)} among them" for each in islice(words, 1))
@@ -106,7 +110,7 @@ def samples_of(what: str, x: Any) -> Tensor:
     x = tensor_of(what, x)
     if x.ndim < 2 or x.numel() == 0:
         raise ConfigError(
-            f"{what} of shape {tuple(x.shape)} are no samples: give (N, C, H, W), (N, F) or tokens (N, T)"
+            f"{what} of shape {tuple(x.shape)} are not a batch of samples: give (N, C, H, W), (N, F) or tokens (N, T)"
         )
     if x.dtype == torch.uint8:
         if x.ndim != 4:
@@ -141,12 +145,14 @@ def in_order(rows: Any, names: Sequence[str] | None) -> Any:
         return rows
     if not names:
         raise ConfigError(
-            "the columns have names, and in training they had none: give to_numpy(float) of them, in the order of "
-            "training"
+            "the columns have names, but the training data had none: pass to_numpy(float), with the columns in the "
+            "training order"
         )
     if own != tuple(names):
         if unclear := [name for name in names if not own.count(name) == names.count(name) == 1]:
-            raise ConfigError(f"the rows have no or several columns {brief(unclear[0])}: give each of training once")
+            raise ConfigError(
+                f"column {brief(unclear[0])} is missing or duplicated: give each training column exactly once"
+            )
         rows = rows.to_pandas() if hasattr(rows, "to_pandas") else rows
         rows = rows.iloc[:, [own.index(name) for name in names]]
     return tensor_of("the inputs", rows)
@@ -174,7 +180,7 @@ def same_rows(what: str, inputs: Any, targets: Any) -> None:
     if hasattr(inputs, "iloc") and hasattr(targets, "iloc") and not inputs.index.equals(targets.index):
         if len(inputs) == len(targets) and {*inputs.index} == {*targets.index}:
             told = f"{what} inputs and targets have one index in two orders, and are taken as they stand"
-            warnings.warn(f"{told}: look whether their rows belong together", stacklevel=5)
+            warnings.warn(f"{told}: check that their rows belong together", stacklevel=5)
 
 
 def other_rows(train: Any, test: Any) -> None:
@@ -184,7 +190,10 @@ def other_rows(train: Any, test: Any) -> None:
         # Rows of two files are numbered alike, and differ in the first one: all of them need not be copied.
         if len(both) and all(train.loc[some].equals(test.loc[some]) for some in (both[:1], both)):
             told = f"{len(both)} of {len(test)} rows of the test inputs are in the train inputs, too"
-            warnings.warn(f"{told}, so that the test says little of new ones: leave them out of one", stacklevel=5)
+            warnings.warn(
+                f"{told}, so the test set says little about new samples: remove them from one of the two sets",
+                stacklevel=5,
+            )
 
 
 def white_of(x: Tensor) -> int | None:
@@ -200,7 +209,8 @@ def same_scale(what: str, x: Tensor, white: int | None) -> None:
     # Zeros and ones alone are black, or masks.
     if own and own != white and (own == 255 or bool((x % 1).any())):
         raise ConfigError(
-            f"{what} are floats from 0 to {own}, and those of training from 0 to {white}: scale them alike"
+            f"{what} are floats from 0 to {own}, but the training inputs are from 0 to {white}: use the same scale for "
+            "both"
         )
 
 
@@ -248,7 +258,8 @@ def targets_of(what: str, y: Any, inputs: Tensor) -> Tensor:
         return y[:, None] if y.ndim == 1 else y
     if y.min() < 0:
         raise ConfigError(
-            f"{what} must be integers from 0 on: number the classes, and padding, which a loss ignores by ignore_index"
+            f"{what} must be non-negative integers: number the classes from 0, and give padding its own number, which "
+            "the loss can skip with ignore_index"
         )
     return y
 

@@ -169,7 +169,9 @@ class Data:
         """
         labels = self.train_targets
         if not 1 <= whole(count, "the number of samples held out") < len(labels):
-            raise ConfigError(f"{count} of {len(labels)} training samples cannot be held out; use fewer, 1 or more")
+            raise ConfigError(
+                f"{count} of {len(labels)} training samples cannot be held out; hold out fewer, but at least 1"
+            )
         held = self._balanced(labels, count)
         return replace(
             self,
@@ -262,20 +264,31 @@ def load(
         ConfigError: the name is unknown, or the data is missing, incomplete or damaged.
     """
     if task is not None and (task not in OF_TABLES or not name.startswith("table:")):
-        raise ConfigError(f"the task {task!r} of {name}: tables have one of their own, classification or regression")
+        raise ConfigError(
+            f"the task {task!r} of {name}: a task can be set only for tables, and must be classification or regression"
+        )
     if image_size is not None and not (1 <= whole(image_size, "image_size") <= 4096 and name.startswith("folder:")):
-        raise ConfigError(f"an image size of {image_size} for {name}: folders of images have one, from 1 to 4096")
+        raise ConfigError(
+            f"an image size of {image_size} for {name}: a size can be set only for image folders, and must be from 1 "
+            "to 4096"
+        )
     asked = Asked(decimal, day_first, sheet, no_header)
     if asked != Asked() and not name.startswith("table:") or decimal not in (None, ".", ","):
-        raise ConfigError(f"{name} cannot be read with {asked}: tables have these, and a decimal sign of '.' or ','")
+        raise ConfigError(
+            f"{name} cannot be read with {asked}: these options apply only to tables, and the decimal separator must "
+            "be '.' or ','"
+        )
     if isinstance(classes, set | frozenset):
         raise ConfigError("classes are a set, whose order changes from process to process: give a list")
     if classes is not None:
         classes = tuple(map(str, classes))
         if not own_data(name) or len({*classes}) < max(len(classes), 2) or task == "regression":
-            raise ConfigError(f"classes {brief(', '.join(classes), 100)} for {name}: files of classes have two or more")
+            raise ConfigError(
+                f"classes {brief(', '.join(classes), 100)} for {name}: classes can be set only for classification data "
+                "from files, and there must be at least two"
+            )
     if table is not None and not name.startswith("table:"):
-        raise ConfigError(f"{name} is no table: leave table=... out")
+        raise ConfigError(f"{name} is not a table: leave table=... out")
     if table is not None and (table.scale is None) != (classes is not None):
         said = "classes: name all of them by classes=..." if table.scale is None else "numbers: leave classes=... out"
         raise ConfigError(f"the values of {brief(table.target)} are {said}")

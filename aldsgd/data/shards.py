@@ -59,7 +59,7 @@ def split(
         )
     check_alpha(kind, alpha)
     if kind in ("dirichlet", "label") and (labels.ndim > 1 or labels.dtype.kind == "f"):
-        raise ConfigError(f"the {kind} split deals classes, and these targets are none: use iid or unequal")
+        raise ConfigError(f"the {kind} split needs class labels, and these targets are not classes: use iid or unequal")
     draws = rng("split", seed)
     if kind == "dirichlet":
         return _dirichlet(labels, n, alpha, min_size, draws)
@@ -97,7 +97,7 @@ def _dirichlet(labels: np.ndarray, n: int, alpha, min_size: int, draws) -> list[
             break
     else:
         raise ConfigError(
-            f"no Dirichlet({alpha}) split into {n} shards of at least {min_size} samples came up in "
+            f"no Dirichlet({alpha}) split into {n} shards of at least {min_size} samples was found in "
             f"{_DIRICHLET_TRIES} draws: use a larger alpha, a smaller minimum shard size or fewer workers"
         )
     members = [draws.permutation(np.flatnonzero(labels == c)) for c in classes]
@@ -126,7 +126,9 @@ def by_column(data, n: int, name: str, names: Sequence[str] = ()) -> dict[str, n
     so, or in the order of the values where workers are only numbered. Raises ConfigError where there are not as many
     values as workers, or their names are others."""
     if data.table is None:
-        raise ConfigError(f"the split by column {name!r} needs a table, and {data.name} is none: use --data table:PATH")
+        raise ConfigError(
+            f"the split by column {name!r} needs a table, and {data.name} is not one: use --data table:PATH"
+        )
     codes, values = data.table.groups(data.train_inputs.cpu().numpy(), name)
     if len(values) != n:
         tested = data.table.groups(data.test_inputs.cpu().numpy(), name)[1]
@@ -134,8 +136,8 @@ def by_column(data, n: int, name: str, names: Sequence[str] = ()) -> dict[str, n
             told = f"no row with {name} {brief(', '.join(alone), 100)} is in the training set, all are in the test set"
             raise ConfigError(f"{told}: add rows of it, or leave it out")
         raise ConfigError(
-            f"column {name!r} has {len(values)} values ({brief(', '.join(values), 100)}), and each is a worker's: "
-            f"use {len(values)} workers, not {n}"
+            f"column {name!r} has {len(values)} values ({brief(', '.join(values), 100)}), and each value is one "
+            f"worker: use {len(values)} workers, not {n}"
         )
     order: Sequence[int] = range(n)
     if {*names} == {*values}:
@@ -147,8 +149,8 @@ def by_column(data, n: int, name: str, names: Sequence[str] = ()) -> dict[str, n
         )
     elif all(re.match(r"[^\W\d]|\d+$", value) for value in values) and values != sorted(values, key=_counted):
         warnings.warn(
-            f"workers 0, 1, ... have the rows of {brief(', '.join(values), 100)}, in the order of letters: where links "
-            "are meant for others, name the workers in the graph, or write S02 beside S10",
+            f"workers 0, 1, ... have the rows of {brief(', '.join(values), 100)}, in alphabetical order: if the graph "
+            "assumes another order, name its workers, or pad numbers with zeros (S02, S10)",
             stacklevel=2,
         )
     return {values[code]: np.flatnonzero(codes == code).astype(np.int64) for code in order}
@@ -174,13 +176,13 @@ def checked_shards(shards, samples: int, n: int) -> list[np.ndarray]:
         except (TypeError, ValueError):
             shard = np.empty(0)
         if shard.ndim != 1 or shard.dtype.kind not in "iu" or not len(shard):
-            raise ConfigError(f"the shard of worker {worker} is no list of positions: give integers, one or more")
+            raise ConfigError(f"the shard of worker {worker} is not a list of indices: give one or more integers")
         if shard.min() < 0 or shard.max() >= samples:
             raise ConfigError(f"the shard of worker {worker} names samples outside 0..{samples - 1}: correct it")
         found.append(shard.astype(np.int64))
     every = np.concatenate(found)
     if len(np.unique(every)) < len(every):
-        raise ConfigError("a sample stands twice in the shards: give each to one worker, once")
+        raise ConfigError("a sample appears twice in the shards: give each to one worker, once")
     return found
 
 

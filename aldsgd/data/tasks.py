@@ -73,13 +73,13 @@ def look_at(loss: Loss, targets: Tensor) -> None:
         mistaken = targets.shape[1] == 1 and crossed(-1, 1) and not crossed(-1)
     if mistaken:
         raise ConfigError(
-            "the loss takes each output with every target: both are (b, 1), and it makes one of them (b,); leave that "
-            "out, or do it to both"
+            "the loss broadcasts each output against every target: both have shape (b, 1), and it reshapes only one "
+            "of them to (b,); reshape both or neither"
         )
     if lower:
         warnings.warn(
-            "r2 and rmse compare outputs with targets as they are, and this loss is lower where they differ, as where "
-            "it takes a sigmoid of the outputs; go by averaged_loss and test_loss",
+            "r2 and rmse compare the raw outputs with the targets, but this loss is lower when they differ, for "
+            "example because it applies a sigmoid; use averaged_loss and test_loss instead",
             stacklevel=7,
         )
 
@@ -182,7 +182,7 @@ def personalised(task: Task, data, shards: Sequence[np.ndarray]) -> Task:
     """
     if task.name != "classification":
         raise ConfigError(
-            f"personalised accuracy needs one label a sample, and {data.name} is {task.name}: leave it out"
+            f"personalised accuracy needs one label per sample, and {data.name} is {task.name}: leave it out"
         )
     labels, classes = data.train_targets.cpu(), data.outputs
     mixes = torch.stack([torch.bincount(labels[torch.as_tensor(shard)], minlength=classes) for shard in shards])

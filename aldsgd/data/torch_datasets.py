@@ -52,14 +52,14 @@ def _length(name: str, dataset: Any) -> int:
     """How many samples there are. Raises ConfigError for what has none by number."""
     if isinstance(dataset, DataLoader):
         raise ConfigError(
-            f"{name} is a DataLoader, and mini-batches are drawn here: give its dataset, and weights of classes by "
-            "loss=nn.CrossEntropyLoss(weight=...) in place of a sampler"
+            f"{name} is a DataLoader, but the library draws its own mini-batches: give its dataset, and replace a "
+            "weighted sampler by loss=nn.CrossEntropyLoss(weight=...)"
         )
     with suppress(Exception):
         if type(dataset).__getitem__ is not Dataset.__getitem__:  # which an IterableDataset leaves as it is
             return len(dataset)
     way = "give list(...) of it, if it ends" if hasattr(dataset, "__iter__") else "give one with __len__"
-    raise ConfigError(f"{name} is of type {type(dataset).__name__}, whose samples have no numbers: {way}")
+    raise ConfigError(f"{name} is of type {type(dataset).__name__}, whose samples cannot be indexed: {way}")
 
 
 def _pair(name: str, dataset: Any, i: int) -> tuple[Tensor, Tensor]:
@@ -107,8 +107,8 @@ def _check_memory(name: str, count: int, size: int) -> None:
     memory = os.sysconf("SC_PHYS_PAGES") * os.sysconf("SC_PAGE_SIZE")
     if count * size > memory > 0:
         raise ConfigError(
-            f"{name} would take {count * size / 1e9:,.0f} GB of this machine's {memory / 1e9:,.0f} GB of memory: give "
-            "a part of it, smaller samples, or train in a loop of your own (docs/own_loop.md)"
+            f"{name} would take {count * size / 1000000000.0:,.0f} GB of this machine's {memory / 1000000000.0:,.0f} "
+            "GB of memory: give a part of it, smaller samples, or use your own training loop (docs/own_loop.md)"
         )
 
 

@@ -118,7 +118,7 @@ class Column:
         outside = low < high and ((read.values < low - slack) | (read.values > high + slack)).any()  # medians take long
         if outside and not low - slack <= (usual := np.nanmedian(read.values)) <= high + slack:
             told = f"{where} is about {usual:.6g}, and was from {low:.6g} to {high:.6g} in training"
-            warnings.warn(f"{told}: look whether both are in one unit", stacklevel=2)
+            warnings.warn(f"{told}: check that both use the same unit", stacklevel=2)
 
     def codes(self, cells: pd.Series) -> np.ndarray:
         """Which of its inputs is 1 for each cell, int64 (N,); -1 for none."""
@@ -201,7 +201,7 @@ def targets_of(
         if (few or len(found) != 1) and (task == "regression" or task is None and not classes):
             return read.values, None, "days since 1970-01-01" if read.kind == "date" else read.unit
     elif task == "regression":
-        raise ConfigError(f"{where} is text, on which nothing regresses: leave the task out")
+        raise ConfigError(f"{where} is text, which cannot be a regression target: leave the task out")
     codes, names = classes_of(cells, read)
     blank = int(names[:1] == [""])
     codes, names = codes - blank, names[blank:]

@@ -72,10 +72,10 @@ def text_of(content: bytes, path: Path) -> tuple[str, tuple[str, ...]]:
         text = content.decode(encoding)
     except UnicodeDecodeError:
         if encoding != "utf-8-sig" or any(zeros):
-            raise ConfigError(f"the letters of {path} are in an unknown encoding: save it as UTF-8") from None
+            raise ConfigError(f"{path} is in an unknown encoding: save it as UTF-8") from None
         text, notes = of_page(content, path)
     if any(letter in text for letter in "\0\1\2"):
-        raise ConfigError(f"{path} holds zero bytes, and is no text: name a CSV, or a text in UTF-8")
+        raise ConfigError(f"{path} contains NUL bytes, so it is not a text file: name a CSV, or a text in UTF-8")
     return text.replace("\r\n", "\n").replace("\r", "\n") if "\r" in text else text, notes
 
 
@@ -102,9 +102,9 @@ def of_page(content: bytes, path: Path) -> tuple[str, tuple[str, ...]]:
         found = from_bytes(content, cp_isolation=ASIAN)
         best = next((each for each in found if not re.search("[\uff61-\uff9f]", str(each))), None)  # half of a letter
         if best is None:
-            raise ConfigError(f"the letters of {path} are in an unknown encoding: save it as UTF-8")
+            raise ConfigError(f"{path} is in an unknown encoding: save it as UTF-8")
         told = brief(" ".join(re.findall(r"[^\0-\x7f]+", str(best))[:20]))
-        return str(best), (f"letters that are no UTF-8 guessed to be {best.encoding}, as in {told}",)
+        return str(best), (f"non-UTF-8 characters guessed to be {best.encoding}, as in {told}",)
     if len({text.translate(way[-1]) for way in ways}) > 1:
-        raise ConfigError(f"{path} is no UTF-8, but {' or '.join(way[2] for way in ways)}: save it as UTF-8")
-    return text.translate(ways[0][-1]), (f"letters that are no UTF-8 read as {ways[0][2]}",)
+        raise ConfigError(f"{path} is not UTF-8, but {' or '.join(way[2] for way in ways)}: save it as UTF-8")
+    return text.translate(ways[0][-1]), (f"non-UTF-8 characters read as {ways[0][2]}",)

@@ -102,7 +102,7 @@ def _text(path: Path) -> str:
     """The text of a file; a table in another format as CSV."""
     content = content_of(path, MOST_BYTES + 1)
     if len(content) > MOST_BYTES:
-        raise ConfigError(f"{path} is too large: {MOST_BYTES // 2**20} MB and {MOST_EDGES} edges are meant to work")
+        raise ConfigError(f"{path} is too large: {MOST_BYTES // 2**20} MB and {MOST_EDGES} edges are supported")
     if not content.startswith(tuple(table_formats.FORMATS)):
         return text_of(content, path)[0]
     frame = table_formats.read_cells(path, {}, Asked()).frame

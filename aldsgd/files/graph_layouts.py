@@ -178,7 +178,9 @@ def matrix(table: Table) -> Reading | None:
     named &= all(len(row) == len(side) + 1 for row in cells[1:])
     named &= not corner or is_name(corner) and corner.lower() not in MARKS  # which is, as a unit is, no entry
     if named and not corner and not any(map(is_name, side)) and not any(row[i] for i, row in enumerate(cells)):
-        raise ConfigError(f"the first row of {shown} may be the workers or their links: write 0 where there is no link")
+        raise ConfigError(
+            f"the first row of {shown} may list the workers or their edges: write 0 where there is no edge"
+        )
     if named:
         names, cells = side, [[row[place[name]] for name in side] for row in cells[1:]]
     elif not corner and len([*filter(is_name, place.keys() & {*side})]) > 1 and (odd := place.keys() ^ {*side}):
@@ -196,7 +198,7 @@ def matrix(table: Table) -> Reading | None:
         says[word] = value[0] if value else (MARKS | LETTERS if named else MARKS).get(word.lower())
     if unclear := [word for word, value in says.items() if value is None]:
         if named and not corner:
-            raise ConfigError(f"{brief(min(unclear))} in the matrix in {shown} may be a link or none: write 1 or 0")
+            raise ConfigError(f"{brief(min(unclear))} in the matrix in {shown} may or may not be an edge: write 1 or 0")
         return None
     entries = np.array([[says[word] for word in row] for row in cells], dtype=float)
     entries[~np.isfinite(entries)] = 0
@@ -229,9 +231,11 @@ def matrix(table: Table) -> Reading | None:
     np.fill_diagonal(entries, 0)
     largest, *smaller = sorted({*entries.flat}, reverse=True)
     if re.fullmatch("9{3,}|10{8,}", f"{largest:.0f}") and smaller and largest > 10 * smaller[0]:
-        raise ConfigError(f"{largest:.0f} in the matrix in {shown} may weigh a link, or mean none: write 1 or 0")
+        raise ConfigError(
+            f"{largest:.0f} in the matrix in {shown} may be an edge weight, or mean no edge: write 1 or 0"
+        )
     if np.count_nonzero(entries) == len(cells) * (len(cells) - 1) and entries.min() < 0 < entries.max():
-        raise ConfigError(f"numbers below 0 in the matrix in {shown} may be links or none: write 0 for none")
+        raise ConfigError(f"numbers below 0 in the matrix in {shown} may or may not be edges: write 0 for no edge")
     ends = [(names[i], names[j], {"weight": entries[i, j]}) for i, j in np.argwhere(entries)]
     directed = bool(np.tril(entries).any() and np.triu(entries).any())  # some write one half alone
     reading = graph_of(names, ends, directed)
@@ -358,7 +362,7 @@ def _check_others(columns: Mapping[int, Sequence[str]], ends: Edge, heading: lis
         values -= LINK | NONE | GAPS
         words = [] if heading else [word for word in values if not re.search(r"\d", word) and is_name(word)]
         if words and not all(map(is_name, values)):  # "broken" beside weights
-            raise ConfigError(f"{brief(min(words))} beside numbers in {shown} may be a link or none: write 1 or 0")
+            raise ConfigError(f"{brief(min(words))} beside numbers in {shown} may or may not be an edge: write 1 or 0")
 
 
 def _are_links(ones: Sequence[str], others: Sequence[str]) -> bool:
@@ -400,7 +404,7 @@ def _missing(beside: list[Sequence[str]], pairs: Mapping[int, Edge], shown: str)
         clear = values & (LINK | NONE - ZERO)
         if clear and (odd := values - clear - FLAGS):
             told = f"{brief(min(odd))} beside {brief(min(clear))} in {shown}"
-            raise ConfigError(f"{told} may be a link or none: write 1 or 0")
+            raise ConfigError(f"{told} may or may not be an edge: write 1 or 0")
         if len(values) > 1 and none and not counts_up(cells) and (not none <= ZERO or values <= FLAGS or every):
             missing |= {line for line, cell in zip(pairs, cells, strict=True) if cell in none}
             notes.append(f"rows with {' or '.join(sorted(word or 'a blank' for word in none))} are no links")

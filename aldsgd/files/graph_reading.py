@@ -181,7 +181,7 @@ def once(pairs: Mapping[int, Edge], directed: bool = False) -> tuple[dict[int, E
     return {line: pairs[line] for line in first.values()}, (
         ONE_WAY * (directed and any(pair[::-1] not in seen for pair in seen)),
         f"{amount(twice, 'link')} named several times, which count once" * (twice > 0),
-        f"{amount(own, 'worker')} linked to itself, which is no link" * (own > 0),
+        f"{amount(own, 'worker')} linked to itself, which is not an edge" * (own > 0),
     )
 
 
@@ -190,7 +190,7 @@ def graph_of(nodes: Iterable, links: Sequence[Link], directed: bool = False, n: 
     n: how many workers a file states, whose numbers are then their own. Raises ValueError for links to other nodes."""
     attributes = nodes if isinstance(nodes, Mapping) else {node: {} for node in nodes}
     if not all(a in attributes and b in attributes for a, b, _ in links):
-        raise ValueError("its links name workers that are not among its nodes")
+        raise ValueError("its edges name workers that are not among its nodes")
     check_weights(data for *_, data in links)
     numbers = all(str(node).isdecimal() for node in attributes)
     order, stated = sorted(attributes, key=int) if numbers else [*attributes], numbers and n is not None

@@ -96,8 +96,9 @@ class Table:
             return []
         if below and not clear and all(is_name(word) for row in self.cells[1:] for word in row if word):
             raise ConfigError(
-                f"line {self.rows[0][0]} of {self.shown}, {', '.join(words)}, is a heading, or a link between workers "
-                f"that no other row names: write 'source,target{',other' * (len(words) - 2)}' in its place, or above it"
+                f"line {self.rows[0][0]} of {self.shown}, {', '.join(words)}, is a heading, or an edge between workers "
+                f"that no other row names: write 'source,target{',other' * (len(words) - 2)}' in its place, or above "
+                "it"
             )
         return words
 

@@ -82,7 +82,9 @@ def own_folder(folder: Path, side: int | None, few: bool = False) -> tuple[list[
             f"{folder / parts[0]} has images of {len(images)} classes; put a folder per class there, two or more"
         )
     if all(NO_CLASS.fullmatch(name) or parts == ("",) and part_of(name) for name in images):
-        raise ConfigError(f"{' and '.join(images)} in {folder} hold images of no class; put a folder per class in each")
+        raise ConfigError(
+            f"{' and '.join(images)} in {folder} hold images without a class; put a folder per class in each"
+        )
     arrays, known = cached("folder", folder, {part: listed(folder / part) for part in parts}, (0, side or 0, side or 0))
     return arrays, known | {"notes": (*notes, *known["notes"])}
 
@@ -202,7 +204,9 @@ def pictures(given: Any, shape: tuple[int, int, int], bits: int = 16) -> np.ndar
         one = isinstance(given, str | Path | bytes) or hasattr(given, "read")
         files: Sequence[Path | Sent] = [*map(file_of, [given] if one else given)]
     except TypeError:
-        raise ConfigError(f"a {type(given).__name__} names no images: give files, or pixels (b, C, H, W)") from None
+        raise ConfigError(
+            f"a {type(given).__name__} cannot be read as images: give files, or pixels (b, C, H, W)"
+        ) from None
     if len(files) == 1 and isinstance(files[0], Path) and files[0].is_dir():
         files = images_in(files[0])
     return decoded(files, shape, scaled=True, bits=bits)

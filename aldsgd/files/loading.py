@@ -90,7 +90,7 @@ def _folder(name: str, side: int | None, few: bool) -> Read:
     """Images in a folder per class, with parts train and test or without, or in MNIST's files."""
     path = user_path(name)
     if not name or not path.is_dir():
-        raise ConfigError(f"folder:{name} is no folder; name one that holds train and test, or a folder per class")
+        raise ConfigError(f"folder:{name} is not a folder; name one that holds train and test, or a folder per class")
     if idx_files(path):
         return from_idx(path), {"notes": ("MNIST's files, whose images are not scaled",) * (side is not None)}
     arrays, known = own_folder(path, side, few)

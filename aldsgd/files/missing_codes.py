@@ -27,7 +27,9 @@ def codes_in(values: np.ndarray, where: str, ends: tuple[float, float] | None = 
     above = ends[0] if ends else known.min(initial=np.inf, where=known > least)
     often = re.fullmatch(r"-9(\.9+)?", f"{least:.15g}") and above >= 0 and (known == least).sum() > 1
     if (often or NINES.fullmatch(f"{least:.15g}")) and np.inf > above > least / 2:
-        raise ConfigError(f"{where} has {least:.15g}, far below all others: empty these cells, which have no value")
+        raise ConfigError(
+            f"{where} has {least:.15g}, far below all others: empty these cells if they mark missing values"
+        )
     tips = {least, known.max()} if len(known) else set()
     if not any(CODE.fullmatch(f"{tip:.15g}") or not ends and is_apart(known, tip) for tip in tips):
         return ""  # as of most columns, without the time that sorting takes

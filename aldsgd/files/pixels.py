@@ -43,9 +43,9 @@ def each(paths: Sequence[Path | Sent], look: Callable[[Any, int], Any]) -> list:
         except PermissionError as error:
             raise ConfigError(f"{paths[i]} cannot be read ({error.strerror}): make it readable") from None
         except Image.DecompressionBombError:
-            raise ConfigError(f"{paths[i]} is far larger than images are meant to be: replace it") from None
+            raise ConfigError(f"{paths[i]} is too large for an image: replace it") from None
         except (OSError, SyntaxError, ValueError) as error:
-            raise ConfigError(f"{paths[i]} is no readable image ({one_line(error)}): replace it") from error
+            raise ConfigError(f"{paths[i]} is not a readable image ({one_line(error)}): replace it") from error
 
     with warnings.catch_warnings(), ThreadPoolExecutor(os.cpu_count()) as threads:
         warnings.simplefilter("ignore")  # of large images, which are scaled or refused by their size
@@ -126,7 +126,7 @@ def _pixels(image: Any, channels: int, path: Path | Sent, bits: int) -> np.ndarr
         if _deep(image) or image.convert("RGBA").getchannel("A").getextrema()[0] < 255:
             raise ConfigError(f"{path} is transparent in places: put it on a background")
     if image.mode in ("I", "F") and not _deep(image):
-        raise ConfigError(f"{path} has 32 bits a pixel, whose range is not known: save it with 8, or 16")
+        raise ConfigError(f"{path} has 32 bits per pixel, so its range is unknown: save it with 8 or 16 bits")
     if _deep(image):
         upper = np.minimum(np.asarray(image) >> (bits - 8), 255).astype(np.uint8)
         return np.repeat(upper[..., None], channels, axis=2)

@@ -44,7 +44,7 @@ def read_cells(path: Path, known: Columns, asked: Asked) -> Sheet:
     content = content_of(path)
     form = next((form for mark, form in FORMATS.items() if content.startswith(mark)), "")
     if asked.sheet is not None and form != "workbook":
-        raise ConfigError(f"{path} is no workbook, and has no sheet {asked.sheet!r}: leave the sheet out")
+        raise ConfigError(f"{path} is not a workbook, so it has no sheet {asked.sheet!r}: leave the sheet out")
     with reading(path):
         if form == "array" or form.startswith("read_"):
             return Sheet(of_format(io.BytesIO(content), form))
@@ -61,7 +61,7 @@ def of_format(file: IO, form: str) -> pd.DataFrame:
     if form == "array":
         array = np.load(file, allow_pickle=False)
         if array.ndim != 2 or array.dtype.kind not in "biuf":
-            raise ValueError(f"an array of {array.dtype} {array.shape} is no table")
+            raise ValueError(f"an array of {array.dtype} {array.shape} is not a table")
         frame = pd.DataFrame(array + 0).rename(columns=lambda j: f"column {j + 1}")  # yes and no as 1 and 0
     elif form == "read_stream":  # as Hugging Face's datasets keep theirs
         frame = pyarrow.ipc.open_stream(file).read_pandas()
@@ -119,7 +119,7 @@ def of_json(text: str, path: Path) -> pd.DataFrame:
             try:
                 found += [json.loads(record)] if record else []
             except ValueError:
-                said = f"line {number} of {path} is no whole record in JSON, {brief(record)}"
+                said = f"line {number} of {path} is not a whole JSON record, {brief(record)}"
                 raise ConfigError(f"{said}: correct it, or save the table as CSV") from None
     if isinstance(found, dict):
         if {"columns", "data"} <= found.keys() <= {"columns", "index", "data"}:

@@ -180,17 +180,17 @@ def dynamic_set(topology: Topology, count: int) -> tuple[Topology, ...]:
         seen = best[2]
         total += graphs[-1].degrees
     if len(graphs) > 1 and 0 < len(seen) == len(edges):
-        what = f"the {count} graphs in turn are one and the same, since {topology.name} links all workers"
-        warnings.warn(f"{what}; take one of them, or a sparser graph", stacklevel=2)
+        what = f"the {count} rotating graphs are identical, since {topology.name} is a complete graph"
+        warnings.warn(f"{what}; use a single graph, or a sparser one", stacklevel=2)
     return tuple(graphs)
 
 
 def _set_size(count: int) -> int:
-    count = whole(count, "the number of graphs in turn")
+    count = whole(count, "the number of rotating graphs")
     if count < 1:
         raise ConfigError(f"a set of graphs needs at least one graph, not {brief(count)}")
     if count > MOST_GRAPHS:
-        raise ConfigError(f"{brief(count)} graphs in turn are too many: up to {MOST_GRAPHS} are meant to work")
+        raise ConfigError(f"{brief(count)} rotating graphs are too many: up to {MOST_GRAPHS} are supported")
     return count
 
 
@@ -216,7 +216,7 @@ def parse(spec: str, workers: int | None = None, seed: int = 0) -> Topology:
         told("the seed of a random graph", "in its name")
         rest += f":{seed}"
     if workers is None and (spec in sized or kind in random):
-        raise ConfigError(f"graph {brief(spec)} has no worker count of its own: give the number of workers")
+        raise ConfigError(f"graph {brief(spec)} has no fixed size: give the number of workers")
     if spec in sized:
         return sized[kind](workers)
     if kind in random:
@@ -279,7 +279,8 @@ def as_graphs(graphs: Topology | Sequence[Topology], allow_disconnected: bool = 
     if odd := next((graph for graph in graphs if called and graph.workers and {*graph.workers} != {*called}), None):
         name = min({*odd.workers} ^ {*called})
         warnings.warn(
-            f"{brief(name)} is a worker of some of the graphs in turn alone: workers are taken in the order of each",
+            f"{brief(name)} appears in only some of the rotating graphs, so workers are matched by their position in "
+            "each graph",
             stacklevel=3,
         )
     graphs = tuple(

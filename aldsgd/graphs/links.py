@@ -74,7 +74,9 @@ class Arcs:
         for arcs in self.rounds:
             for ends in zip(*arcs, strict=True):
                 if len(set(ends)) < len(ends) or not 0 <= min(ends) <= max(ends) < n:
-                    raise ConfigError(f"{arcs} is not a round of {n} workers; each sends once and hears once at most")
+                    raise ConfigError(
+                        f"{arcs} is not a round of {n} workers; each may send at most once and receive at most once"
+                    )
 
     def cost(self, message: int, link: Link) -> tuple[int, float]:
         """(bytes sent by all workers, modelled seconds) of messages of so many bytes."""
@@ -102,14 +104,14 @@ class Pairs:
             ends = [end for edge in matching for end in edge]
             if len(set(ends)) < len(ends) or ends and not 0 <= min(ends) <= max(ends) < n:
                 raise ConfigError(
-                    f"{matching} is not a matching of workers 0..{n - 1}; "
-                    "each worker may stand in at most one edge of a matching"
+                    f"{matching} is not a matching of workers 0..{n - 1}; each worker may appear in at most one edge "
+                    "of a matching"
                 )
         edges = Counter(frozenset(edge) for matching in self.matchings for edge in matching)
         if twice := next((sorted(edge) for edge, count in edges.items() if count > 1), None):
             warnings.warn(
-                f"workers {twice[0]} and {twice[1]} stand in several matchings of one exchange, which count "
-                "each: give each pair once, since both send",
+                f"workers {twice[0]} and {twice[1]} appear in several matchings of one exchange and would be counted "
+                "in each: give each pair once, since both send",
                 stacklevel=2,
             )
 
@@ -153,9 +155,11 @@ class Broadcast:
         """Raise ConfigError unless the groups are disjoint, of workers 0..n-1, and each holds its root."""
         every = [worker for group in self.groups for worker in group]
         if len(set(every)) < len(every) or every and not 0 <= min(every) <= max(every) < n:
-            raise ConfigError(f"{self.groups} are not groups of workers 0..{n - 1}; each worker may stand in one group")
+            raise ConfigError(
+                f"{self.groups} are not groups of workers 0..{n - 1}; each worker may be in only one group"
+            )
         if any(root not in group for group, root in zip(self.groups, self.roots or (), strict=False)):
-            raise ConfigError(f"the roots {self.roots} do not stand in their groups {self.groups}")
+            raise ConfigError(f"the roots {self.roots} are not in their groups {self.groups}")
 
     def cost(self, message: int, link: Link) -> tuple[int, float]:
         """(bytes sent by all workers, modelled seconds): m - 1 messages in ceil(log2 m) rounds for a group of m."""

@@ -96,8 +96,8 @@ def worker_count(n: int) -> int:
         raise ConfigError(f"a graph needs at least one worker, not {brief(n)}")
     if n > MOST_WORKERS:
         raise ConfigError(
-            f"{brief(n)} workers are too many: graphs are meant for up to {MOST_WORKERS}, whose n x n matrices "
-            f"take {8 * MOST_WORKERS**2 // 2**20} MB each; use fewer"
+            f"{brief(n)} workers are too many: the limit is {MOST_WORKERS}, whose n x n matrices take "
+            f"{8 * MOST_WORKERS**2 // 2**20} MB each; use fewer"
         )
     return n
 
@@ -105,7 +105,7 @@ def worker_count(n: int) -> int:
 def edge_count(count: float) -> None:
     """Raise ConfigError for more edges than a graph may have, before they are built."""
     if count > MOST_EDGES:
-        raise ConfigError(f"a graph of {count:.0f} edges is too large: up to {MOST_EDGES} are meant to work; use fewer")
+        raise ConfigError(f"a graph of {count:.0f} edges is too large: up to {MOST_EDGES} are supported; use fewer")
 
 
 def checked_edges(n: int, edges: Iterable[Edge]) -> list[Edge]:

@@ -57,8 +57,8 @@ class Topology:
         matchings = tuple(tuple(listed(matching, "a matching")) for matching in listed(self.matchings, "matchings"))
         if any(isinstance(end, numbers.Integral) for matching in matchings for end in matching):
             raise ConfigError(
-                f"{brief(matchings[0])} is an edge where a matching, a list of edges, is due: "
-                "give plain edges to Topology.from_edges(n, edges)"
+                f"{brief(matchings[0])} is an edge where a matching, a list of edges, is expected: give plain edges to "
+                "Topology.from_edges(n, edges)"
             )
         edges = iter(checked_edges(n, itertools.chain.from_iterable(matchings)))
         matchings = tuple(tuple(itertools.islice(edges, len(matching))) for matching in matchings)
@@ -98,9 +98,9 @@ class Topology:
         from aldsgd.files.graph_reading import has_weights, is_off, names_of  # which needs this package
 
         if has_weights(g.edges(data=True)):
-            warnings.warn("the graph's weights are left out: each method weighs links by its own rule", stacklevel=2)
+            warnings.warn("the graph's weights are ignored: each method computes its own mixing weights", stacklevel=2)
         if off := [(a, b) for a, b, data in g.edges(data=True) if is_off(data)]:
-            warnings.warn(f"links that are off, down or the like are taken, too, as {brief(off[0])}", stacklevel=2)
+            warnings.warn(f"edges marked as off or down are used too, such as {brief(off[0])}", stacklevel=2)
         nodes, told = list(g.nodes), tuple(map(str, g.nodes))
         if set(nodes) == set(range(len(nodes))):
             nodes, told = list(range(len(nodes))), ()
@@ -135,9 +135,7 @@ class Topology:
         if n is None and (in_a_row or workers == len(ids) and ids[-1] >= len(ids)):
             if ids[0] != 1 or not in_a_row:
                 order = ", ".join(map(str, ids[:2])) + ", ..."
-                warnings.warn(
-                    f"{path}: its {len(ids)} workers are numbered anew, in the order of {order}", stacklevel=2
-                )
+                warnings.warn(f"{path}: its {len(ids)} workers are renumbered, in the order of {order}", stacklevel=2)
             place = {worker: i for i, worker in enumerate(ids)}
             n, edges = len(ids), {line: (place[i], place[j]) for line, (i, j) in edges.items()}
         largest, place = max(((max(edge), number) for number, edge in edges.items()), default=(-1, 0))
@@ -162,7 +160,8 @@ class Topology:
         if n is None and found > len(ids):
             lonely = brief([worker for worker, links in enumerate(graph.degrees) if not links])
             warnings.warn(
-                f"{path}: workers {lonely} have no link; 'n {found}' above says that this is meant", stacklevel=2
+                f"{path}: workers {lonely} have no edge; if that is intended, start the file with 'n {found}'",
+                stacklevel=2,
             )
         return graph
 

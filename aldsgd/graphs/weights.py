@@ -39,7 +39,9 @@ def equal_weight_alpha(laplacian: np.ndarray, rule: str = "nonzero") -> float:
     laplacian = square(laplacian.toarray() if hasattr(laplacian, "toarray") else laplacian, "a Laplacian")
     error = max(abs(laplacian - laplacian.T).max(), abs(laplacian.sum(axis=1)).max())
     if not error <= 1e-8 * abs(laplacian).max() or laplacian.diagonal().min() < 0:
-        raise ConfigError("a Laplacian is the degrees less the adjacency matrix: symmetric, with rows that sum to zero")
+        raise ConfigError(
+            "a Laplacian is the degree matrix minus the adjacency matrix: symmetric, with rows that sum to zero"
+        )
     eigenvalues = np.linalg.eigvalsh(laplacian)
     nonzero = eigenvalues[eigenvalues > 1e-9 * eigenvalues[-1]]
     if not len(nonzero):
@@ -90,8 +92,8 @@ def rho(w: np.ndarray) -> float:
     w = square(w, "a gossip matrix")
     if not all(np.allclose(w.sum(axis), 1, atol=1e-8) for axis in (0, 1)):
         raise ConfigError(
-            "rho is of matrices whose rows and columns sum to one: "
-            "where rows alone do, use aldsgd.theory.spectra.period_contraction([w])"
+            "rho needs matrices whose rows and columns sum to one: if only the rows do, use "
+            "aldsgd.theory.spectra.period_contraction([w])"
         )
     return _disagreement_norm(w.T @ w)
 

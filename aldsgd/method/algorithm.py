@@ -148,7 +148,8 @@ def check_core(wrapper: "Wrapper", core: Algorithm) -> None:
     skipped = wrapper.moves and not is_plain(core, may_observe=hooks.has_released_hooks(wrapper))
     if skipped or set(core.state) & set(wrapper.own):
         raise ConfigError(
-            f"{type(core).__name__} moves workers by a rule of its own, as {type(wrapper).__name__} does; take another"
+            f"{type(core).__name__} has its own update rule, and so does {type(wrapper).__name__}; choose another base "
+            "algorithm"
         )
 
 
@@ -189,7 +190,9 @@ class Wrapper(Algorithm):
     def __init__(self, core: Algorithm):
         name = type(self).__name__
         if not isinstance(core, Algorithm):
-            raise ConfigError(f"the core is a {type(core).__name__}; wrap a gossip method, as in {name}(DPSGD(graph))")
+            raise ConfigError(
+                f"the base algorithm is a {type(core).__name__}; wrap a gossip method, as in {name}(DPSGD(graph))"
+            )
         check_names(core)
         check_core(self, core)
         self.core, self.n, self.centres = core, core.n, core.centres
@@ -233,8 +236,8 @@ class Wrapper(Algorithm):
         """The one exchange of a step of the core: links and weights W_t. Raises ConfigError where there is none."""
         if step.before or len(step.after) != 1 or step.losses or isinstance(step.after[0].links, AllReduce):
             raise ConfigError(
-                f"the core does not mix once after the gradient step; {type(self).__name__} wraps adapt-then-combine "
-                "gossip"
+                f"the base algorithm does not mix exactly once after the gradient step; {type(self).__name__} wraps "
+                "adapt-then-combine gossip"
             )
         return step.after[0]
 
@@ -259,7 +262,9 @@ def by_row(lr: "float | Tensor", method: str) -> "float | Tensor":
     """The rate as it multiplies rows (w, P), for a rule that divides by it: a number, (w,) where workers differ, or
     (w, P) where groups of parameters do. Raises ConfigError where it is zero, or not known."""
     if not (lr > 0 if isinstance(lr, float) else lr.is_cuda or bool((lr > 0).all())):
-        raise ConfigError(f"{method} divides by the learning rate, which is 0 here, or unknown; give rates above 0")
+        raise ConfigError(
+            f"{method} divides by the learning rate, which is 0 here, or unknown; give learning rates above 0"
+        )
     return lr if isinstance(lr, float) or lr.ndim == 2 else lr[:, None]
 
 
@@ -311,7 +316,7 @@ def checked(algorithm: Algorithm | AllReduce) -> Algorithm:
         algorithm = Averaged(algorithm)
     if not isinstance(algorithm, Algorithm):
         raise ConfigError(
-            f"{type(algorithm).__name__} is no method; pass an instance of an aldsgd.Algorithm, such as DPSGD(graph)"
+            f"{type(algorithm).__name__} is not a method; pass an instance of an aldsgd.Algorithm, such as DPSGD(graph)"
         )
     check_names(algorithm)
     check_old_hooks(algorithm)
@@ -361,8 +366,8 @@ def check_step(algorithm: Algorithm, step: Step) -> None:
         raise ConfigError(f"{type(algorithm).__name__}.step gave {type(step).__name__}; return an aldsgd.Step")
     if isinstance(step.judge, str) and step.judge not in DRAWS and algorithm.state.get(step.judge) != "number":
         raise ConfigError(
-            f"{type(algorithm).__name__} judges by {step.judge!r}, which is no 'number' of its state; declare it, or "
-            f"judge by {' or '.join(DRAWS)}"
+            f"{type(algorithm).__name__} judges by {step.judge!r}, which is not a 'number' of its state; declare it, "
+            f"or judge by {' or '.join(DRAWS)}"
         )
     for exchange in step.exchanges:
         exchange.links.check(algorithm.n + (0 if isinstance(exchange.links, AllReduce) else algorithm.centres))

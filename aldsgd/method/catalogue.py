@@ -176,12 +176,13 @@ class Setting:
         """The graphs used in turn. Raises ConfigError where there is none of that name or size."""
         if self.schedule is not None:
             raise ConfigError(
-                f"graph {brief(self.graph)} is a schedule with weights of its own, which this method does not take; "
-                "use dpsgd, or a method on it"
+                f"graph {brief(self.graph)} is a schedule with its own weights, which this method does not support; "
+                "use dpsgd, or a method based on it"
             )
         if self.graphs > 1 and str(self.graph).startswith("file:"):
             warnings.warn(
-                "--graphs: after the first, graphs are yours with workers exchanged, and use links that the file lacks",
+                "--graphs: the further graphs are copies of yours with the workers permuted, so they use edges that "
+                "are not in the file",
                 stacklevel=2,
             )
         return parse_set(self.graph, self.graphs, self.workers)

@@ -117,8 +117,8 @@ class Neighbourhood:
         entries = mine[self.row.cpu(), self.col.cpu()]
         if not torch.isclose(entries.abs().sum(), mine.abs().sum(), rtol=1e-12, atol=0):
             raise ConfigError(
-                "the matrix has weight between workers that no link of this step joins; add the edge, or 0, and "
-                "take a matrix of networkx with nodelist=range(n), which is the order of numbered workers"
+                "the matrix has weight between workers that no edge of this step joins; add the edge, or 0, and take "
+                "a matrix of networkx with nodelist=range(n), which is the order of numbered workers"
             )
         return entries.to(self.row.device)
 
@@ -131,6 +131,6 @@ class Neighbourhood:
             raise ConfigError("a rule gave coefficients that are not finite; look for a division by zero")
         if stochastic and bool(((self.sums(rows.double()) - 1).abs() > 1e-6).any()):
             raise ConfigError(
-                "the coefficients of a worker do not sum to one; give the rest of one to the worker itself, or "
-                "stochastic=False to the exchange where they need not, as in push-sum"
+                "the coefficients of a worker do not sum to one; give the remainder to the worker itself, or pass "
+                "stochastic=False to the exchange if that is intended, as in push-sum"
             )

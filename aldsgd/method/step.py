@@ -43,7 +43,7 @@ def by_entry(lr: "float | Tensor", hood: "Neighbourhood") -> "float | Tensor":
     if isinstance(lr, float):
         return lr
     if lr.ndim == 2:
-        raise ConfigError("this method scales its weights by the learning rate; give all groups of parameters one")
+        raise ConfigError("this method scales its weights by the learning rate; give all parameter groups the same one")
     return lr.double()[hood.row]
 
 
@@ -150,7 +150,7 @@ class Exchange:
             raise ConfigError("an exchange needs a rule for its coefficients; only an all-reduce has none")
         if self.rule is None and self.codec is not None:
             raise ConfigError(
-                "an all-reduce adds rows up on their way, which no codec can hold; let each worker send to all: "
+                "an all-reduce sums messages in transit, so it cannot use a codec; let each worker send to all: "
                 "Exchange(Pairs(aldsgd.graphs.complete(n).matchings), Uniform(), payload, codec)"
             )
 
@@ -211,11 +211,13 @@ class Step:
         if self.losses not in (None, "links", "all"):
             raise ConfigError(f"losses = {self.losses!r} of a step must be None, 'links' or 'all'")
         if self.judge != "batch" and self.losses is None:
-            raise ConfigError("what a step judges by has to travel as losses do; give losses='links' or 'all' with it")
+            raise ConfigError(
+                "the score by which a step chooses leaders is sent like a loss; also give losses='links' or 'all'"
+            )
         if self.judge == "receiver" and not self.judged_where_heard:
             raise ConfigError(
-                "a receiver judges whole models that come over its links: losses='links', and first an exchange of x "
-                "between neighbours, without a codec"
+                "a receiver can only evaluate whole models from its neighbours: this needs losses='links', and first "
+                "an exchange of x between neighbours, without a codec"
             )
         if self.losses != "all" and not self.fixed:
             raise ConfigError("a broadcast from whoever has the smallest loss needs the losses of all: losses='all'")

@@ -186,7 +186,7 @@ def checked(algorithm, settings) -> tuple[Fault | None, Defence]:
     if defence.kind != "none":
         exchanges = [exchange for t in range(FIRST) for exchange in algorithm.step(t).exchanges]
         if any(isinstance(exchange.links, AllReduce) for exchange in exchanges):
-            raise ConfigError(f"defence '{defence.kind}' is one against neighbours, and an all-reduce has none")
+            raise ConfigError(f"defence '{defence.kind}' protects against neighbours, and an all-reduce has none")
         if not all(exchange.stochastic for exchange in exchanges):
             raise ConfigError(f"defence '{defence.kind}' needs coefficients that sum to one; choose another method")
     return fault, defence

@@ -83,7 +83,7 @@ def launchers_store(timeout: float) -> dist.Store:
             "MASTER_ADDR with that machine's name to all tasks (Open MPI: mpirun -x MASTER_ADDR), or use torchrun"
         )
     if environment_number("MASTER_PORT", 0) > 65535:
-        raise ConfigError(f"MASTER_PORT={os.environ['MASTER_PORT']} in the environment is no port: {UNSET}")
+        raise ConfigError(f"MASTER_PORT={os.environ['MASTER_PORT']} in the environment is not a port number: {UNSET}")
     try:
         return reached(lambda limit: next(dist.rendezvous("env://", timeout=limit))[0], timeout)
     except (RuntimeError, ValueError) as error:
@@ -108,7 +108,7 @@ def meet(
 
     def pause(missing: list[int]) -> None:
         if time.monotonic() > deadline:
-            raise RuntimeError(f"{in_words(missing)} did not come within {timeout:g} s")
+            raise RuntimeError(f"{in_words(missing)} did not connect within {timeout:g} s")
         meanwhile()
         time.sleep(0.01)
 

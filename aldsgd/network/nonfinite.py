@@ -52,4 +52,6 @@ def name_unsound(network, workers: int, known: dict[int, int], epoch: int) -> No
     known |= dict.fromkeys(new, epoch)
     if new:
         names = f"worker{'s' * (len(new) > 1)} {', '.join(map(str, new))}"
-        warnings.warn(f"{names} sent values that are not finite in epoch {epoch}; nobody took them", stacklevel=3)
+        warnings.warn(
+            f"{names} sent values that are not finite in epoch {epoch}; the receivers ignored them", stacklevel=3
+        )

@@ -37,7 +37,7 @@ LOST = re.compile(
     re.IGNORECASE,
 )
 ALL = "the others"
-ENDING = "what was recorded is kept, and the same command goes on from the last checkpoint"
+ENDING = "what was recorded is kept, and the same command resumes from the last checkpoint"
 EVEN = "give every process as many batches, as a DistributedSampler does, or a RandomSampler with num_samples"
 #: How many there were in this process; every process makes as many.
 WORLDS = count()
@@ -296,7 +296,7 @@ def join(device: str = "cpu", timeout: float = TIMEOUT) -> World:
     try:
         store = meet(dist.PrefixStore("aldsgd", launchers_store(timeout)), rank, size, timeout)
     except RuntimeError as error:
-        raise PeerError(f"the {size} processes did not meet: {first_line(error)}") from error
+        raise PeerError(f"the {size} processes could not connect to each other: {first_line(error)}") from error
     world = World(device, rank, size, timeout, store)
     atexit.register(world.rest)
     try:
@@ -318,7 +318,7 @@ def in_group(device: str, timeout: float) -> World:
         backend = dist.group.WORLD._get_backend(torch.device(device))
     except RuntimeError:
         raise ConfigError(
-            f"the model is on {device}, where the process group exchanges nothing; move the model first, or call "
+            f"the model is on {device}, which the process group does not support; move the model first, or call "
             "init_process_group() without a backend, which takes one for each kind of device"
         ) from None
     if device.startswith("cuda") and getattr(backend, "wrapped_pg", backend).name() == "gloo":

@@ -257,16 +257,17 @@ class DecentralizedOptimizer(OptimizerProxy):
             check_unwrapped(self.parameters[0])
         if self.expected is not None and self.expected != self.exchanged.mark():
             warnings.warn(
-                "the model is not that with which the state of this optimizer was saved; load it once the "
-                "DecentralizedOptimizer is made, which begins with rank 0's",
+                "the model differs from the one saved with this optimizer state; load the model after creating the "
+                "DecentralizedOptimizer, which starts all workers from rank 0's model",
                 stacklevel=3,
             )
         if self.foreign:
             self.renew_memory(self.algorithm.lasting)
             if self.world.rank == 0 and set(self.algorithm.state) - set(self.algorithm.lasting):
                 warnings.warn(
-                    f"a process has loaded the state of another worker: {type(self.algorithm).__name__} begins anew "
-                    "what it remembers of each; load in every process what that has saved, in as many as then",
+                    f"a process has loaded the state of another worker: {type(self.algorithm).__name__} resets its "
+                    "per-worker state; use the same number of processes as before, and let each load the state that "
+                    "it saved",
                     stacklevel=3,
                 )
         self.checked, self.foreign = True, False
@@ -276,8 +277,8 @@ class DecentralizedOptimizer(OptimizerProxy):
         if not self.unsound and self.world.size > 1 and bool(self.network.unsound.any()):
             self.unsound = True
             warnings.warn(
-                f"at step {self.taken} the model of rank {self.world.rank} holds values that are not finite, which "
-                f"nobody takes, so that it is of no more use; {GO_ON}",
+                f"at step {self.taken} the model of rank {self.world.rank} holds values that are not finite, so the "
+                f"other workers ignore it; {GO_ON}",
                 stacklevel=3,
             )
 
@@ -351,7 +352,7 @@ class DecentralizedOptimizer(OptimizerProxy):
         other = (kept.get("worker", here[0]), kept.get("workers", here[1])) != here
         foreign = any(self.world.level("loads a state", "load states on every process, or on none", own=other))
         self.world.compare(
-            int(kept["taken"]), "the processes go on from different steps ({}); load states saved together"
+            int(kept["taken"]), "the processes resume from different steps ({}); load states saved together"
         )
         self.take_over(state_dict)
         self.foreign = foreign

@@ -93,7 +93,7 @@ def in_place(owner: Any, calibration: Iterable | None) -> Iterator[nn.Module]:
     unfit = ["BatchNorm"] * (calibration is None and any(name.endswith("running_mean") for name in real))
     passed = [] if calibration is None else uncalibrated(owner.model, statistics)
     for names, said in (
-        (shaped, "has another shape or pattern in each process; the average holds each one's own"),
+        (shaped, "has another shape or pattern in each process; the average keeps the local value"),
         (taken, "differs between workers, and may have no mean; the average holds that of rank 0"),
         (unfit, "has the workers' statistics, which do not fit the average; give your training loader as calibration"),
         (passed, "stays as pooled from the workers; calibration reaches torch's BatchNorm alone, and no scripted one"),

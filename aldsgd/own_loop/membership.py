@@ -53,7 +53,7 @@ def coordination() -> Any:
         return import_module("torchft.coordination")
     except ImportError:
         raise ConfigError(
-            "workers that come and go need torchft: python -m pip install torchft==0.2.0 opentelemetry-sdk==1.39.0"
+            "elastic training needs torchft: python -m pip install torchft==0.2.0 opentelemetry-sdk==1.39.0"
         ) from None
 
 
@@ -75,9 +75,12 @@ class Members:
     def __init__(self, method: Any, timeout: float, wait: float | None = None):
         client = coordination().LighthouseClient
         if not callable(method):
-            raise ConfigError("workers come and go: give a function of their number, such as lambda n: DPSGD(line(n))")
+            raise ConfigError(
+                "in elastic training the number of workers changes: give a function of that number, such as lambda n: "
+                "DPSGD(line(n))"
+            )
         if dist.is_initialized():
-            raise ConfigError("elastic=True makes the process group itself, again and again; have no other")
+            raise ConfigError("elastic=True creates and recreates the process group itself; do not initialize another")
         self.method, self.timeout, self.wait, self.happened = method, timeout, wait, list[str]()
         for n in (1, 2):
             self.fitting(n)
@@ -183,7 +186,7 @@ class Members:
         which knows them, does not answer for as long."""
         if (place := owner.exchanged.buffer.device).type != "cpu":
             raise ConfigError(
-                f"workers that come and go are on CPUs, and the model is on {place}; leave elastic=True out"
+                f"elastic training runs only on CPUs, but the model is on {place}; leave elastic=True out"
             )
         deadline = time.monotonic() + self.timeout
         if self.here is not None:
@@ -237,7 +240,9 @@ class Members:
             if own["trains"] != trains:
                 self._left.set()
                 differ = difference(own["trains"], trains, ("here", "there"))
-                raise ConfigError(f"this worker trains something else than the others: {differ}; give all the same")
+                raise ConfigError(
+                    f"this worker's settings differ from the others': {differ}; give all workers the same"
+                )
             if not began and size < self.expected:
                 if self._store.check([ENDED]):
                     raise ConfigError("the others have ended their training; there is nobody to join")
@@ -311,7 +316,7 @@ class Members:
         if lost:
             self._say(
                 f"step {owner.taken}: lost {ranks(lost)}, with what the method and the optimizer remembered there, and "
-                f"the data there until it is back; workers that go on: {owner.world.size - len(joined)}",
+                f"the data there until it is back; workers that continue: {owner.world.size - len(joined)}",
                 first,
             )
         if joined:

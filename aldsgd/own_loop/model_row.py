@@ -111,7 +111,7 @@ class Trained(Gathered):
         for name in doubtful:
             if id(self.named[name]) not in there and (name in named or not removed):
                 raise ConfigError(
-                    f"{name!r} of the model is no longer what this optimizer trains; make both optimizers anew"
+                    f"{name!r} of the model is no longer what this optimizer trains; create both optimizers again"
                 )
 
 
@@ -146,7 +146,7 @@ def check_travelling(parameters: Collection[nn.Parameter]) -> None:
     if any(p.is_complex() for p in parameters):
         raise ConfigError("the model holds complex numbers; keep real ones, such as their real and imaginary parts")
     if len({p.device for p in parameters}) > 1:
-        raise ConfigError("the model lies on several devices; a worker has one")
+        raise ConfigError("the model is on several devices; a worker must use only one")
     if any(p.device.type == "mps" for p in parameters):  # it has no float64, in which mixing weights are computed
         raise ConfigError('workers do not train on mps; use cpu or cuda (in Lightning: accelerator="cpu")')
     check_ties(parameters)

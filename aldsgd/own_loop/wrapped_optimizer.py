@@ -165,8 +165,8 @@ class Move:
             return self.look()
         if self.seen is not None or not self.in_place:
             raise ConfigError(
-                "this optimizer looks at the loss more than once a step, or from elsewhere, and the method needs the "
-                "gradient before it moves; take another of the two"
+                "this optimizer evaluates the loss more than once per step, or at another point, but the method needs "
+                "the gradient before the update; choose another optimizer or another method"
             )
         return self.closure()
 
@@ -214,11 +214,14 @@ def check_wrapped(optimizer: Any, model: Any) -> None:
         given = f"{type(optimizer).__name__} and {type(model).__name__}"
         raise ConfigError(f"give an optimizer of torch.optim and its model, in this order, not {given}")
     if any(isinstance(each, OptimizerProxy) for each in (optimizer, getattr(optimizer, "optimizer", None))):
-        raise ConfigError("the optimizer exchanges models already; wrap it once, by hand or by a framework's part")
+        raise ConfigError(
+            "the optimizer exchanges models already; wrap it only once, either yourself or through the framework "
+            "integration"
+        )
     if type(optimizer).__module__.startswith("torch.distributed."):
         # As ZeroRedundancyOptimizer, which moves a part of the model in each process.
         name = type(optimizer).__name__
-        raise ConfigError(f"{name} shares out the model's move among the processes; wrap the optimizer inside it")
+        raise ConfigError(f"{name} shards the update among the processes; wrap the optimizer inside it")
     # The part of a model that each process holds has nothing in common with the others'.
     kinds = {*map(type, model.modules()), *map(type, model.parameters())}
     if any(

@@ -48,7 +48,7 @@ def lists(root: Path | str, name: str) -> dict[str, Path]:
 def names(root: Path | str) -> list[str]:
     """Every experiment that is listed. Raises ConfigError where there is none, as in a mistyped folder."""
     if not user_path(root).is_dir():
-        raise ConfigError(f"there is no folder of results {root}: name one with --results, or run an experiment first")
+        raise ConfigError(f"there is no results folder {root}: name one with --results, or run an experiment first")
     for folder in (user_path(root), user_path(root) / "experiments"):
         if os.path.isdir(folder) and not permitted(folder, os.R_OK | os.X_OK):
             raise Forbidden(folder)
@@ -57,7 +57,7 @@ def names(root: Path | str) -> list[str]:
     }
     if not found and any((user_path(root) / "runs").glob("*.json")):
         raise ConfigError(
-            f"{root} holds runs, but no experiment that has ended: compare them with {call('compare', results=root)}"
+            f"{root} holds runs, but no finished experiment: compare them with {call('compare', results=root)}"
         )
     if not found:
         raise ConfigError(f"no experiment has been run in {root}: start with {call('quickstart', results=root)}")
@@ -284,7 +284,7 @@ def _read(path: Path) -> dict:
         pass
     rows = path.with_suffix(".csv")
     hurt = f"{rows} is gone" if path.suffix == ".jsonl" and not rows.exists() else f"{path} is damaged"
-    raise ConfigError(f"{hurt}: bring the old file back, or make it again with {call(name, results=path.parents[1])}")
+    raise ConfigError(f"{hurt}: restore the original file, or recreate it with {call(name, results=path.parents[1])}")
 
 
 def _repeated(runs: list[dict]) -> bool:

@@ -38,8 +38,8 @@ def is_recorded(path: Path, text: str, recorded: str | None) -> bool:
         return True
     ALTERED.add(path)
     warnings.warn(
-        f"{path} no longer holds the numbers that were recorded, as where a spreadsheet saved it again: its runs are "
-        "left out; bring the old file back",
+        f"{path} no longer holds the numbers that were recorded, perhaps because a spreadsheet saved it again: its "
+        "runs are left out; restore the original file",
         stacklevel=3,
     )
     return False
@@ -55,7 +55,7 @@ def instead(root: Path | str, command: str) -> str:
     if forbidden := still_forbidden(user_path(root)):
         return str(Forbidden(forbidden[0]))
     altered = sorted(path for path in ALTERED if user_path(root) in path.parents)
-    return f"{altered[0]} was altered: bring the old file back" if altered else command
+    return f"{altered[0]} was altered: restore the original file" if altered else command
 
 
 class Log:

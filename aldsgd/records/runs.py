@@ -139,7 +139,7 @@ class Run:
         worker = names.index("worker")
         last = next((line for line in reversed(lines) if not line.split(",", worker + 1)[worker]), None)
         if last is None:
-            raise ConfigError(f"{self.file} holds no test of the network: {self.again}, and train it again")
+            raise ConfigError(f"{self.file} holds no evaluation of the network: {self.again}, and train it again")
         return dict(zip(names, self._numbers([last])[0].tolist(), strict=True))
 
     @property

@@ -114,7 +114,8 @@ class RunStore:
         lost = sorted(paths[run_key][0] for run_key in (paths.keys() & keys) - found.keys())
         if lost := [path for path in lost if path.with_suffix(".csv") not in ALTERED and not self._forbidden(path)]:
             warnings.warn(
-                f"{lost[0]} or its CSV is damaged or gone, and {len(lost)} runs are left out: bring the old files back",
+                f"{lost[0]} or its CSV is damaged or gone, and {len(lost)} runs are left out: restore the original "
+                "files",
                 stacklevel=2,
             )
         return found
@@ -164,7 +165,7 @@ def logs_in(folder: Path) -> dict[str, Path]:
     files = sorted(name for name in os.listdir(folder) if not name.startswith("."))
     if copies := [name for name in files if name.endswith((".json", ".jsonl")) and not LISTED.fullmatch(name)]:
         kind = "log is called NAME.PRESET.jsonl" if copies[0].endswith("l") else "list of runs is called NAME.json"
-        warnings.warn(f"{folder / copies[0]} is not read: a {kind}, no copy of it", stacklevel=2)
+        warnings.warn(f"{folder / copies[0]} is not read: a {kind}, not a copy of it", stacklevel=2)
     for name in files:
         if (half := HALF.fullmatch(name)) and (other := half[1] + HALVES[half[2]]) not in files:
             told = f"{folder / name} is not read without {other}: bring that back, or pack again if that was stopped"
@@ -173,7 +174,9 @@ def logs_in(folder: Path) -> dict[str, Path]:
     logs = [log for log in (open_log(folder / name) for name in names) if log]
     named = {entry["record"] for log in logs for entry in log.listed if "record" in entry}
     if gone := named - {log.path.stem for log in logs} - {path.stem for path in still_forbidden(folder)}:
-        warnings.warn(f"{folder / min(gone)}.jsonl is not there, which says what runs of other logs were", stacklevel=2)
+        warnings.warn(
+            f"{folder / min(gone)}.jsonl is missing, and it describes runs that other logs refer to", stacklevel=2
+        )
     return {run_key: log.path for log in logs for run_key in log.keys}
 
 

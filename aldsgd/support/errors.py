@@ -57,8 +57,8 @@ def checked_format(path, found, known: int) -> None:
     """Raise ConfigError where a file says that it has a format which came after this version."""
     if isinstance(found, int) and found > known:
         raise ConfigError(
-            f"{path} has format {brief(found)}, and this version reads up to {known}; go on with the version that "
-            "wrote it, or move it away"
+            f"{path} has format {brief(found)}, and this version reads up to {known}; use the version that wrote it, "
+            "or move it away"
         )
 
 

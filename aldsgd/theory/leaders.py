@@ -89,7 +89,7 @@ def weighted(graphs: Sequence[Topology], matrix: np.ndarray) -> GossipStep:
     if len(matrix) != graph.n:
         raise ConfigError(f"a matrix of shape {matrix.shape} for {graph.n} workers: give n rows of n numbers")
     if matrix[~closed_neighbourhoods(graph.n, graph.matchings)].any():
-        raise ConfigError("the matrix has weight between workers that no link joins: add the edge, or 0")
+        raise ConfigError("the matrix has weight between workers that no edge joins: add the edge, or 0")
     return GossipStep(graph.n, 1.0, ((1.0, graph.matchings),), tuple(map(tuple, (np.eye(graph.n) - matrix).tolist())))
 
 
@@ -133,13 +133,15 @@ def pulls(c1: float, c2: float, p1: float, p2: float) -> tuple[float, float, flo
 def check_weights(weights: Sequence[float]) -> None:
     """Raise ConfigError unless these are three weights, of W, S_N and S_tau, that sum to one."""
     if len(weights) != 3 or not abs(sum(weights) - 1) <= 1e-9:
-        raise ConfigError(f"{weights} are no weights of W, S_N and S_tau, which sum to one: give pulls(c1, c2, p1, p2)")
+        raise ConfigError(
+            f"{weights} are not weights of W, S_N and S_tau, which sum to one: give pulls(c1, c2, p1, p2)"
+        )
 
 
 def check_workers(n: int, schedule: Sequence[GossipStep]) -> None:
     """Raise ConfigError unless each step has n workers."""
     if other := next((step.n for step in schedule if step.n != n), 0):
-        raise ConfigError(f"a step has {other} workers where {n} are due: take graphs of as many workers")
+        raise ConfigError(f"a step has {other} workers instead of {n}: use graphs of the same size")
 
 
 def closed_neighbourhoods(n: int, active: Active) -> np.ndarray:
@@ -196,8 +198,8 @@ def step_terms(step: GossipStep) -> np.ndarray:
     n = step.n
     if n > MOST_WORKERS:
         raise ConfigError(
-            f"{n} workers are too many for the moments of their matrices, up to {MOST_WORKERS} are meant to work: "
-            "without leaders use aldsgd.theory.spectra.period_contraction"
+            f"{n} workers are too many for the moments of their matrices, up to {MOST_WORKERS} are supported: without "
+            "leaders use aldsgd.theory.spectra.period_contraction"
         )
     total = np.zeros((4, 4, n, n, n, n))
     for chance, active in step.events:
@@ -255,8 +257,8 @@ def agreement_rate(schedule: Sequence[GossipStep], weights: tuple[float, float, 
     check_weights(weights)
     if not (isinstance(schedule, Sequence) and schedule and all(isinstance(step, GossipStep) for step in schedule)):
         raise ConfigError(
-            f"{brief(schedule)} is no schedule: give dpsgd_schedule(graph), for a W of your own "
-            "dpsgd_schedule(graph, matrix=W), or take aldsgd.theory.spectra.period_contraction(W)"
+            f"{brief(schedule)} is not a schedule: give dpsgd_schedule(graph), or for your own W dpsgd_schedule(graph, "
+            "matrix=W), or take aldsgd.theory.spectra.period_contraction(W)"
         )
     check_workers(schedule[0].n, schedule)
     steps = {id(step): step for step in schedule}  # few, also where an epoch has many

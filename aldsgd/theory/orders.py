@@ -163,7 +163,9 @@ def perron_weights(schedule: Sequence[GossipStep], leading: Leading) -> list[np.
     means = over_period(schedule, leading, step_mean)
     found = [settled(reduce(np.matmul, [mean.T for mean in means]))]
     if np.isnan(found[0]).any():
-        raise ConfigError("the workers never agree on one model: use a connected graph, or several in turn")
+        raise ConfigError(
+            "the workers never reach consensus: use a connected graph, or rotating graphs whose union is connected"
+        )
     for mean in reversed(means[1:]):
         found.append(found[-1] @ mean)
     return found[::-1]

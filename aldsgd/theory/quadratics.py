@@ -39,8 +39,8 @@ class Quadratics:
         hessian, centres = (np.asarray(value, dtype=float) for value in (self.hessian, self.centres))
         if hessian.ndim != 1 or centres.ndim != 2 or centres.shape[1] != len(hessian):
             raise ConfigError(
-                f"eigenvalues (d,) and centres (n, d) are due, not {hessian.shape} and {centres.shape}: of a matrix H "
-                "take h, Q = numpy.linalg.eigh(H), and give h and centres @ Q; workers with an H each are "
+                f"expected eigenvalues (d,) and centres (n, d), not {hessian.shape} and {centres.shape}: for a matrix "
+                "H take h, Q = numpy.linalg.eigh(H), and give h and centres @ Q; workers with an H each are "
                 "aldsgd.theory.gossip.Unlike"
             )
         if not (hessian.min() >= 0 and self.sigma2 >= 0):
@@ -165,7 +165,7 @@ class Logistic:
         if not self.n >= 1 or samples % self.n:
             raise ConfigError(f"{samples} samples cannot be cut into {self.n} equal shards")
         if np.shape(self.labels) != (samples,) or not np.isin(self.labels, (-1, 1)).all():
-            raise ConfigError("labels must be -1 and 1, one for each sample: of 0 and 1 give 2 * labels - 1")
+            raise ConfigError("labels must be -1 and 1, one for each sample: for labels 0 and 1 give 2 * labels - 1")
 
     @classmethod
     def random(cls, n: int, d: int = 10, samples: int = 512, batch: int = 4, seed: int = 0):

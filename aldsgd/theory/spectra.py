@@ -90,7 +90,10 @@ def fastest_rho(eigenvalues: np.ndarray) -> float:
         return 0.0
     least, low, high = np.sort(eigenvalues)[[0, 1, -1]]
     if abs(least) > TOLERANCE * max(high, 1):
-        raise ConfigError("these are no eigenvalues of a Laplacian, whose least is 0: of a W take period_contraction")
+        raise ConfigError(
+            "these are not eigenvalues of a Laplacian, whose smallest is 0: for a mixing matrix W use "
+            "period_contraction"
+        )
     return float(((high - low) / (high + low)) ** 2) if high > 0 else 1.0
 
 
@@ -135,7 +138,7 @@ def effective_neighbours(second_moment: np.ndarray, decay: float) -> float:
         raise ConfigError(f"a second moment must be (n^2, n^2), not {second_moment.shape}: of a fixed W, kron(W, W)")
     entries = second_moment.reshape((n,) * 4).transpose(0, 2, 1, 3).reshape(n * n, n * n)  # E[C_ik C_jl], by ik and jl
     if not np.allclose(entries, entries.T) or np.linalg.eigvalsh(entries)[0] < -TOLERANCE:
-        raise ConfigError("this is no second moment of an (n, n) matrix: of a fixed W give kron(W, W)")
+        raise ConfigError("this is not a second moment of an (n, n) matrix: for a fixed W give kron(W, W)")
     if decay * np.abs(np.linalg.eigvals(second_moment)).max() >= 1 - 1e-12:
         return math.nan
     noise = second_moment @ np.eye(n).ravel()

@@ -126,7 +126,7 @@ class Snapshot:
                 return tensors
         except DAMAGED:
             pass
-        raise ConfigError(f"{self.path / _name(worker)} was changed while the run goes on from it; start it again")
+        raise ConfigError(f"{self.path / _name(worker)} was changed while the run was resuming from it; start it again")
 
 
 class Checkpoints:
@@ -204,7 +204,7 @@ class Checkpoints:
                     if unproven:
                         warnings.warn(
                             f"the checkpoint {path} does not prove that this run has the same {', '.join(unproven)}: "
-                            f"if it has not, remove {self.folder} to start anew",
+                            f"if that has changed, remove {self.folder} to start from scratch",
                             stacklevel=2,
                         )
                     return snapshot
@@ -212,11 +212,11 @@ class Checkpoints:
                 raise
             except DAMAGED as error:
                 reason = " ".join(str(error).split()) or type(error).__name__
-                warnings.warn(f"the checkpoint {path} is passed over: {reason}", stacklevel=2)
+                warnings.warn(f"the checkpoint {path} is skipped: {reason}", stacklevel=2)
                 continue
             raise ConfigError(
-                f"{self.folder} holds a checkpoint of another run ({difference(there, here)}); "
-                "remove the folder to start anew, choose another, or give the settings of that run"
+                f"{self.folder} holds a checkpoint of another run ({difference(there, here)}); remove the folder to "
+                "start from scratch, choose another folder, or give the settings of that run"
             )
         return None
 

@@ -49,15 +49,15 @@ def warn_of_changed(
             changed.append(name)
     if further := sorted(vars(state).keys() - {*ITS_OWN, *GIVEN, *method.state}):
         warnings.warn(
-            f"{type(method).__name__} keeps {', '.join(further)} in its state without declaring it, so that a run that "
-            "goes on from a checkpoint lacks it; declare it, unless every step makes it anew",
+            f"{type(method).__name__} keeps {', '.join(further)} in its state without declaring it, so it is lost when "
+            "a run resumes from a checkpoint; declare it, unless every step recomputes it",
             stacklevel=3,
         )
     if changed:
-        advice = "; where it moves, draw from torch.rand or np.random, which begin anew each epoch" if anew else ""
+        advice = "; in update, draw from torch.rand or np.random, which are reseeded each epoch" if anew else ""
         warnings.warn(
-            f"{type(method).__name__} changes its {', '.join(changed)} while it trains, with which another run begins, "
-            f"and one that goes on from a checkpoint does not; declare in its state what it remembers{advice}",
+            f"{type(method).__name__} changes its {', '.join(changed)} while it trains; the change carries over to the "
+            f"next run and is lost when a run resumes from a checkpoint, so declare it in the method's state{advice}",
             stacklevel=3,
         )
     return bool(changed or further)
@@ -67,7 +67,7 @@ def warn_of_draws(method: Algorithm, step: Step, t: int) -> None:
     """Warn where a method gives another step t than the one that was taken."""
     if method.step(t) != step:
         warnings.warn(
-            f"{type(method).__name__}.step gives something else when it is asked again for t = {t}, so that this run "
-            "cannot be repeated; let it follow from t alone, as default_rng([seed, t]) does",
+            f"{type(method).__name__}.step returns a different result when it is called again for t = {t}, so this run "
+            "is not reproducible; make it depend only on t, as default_rng([seed, t]) does",
             stacklevel=3,
         )

@@ -34,7 +34,7 @@ class Samples:
     def __init__(self, algorithm: Algorithm, data: Data, settings: Settings, loss: Loss | None = None):
         n = algorithm.n
         if settings.augment and data.train_inputs.ndim != 4:
-            raise ConfigError("augment needs images (N, C, H, W), and these are none; leave it out")
+            raise ConfigError("augment needs images (N, C, H, W), and these inputs are not images; leave it out")
         if isinstance(settings.lr, tuple) and len(settings.lr) != n:
             raise ConfigError(f"{len(settings.lr)} learning rates for {n} workers; give one, or one per worker")
         if loss is not None and data.scale:  # a loss of one's own is in the units of the targets, and so is the model

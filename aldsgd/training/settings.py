@@ -94,7 +94,7 @@ class Settings(TrainingOptions, RecordsGiven):
         for name in self.also:
             if name not in POLICIES or self.also.count(name) > 1 or name == self.batchnorm:
                 others = ", ".join(policy for policy in POLICIES if policy != self.batchnorm)
-                raise ConfigError(f"also = {', '.join(map(str, self.also))} must be different ones of: {others}")
+                raise ConfigError(f"also = {', '.join(map(str, self.also))} must be distinct values from: {others}")
         for name in ("seed",) if self.split_seed is None else ("seed", "split_seed"):
             value = getattr(self, name)
             if isinstance(value, bool) or not isinstance(value, int) or not 0 <= value < 2**32:

@@ -48,9 +48,9 @@ def trainer_for(
         algorithm = algorithm.in_virtual_time()
     asynchronous = isinstance(algorithm, Asynchronous)
     if (asynchronous or settings.real) and (settings.fault or defended):
-        raise ConfigError("asynchronous methods know neither a fault of what is sent nor a defence; leave them out")
+        raise ConfigError("asynchronous methods support neither faulty messages nor defences; leave them out")
     if settings.real and settings.clock is not None:
-        raise ConfigError("real time has no clock of virtual time; give one of real and clock")
+        raise ConfigError("real and clock cannot be combined, since a clock is for virtual time; give only one of them")
     if isinstance(algorithm, Asynchronous) and algorithm.centre_moves and several(settings.lr):
         raise ConfigError("the server has one learning rate; give one, not one per worker")
     virtual = not settings.real and (asynchronous or settings.clock is not None)
@@ -72,7 +72,8 @@ def alone() -> Iterator[None]:
     """Train while no other thread does: torch's random numbers belong to the process, and a seed would fix nothing."""
     if not TURN.acquire(blocking=False):
         warnings.warn(
-            "another thread trains, so this run waits for its end; to train at once take processes", stacklevel=4
+            "another thread is training, so this run waits for it to finish; use processes to train in parallel",
+            stacklevel=4,
         )
         TURN.acquire()
     try:

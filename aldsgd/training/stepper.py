@@ -290,8 +290,8 @@ class Stepper(Steps):
         asked = self.settings.momentum or self.settings.optimizer != "sgd"
         if asked and self.workers.hosted and not any(own.stepped for own in self.local.own):
             warnings.warn(
-                f"{type(self.algorithm).__name__} moves workers without the local rule, so that the optimizer and its "
-                "momentum have no effect; call local(direction) in update to have them",
+                f"{type(self.algorithm).__name__} updates the workers without the local optimizer, so the optimizer "
+                "and its momentum have no effect; call local(direction) in update to use them",
                 stacklevel=3,
             )
 

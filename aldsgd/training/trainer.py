@@ -275,7 +275,7 @@ class Trainer(Earlier):
         checked_numbers({"checkpoint_seconds": checkpoint_seconds})
         never = checkpoints is None or checkpoint_every == 0
         if never and deadline is not None:
-            raise ConfigError("a deadline needs checkpoints to stop at; name a folder for them, or leave it out")
+            raise ConfigError("a deadline needs checkpoints; name a folder for them, or leave it out")
         self._follow_file_order(None if never else getattr(checkpoints, "folder", checkpoints))
         common = {"checkpoint_every": None if never else checkpoint_every, "a deadline": deadline is not None}
         self.network.compare(
@@ -296,7 +296,7 @@ class Trainer(Earlier):
             if self.workers.forgotten:
                 warnings.warn(
                     f"checkpoints do not hold {', '.join(self.workers.forgotten)}, which the model or the loss changes "
-                    "by itself: where this run goes on from one, it begins anew; a buffer of the model is kept",
+                    "by itself, so it is reset when this run resumes; register it as a buffer of the model to keep it",
                     stacklevel=2,
                 )
             first, rows = self.resume(kept)
@@ -480,10 +480,10 @@ class Trainer(Earlier):
         if [(row["epoch"], row["worker"]) for row in state["rows"]] != [*tested]:
             raise ValueError(f"its rows are not those of {epoch} epochs")
         if not all(value is None or type(value) in (int, float) for row in state["rows"] for value in row.values()):
-            raise ValueError("its rows hold something else than numbers")
+            raise ValueError("its rows hold values that are not numbers")
         numbers = [*(state["meters"][name] for name in self.stepper.meter.state()), *state["seconds"]]
         if not all(type(x) in (int, float) and 0 <= x < float("inf") for x in (*numbers, state["wire_bytes"])):
-            raise ValueError("its meters are no numbers of what was spent")
+            raise ValueError("its counters of time and traffic are invalid")
         if len(state["seconds"]) != 3 or not isinstance(state["diverged"], int | None):
             raise ValueError("its clocks or its note of divergence are missing")
         for name, clock in self.stepper.progress().items():
@@ -496,8 +496,8 @@ class Trainer(Earlier):
             raise ValueError("its tensors are not those of this run's workers")
         if came_later(0, self).keys() - snapshot.tensors[0].keys():
             warnings.warn(
-                f"the checkpoint {snapshot.path} lacks the parameters that the model moves by itself, as those of a "
-                "teacher, which begin anew",
+                f"the checkpoint {snapshot.path} lacks the parameters that the model updates by itself, such as those "
+                "of a teacher, so they are reset",
                 stacklevel=2,
             )
 

@@ -37,7 +37,7 @@ def passed_over(trainer: Trainer, given: Mapping[str, Any]) -> Iterator[str]:
     for own in local.own[:1]:
         kind, rates = type(own.optimizer), [group.get("lr") for group in own.optimizer.param_groups]
         if "lr" not in given and kind is not optim.SGD and settings.lr in rates:
-            yield f"lr is {settings.lr:g}, which suits SGD; for {kind.__name__} it is mostly 0.001 to 0.01"
+            yield f"lr is {settings.lr:g}, which suits SGD; for {kind.__name__} it is usually 0.001 to 0.01"
         length = max(getattr(own.schedule, name, 0) for name in ("total_steps", "T_max", "total_iters"))
         if length >= 2 * (taken := settings.epochs * trainer.steps // local.every):
             one = "an epoch; for one in each step of the optimizer give schedule_per='step'"

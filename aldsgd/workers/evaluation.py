@@ -318,7 +318,8 @@ def said(function: Callable[[nn.Module], float], model: nn.Module) -> float:
         return float(found)
     except (TypeError, ValueError, RuntimeError):
         raise ConfigError(
-            f"what evaluates a model gives a {type(found).__name__}, which is not one number; evaluate one at a time"
+            f"the evaluation function returns a {type(found).__name__}, which is not one number; evaluate one metric "
+            "at a time"
         ) from None
 
 

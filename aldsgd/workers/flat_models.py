@@ -26,7 +26,8 @@ def check_ties(trained: Iterable[Tensor], others: Iterable[Tensor] = ()) -> None
     dense = (t for t in others if not t.is_meta and t.layout == torch.strided)
     if len({*places}) < len(places) or {*places}.intersection(t.data_ptr() for t in dense):
         raise ConfigError(
-            "two parameters have one memory, as after a.weight.data = b.weight.data; make them one: a.weight = b.weight"
+            "two parameters share their memory, as after a.weight.data = b.weight.data; make them one: a.weight = "
+            "b.weight"
         )
 
 
@@ -78,10 +79,10 @@ def checked_model(module) -> nn.Module:
     if any(p.dtype in (torch.float16, torch.bfloat16) for p in own):
         raise ConfigError(
             "the model is in half precision; make it float32, by model.float(), and compute in half with "
-            "precision='bf16', or under torch.autocast in a loop of your own"
+            "precision='bf16', or under torch.autocast in your own training loop"
         )
     if not all(p.isfinite().all() for p in own if not p.is_meta):
-        raise ConfigError("the initial model holds values that are not finite; mend its initialisation")
+        raise ConfigError("the initial model holds values that are not finite; fix its initialisation")
     # A part that its builder left in evaluation mode stays so, such as a frozen BatchNorm; the model as a whole trains.
     still = [part for part in module.modules() if not part.training] if module.training else []
     module.train()  # as a loop says it, since a model may have its own way to do that

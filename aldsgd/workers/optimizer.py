@@ -168,7 +168,7 @@ class LocalRule:
         acting = self.acting
         if direction.numel() != self.parameters.numel():
             given, models = tuple(direction.shape), tuple(self.parameters.shape)
-            raise ConfigError(f"a direction of shape {given} for models of shape {models}; give each worker a row")
+            raise ConfigError(f"a direction of shape {given} for models of shape {models}; give one row per worker")
         if acting is not None and not self.apart:  # from now on each has its own, with the same state and rate
             self.restore([self.saved(i) for i in range(len(self.parameters))], self.taken, apart=True)
         if self.writes:
@@ -344,7 +344,7 @@ def check_local(settings) -> None:
     if not 0 <= settings.momentum < 1:
         raise ConfigError(f"momentum = {settings.momentum} must be 0 or more and below 1")
     if settings.nesterov and not settings.momentum:
-        raise ConfigError("nesterov needs a momentum above 0; give momentum = 0.9, say")
+        raise ConfigError("nesterov needs a momentum above 0; give one, such as momentum = 0.9")
     if len(settings.betas) != 2 or not all(0 <= beta < 1 for beta in settings.betas):
         raise ConfigError(f"betas = {settings.betas} must be two numbers, 0 or more and below 1")
     if settings.schedule_per not in ("step", "epoch"):

@@ -182,11 +182,11 @@ class Saved:
         """
         outputs = self(inputs, **asked)
         if outputs.ndim < 2:
-            raise ConfigError(f"outputs of shape {tuple(outputs.shape)} are of no samples: give inputs (b, ...)")
+            raise ConfigError(f"outputs of shape {tuple(outputs.shape)} have no batch dimension: give inputs (b, ...)")
         if self.about["task"] == "regression":
             return (outputs[:, 0] if outputs.shape[1] == 1 else outputs).tolist()
         if bool(outputs.isnan().any()):
-            raise ConfigError("the model has no number for a class of some sample: look for inputs that are not finite")
+            raise ConfigError("the model's output is not a number for some sample: look for inputs that are not finite")
         names = self.about.get("class_names")
         found = outputs.argmax(dim=-1).cpu().numpy()
         return (np.array(names, dtype=object)[found] if names else found).tolist()
@@ -219,7 +219,7 @@ class Saved:
         wanted = "one text, or " * bool(self.about["task"] == "tokens" and self.about.get("class_names"))
         wanted += f"a tensor (b, {', '.join(map(str, self.about['shape']))})"
         wanted += ", or a DataFrame" * bool(self.about.get("columns"))
-        raise ConfigError(f"a {type(given).__name__} is no input of this model: give {wanted}")
+        raise ConfigError(f"a {type(given).__name__} is not an input of this model: give {wanted}")
 
 
 def features(given: Tensor, white: int | None) -> Tensor:
@@ -282,7 +282,7 @@ def load_model(folder: str | Path, which: str | int = AVERAGED, build: Callable[
     in_units(model, about)
     if any(isinstance(part, _BatchNorm) and part.running_mean is None for part in model.modules()):
         warnings.warn(
-            "a BatchNorm of the model keeps no statistics, so that outputs of a sample depend on those beside it: "
+            "a BatchNorm of the model keeps no statistics, so a sample's output depends on the rest of its batch: "
             "train with track_running_stats=True",
             stacklevel=2,
         )

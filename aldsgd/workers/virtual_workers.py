@@ -191,8 +191,8 @@ class Workers:
         for module, own in zip(self.modules, self.tensors, strict=True):
             if [id(p) for p in trainable(module)] != [id(p) for p in own]:
                 raise ConfigError(
-                    "parameters were frozen or thawed amid the run; let it end, and train once more from its models, "
-                    "with a build that freezes what is to stay"
+                    "parameters were frozen or unfrozen during the run; let it finish, and start a new run from its "
+                    "models, with a build that freezes the parameters you want fixed"
                 )
 
     def initial(self, worker: int) -> Tensor:
@@ -265,7 +265,7 @@ class Workers:
                 check(outputs, targets)
                 loss = self.loss(outputs.to(self.dtype), targets)
                 if not (isinstance(loss, Tensor) and loss.ndim == 0 and loss.is_floating_point()):
-                    raise ConfigError("the loss is no scalar tensor of real numbers; return the mean over the batch")
+                    raise ConfigError("the loss is not a scalar tensor of real numbers; return the mean over the batch")
                 moved = torch.autograd.grad(loss, own, allow_unused=True) if loss.requires_grad else (None,)
             except ConfigError:
                 raise
@@ -305,8 +305,8 @@ class Workers:
         self.forgotten = sorted(map(str, counted.union(*(names for _, names in self.losses.changing))))
         if not self._alike(inputs):
             warnings.warn(
-                "the workers' models differ by more than parameters and buffers, so that their mean is no such model: "
-                "what build draws at random has to be in register_buffer, and layers in nn.ModuleList",
+                "the workers' models differ by more than parameters and buffers, so they cannot be averaged: store "
+                "random values from build with register_buffer, and layers in nn.ModuleList",
                 stacklevel=5,
             )
 

@@ -219,7 +219,7 @@ def parsed(fields: str) -> dict:
     for part in re.split(FIELDS, fields) if fields else ():
         name, equals, value = (piece.strip() for piece in part.partition("="))
         if not equals or not name:
-            raise ConfigError(f"{part!r} is no field=value; give such as method=dpsgd,graphs=3")
+            raise ConfigError(f"{part!r} is not of the form field=value; write, for example, method=dpsgd,graphs=3")
         try:
             found[name] = None if value == "none" else json.loads(value)
         except ValueError:
@@ -299,13 +299,13 @@ def compared(
     )
     check_current(run for one in selections for run in one.runs.values())
     if axis == "time" and (real := [one.name for one in selections if one.first.config.get("real")]):
-        raise ConfigError(f"{real[0]} ran in real time, of which no modelled seconds are known: name another --at")
+        raise ConfigError(f"{real[0]} ran in real time, so it has no modelled time: choose another --at")
     columns, x = columns_of(selections, metric), common_end(selections, axis)
     told = "the furthest point that every run has reached"
     if x < (first := common_start(selections, axis)):
         others = [name for name in AXES if common_start(selections, name) <= common_end(selections, name)]
         way = f"take --at {' or '.join(others)}" if others else "train them for as long"
-        raise ConfigError(f"at {x:g} {UNITS[axis]} not every run was tested yet, only at {first:g}: {way}")
+        raise ConfigError(f"at {x:g} {UNITS[axis]} not every run had been evaluated yet, only at {first:g}: {way}")
     if until is not None:
         if not first <= until <= x:
             where = f"from {first:g} to {x:g} {UNITS[axis]}, where every run was tested"

@@ -156,7 +156,7 @@ class Runs(Sequence):
         """The metric that tables and figures show: the first of the task. ConfigError where runs have several."""
         found = dict.fromkeys(entry.run.metrics[0] for entry in self)
         if len(found) > 1:
-            raise ConfigError(f"runs of {' and of '.join(found)} have no table together: list them apart")
+            raise ConfigError(f"runs of {' and of '.join(found)} cannot share a table: list them separately")
         return next(iter(found), "accuracy")
 
     @cached_property
@@ -237,7 +237,9 @@ class Runs(Sequence):
         if not self or not other or self[0].label == other[0].label:
             return None
         if several := next((runs.labels for runs in (self, other) if len(runs.labels) > 1), None):
-            raise ConfigError(f"{several[0]!r} and {several[1]!r} are not one: select by more, such as variant=")
+            raise ConfigError(
+                f"{several[0]!r} and {several[1]!r} are different runs: narrow the selection, for example with variant="
+            )
         check_same_data(entry.run for entry in (*self, *other))
         return paired_by_seed(self.values(column), other.values(column))
 

@@ -143,7 +143,9 @@ class RunConfig(TrainingOptions):
         if unknown := set(changes) - option_names(own.get("method", self.method)):
             name, method = sorted(unknown)[0], own.get("method", self.method)
             known = ", ".join(registry.method(method).defaults) or "none"
-            raise ConfigError(f"{name!r} is no field of a run and no option of method {method}, which has: {known}")
+            raise ConfigError(
+                f"{name!r} is neither a field of a run nor an option of method {method}, which has: {known}"
+            )
         return replace(self, **own, options={**self.options, **changes})
 
     @property
@@ -154,7 +156,9 @@ class RunConfig(TrainingOptions):
         """
         entry, found, given = registry.method(self.method), [], self.options
         if twice := sorted(DEFAULTS.keys() & entry.defaults.keys()):
-            raise ConfigError(f"{self.method} has an option by the name of a field of every run, {twice[0]}; rename it")
+            raise ConfigError(
+                f"{self.method} has an option with the same name as a field of the run, {twice[0]}; rename it"
+            )
         while entry is not None:
             chosen = entry.options(**{name: given[name] for name in entry.defaults if name in given})
             # A schedule has weights of its own, and takes no others.
@@ -354,7 +358,7 @@ def _by_option(made: Callable) -> Callable:
         own = {name: named.pop(name) for name in list(named) if name not in DEFAULTS}
         made(self, *values, **named, options={**(options or {}), **own})
         if unknown := set(own) - option_names(self.method):
-            raise TypeError(f"{sorted(unknown)[0]!r} is no field of a run and no option of method {self.method}")
+            raise TypeError(f"{sorted(unknown)[0]!r} is neither a field of a run nor an option of method {self.method}")
 
     return called
 
@@ -398,7 +402,7 @@ def graph_of(record: Mapping) -> Topology:
     longer holds it."""
     graph, workers, content = record["graph"], record["workers"], record.get("graph_content")
     if content is not None and edges_of(graph, workers)[0] != content:
-        raise ConfigError(f"{graph} holds other links than when the run was made: bring the old file back")
+        raise ConfigError(f"{graph} has different edges than when the run was made: restore the original file")
     return parse(graph, workers)
 
 

@@ -97,7 +97,7 @@ class Execution:
             if getattr(self, name) is not None and not 1 <= getattr(self, name) <= 4096:
                 raise ConfigError(f"--{name} {getattr(self, name)} must be 1 or more, and at most 4096")
         if self.time_limit is not None and not (0 < self.time_limit < float("inf") and self.checkpoint_every):
-            raise ConfigError("--time-limit needs a positive number of seconds, and checkpoints to stop at")
+            raise ConfigError("--time-limit needs a positive number of seconds, and checkpoints must be enabled")
         if not 0 <= self.checkpoint_minutes < float("inf"):
             raise ConfigError(f"--checkpoint-minutes {self.checkpoint_minutes:g} must be positive, or 0 for never")
         if self.jobs > 1 and launched() > 1:
@@ -215,7 +215,7 @@ def execution(options: argparse.Namespace, folder: str | None = None) -> Executi
     found.check()
     for seed in options.seeds or ():
         if not 0 <= seed < 2**32:
-            raise ConfigError(f"--seeds {seed} must not be negative, and below 2^32")
+            raise ConfigError(f"--seeds {seed} must not be negative, and must be below 2^32")
     if len(set(options.seeds or ())) < len(options.seeds or ()):
         warnings.warn(
             f"--seeds {' '.join(map(str, options.seeds))} holds a seed twice, which counts once", stacklevel=2
@@ -334,7 +334,7 @@ def value_of(f: Field, hint: Any, given: Any) -> Any:
         raise ValueError
     except (ValueError, OverflowError):
         shown = given if isinstance(given, str) else " ".join(given)
-        raise ConfigError(f"--{f.name.replace('_', '-')} {shown} cannot be read; it is: {describe(f)}") from None
+        raise ConfigError(f"--{f.name.replace('_', '-')} {shown} cannot be read; expected: {describe(f)}") from None
 
 
 def finite(text: str, kind: type = float) -> Any:

@@ -42,7 +42,7 @@ def run_parser(doc: str, argv: Sequence[str] | None = None) -> Parser:
         try:
             add_option(methods, shared([f for _, f, kind in found if kind == hint]), hint)
         except argparse.ArgumentError as error:
-            raise ConfigError(f"{entry.name} has an option by the name of another ({error}); rename it") from None
+            raise ConfigError(f"{entry.name} has an option whose name is already taken ({error}); rename it") from None
     known = p._option_string_actions
     for name, alias in ALIASES.items():
         if alias not in known:  # a custom method may use the name
@@ -72,7 +72,9 @@ def configuration(options: argparse.Namespace) -> RunConfig:
     if own := named_data(options):
         found["dataset"] = own
     if options.link and {"latency", "bandwidth"} & set(found):
-        raise ConfigError("--link stands for a latency and a bandwidth; give it or them")
+        raise ConfigError(
+            "--link stands for a latency and a bandwidth; give either --link, or --latency and --bandwidth"
+        )
     config = RunConfig(**found)
     depth = 0
     while depth < len(config.parts):  # what a method wraps is known once its own options are
@@ -99,16 +101,16 @@ def configuration(options: argparse.Namespace) -> RunConfig:
             idle[name] = (
                 "has no effect with the other options"
                 if name in having
-                else f"is no option of method {config.method}; it has: {', '.join(sorted(having)) or 'none'}"
+                else f"is not an option of method {config.method}; it has: {', '.join(sorted(having)) or 'none'}"
             )
     for name, needs in config.unused.items():
         if found.get(name, DEFAULTS[name]) != DEFAULTS[name]:
             idle[name], config = f"has no effect without {needs}", config.but(**{name: DEFAULTS[name]})
     if config.model in UNNORMALISED:
         without = OF_BATCHNORM & set(found)
-        idle |= dict.fromkeys(sorted(without), f"changes no number of model {config.model}, which has no BatchNorm")
+        idle |= dict.fromkeys(sorted(without), f"has no effect on model {config.model}, which has no BatchNorm")
     if config.optimizer != "sgd" and "lr" not in found:
-        idle["lr"] = f"is {config.lr:g}, which suits sgd; for {config.optimizer} it is mostly 0.001 to 0.01"
+        idle["lr"] = f"is {config.lr:g}, which suits sgd; for {config.optimizer} it is usually 0.001 to 0.01"
     for name, epoch in config.unreached.items():
         idle.setdefault(name, f"names epoch {epoch:g}, which a run of {config.epochs} does not reach")
     for name, why in idle.items():

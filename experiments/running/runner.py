@@ -230,8 +230,8 @@ def absent(store: RunStore, entries: list[Planned], execution: Execution) -> lis
         now = known and content(config, execution)
         if now and now != known and own_data(config.dataset):  # its files are the same, by the key of the run
             warnings.warn(
-                f"{run.file} is of a version that read {config.dataset} in another way; --results DIR names a folder "
-                "to train it again",
+                f"{run.file} was recorded by a version that read {config.dataset} differently; use --results DIR to "
+                "retrain it in another folder",
                 stacklevel=2,
             )
         elif now and now != known and not in_other_order(config, execution, known):
@@ -323,7 +323,9 @@ def work(connection, execution: Execution, started: float | None = None) -> None
             error: str | BaseException | None = None
             try:
                 if samples is not None and content(config, execution) != samples:
-                    raise ConfigError(f"{name} gives other samples in each process; seed what its module draws")
+                    raise ConfigError(
+                        f"{name} gives other samples in each process; seed the random numbers in its module"
+                    )
                 train_run(store, config, execution, started=started, apart=60.0, on_pace=report)
             except (Stopped, TimeUp) as stop:
                 error = stop

@@ -43,8 +43,8 @@ def chosen(search: str, setting: str, label: str = "", preset: str = "cpu") -> d
     preset."""
     if (setting, label) not in found_by(search):
         raise NoRate(
-            f"no rate has been chosen for {label and f'{label} in '}{setting}; run {call(search, '--preset', preset)}, "
-            "and add what it chooses to experiments/shared/rates.csv"
+            f"no learning rate has been chosen for {label and f'{label} in '}{setting}; run "
+            f"{call(search, '--preset', preset)}, and add what it chooses to experiments/shared/rates.csv"
         )
     return found_by(search)[setting, label]
 

@@ -84,7 +84,7 @@ def main(study: Mapping[str, Any]) -> None:
     options = p.parse_args()
     seeds = getattr(options, "seeds", [])
     if not all(0 <= seed < 2**32 for seed in seeds):
-        raise ConfigError("--seeds must not be negative, and below 2^32")
+        raise ConfigError("--seeds must not be negative, and must be below 2^32")
     if len(set(seeds)) < len(seeds):
         raise ConfigError("--seeds names a seed twice: runs with one seed are one run")
     configuration = {name: value for name, value in vars(options).items() if name not in PLACES}

@@ -58,7 +58,7 @@ def read(path: Path) -> dict[str, Any]:
     try:
         found = json.loads(path.read_text(encoding="utf-8"))
     except ValueError as error:
-        raise ConfigError(f"{path} is no JSON ({one_line(error)})") from None
+        raise ConfigError(f"{path} is not valid JSON ({one_line(error)})") from None
     if not isinstance(found, dict):
         raise ConfigError(f'{path} holds no object; write {{"method": ..., "models": ...}}')
     return found

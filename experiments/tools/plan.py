@@ -285,7 +285,7 @@ def main(session: Session) -> None:
         raise ConfigError("give --parameters and --step, or --model to measure both")
     workers = options.workers or launched()
     if workers < 2:
-        raise ConfigError("--workers is missing, or below 2: how many are there?")
+        raise ConfigError("--workers is missing, or below 2: give the number of workers")
     if options.bandwidth is None and launched() > 1:
         if workers != launched() or options.slow_link or options.latency:
             raise ConfigError(

@@ -91,7 +91,7 @@ def test_periods_that_are_none_are_one_sentence(method):
 @pytest.mark.parametrize("core", ["qg", "decentlam", "dsgd_ac"])
 def test_a_core_with_a_rule_of_its_own_is_refused(method, core):
     # Of it only links and weights would be left: one method under several names.
-    with pytest.raises(ConfigError, match="moves workers by a rule of its own.*choose a core that is plain gossip"):
+    with pytest.raises(ConfigError, match="has its own update rule.*choose a base algorithm that only averages"):
         RunConfig(method=method).but(core=core).algorithm(5)
 
 

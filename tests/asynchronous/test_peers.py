@@ -41,7 +41,7 @@ def test_a_server_goes_on_from_a_checkpoint_at_the_rate_where_it_was(tmp_path):
 
 @pytest.mark.parametrize("real", [False, True])
 def test_what_an_asynchronous_method_would_pass_over_is_refused(real):
-    for changes, said in ((dict(lead_cap=3), "nor a defence"), (dict(lr=(0.1,) * 8), "one learning rate")):
+    for changes, said in ((dict(lead_cap=3), "nor defences"), (dict(lr=(0.1,) * 8), "one learning rate")):
         config = BASE.but(method="async_server", real=real, **changes)
         with pytest.raises(ConfigError, match=said):
             trainer_for(config.algorithm(3), config.build(DATA), DATA, config.settings())
@@ -60,7 +60,7 @@ def test_real_asynchrony_needs_a_process_for_each_worker():
     config = BASE.but(method="adpsgd", real=True)
     with pytest.raises(ConfigError, match="one process for each of the 8 workers"):
         trainer_for(config.algorithm(3), config.build(DATA), DATA, config.settings())
-    with pytest.raises(ConfigError, match="real time has no clock"):
+    with pytest.raises(ConfigError, match="real and clock cannot be combined"):
         trainer_for(config.algorithm(3), config.build(DATA), DATA, replace(config.settings(), clock=Clock()))
     assert config.key != BASE.but(method="adpsgd").key
     assert RunConfig(method="dpsgd", real=True).key == RunConfig(method="dpsgd").key

@@ -51,7 +51,7 @@ def trainer(**changes):
 )
 def test_what_names_a_time_of_the_run_is_refused_where_its_steps_are_unknown(changes):
     trainer(**changes)
-    with pytest.raises(ConfigError, match="changes at certain steps of the run"):
+    with pytest.raises(ConfigError, match="changes at fixed steps of the run"):
         trainer(**changes, virtual=True)
 
 
@@ -344,7 +344,7 @@ def test_a_trace_is_followed_row_by_row(tmp_path):
     (tmp_path / "times.csv").write_text("0.01\n0.03\n")
     run = trainer(method="adsgd", times=f"trace:{tmp_path}/times.csv", epochs=2)
     assert run.run().rows[-1]["gradients"] == 8 * 3 and run.stepper.events.last == [5.0] * 8
-    with pytest.warns(UserWarning, match="a gradient of the trace takes 0.02 s or more in the mean: give 0.02"):
+    with pytest.warns(UserWarning, match="a gradient in the trace takes at least 0.02 s on average: give 0.02"):
         trainer(method="adsgd", times=f"trace:{tmp_path}/times.csv", compute_seconds=0.001)
 
 

@@ -302,11 +302,11 @@ def test_the_meter_counts_packed_rows():
         (lambda: end(CHOCO(DPSGD(paper_set(100)), Sign()), Quadratics(8)), "change from step to step"),
         (lambda: end(CHOCO(DPSGD(hypercube(8)), Sign()), Quadratics(8)), "change from step to step"),
         (lambda: RunConfig(method="choco", graph="one_peer").algorithm(5).step(1), "change from step to step"),
-        (lambda: CHOCO(ALDSGD(DPSGD(paper_graph(100))), Sign()), "does not mix once"),
+        (lambda: CHOCO(ALDSGD(DPSGD(paper_graph(100))), Sign()), "does not mix exactly once"),
         (lambda: CHOCO(DPSGD(paper_graph(100)), Sign(), 0.0), "gamma = 0.0"),
         (
             lambda: BEER(QuasiGlobal(DPSGD(paper_graph(100))), Sign()),
-            "moves workers by a rule of its own, as BEER does",
+            "has its own update rule, and so does BEER",
         ),
         (lambda: MoTEF(DPSGD(paper_graph(100)), Sign(), beta=1.0), "beta = 1.0"),
         (lambda: RunConfig(method="choco").but(share=1.5).algorithm(5), "share = 1.5"),
@@ -337,5 +337,5 @@ def test_what_a_codec_does_not_hold_is_refused_since_its_bytes_are_counted():
     data = Data.from_arrays(inputs, labels, inputs, labels)
     with pytest.raises(ConfigError, match="does not hold all of 'x', which is sent by it; compress that first"):
         train(Packed(paper_graph(100)), "logistic", data, epochs=1, batch=2)
-    with pytest.raises(ConfigError, match="an all-reduce adds rows up on their way, which no codec can hold"):
+    with pytest.raises(ConfigError, match="an all-reduce sums messages in transit, so it cannot use a codec"):
         Exchange(AllReduce(8), codec=Sparse(0.1))

@@ -101,9 +101,9 @@ def test_a_class_is_a_method_with_its_arguments_as_options(mine):
     assert config.algorithm(1).n == 8 and from_record(record).record() == record
     assert registry.variant_of(record) == "Slow" and {"rate", "kind"} <= registry.method_fields(record)
     assert registry.look("Slow").color in registry.SPARE
-    with pytest.raises(ConfigError, match="'nothing' is no field of a run and no option"):
+    with pytest.raises(ConfigError, match="'nothing' is neither a field of a run nor an option"):
         config.but(nothing=1)
-    with pytest.raises(ConfigError, match="--rate fast cannot be read; it is: rate of Slow"):
+    with pytest.raises(ConfigError, match="--rate fast cannot be read; expected: rate of Slow"):
         words = ["--method", name, "--rate", "fast"]
         configuration(run_parser("", words).parse_args(words))
 
@@ -175,14 +175,14 @@ def test_a_wrapper_is_put_on_dpsgd(mine):
     [
         (slow("n, rate"), "its argument rate has no default"),
         (slow("n, **rest"), "its argument rest has no default"),
-        (slow("", "8"), "no class of a method"),
-        ("Slow = 3", "no class of a method"),
-        ("def Slow(n): ...", "no class of a method"),
+        (slow("", "8"), "not a method class"),
+        ("Slow = 3", "not a method class"),
+        ("def Slow(n): ...", "not a method class"),
         ("import nothing_of_this_name", "cannot be loaded (ModuleNotFoundError: No module named 'nothing_of"),
         ("Slow", "cannot be loaded (NameError: name 'Slow' is not defined; "),
         ("def", "cannot be loaded (SyntaxError: "),
         ("", "cannot be loaded (AttributeError: module"),
-        (slow("n, parts=[1]"), "its argument parts has a list as its default, which is no option; give a tuple"),
+        (slow("n, parts=[1]"), "its argument parts has a list as its default, which cannot be an option; give a tuple"),
     ],
 )
 def test_what_is_no_method_is_one_sentence(mine, text, said):
@@ -194,7 +194,7 @@ def test_what_is_no_method_is_one_sentence(mine, text, said):
 @pytest.mark.parametrize("argument", ["lr", "seeds", "results", "help", "more=1, jobs"])
 def test_an_option_by_the_name_of_another_is_refused(mine, argument):
     words = ["--method", mine(slow(f"n, {argument}=1")) + ":Slow"]
-    with pytest.raises(ConfigError, match="has an option by the name of another"):
+    with pytest.raises(ConfigError, match="has an option whose name is already taken"):
         run_parser("", words)
 
 
@@ -263,7 +263,9 @@ def test_a_method_by_the_name_of_another_has_its_file_behind_it(mine):
 
 
 def test_an_option_by_the_name_of_a_field_of_every_run_is_refused(mine):
-    with pytest.raises(ConfigError, match="has an option by the name of a field of every run, momentum; rename it"):
+    with pytest.raises(
+        ConfigError, match="has an option with the same name as a field of the run, momentum; rename it"
+    ):
         RunConfig(method=mine(slow("n, momentum=0.9")) + ":Slow").record()
 
 

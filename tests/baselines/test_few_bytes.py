@@ -153,7 +153,10 @@ def test_every_worker_sends_its_few_entries_to_every_other():
     "make, message",
     [
         (lambda: StreamingDiLoCo(Single(4), 10, fragments=0), "fragments = 0"),
-        (lambda: StreamingDiLoCo(Single(4), 10, fragments=4, delay=2), "each must arrive before the next leaves"),
+        (
+            lambda: StreamingDiLoCo(Single(4), 10, fragments=4, delay=2),
+            "each fragment must arrive before the next is sent",
+        ),
         (lambda: StreamingDiLoCo(Single(4), 10, keep=1.5), "keep = 1.5"),
         (lambda: StreamingDiLoCo(AllReduce(4)), "averages all models by itself"),
         (lambda: StreamingDiLoCo(Single(4), mu=1.0), "mu from 0 to below 1"),

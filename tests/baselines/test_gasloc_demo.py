@@ -48,9 +48,9 @@ def test_gasloc_of_all_is_diloco_in_the_mean_where_all_curve_alike():
 def test_gasloc_without_an_outer_step_is_gossip_after_local_steps():
     problem, core = Quadratics(5), DPSGD(random_matching(5))
     np.testing.assert_allclose(end(GASLoC(core, 3, 1.0, 0.0), problem), end(LocalSteps(core, 3), problem), **CLOSE)
-    with pytest.raises(ConfigError, match="does not mix once"):
+    with pytest.raises(ConfigError, match="does not mix exactly once"):
         GASLoC(AllReduce(5))
-    with pytest.raises(ConfigError, match="remembers where the models were"):
+    with pytest.raises(ConfigError, match="keeps state about earlier models"):
         OuterStep(GASLoC(core))
 
 

@@ -326,7 +326,7 @@ def test_adaptive_consensus_under_leaders_is_what_the_equations_say(start):
     none = dict.fromkeys(("c1", "c2", "p1", "p2"), 0.0)
     alone = AdaptiveConsensus(core, 3, start)
     np.testing.assert_allclose(end(ALDSGD(alone, **none), problem, **rates), end(alone, problem, **rates), **CLOSE)
-    with pytest.raises(ConfigError, match="mixes before it moves"):
+    with pytest.raises(ConfigError, match="mixes before its gradient step"):
         ALDSGD(alone, order="printed")
 
 
@@ -356,10 +356,10 @@ def test_d2_refuses_what_it_diverges_on_and_does_diverge_there():
         (lambda: QuasiGlobal(DPSGD(ring(4)), 1.0), "beta = 1.0 is no momentum"),
         (lambda: QuasiGlobal(DPSGD(ring(4)), form="adam"), "heavy_ball, nesterov"),
         (lambda: QuasiGlobal(ring(4)), "wrap a gossip method, as in QuasiGlobal"),
-        (lambda: QuasiGlobal(AllReduce(4)), "does not mix once"),
-        (lambda: GradientTracking(QuasiGlobal(DPSGD(ring(4)))), "moves workers by a rule of its own"),
+        (lambda: QuasiGlobal(AllReduce(4)), "does not mix exactly once"),
+        (lambda: GradientTracking(QuasiGlobal(DPSGD(ring(4)))), "has its own update rule"),
         (lambda: GradientTracking(DPSGD(ring(4)), "sideways"), "combine_while_adapt"),
-        (lambda: ALDSGD(GradientTracking(DPSGD(ring(4)))), "does not mix once"),
+        (lambda: ALDSGD(GradientTracking(DPSGD(ring(4)))), "does not mix exactly once"),
         (lambda: AdaptiveConsensus(DPSGD(ring(4)), -1), "power = -1"),
         (lambda: end(QuasiGlobal(DPSGD(ring(4))), Quadratics(4), lr=0.0), "divides by the learning rate"),
         (lambda: end(DecentLaM(DPSGD(ring(4))), Quadratics(4), lr=[0.1, 0.1, 0.0, 0.1]), "divides by the learning"),

@@ -322,22 +322,22 @@ def test_methods_inside_come_with_their_options_from_the_command_line():
         (lambda: DFedSAM(DPSGD(random_graph(4, 1)), rho=-1.0), "rho = -1.0"),
         (lambda: DFedSAM(DPSGD(random_graph(4, 1)), gossips=0), "gossips = 0"),
         (lambda: KGT(DPSGD(random_graph(4, 1)), 0), "tau = 0"),
-        (lambda: KGT(AllReduce(4)), "does not mix once"),
+        (lambda: KGT(AllReduce(4)), "does not mix exactly once"),
         (lambda: RunConfig(method="local_sgd").but(inner="diloco").algorithm(5), "unknown inner 'diloco'"),
         (lambda: RunConfig(method="local_sgd").but(late=2.0).algorithm(5), "late = 2.0"),
         (lambda: end(OuterStep(Single(4), "slowmo", 2), Quadratics(4), lr=0.0), "divides by the learning rate"),
         (
             lambda: RunConfig(method="local_sgd").but(inner="aldsgd", timing="late").algorithm(5),
-            "ALDSGD changes as the run",
+            "ALDSGD changes during the run",
         ),
         (
             lambda: RunConfig(method="local_sgd").but(inner="aldsgd", timing="rate").algorithm(5),
-            "ALDSGD changes as the run",
+            "ALDSGD changes during the run",
         ),
         (lambda: RunConfig(method="local_sgd").but(inner="dsgd_ac", start_epoch=1).algorithm(5), "and no start_epoch"),
         (
             lambda: RunConfig(method="local_sgd").but(inner="aldsgd", core="dsgd_ac", start_epoch=1).algorithm(5),
-            "ALDSGD changes as the run",
+            "ALDSGD changes during the run",
         ),
     ],
 )
@@ -385,7 +385,7 @@ def test_all_workers_go_on_from_one_model_after_an_outer_step(form, inner):
 def test_a_method_that_would_go_back_is_refused_inside_an_outer_step():
     core = DPSGD(random_graph(5, 1), weights="metropolis")
     for inner in (ExactDiffusion(core), KGT(core), LocalSteps(KGT(core)), NoLoCo(5)):
-        with pytest.raises(ConfigError, match="remembers where the models were, and an outer step moves them"):
+        with pytest.raises(ConfigError, match="keeps state about earlier models, which an outer step would invalidate"):
             OuterStep(inner)
 
 

@@ -214,8 +214,8 @@ def test_scores_of_ones_own_decide_who_leads():
         ({"y": 0}, None, "is 0; declare"),
         ({"y": True}, None, "is True; declare"),
         ({"losses": "number"}, None, "under a name other than x, sizes, shapes, losses"),
-        ({"y": "row"}, "y", "judges by 'y', which is no 'number' of its state"),
-        ({}, "score", "judges by 'score', which is no 'number'"),
+        ({"y": "row"}, "y", "judges by 'y', which is not a 'number' of its state"),
+        ({}, "score", "judges by 'score', which is not a 'number'"),
     ],
 )
 def test_states_and_scores_that_cannot_be_are_refused(state, scores, said):
@@ -224,7 +224,7 @@ def test_states_and_scores_that_cannot_be_are_refused(state, scores, said):
     algorithm.step = lambda t: Step(losses="all", judge=scores or "batch")
     with pytest.raises(ConfigError, match=said):
         checked(algorithm)
-    with pytest.raises(ConfigError, match="has to travel as losses do"):
+    with pytest.raises(ConfigError, match="is sent like a loss"):
         Step(judge="score")
 
 

@@ -180,7 +180,7 @@ def test_a_centre_of_a_star_is_what_its_equation_says():
 
 def test_coefficients_that_need_not_sum_to_one_are_asked_about():
     hood = LocalNetwork(2).neighbourhood(Pairs((((0, 1),),)))
-    with pytest.raises(ConfigError, match="do not sum to one; .*, or stochastic=False"):
+    with pytest.raises(ConfigError, match="do not sum to one; .*, or pass stochastic=False"):
         hood.check(torch.ones(4), stochastic=True)
     hood.check(torch.ones(4), stochastic=False)
     with pytest.raises(ConfigError, match="not finite"):
@@ -189,7 +189,7 @@ def test_coefficients_that_need_not_sum_to_one_are_asked_about():
 
 def test_a_direction_is_given_for_each_worker():
     models = torch.zeros(3, 4)
-    with pytest.raises(ConfigError, match=r"shape \(4,\) for models of shape \(3, 4\); give each worker a row"):
+    with pytest.raises(ConfigError, match=r"shape \(4,\) for models of shape \(3, 4\); give one row per worker"):
         rule(models, LocalNetwork(3), 0.1)(torch.ones(4))
 
 

@@ -97,7 +97,7 @@ def test_the_ring_gives_the_mean_in_as_many_bytes_as_are_billed(n):
     rounds = Ring(n).messages()
     for k, messages in enumerate(rounds):
         blocks = {hearer: (block, held[sender, block].copy()) for sender, hearer, block in messages}
-        assert len(blocks) == n, "each sends once and hears once"
+        assert len(blocks) == n, "each may send at most once and receive at most once"
         for hearer, (block, row) in blocks.items():
             held[hearer, block] = row + held[hearer, block] if k < n - 1 else row
             sent += row.nbytes

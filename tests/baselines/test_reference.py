@@ -159,7 +159,7 @@ def test_what_is_unknown_is_only_placed(tmp_path):
 @pytest.mark.parametrize(
     "text, said",
     [
-        ("{", "is no JSON"),
+        ("{", "is not valid JSON"),
         ("[]", "holds no object"),
         ('{"models": []}', "method is None; the reference has single, "),
         ('{"method": "gt"}', "give models, a list"),

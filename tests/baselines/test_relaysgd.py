@@ -70,8 +70,8 @@ def test_of_a_graph_with_cycles_a_tree_is_left():
 @pytest.mark.parametrize(
     "make, message",
     [
-        (lambda: RelaySGD(paper_set(100, 2)), "over one tree"),
-        (lambda: RunConfig(method="relaysgd", graphs=3).algorithm(5), "over one tree"),
+        (lambda: RelaySGD(paper_set(100, 2)), "over a single tree"),
+        (lambda: RunConfig(method="relaysgd", graphs=3).algorithm(5), "over a single tree"),
         (lambda: RelaySGD(Topology.from_edges(4, [(0, 1), (2, 3)])), "not connected"),
     ],
 )

@@ -120,7 +120,7 @@ def test_a_run_goes_on_from_its_checkpoint(tmp_path, commit, name, options):
     expected = RunStore(root).find(name.rpartition("-")[2])
     shutil.copytree(root / "checkpoints" / f"digits-{name}", tmp_path / "checkpoints" / f"digits-{name}")
     ended = call(run, *LINE.split(), *options.split(), "--results", tmp_path)
-    assert ended.code == 0 and "passed over" not in ended.err, ended.err
+    assert ended.code == 0 and "is skipped" not in ended.err, ended.err
     [found] = RunStore(tmp_path).runs()
     assert found.config == expected.config
     same(found.rows, expected.rows)
@@ -224,7 +224,7 @@ def test_a_teacher_that_a_checkpoint_lacks_begins_anew(tmp_path):
     """As in the version that wrote it, which kept what is trained and the buffers."""
     taught = RELEASED / "c09ce9dd" / "taught"
     folder = Path(shutil.copytree(taught / "checkpoints", tmp_path / "kept"))
-    with pytest.warns(UserWarning, match="lacks the parameters that the model moves by itself"):
+    with pytest.warns(UserWarning, match="lacks the parameters that the model updates by itself"):
         found = own_trainer(Taught).run(checkpoints=folder, checkpoint_every=3).rows
     expected = json.loads((taught / "rows.json").read_text())
     # Workers alone: the averaged model once had worker 0's teacher.
@@ -442,7 +442,7 @@ def test_old_names_of_data_and_configurations_stand_for_the_new_ones():
     config = RunConfig(method="aldsgd", core="matcha", budget=0.3)
     assert config == RunConfig(method="aldsgd").but(core="matcha", budget=0.3)
     assert replace(config, core="dpsgd").record()["core"] == "dpsgd"
-    with pytest.raises(TypeError, match="'cores' is no field of a run"):
+    with pytest.raises(TypeError, match="'cores' is neither a field of a run"):
         RunConfig(cores="matcha")
 
 

@@ -184,7 +184,7 @@ def test_a_hook_that_cannot_be_called_is_reported():
     for wrap, hook in ((QuasiGlobal, "move"), (GASLoC, "observe")):
         method = wrap(DPSGD(ring(4), weights="metropolis"))
         setattr(method.core, hook, lambda *arguments: None)
-        with pytest.raises(ConfigError, match="DPSGD moves workers by a rule of its own"):
+        with pytest.raises(ConfigError, match="DPSGD has its own update rule"):
             end(method)
     first_release = DPSGD(ring(4))
     first_release.after = lambda t, hood: None

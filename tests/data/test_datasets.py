@@ -57,13 +57,13 @@ def test_from_arrays_keeps_float_features(dtype):
         (dict(train_inputs=torch.zeros(40, 5, dtype=torch.complex64)), "real numbers"),
         (dict(train_inputs=torch.zeros(40, 5).to_sparse()), "dense"),
         (dict(train_inputs=[[1.0, 2.0], [3.0]]), "samples of one shape"),
-        (dict(train_inputs=7), "no samples"),
+        (dict(train_inputs=7), "not a batch of samples"),
         (dict(train_inputs="images.npy"), "type <U10"),
         (dict(train_inputs=None), "type object"),
         (dict(train_inputs=np.zeros((40, 4, 5), np.uint8)), "N, C, H, W"),
         (dict(train_inputs=np.zeros((40, 32, 32, 3), np.uint8)), "channels last"),
         (dict(train_inputs=np.full((40, 3), np.nan)), "not finite"),
-        (dict(train_inputs=np.zeros((0, 3, 4, 5), np.uint8)), "no samples"),
+        (dict(train_inputs=np.zeros((0, 3, 4, 5), np.uint8)), "not a batch of samples"),
         (dict(train_targets=np.zeros(39, int)), "one per sample"),
         (dict(train_targets=np.zeros(40)), "float64 .* but test targets int64"),
         (dict(train_targets=np.full(40, np.nan), test_targets=np.zeros(20)), "not finite"),
@@ -184,7 +184,7 @@ def test_pixels_of_two_scales_are_refused():
         Data.from_arrays(inputs[0].astype("f4"), labels, inputs[1].astype("f4"), known)
     for (one, other), said in (((parts[0], bytes_of[1]), "0 to 255, .* 0 to 1"),
                                ((bytes_of[0], parts[1]), "0 to 1, .* 0 to 255")):  # fmt: skip
-        with pytest.raises(ConfigError, match=f"test inputs are floats from {said}: scale them alike"):
+        with pytest.raises(ConfigError, match=f"test inputs are floats from {said}: use the same scale for both"):
             Data.from_arrays(one.astype("f4"), labels, other.astype("f4"), known)
 
 

@@ -228,7 +228,7 @@ def test_methods_models_and_data_of_ones_own(tmp_path, monkeypatch, request):
     failed = here("mine_failing", OWN + "\nraise RuntimeError('one\\ntwo')")
     assert failed.refused and "mine_failing:Slow cannot be loaded (RuntimeError: one two; " in failed.err
     assert "mine_failing.py, line " in failed.err
-    assert "has an option by the name of another" in here("mine_alike", OWN.replace("every=2", "lr=2")).err
+    assert "has an option whose name is already taken" in here("mine_alike", OWN.replace("every=2", "lr=2")).err
 
 
 def images(folder: Path, seed: int) -> None:

@@ -80,7 +80,7 @@ def test_runs_in_virtual_time_end_together(tmp_path):
     for method, real in (("dpsgd", None), ("adpsgd", True)):
         write(tmp_path, method, range(2), real=real)
     selections = [select(tmp_path, f"method={method}") for method in ("dpsgd", "adpsgd")]
-    with pytest.raises(ConfigError, match="AD-PSGD ran in real time, of which no modelled seconds are known"):
+    with pytest.raises(ConfigError, match="AD-PSGD ran in real time, so it has no modelled time"):
         compared(selections, "time")
 
 
@@ -165,7 +165,7 @@ def test_what_was_not_tested_yet_is_not_compared(tmp_path):
     write(tmp_path, "dpsgd", range(2))
     write(tmp_path, "single", range(2), slope=0)
     selections = [select(tmp_path, f"method={method}") for method in ("dpsgd", "single")]
-    with pytest.raises(ConfigError, match="not every run was tested yet, only at 1000: take --at epochs"):
+    with pytest.raises(ConfigError, match="not every run had been evaluated yet, only at 1000: take --at epochs"):
         compared(selections, "bytes")
 
 

@@ -104,7 +104,8 @@ def test_rates_are_the_best_of_their_grids_and_lie_inside_them():
             assert len(tried) >= (4 if name == "lr" else 3) and min(tried) < value < max(tried), (search, tried)
     assert runs.field("seed") == [TUNING_SEED] and runs.field("validation") == [1000]
     with pytest.raises(
-        ConfigError, match=r"no rate has been chosen for nobody; run python -m experiments\.searches\.field_rates"
+        ConfigError,
+        match=r"no learning rate has been chosen for nobody; run python -m experiments\.searches\.field_rates",
     ):
         chosen("field_rates", "nobody")
 

@@ -49,5 +49,5 @@ def test_differences_are_within_a_run(tmp_path):
 
 def test_runs_under_one_policy_are_refused(tmp_path):
     made_up(tmp_path, ())
-    with pytest.raises(ConfigError, match="tested under several policies; train its preset mid"):
+    with pytest.raises(ConfigError, match="evaluated under several BatchNorm policies; train its preset mid"):
         policies(tmp_path)

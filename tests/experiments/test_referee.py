@@ -287,7 +287,7 @@ def test_a_method_of_ones_own_is_searched_by_its_own_options(tmp_path, monkeypat
     assert {config.options["tau"] for config in own} == {3}  # not the period that published methods share
     assert len({config.key for config in own}) == BUDGET * sum(one.common for one in CONDITIONS.values())
     assert {config.options["cap"] for config in own} == {None, 1, 2} and not verdicts.at_edge(1, [None, 1, 2])
-    for wrong, said in (("lr 0.1 0.2 0.4", "no option of the method"), ("c1 0.1 0.2 0.4", "no option of the method"),
+    for wrong, said in (("lr 0.1 0.2 0.4", "not an option"), ("c1 0.1 0.2 0.4", "not an option"),
                         ("tau 1 1 2", "holds a value twice")):  # fmt: skip
         asked.vary = wrong.split()
         with pytest.raises(ConfigError, match=said):
@@ -331,10 +331,10 @@ def test_one_command_searches_chooses_and_judges_and_takes_a_method_of_ones_own(
     for wrong, told in (
         (
             ("--method", "mine_to_judge:Mine", "--vary", "strength", "1", "2", "much"),
-            "'much' is unlike its default, 1.0",
+            "'much' does not have the type of its default, 1.0",
         ),
         (("--method", "mine_to_judge:Mine", "--vary", "strenght", "1", "2", "3"), "which has: strength, weights"),
-        (("--vary", "strength", "1", "2", "3"), "--vary and --baseline belong to a method of your own"),
+        (("--vary", "strength", "1", "2", "3"), "--vary and --baseline apply only to your own method"),
         (("--method", "mine_to_judge:Mine", "--baseline", "nobody"), "there is no baseline 'nobody'"),
         (("--preset", "paper"), "invalid choice: 'paper'"),
         (("--preset", "mid"), "make it with python -m experiments.studies.other_methods.referee --preset cpu"),

@@ -265,8 +265,8 @@ ONLY = ("--preset", "smoke", "--only", "degree_effect", "--seeds", "0")
 
 @pytest.mark.parametrize("script, options, size, said", [
     (all_experiments, (*ONLY, "--device", "abacus"), 1, "--device abacus cannot be used"),
-    (all_experiments, ONLY, 2, "start it without, with --jobs"),
-    (all_experiments, (*ONLY, "--list"), 2, "start it without, with --jobs"),
+    (all_experiments, ONLY, 2, "without one, and use --jobs"),
+    (all_experiments, (*ONLY, "--list"), 2, "without one, and use --jobs"),
     (run, (*SHORT, "--jobs", "2"), 2, "--jobs has no effect on 2 processes that a launcher started"),
 ])  # fmt: skip
 def test_what_would_train_nothing_or_all_twice_is_refused_before(monkeypatch, tmp_path, script, options, size, said):
@@ -280,7 +280,7 @@ def test_an_experiment_without_chosen_rates_is_left_out(monkeypatch, capsys):
     planned = all_experiments.plan(["sparsity", "momentum"], Namespace(preset="mid", seeds=[0], link=None))
     assert list(planned) == ["sparsity"] and len(planned["sparsity"]) == 8
     assert capsys.readouterr().out.startswith(
-        "momentum is left out: no rate has been chosen for D-PSGD in momentum; run"
+        "momentum is left out: no learning rate has been chosen for D-PSGD in momentum; run"
     )
 
 

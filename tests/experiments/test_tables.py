@@ -286,7 +286,7 @@ def test_a_difference_is_to_one_label_of_one_metric_on_what_was_tested(tmp_path)
     assert "Validation accuracy at the last epoch" in table.caption
     fitted = record(tmp_path, "D-PSGD", 0, [{f"{which}_r2": 0.9 for which in ("worst", "mean", "best")}], ("r2",), lr=9)
     write_experiment(tmp_path, "mixed", "cpu", [entries[0], fitted])
-    with pytest.raises(ConfigError, match="runs of accuracy and of r2 have no table together"):
+    with pytest.raises(ConfigError, match="runs of accuracy and of r2 cannot share a table"):
         paper_tables.table("mixed", tmp_path)
 
 
@@ -386,7 +386,7 @@ def test_errors_take_one_line(small, tmp_path, capsys):
         (["--results", str(small), "--out", str(small)], "is no file"),
         (["--results", str(small), "--out", "/dev/null"], "is no file"),
         (["--results", str(small), "--table", "../quickstart"], "unknown table '../quickstart'; choose one of: found"),
-        (["--results", str(tmp_path / "typo"), "--table", "claims"], "no folder of results"),
+        (["--results", str(tmp_path / "typo"), "--table", "claims"], "no results folder"),
         (["--results", str(small), "--into", str(next((small / "runs").iterdir()))], "no table to renew"),
         (["--results", str(small), "--into", str(small / "absent")], "cannot be read or written"),
         (["--results", str(small), "--into", str(latin)], "not UTF-8"),

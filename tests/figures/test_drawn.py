@@ -176,7 +176,7 @@ def test_all_figures(tmp_path, capsys):
     with pytest.raises(ConfigError, match="runs of starts are missing"):
         all_figures.draw(tmp_path, tmp_path / "out")
     (tmp_path / "empty").mkdir()
-    for folder, words in (("empty", "no experiment has been run"), ("typo", "no folder of results")):
+    for folder, words in (("empty", "no experiment has been run"), ("typo", "no results folder")):
         with pytest.raises(ConfigError, match=words):
             all_figures.draw(tmp_path / folder, tmp_path / "out")
 

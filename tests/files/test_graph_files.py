@@ -101,14 +101,17 @@ def test_any_table_is_a_graph_or_one_sentence(tmp_path_factory, text, workers):
         ("n 1000000000\n0 1\n", "1000000000 workers are too many"),
         ("".join(f"{i} {i + 1}\n" for i in range(5000)), "5001 workers are too many"),
         ("0 1\n" * 1_200_000, "a graph of 600000 edges is too large"),
-        ("# " + "x" * 2**24, "is too large: 16 MB and 524288 edges are meant to work"),
+        ("# " + "x" * 2**24, "is too large: 16 MB and 524288 edges are supported"),
         ("0 1 2\n1 2 3\n2 3 0\n3 0 1\n", "may hold links with weights, or a worker and its neighbours in each row"),
         ("*Vertices 4\n*Partition\n1\n", r"a section that is not read, \*Partition"),
-        (",A,B,C\nA,0,maybe,1\nB,1,0,0\nC,1,0,0\n", "'maybe' in the matrix in .* may be a link or none: write 1 or 0"),
+        (
+            ",A,B,C\nA,0,maybe,1\nB,1,0,0\nC,1,0,0\n",
+            "'maybe' in the matrix in .* may or may not be an edge: write 1 or 0",
+        ),
         (",A,B,All\nA,0,1,1\nB,1,0,1\n", "has 'All' only above or only beside it"),
         (",A,B,All\nA,0,1,1\nB,1,0,1\nAll,1,1,2\n", "the last row .* 'All', is the sum of the others"),
-        ("0 3 -1\n3 0 2\n-1 2 0\n", "numbers below 0 in the matrix .* may be links or none"),
-        (",1,2,3\n1,,4,5\n2,4,,6\n3,5,6,\n", "the first row of .* may be the workers or their links"),
+        ("0 3 -1\n3 0 2\n-1 2 0\n", "numbers below 0 in the matrix .* may or may not be edges"),
+        (",1,2,3\n1,,4,5\n2,4,,6\n3,5,6,\n", "the first row of .* may list the workers or their edges"),
         ("0 1 9 5\n1 2 9 5\n2 3 8 5\n3 0 9 5\n", "may hold a matrix, or links with weights"),
         ("No;Von;Nach\n1;3;4\n2;4;5\n3;5;3\n", "columns 1, 2 and 3 of .* name workers: write 'source' and 'target'"),
         ("gate,hub,fibre\nroof,hub,copper\n", "may have 'hub' at the end of each link, or as its kind: write 'source'"),
@@ -116,7 +119,7 @@ def test_any_table_is_a_graph_or_one_sentence(tmp_path_factory, text, workers):
         ("id,von,nach\n11,0,1\n12,1,2\n13,2,0\n", "the first column of .* may number links"),
         ("0 1 2\n1 2\n", "may hold links with weights, or a worker and its neighbours in each row"),
         ("a pp b c\nb pp c d\n", "columns 1, 2 and 3 of .* name workers"),
-        ("a,b,up\nb,c,up\nc,a,broken\n", "'broken' beside 'up' in .* may be a link or none"),
+        ("a,b,up\nb,c,up\nc,a,broken\n", "'broken' beside 'up' in .* may or may not be an edge"),
         (",e1,e2,e3\nA,1,0,1\nB,1,1,0\nC,0,1,1\n", "line 2 of .* is not 'i j'"),
         ('{"one": [[0, 1], [1, 2]], "two": [[0, 2]]}', "neither nodes and links nor the neighbours of each worker"),
         ("   (2,1)     1\n   (1,2)     1\n   (3,2)     1\n", "line . of .* is not 'i j'"),
@@ -125,7 +128,7 @@ def test_any_table_is_a_graph_or_one_sentence(tmp_path_factory, text, workers):
         ("n 3\nn 3\n", "line 2 of .* is not 'i j'"),
         ("  (0, 1)\t1.0\n  (1, 0)\t1.0\n", "a printed sparse matrix may lack lines; scipy.io.mmwrite writes all"),
         ("0 1 2 3\n1 2 3 0\n", "may hold two links with weights, or the ends of all links in two rows"),
-        ("cable,device1,device2\nL1,a,b\nL2,b,c\nL3,c,a\n", "is a heading, or a link"),
+        ("cable,device1,device2\nL1,a,b\nL2,b,c\nL3,c,a\n", "is a heading, or an edge"),
         ("[[0, 1], [1, 2], [2]]", r"item 3 of the list in .* is neither an edge .*: \[2\]"),
         ("1 Oslo\n2 Rome\n#\n1 2 fibre\n", "TGF is not read; yEd saves GraphML, too"),
     ],
@@ -383,7 +386,7 @@ def test_a_link_that_is_down_is_none(form, tmp_path):
         "JSON": lambda: json.dumps(node_links(graph)).encode(),
         "GraphML": lambda: written(nx.write_graphml_xml, graph),
     }.get(form, f"status,source,target\n{states}".encode)())  # fmt: skip
-    with pytest.warns(UserWarning, match="down are no links|1 links are off, down or the like"):
+    with pytest.warns(UserWarning, match="down are no links|edges marked as off or down"):
         found = Topology.from_file(tmp_path / "g.txt")
     names = found.workers
     links = {frozenset(edge) for edge in graph.edges} - {frozenset(("gate", "yard"))}
@@ -474,7 +477,11 @@ def test_a_site_has_the_links_of_the_worker_of_its_name(form, tmp_path):
 
 def test_sites_that_count_otherwise_than_workers_are_said(tmp_path):
     """S10 comes before S2."""
-    for written, said in (("S{}", r"rows of 'S1, S10, S11, S2, S3.*write S02 beside S10"), ("S{:02}", ""), ("{}", "")):
+    for written, said in (
+        ("S{}", r"rows of 'S1, S10, S11, S2, S3.*pad numbers with zeros"),
+        ("S{:02}", ""),
+        ("{}", ""),
+    ):
         rows = "".join(f"{written.format(i % 11 + 1)},{i % 4}.5,{i % 3}\n" for i in range(220))
         (tmp_path / "t.csv").write_text("site,a,y\n" + rows)
         data = load(f"table:{tmp_path / 't.csv'}")
@@ -488,7 +495,7 @@ def test_sites_that_count_otherwise_than_workers_are_said(tmp_path):
 
 
 def test_links_of_networkx_that_are_down_are_said():
-    with pytest.warns(UserWarning, match="down or the like are taken, too, as .0, 1."):
+    with pytest.warns(UserWarning, match="off or down are used too, such as .0, 1."):
         assert len(Topology.from_networkx(nx.Graph([(0, 1, {"status": "down"}), (1, 2, {"status": "up"})])).edges) == 2
 
 
@@ -517,7 +524,7 @@ def test_graphs_in_turn_are_of_the_same_workers_by_name():
 
 def test_graphs_in_turn_that_name_other_workers_are_said():
     one, other = (Topology.from_networkx(nx.Graph([("oslo", "bonn"), ("bonn", name)])) for name in ("rome", "paris"))
-    with pytest.warns(UserWarning, match="'paris' is a worker of some of the graphs in turn alone"):
+    with pytest.warns(UserWarning, match="'paris' appears in only some of the rotating graphs"):
         DPSGD([one, other])
 
 
@@ -537,7 +544,7 @@ def test_a_recorded_run_is_shown_on_no_other_graph(tmp_path):
     run = RunConfig(graph=f"file:{path}", workers=3).record()
     assert [*graph_of(run).degrees] == [1, 2, 1]
     path.write_text("0 1\n0 2\n")
-    with pytest.raises(ConfigError, match="holds other links than when the run was made"):
+    with pytest.raises(ConfigError, match="has different edges than when the run was made"):
         graph_of(run)
 
 
@@ -550,14 +557,14 @@ def test_gml_keeps_the_numbers_of_workers(tmp_path):
 
 def test_further_graphs_are_said_to_leave_the_file(tmp_path):
     (tmp_path / "ring.txt").write_text(listed())
-    with pytest.warns(UserWarning, match="yours with workers exchanged, and use links that the file lacks"):
+    with pytest.warns(UserWarning, match="workers permuted, so they use edges that are not in the file"):
         first, second, _ = Setting(8, 0, 10, f"file:{tmp_path / 'ring.txt'}", 3).topologies
     assert {*second.edges} - {*first.edges}
 
 
 def test_numbers_with_gaps_are_taken_in_their_order_where_they_are_as_many_as_workers(tmp_path):
     (tmp_path / "some.txt").write_text("3 17\n17 90\n90 3\n90 200\n")
-    with pytest.warns(UserWarning, match="its 4 workers are numbered anew, in the order of 3, 17"):
+    with pytest.warns(UserWarning, match="its 4 workers are renumbered, in the order of 3, 17"):
         assert sorted(parse(f"file:{tmp_path / 'some.txt'}", 4).edges) == [(0, 1), (0, 2), (1, 2), (2, 3)]
     with pytest.raises(ConfigError, match="has 201 workers, not the 5"):
         parse(f"file:{tmp_path / 'some.txt'}", 5)
@@ -566,7 +573,7 @@ def test_numbers_with_gaps_are_taken_in_their_order_where_they_are_as_many_as_wo
 def test_numbers_from_one_stay_where_worker_0_is_asked_for(tmp_path):
     """As in one of several graphs in turn, in which it rests."""
     (tmp_path / "g.txt").write_text("1 2\n3 4\n")
-    with pytest.warns(UserWarning, match=r"workers \[0\] have no link"):
+    with pytest.warns(UserWarning, match=r"workers \[0\] have no edge"):
         assert Topology.from_file(tmp_path / "g.txt", workers=5).edges == ((1, 2), (3, 4))
     assert Topology.from_file(tmp_path / "g.txt", workers=4).edges == ((0, 1), (2, 3))
 
@@ -574,7 +581,7 @@ def test_numbers_from_one_stay_where_worker_0_is_asked_for(tmp_path):
 def test_file_that_is_not_text_is_refused(tmp_path):
     path = tmp_path / "graph.bin"
     path.write_bytes(b"\xff\xfe\x00")
-    with pytest.raises(ConfigError, match="letters of .*graph.bin are in an unknown encoding: save it as UTF-8"):
+    with pytest.raises(ConfigError, match="graph.bin is in an unknown encoding: save it as UTF-8"):
         Topology.from_file(path)
 
 

@@ -49,7 +49,7 @@ def shortened(value) -> str:
         (4, np.array([[0, 1], [1, 2]]), "is an edge where a matching"),
         (4, (0, 1), "a matching must be given as a list, not 0"),
         (4, None, "matchings must be given as a list, not None"),
-        (4097, [], "4097 workers are too many: graphs are meant for up to 4096, .* 128 MB"),
+        (4097, [], "4097 workers are too many: the limit is 4096, .* 128 MB"),
         (-(10**5000), [], "at least one worker, not a number of thousands of digits"),
         (10**5000, [], "a number of thousands of digits workers are too many"),
         ("8", [], "whole number, not '8'"),
@@ -220,8 +220,8 @@ def test_a_graph_of_the_largest_size_is_built():
         (lambda: paper_set(100, 4), "ask for 1 to 3 graphs, not 4"),
         (lambda: parse_set("paper:100", 4), "ask for 1 to 3 graphs, not 4"),
         (lambda: dynamic_set(ring(4), 0), "at least one graph, not 0"),
-        (lambda: dynamic_set(ring(4), 2.5), "number of graphs in turn must be a whole number, not 2.5"),
-        (lambda: parse_set("ring", 10**9, 8), "1000000000 graphs in turn are too many: up to 64"),
+        (lambda: dynamic_set(ring(4), 2.5), "number of rotating graphs must be a whole number, not 2.5"),
+        (lambda: parse_set("ring", 10**9, 8), "1000000000 rotating graphs are too many: up to 64"),
         (lambda: parse_set("paper:100", None), "whole number, not None"),
         (lambda: Rotation(2.5), "whole number, not 2.5"),
         (lambda: Rotation(10**9), "too many"),
@@ -263,5 +263,5 @@ def test_numbers_of_networkx_in_another_order_are_said():
 
 
 def test_weights_of_networkx_are_said_to_be_left_out():
-    with pytest.warns(UserWarning, match="weights are left out"):
+    with pytest.warns(UserWarning, match="weights are ignored"):
         assert len(Topology.from_networkx(nx.karate_club_graph()).edges) == 78

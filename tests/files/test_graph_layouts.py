@@ -137,14 +137,17 @@ def test_a_graph_is_the_same_in_every_layout_and_no_other_when_damaged(key, writ
 @pytest.mark.parametrize(
     "text, message",
     [
-        (",A,B,C\nA,0,5,99999\nB,5,0,3\nC,99999,3,0\n", "99999 in the matrix in .* may weigh a link, or mean none"),
+        (
+            ",A,B,C\nA,0,5,99999\nB,5,0,3\nC,99999,3,0\n",
+            "99999 in the matrix in .* may be an edge weight, or mean no edge",
+        ),
         ("a b c\n", "may hold links with weights, or a worker and its neighbours"),
         ("0 1 2\n1 2\n2 3 0\n3 0 1\n", "may hold links with weights, or a worker and its neighbours"),
         ("0,1,5,7\n1,2,6\n2,3,9,8\n", "may hold links with weights, or a worker and its neighbours"),
         ("1 15 16\n2 16 17\n3 17 18\n4 18 15\n", "the first column of .* may number links, or hold one end of each"),
         ("4 3\n0 1\n1 2\n2 3\n", "line 1 of .* is a link, or the numbers of workers and links below.* 'n 4'"),
-        ("gate host:80\nhub host:443\n", "line 1 of .* is a heading, or a link"),
-        ("7 8 gate\n0 1 0.5\n1 2 0.7\n2 3 0.1\n", "'gate' beside numbers in .* may be a link or none"),
+        ("gate host:80\nhub host:443\n", "line 1 of .* is a heading, or an edge"),
+        ("7 8 gate\n0 1 0.5\n1 2 0.7\n2 3 0.1\n", "'gate' beside numbers in .* may or may not be an edge"),
         ("gate: roof yard\nroof: gate\nyard: gate 7\n", "line 3 of .* is not 'i j k', a worker and its neighbours"),
         ("n1,n2,n3,n4\n0,5,7,9\n4,1,6,8\n3,2,8,6\n1,2,3,4\n", "may hold a matrix, or links with weights"),
         ("n 5\na: b c\n", "line 2 of .* is not 'i j', two worker numbers"),
@@ -154,10 +157,10 @@ def test_a_graph_is_the_same_in_every_layout_and_no_other_when_damaged(key, writ
         ("- [0, 1]\n- [1, 2]\n- [2, 3]\n", "line 1 of .* is not 'i j'"),
         ("dl n=3 format=edgelist1\ndata:\n1 2\n2 3\n", "UCINET's DL is not read; keep only the links"),
         ("mpc.version = '2';\nmpc.branch = [\n1 2 0.1;\n];\n", "MATPOWER are not read; keep the first two columns"),
-        ("ann,bob\ncarl,dora\nemil,fay\n", "is a heading, or a link between workers that no other row names"),
+        ("ann,bob\ncarl,dora\nemil,fay\n", "is a heading, or an edge between workers that no other row names"),
         ("1,0,1\n1,1,0\n0,1,1\n", "may hold a matrix, or links with weights"),
-        ("a,b\nc,d\n", "is a heading, or a link between workers that no other row names: write 'source,target' "),
-        ("node1,node2\nnode3,node4\n", "is a heading, or a link between workers that no other row names"),
+        ("a,b\nc,d\n", "is a heading, or an edge between workers that no other row names: write 'source,target' "),
+        ("node1,node2\nnode3,node4\n", "is a heading, or an edge between workers that no other row names"),
         ("rome,oslo,fibre\nbonn,paris,copper\n", "write 'source,target,other' in its place"),
         ("graph {\n a -- b\n}\n", "DOT is not read"),
         ('{"nodes": [{"id": 1}], "links": [{"source": 1, "target": 2}]}', "workers that are not among its nodes"),
@@ -315,7 +318,8 @@ def test_what_xml_says_twice_is_said(form, tmp_path):
         assert {*Topology.from_file(tmp_path / "g.txt").edges} == {(0, 1), (1, 2)}
     said = " ".join(str(each.message) for each in told)
     assert (
-        "1 link named several times, which count once" in said and "1 worker linked to itself, which is no link" in said
+        "1 link named several times, which count once" in said
+        and "1 worker linked to itself, which is not an edge" in said
     )
 
 

@@ -67,13 +67,13 @@ def test_no_class_is_left_out_for_its_name(tmp_path):
 
 def test_parts_without_classes_are_refused(tmp_path):
     pictures(tmp_path, ("train", "test"))
-    with pytest.raises(ConfigError, match="test and train in .* hold images of no class"):
+    with pytest.raises(ConfigError, match="test and train in .* hold images without a class"):
         load(f"folder:{tmp_path}")
 
 
 def test_masks_are_no_images_of_a_class(tmp_path):
     pictures(tmp_path / "parts", ("images", "masks"))
-    with pytest.raises(ConfigError, match="images and masks in .* hold images of no class"):
+    with pytest.raises(ConfigError, match="images and masks in .* hold images without a class"):
         load(f"folder:{tmp_path / 'parts'}")
     pictures(tmp_path / "faces", ("mask", "no_mask"))
     assert load(f"folder:{tmp_path / 'faces'}").class_names == ("mask", "no_mask")

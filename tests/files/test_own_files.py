@@ -109,8 +109,8 @@ def test_sixteen_bits_of_grey_are_scaled_and_eight_in_any_mode_are_kept(others, 
 @pytest.mark.parametrize(
     ("image", "how", "said"),
     [
-        (Image.fromarray(DEEP.astype(np.int32)), dict(suffix="tif"), "has 32 bits a pixel"),
-        (Image.fromarray(DEEP.astype(np.float32)), dict(suffix="tif"), "has 32 bits a pixel"),
+        (Image.fromarray(DEEP.astype(np.int32)), dict(suffix="tif"), "has 32 bits per pixel"),
+        (Image.fromarray(DEEP.astype(np.float32)), dict(suffix="tif"), "has 32 bits per pixel"),
         (Image.fromarray(np.dstack([DEEP] * 4).astype(np.uint8)), {}, "is transparent in places"),
         (Image.merge("LA", (GREY, GREY)), {}, "is transparent in places"),
         (GREY.convert("P"), dict(transparency=15), "is transparent in places"),
@@ -156,7 +156,7 @@ def test_photographs_of_any_size_kind_and_orientation(tmp_path):
         every = torch.cat([data.train_inputs, data.test_inputs]).float()
         assert len(every) == 16
         assert every[:, :, : expected // 2 - 1].min() > 200 and every[:, :, expected // 2 + 1 :].max() < 50
-    with pytest.raises(ConfigError, match="folders of images have one, from 1 to 4096"):
+    with pytest.raises(ConfigError, match="only for image folders, and must be from 1 to 4096"):
         load(f"folder:{tmp_path}", image_size=0)
 
 
@@ -244,7 +244,7 @@ def test_other_files_are_another_run(tmp_path):
 @pytest.mark.parametrize(
     ("name", "message"),
     [
-        ("folder:{}/none", "is no folder"),
+        ("folder:{}/none", "is not a folder"),
         ("folder:{}/one", "has images of 1 classes"),
         ("folder:{}/phone", "IMG_1.HEIC is an image of a kind that is not read"),
         ("table:{}/none.csv", "cannot be read"),
@@ -252,7 +252,7 @@ def test_other_files_are_another_run(tmp_path):
         ("table:{}/short.csv", "has 3 rows"),
         ("table:{}/ids.csv", "has a class for nearly every row"),
         ("table:{}/t.parquet", "t.parquet has 1 row of 1 column"),
-        ("folder:", "is no folder"),
+        ("folder:", "is not a folder"),
         ("table:", "cannot be read"),
     ],
 )

@@ -283,7 +283,7 @@ TABLES = {
     ),
     "JSON Lines that are cut off": (
         "".join(json.dumps({"x": i, "kind": KINDS[i % 3]}) + "\n" for i in range(30)) + '{"x": 3, "ki', {},
-        "line 31 of .* is no whole record in JSON",
+        "line 31 of .* is not a whole JSON record",
     ),
     "rows in JSON below their heading": (
         json.dumps([["x", "kind"], *([str(i), KINDS[i % 3]] for i in range(30))]), {}, "x: numbers .* 3 classes"

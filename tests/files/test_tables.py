@@ -157,7 +157,7 @@ def test_letters_of_an_old_encoding_are_guessed_in_asia_alone(cities, encoding, 
             load(f"table:{tmp_path / 't.csv'}")
     else:
         data = load(f"table:{tmp_path / 't.csv'}")
-        assert data.class_names == tuple(sorted((one, other))) and "letters that are no UTF-8 guessed" in told(data)
+        assert data.class_names == tuple(sorted((one, other))) and "non-UTF-8 characters guessed" in told(data)
 
 
 def test_one_accent_of_windows_in_a_text_of_utf8(plain, tmp_path):
@@ -285,7 +285,7 @@ def test_numbers_are_classes_or_regressed_on(tmp_path):
     prices = [str(1000 * k) for k in range(100, 130)] * 2
     data = read(tmp_path, {"x": X, "y": prices})
     assert data.outputs == 30 and "y: each number is a class (--task regression predicts numbers)" in told(data)
-    with pytest.raises(ConfigError, match="t.tsv is no workbook, and has no sheet 'May'"):
+    with pytest.raises(ConfigError, match="t.tsv is not a workbook, so it has no sheet 'May'"):
         load(f"table:{tmp_path / 't.tsv'}", sheet="May")
     assert read(tmp_path, {"x": X, "y": [*prices[:59], "1"]}).task == "regression"  # hardly any comes again
     assert read(tmp_path, {"x": X, "y": ["0.0", "1.0"] * 30}).task == "regression"
@@ -297,7 +297,7 @@ def test_numbers_are_classes_or_regressed_on(tmp_path):
     for target in (["3", "4", "5"] * 20, [f"{k % 3}.0" for k in range(60)]):
         found = [read(tmp_path, {"x": X, "y": target}, task=task).task for task in ("classification", "regression")]
         assert found == ["classification", "regression"]
-    with pytest.raises(ConfigError, match="is text, on which nothing regresses"):
+    with pytest.raises(ConfigError, match="is text, which cannot be a regression target"):
         read(tmp_path, {"x": X, "y": YES}, task="regression")
     for name, task in (("text:none", "regression"), (f"table:{tmp_path / 't.tsv'}", "ranking")):
         with pytest.raises(ConfigError, match="task"):
@@ -356,7 +356,7 @@ def test_what_stands_above_records_is_refused(above, tmp_path):
     (tmp_path / "t.jsonl").write_text(
         above + "\n" + "".join(f'{{"x": {x}, "y": "{y}"}}\n' for x, y in zip(X, YES, strict=True))
     )
-    with pytest.raises(ConfigError, match="line 1 of .* is no whole record in JSON"):
+    with pytest.raises(ConfigError, match="line 1 of .* is not a whole JSON record"):
         load(f"table:{tmp_path / 't.jsonl'}")
 
 
@@ -479,7 +479,7 @@ def test_columns_that_say_two_things_are_refused_by_name(columns, message, tmp_p
         ("a,b,y\n" + "59,4200,yes,checked\n" * 20, "line 2 of .* has 4 cells, .*, below a heading of 3"),
         ("a,b,y\n" + "5,4,yes\n" * 200 + "1,718,5,yes\n", "line 202"),
         ("just one column\n" * 20, "rows of 1 column"),
-        (b"\x00\x01\x02\xff" * 900, "no text"),
+        (b"\x00\x01\x02\xff" * 900, "not a text file"),
         (b"\x1f\x8b broken", "cannot be read"),
         (b"PK\x03\x04 broken", "cannot be read"),
         ("", "cannot be read|0 rows"),
@@ -733,7 +733,7 @@ def test_sites_of_long_numbers_are_not_taken_together(other, tmp_path):
         },
     )
     assert len(shards_of(data, 3, Settings(split="column:near"))) == 3
-    with pytest.raises(ConfigError, match="too long to tell apart"):
+    with pytest.raises(ConfigError, match="too long to distinguish"):
         shards_of(data, 3, Settings(split="column:far"))
 
 
@@ -760,12 +760,16 @@ def test_a_site_with_too_few_rows_is_named(plain):
 
 def test_a_split_by_a_column_that_does_not_fit_is_refused(plain):
     for split, n, said in (
-        ("column:city", 2, r"column 'city' has 3 values \('Köln, Oslo, Rome'\), and each is a worker's: use 3 workers"),
-        ("column:town", 3, "column 'town' is no input of this table; there are: 'area, rooms, city, day'"),
+        (
+            "column:city",
+            2,
+            r"column 'city' has 3 values \('Köln, Oslo, Rome'\), and each value is one worker: use 3 workers",
+        ),
+        ("column:town", 3, "column 'town' is not an input of this table; there are: 'area, rooms, city, day'"),
     ):
         with pytest.raises(ConfigError, match=said):
             shards_of(plain, n, Settings(split=split))
-    with pytest.raises(ConfigError, match="needs a table, and digits is none"):
+    with pytest.raises(ConfigError, match="needs a table, and digits is not one"):
         shards_of(load("digits"), 3, Settings(split="column:city"))
 
 

@@ -304,7 +304,7 @@ def test_dynamic_set_of_a_disconnected_graph_connects_everyone():
 
 
 def test_a_set_that_is_one_graph_says_so():
-    with pytest.warns(UserWarning, match="the 3 graphs in turn are one and the same, since complete links all"):
+    with pytest.warns(UserWarning, match="the 3 rotating graphs are identical, since complete is a complete graph"):
         first, *others = dynamic_set(complete(4), 3)
     assert all(sorted(first.edges) == sorted(other.edges) for other in others)
 

@@ -257,8 +257,8 @@ def test_who_takes_no_gradient_in_an_epoch_has_no_loss_there(tmp_path):
         (dict(graph="equidyn:much"), r"h in \(0, 1\]"),
         (dict(graph="one_peer", workers=1), "2 workers or more"),
         (dict(graph="hypercube", graphs=2), "is a schedule already"),
-        (dict(graph="hypercube", method="matcha"), "a schedule with weights of its own"),
-        (dict(graph="hypercube", method="dpsgd_released"), "a schedule with weights of its own"),
+        (dict(graph="hypercube", method="matcha"), "a schedule with its own weights"),
+        (dict(graph="hypercube", method="dpsgd_released"), "a schedule with its own weights"),
         (dict(graph="hypercube", method="dpsgd", options={"weights": "metropolis"}), "leave out --weights"),
         (dict(graph="one_peer", method="d2"), "symmetric W"),
         (dict(graph="star of stars"), "the schedules hypercube"),
@@ -272,5 +272,5 @@ def test_what_makes_no_sense_is_one_sentence(config, message):
     with pytest.raises(ConfigError, match=message) as caught:
         RunConfig(**config).algorithm(10)
     assert "\n" not in str(caught.value)
-    with pytest.raises(ConfigError, match="of its own"):
+    with pytest.raises(ConfigError, match="has its own weights"):
         DPSGD(hypercube(4), weights="metropolis")

@@ -256,7 +256,7 @@ def test_graphs_that_do_not_fit_and_cores_that_mix_first_are_refused():
         DPSGD(())
     with pytest.raises(ConfigError, match="unknown form"):
         DPSGD(ring(4), form="mix")
-    with pytest.raises(ConfigError, match="does not mix once after the gradient step"):
+    with pytest.raises(ConfigError, match="does not mix exactly once after the gradient step"):
         ALDSGD(DPSGD(ring(4), form="combine_while_adapt"))
     with pytest.raises(ConfigError, match="two matchings"):
         ReleasedDPSGD(Topology.from_edges(2, [(0, 1)]))
@@ -277,13 +277,13 @@ def test_disconnected_graphs_are_refused_unless_allowed():
     "make, message",
     [
         (lambda: ALDSGD(ring(4)), "wrap a gossip method"),
-        (lambda: ALDSGD(AllReduce(4)), "does not mix once"),
-        (lambda: ALDSGD(ALDSGD(DPSGD(ring(4)))), "does not mix once"),
+        (lambda: ALDSGD(AllReduce(4)), "does not mix exactly once"),
+        (lambda: ALDSGD(ALDSGD(DPSGD(ring(4)))), "does not mix exactly once"),
         (lambda: DPSGD(nx.cycle_graph(4)), "Topology.from_networkx"),
         (lambda: DPSGD([nx.cycle_graph(4)]), "Topology.from_networkx"),
         (lambda: DPSGD(7), "Topology"),
         (lambda: DPSGD(ring(4), matrix=np.eye(3)), "shape"),
-        (lambda: DPSGD(ring(4), matrix=np.full((4, 4), 0.25)), "no link"),
+        (lambda: DPSGD(ring(4), matrix=np.full((4, 4), 0.25)), "no edge"),
         (lambda: DPSGD(ring(4), matrix=np.eye(4) * 2), "sum to one"),
         (lambda: Pairs(((0, 1), (1, 2))), "matchings"),
     ],
@@ -299,7 +299,7 @@ def test_slips_of_the_library_are_one_sentence(make, message):
 def test_a_matrix_by_which_workers_never_agree_is_said(own, kept):
     """Halves on an even ring change sides for ever, no weights join nobody, and too large ones diverge."""
     W = own * np.eye(8) + (1 - own) / 2 * nx.to_numpy_array(nx.cycle_graph(8))
-    with pytest.warns(UserWarning, match=f"never agree, since its rho is {kept},"):
+    with pytest.warns(UserWarning, match=f"never reach consensus, since its rho is {kept},"):
         DPSGD(ring(8), matrix=W)
     with warnings.catch_warnings():
         warnings.simplefilter("error")

@@ -233,7 +233,7 @@ def test_a_timeout_that_makes_no_sense_is_refused(timeout):
         ({"WORLD_SIZE": "0"}, "RANK=0 and WORLD_SIZE=0 in"),
         ({"RANK": "3"}, "RANK=3 and WORLD_SIZE=1 in"),
         ({"WORLD_SIZE": "2", "MASTER_PORT": "http"}, "MASTER_PORT='http' in"),
-        ({"WORLD_SIZE": "2", "MASTER_PORT": "99999"}, "MASTER_PORT=99999 in the environment is no port"),
+        ({"WORLD_SIZE": "2", "MASTER_PORT": "99999"}, "MASTER_PORT=99999 in the environment is not a port"),
     ],
 )
 def test_an_environment_that_no_launcher_makes_is_refused(monkeypatch, environment, message):
@@ -250,7 +250,7 @@ def test_processes_without_a_meeting_place_say_so(monkeypatch):
     monkeypatch.setenv("RANK", "0")
     for name in ("MASTER_ADDR", "MASTER_PORT"):
         monkeypatch.delenv(name, raising=False)
-    with pytest.raises(PeerError, match="the 2 processes did not meet: .*MASTER_ADDR"):
+    with pytest.raises(PeerError, match="the 2 processes could not connect to each other: .*MASTER_ADDR"):
         join(timeout=2)
 
 

@@ -295,7 +295,9 @@ def test_records_of_runs_without_faults_are_as_they_were():
 
 def test_a_record_says_the_fault_the_honest_and_who_led(tmp_path):
     config = BASE.but(fault="nan", faulty=(1,), lies=True)
-    with pytest.warns(UserWarning, match="worker 1 sent values that are not finite in epoch 1; nobody took them"):
+    with pytest.warns(
+        UserWarning, match="worker 1 sent values that are not finite in epoch 1; the receivers ignored them"
+    ):
         run = train_run_of(config, tmp_path)
     extra, last = run.meta["extra"], run.workers[run.workers["epoch"] == 4].set_index("worker")["test_accuracy"]
     assert extra["unsound"] == {"1": 1}

@@ -53,7 +53,7 @@ def test_neighbour_sums_are_exact():
 
 def test_a_pair_that_stands_twice_is_said():
     """By halves the two would change their models."""
-    with pytest.warns(UserWarning, match="workers 0 and 1 stand in several matchings .* give each pair once"):
+    with pytest.warns(UserWarning, match="workers 0 and 1 appear in several matchings .* give each pair once"):
         hood = LocalNetwork(2).neighbourhood(Pairs((((0, 1),), ((1, 0),))))
     assert hood.gossip(0.5).tolist() == [0, 0.5, 0.5, 0, 0.5, 0.5]
 

@@ -137,7 +137,7 @@ def test_a_worker_whose_model_is_lost_says_so(tmp_path):
     )
     done = launched.launch(tmp_path, lost, 2)
     assert done.returncode == 0, done.stderr
-    assert re.findall("Warning: (.*), which nobody", done.stderr) == [
+    assert re.findall("Warning: (.*), so the other workers", done.stderr) == [
         "at step 1 the model of rank 1 holds values that are not finite"
     ]
 
@@ -418,7 +418,7 @@ def test_refuses_what_is_no_optimizer_and_model(model):
 
 def test_refuses_an_optimizer_that_shares_out_the_move(model):
     kind = type("ZeroRedundancyOptimizer", (torch.optim.SGD,), {"__module__": "torch.distributed.optim"})
-    with pytest.raises(ConfigError, match="ZeroRedundancyOptimizer shares out .* wrap the optimizer inside it"):
+    with pytest.raises(ConfigError, match="ZeroRedundancyOptimizer shards .* wrap the optimizer inside it"):
         DecentralizedOptimizer(kind(model.parameters()), model, AllReduce(1))
 
 

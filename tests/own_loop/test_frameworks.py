@@ -263,7 +263,9 @@ def test_processes_that_a_framework_takes_for_one_are_refused(monkeypatch):
     check_processes(1, "cpu=True")
     monkeypatch.setenv("WORLD_SIZE", "4")
     check_processes(4, "cpu=True")
-    with pytest.raises(ConfigError, match="4 processes were started, the framework knows of 1; on CPUs say cpu=True"):
+    with pytest.raises(
+        ConfigError, match="4 processes were started, but the framework knows of 1; on CPUs, set cpu=True"
+    ):
         check_processes(1, "cpu=True")
 
 
@@ -275,7 +277,7 @@ def test_who_lacks_a_state_takes_that_of_rank_0_or_of_a_plain_run(tmp_path, recw
     models[0](torch.ones(2)).backward()
     first.step()
     keep(tmp_path, 0, [models[0].state_dict(), first.state_dict()])
-    with pytest.warns(UserWarning, match=r"worker-1.pt is not there: worker 1 goes on from the model of rank 0"):
+    with pytest.warns(UserWarning, match=r"worker-1.pt is not there: worker 1 resumes from the model of rank 0"):
         go_on(tmp_path, 1, [models[1], other])
     assert other.taken == 1 and torch.equal(models[1].weight, models[0].weight)
     other.load_state_dict(torch.optim.Adam(models[1].parameters(), lr=0.5).state_dict())

@@ -65,7 +65,7 @@ def test_a_closure_is_the_optimizers_to_call():
         found.append(model)
     torch.testing.assert_close(found[0].state_dict(), found[1].state_dict())
     closure()
-    with pytest.raises(ConfigError, match="or from elsewhere"):
+    with pytest.raises(ConfigError, match="or at another point"):
         wrapped(Sharp(model.parameters(), lr=0.1), model, ExactDiffusion(DPSGD(line(1)))).step(closure)
 
 
@@ -79,13 +79,13 @@ def test_what_would_pass_the_exchange_by_is_refused():
     assert not hasattr(optimizer, "second_step")
     with pytest.raises(AttributeError, match="without an exchange"):
         optimizer.second_step()
-    with pytest.raises(ConfigError, match="wrap it once"):
+    with pytest.raises(ConfigError, match="wrap it only once"):
         wrapped(optimizer, model)
     with pytest.raises(ConfigError, match=r"step\(loss=loss\)"):
         optimizer.step(torch.tensor(1.0))
     with pytest.raises(ConfigError, match="the loss has 2 numbers"):
         optimizer.step(loss=torch.ones(2))
-    with pytest.raises(ConfigError, match="gives a dict, which is not one number"):
+    with pytest.raises(ConfigError, match="returns a dict, which is not one number"):
         optimizer.evaluate(lambda model: {"loss": 1.0})
     model.weight.data = torch.zeros(3, 5)
     with pytest.raises(ConfigError, match="the model was resized"):
@@ -301,7 +301,7 @@ def test_a_state_knows_its_model():
     with warnings.catch_warnings():
         warnings.simplefilter("error")
         second.step()
-    with pytest.warns(UserWarning, match="the model is not that with which the state of this optimizer was saved"):
+    with pytest.warns(UserWarning, match="the model differs from the one saved with this optimizer state"):
         third.step()
 
 
@@ -384,4 +384,6 @@ assert abs(model.weight.item() - 8 / 3) < 1e-3, model.weight  # where the gradie
 def test_a_state_knows_its_worker(tmp_path):
     done = launched.launch(tmp_path, SAVED_BY_ONE, 2)
     assert done.returncode == 0, done.stderr
-    assert done.stderr.count("has loaded the state of another worker: GradientTracking begins anew") == 1
+    assert (
+        done.stderr.count("has loaded the state of another worker: GradientTracking resets its per-worker state") == 1
+    )

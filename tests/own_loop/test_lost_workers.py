@@ -50,7 +50,7 @@ DecentralizedOptimizer.step = step
 
 
 def launched(script, folder, size):
-    pytest.importorskip("torchft", reason="workers that come and go need torchft, which .ci/run installs")
+    pytest.importorskip("torchft", reason="elastic training needs torchft, which .ci/run installs")
     (folder / "mine.py").write_text(script)
     options = ["--nproc_per_node", size, "--master_port", 0]
     return warm.run(["-m", "aldsgd.own_loop.launch", *options, "mine.py"], folder, PYTHONPATH=str(ROOT))
@@ -125,7 +125,7 @@ def test_with_nobody_lost_the_numbers_are_those_of_ordinary_workers(tmp_path):
         (["missing.py"], "there is no script missing.py"),
         (["--standalone", "--nproc-per-node", "0", __file__], "give one worker or more"),  # as torchrun is called
         (["--nproc_per_node", "two", __file__], "argument --nproc_per_node/--nproc-per-node: invalid int value: 'two'"),
-        ([__file__], "workers that come and go need torchft: python -m pip install torchft"),
+        ([__file__], "elastic training needs torchft: python -m pip install torchft"),
     ],
 )
 def test_the_launcher_refuses_in_one_line(words, said, monkeypatch, capsys):
@@ -199,11 +199,11 @@ def counted(monkeypatch):
 
 
 def test_refuses_a_method_for_one_number_of_workers_and_a_model_elsewhere(counted):
-    with pytest.raises(ConfigError, match="give a function of their number"):
+    with pytest.raises(ConfigError, match="give a function of that number"):
         made(DPSGD(ring(4)))
     with pytest.raises(ConfigError, match="with 1 worker the method cannot be made: a ring needs at least 3 workers"):
         made(lambda n: DPSGD(ring(n)))
-    with torch.device("meta"), pytest.raises(ConfigError, match="are on CPUs, and the model is on meta"):
+    with torch.device("meta"), pytest.raises(ConfigError, match="only on CPUs, but the model is on meta"):
         made(lambda n: DPSGD(line(n)))
 
 

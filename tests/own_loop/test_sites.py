@@ -168,5 +168,5 @@ def test_a_method_begins_anew_where_a_state_is_of_more_workers():
     with warnings.catch_warnings():
         warnings.simplefilter("error")
         trained(1, trained().state_dict())
-    with pytest.warns(UserWarning, match="state of another worker: GradientTracking begins anew"):
+    with pytest.warns(UserWarning, match="state of another worker: GradientTracking resets its per-worker state"):
         trained(3, trained().state_dict())

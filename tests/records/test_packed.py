@@ -183,7 +183,7 @@ def test_a_log_that_lacks_the_one_with_its_records_is_said(root, tmp_path):
     pack.pack(root)
     for path in (root / "experiments").glob("first.*"):
         path.unlink()
-    with pytest.warns(UserWarning, match="first.cpu.jsonl is not there, which says what runs of other logs were"):
+    with pytest.warns(UserWarning, match="first.cpu.jsonl is missing, and it describes runs that other logs refer to"):
         assert len(RunStore(root).runs()) == 1
 
 
@@ -317,6 +317,6 @@ def test_a_log_that_was_altered_is_named_where_its_runs_are_missed(root):
     log.write_text(old.replace("0.5", "0.50"))  # as a spreadsheet writes numbers anew
     with pytest.warns(UserWarning, match="no longer holds"), pytest.raises(ConfigError) as caught:
         load_experiment(root, "first")
-    assert str(caught.value).endswith("first.cpu.csv was altered: bring the old file back")
+    assert str(caught.value).endswith("first.cpu.csv was altered: restore the original file")
     log.write_text(old)
     assert len(load_experiment(root, "first")) == 4

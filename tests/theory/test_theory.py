@@ -134,7 +134,7 @@ def test_a_matrix_of_ones_own():
     assert agreement_rate(dpsgd_schedule(graph, matrix=w)) == pytest.approx(0.64)
     both = dpsgd_schedule(graph, matrix=w) + dpsgd_schedule(complete(5), matrix=np.full((5, 5), 0.2))
     assert agreement_rate(both) == pytest.approx(0, abs=1e-7)
-    for matrix, message in ((np.eye(4), "for 5 workers"), (np.full((5, 5), 0.2), "no link joins")):
+    for matrix, message in ((np.eye(4), "for 5 workers"), (np.full((5, 5), 0.2), "no edge joins")):
         with pytest.raises(ConfigError, match=message):
             dpsgd_schedule(graph, matrix=matrix)
     with pytest.raises(ConfigError, match=r"dpsgd_schedule\(graph, matrix=W\)"):
@@ -233,7 +233,7 @@ def test_numbers_of_ones_own():
 
 
 def test_bad_input_is_named():
-    with pytest.raises(ConfigError, match="no eigenvalues of a Laplacian"):
+    with pytest.raises(ConfigError, match="not eigenvalues of a Laplacian"):
         spectra.fastest_rho(np.linalg.eigvalsh(metropolis_matrix(line(4)) - 0.1 * np.eye(4)))
     with pytest.raises(ConfigError, match="row 1 .* does not sum to one"):
         spectra.check_rows([[1, 0], [0.5, 0.4]])
@@ -266,7 +266,7 @@ def test_bad_input_is_named():
         dpsgd_schedule([ring(4), ring(5)])
     with pytest.raises(ConfigError, match="65 workers are too many .* up to 64"):
         agreement_rate(dpsgd_schedule(ring(65)))
-    with pytest.raises(ConfigError, match="a step has 5 workers where 4 are due"):
+    with pytest.raises(ConfigError, match="a step has 5 workers instead of 4"):
         agreement_rate(dpsgd_schedule(ring(4)) + dpsgd_schedule(ring(5)))
     with pytest.raises(ConfigError, match="given as Graph, not as a Topology"):
         dpsgd_schedule(nx.path_graph(3))

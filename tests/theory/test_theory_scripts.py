@@ -275,7 +275,7 @@ def test_a_graph_by_name_has_as_many_workers_as_asked_for(monkeypatch, capsys):
     ("theory_scaling", ["--seeds", str(2**70)], "below 2^32"),
     ("theory_scaling", ["--seeds", "many"], "invalid int value"),
     ("theory_rate", ["--preset", "paper"], "invalid choice"),
-    ("theory_spectrum", ["--graph", "erdos_renyi:0.4"], "no worker count"),
+    ("theory_spectrum", ["--graph", "erdos_renyi:0.4"], "no fixed size"),
     ("theory_spectrum", ["--graph", "one_peer"], "is a schedule, not one graph"),
     ("theory_spectrum", ["--graph", "file:missing.txt"], "missing.txt cannot be read"),
     ("theory_spectrum", ["--graph", "file:alone.txt"], "must have an edge"),

@@ -66,7 +66,7 @@ def test_weights_of_a_pair_beside_a_path_by_hand():
     schedule = dpsgd_schedule([Topology.from_edges(3, [(0, 1), (1, 2)])])
     found = selection_weights(schedule, Leading((0.0, 1.0, 0.0)))
     assert found == pytest.approx({2: 4 / 7, 3: 3 / 7})
-    with pytest.raises(ConfigError, match="never agree"):  # each part has a function of its own
+    with pytest.raises(ConfigError, match="never reach consensus"):  # each part has a function of its own
         selection_weights(dpsgd_schedule(Topology.from_edges(5, [(0, 1), (2, 3), (3, 4)])), Leading((0.0, 1.0, 0.0)))
 
 

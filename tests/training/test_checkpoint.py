@@ -112,11 +112,11 @@ def test_the_newest_whole_checkpoint_counts_and_old_ones_go(tmp_path):
     assert newest.worker(1)["parameters"].tolist() == [6, 6, 6] and newest.worker(1)["buffer"].item() == 1
     file = newest.path / "worker-00001.pt"
     file.write_bytes(file.read_bytes()[:-1])
-    with pytest.warns(UserWarning, match="epoch-000006 is passed over: worker-00001.pt was changed or damaged"):
+    with pytest.warns(UserWarning, match="epoch-000006 is skipped: worker-00001.pt was changed or damaged"):
         assert kept.newest().state["epoch"] == 4
     for damage in ("", "{}", '{"format": 2}', "[]", "null", "[" * 10**5, "\udcff", '{"format": 1, "files": {}}'):
         (newest.path / "state.json").write_text(damage, errors="surrogateescape")
-        with pytest.warns(UserWarning, match="epoch-000006 is passed over"):
+        with pytest.warns(UserWarning, match="epoch-000006 is skipped"):
             assert kept.newest().state["epoch"] == 4
     kept.save(5, {"epoch": 5}, some_tensors(5))
     assert kept.newest().state["epoch"] == 5, "what was passed over must not count as newer for ever"
@@ -329,7 +329,7 @@ def test_a_state_that_this_run_cannot_have_is_passed_over(tmp_path, change):
     kept = started(tmp_path / "run", **{kind: {"state": STATES, "workers": WORKERS}[kind][name]})
     run = trainer(epochs=4)
     before = run.workers.parameters.clone()
-    with pytest.warns(UserWarning, match="epoch-000002 is passed over: "):
+    with pytest.warns(UserWarning, match="epoch-000002 is skipped: "):
         assert run.resume(Checkpoints(kept, run.identity())) == (0, [])
     assert torch.equal(run.workers.parameters, before)
 
@@ -374,7 +374,7 @@ def test_folders_in_place_of_files_and_files_in_place_of_folders(tmp_path):
         path = tmp_path / "run" / "epoch-000004" / name
         path.unlink()
         path.mkdir()
-        with pytest.warns(UserWarning, match="epoch-000004 is passed over: .*Is a directory"):
+        with pytest.warns(UserWarning, match="epoch-000004 is skipped: .*Is a directory"):
             assert kept.newest().state["epoch"] == 2
     (tmp_path / "run" / "epoch-000006").write_text("")
     (tmp_path / "run" / ".partial").write_text("")

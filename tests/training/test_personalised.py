@@ -76,7 +76,7 @@ def test_runs_that_ask_for_it_record_it_and_tables_show_it(tmp_path):
 
 def test_where_labels_make_no_sense_it_is_refused(tmp_path):
     for data in (regression(), sequences(True)):
-        with pytest.raises(ConfigError, match="personalised accuracy needs one label a sample, and custom is"):
+        with pytest.raises(ConfigError, match="personalised accuracy needs one label per sample, and custom is"):
             train(Single(2), lambda data=data: small_model(data), data, epochs=1, personalised=True)
     short = [*SHORT, "--personalised", "--results", tmp_path]
     (tmp_path / "text.txt").write_text("abc " * 500)

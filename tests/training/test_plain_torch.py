@@ -207,7 +207,7 @@ def test_what_is_trained_stays_so_amid_a_run():
         for model in models:
             model[0].requires_grad_(False)
 
-    with pytest.raises(ConfigError, match="frozen or thawed amid the run"):
+    with pytest.raises(ConfigError, match="frozen or unfrozen during the run"):
         train(AllReduce(2), build, DATA, epochs=2, on_record=freeze)
 
 
@@ -464,7 +464,7 @@ def test_a_momentum_that_a_method_passes_over_is_told_of():
         def move(self, step, state, gradients, local):
             state.x.sub_(local.lr * gradients)
 
-    with pytest.warns(UserWarning, match="ByHand moves workers without the local rule"):
+    with pytest.warns(UserWarning, match="ByHand updates the workers without the local optimizer"):
         train(ByHand(line(2)), lambda: nn.Linear(4, 3), DATA, epochs=1, momentum=0.9)
     with warnings.catch_warnings():
         warnings.simplefilter("error")
@@ -496,7 +496,7 @@ def test_weights_that_only_share_memory_are_refused():
         model[1].weight.data = model[0].weight.data
         return model
 
-    with pytest.raises(ConfigError, match="two parameters have one memory"):
+    with pytest.raises(ConfigError, match="two parameters share their memory"):
         train(AllReduce(2), tied, DATA)
     model = tied()
     with pytest.raises(ConfigError, match="make them one: a.weight = b.weight"):
@@ -543,5 +543,5 @@ def test_a_method_that_follows_from_more_than_t_is_told_of():
         warnings.simplefilter("error")
         train(Pairwise(np.int64(40)), lambda: nn.Linear(4, 3), DATA, epochs=1, batch=1)
     for clock in (None, Clock()):
-        with pytest.warns(UserWarning, match="cannot be repeated"):
+        with pytest.warns(UserWarning, match="is not reproducible"):
             train(Pairwise(40, np.random.default_rng(0)), lambda: nn.Linear(4, 3), DATA, epochs=1, batch=1, clock=clock)

@@ -235,5 +235,5 @@ def test_an_impossible_unfinished_epoch_is_skipped_with_a_warning(tmp_path, monk
         patch.setattr(Checkpoints, "save", damaged)
         make().run(checkpoints=tmp_path, on_step=lambda t, losses: signal.raise_signal(signal.SIGTERM))
     trainer = make()
-    with pytest.warns(UserWarning, match="is passed over"):
+    with pytest.warns(UserWarning, match="is skipped"):
         assert trainer.resume(Checkpoints(tmp_path)) == (0, []) and trainer.unfinished is None

@@ -23,7 +23,7 @@ def test_a_process_group_for_other_devices_is_told_of():
     dist.init_process_group("cuda:gloo", store=dist.HashStore(), rank=0, world_size=1)
     try:
         model = nn.Linear(4, 3)
-        with pytest.raises(ConfigError, match="the model is on cpu, where the process group exchanges nothing"):
+        with pytest.raises(ConfigError, match="the model is on cpu, which the process group does not support"):
             wrapped(torch.optim.SGD(model.parameters(), lr=0.1), model)
     finally:
         dist.destroy_process_group()
@@ -130,7 +130,7 @@ def test_schedule_free_optimizers_without_a_mode_among_their_options_have_two_po
 
 def test_both_points_of_a_schedule_free_optimizer_are_exchanged(tmp_path):
     done = launched.launch(tmp_path, TWO_POINTS, 2)
-    assert done.returncode == 0 and "the model is not that" not in done.stderr, done.stderr
+    assert done.returncode == 0 and "the model differs from the one saved" not in done.stderr, done.stderr
 
 
 #: Buffers of every kind begin alike; one grows with the longest batch; and a model that differs is named at once.

@@ -274,7 +274,7 @@ def test_losses_give_the_same_on_every_engine(loss, engine):
         return trainer.workers.parameters
 
     if engine not in ("auto", "loop") and not known(loss):
-        with pytest.raises(ConfigError, match="one's own; use engine='loop'"):
+        with pytest.raises(ConfigError, match="custom ones; use engine='loop'"):
             run(engine)
         return
     torch.testing.assert_close(run(engine), run("loop"), rtol=0, atol=1e-9)
@@ -375,11 +375,11 @@ def test_models_that_cannot_be_trained_are_refused_before_the_first_step(build, 
     [
         (lambda s, y: F.cross_entropy(s, y).detach(), "do not detach"),
         (lambda s, y: torch.tensor(1.0, requires_grad=True) * 2, "do not detach"),
-        (lambda s, y: F.cross_entropy(s, y).item(), "no scalar"),
-        (lambda s, y: F.cross_entropy(s, y, reduction="none"), "no scalar"),
-        (lambda s, y: F.cross_entropy(s, y)[None], "no scalar"),
-        (lambda s, y: (s.argmax(1) == y).sum(), "no scalar"),
-        (lambda s, y: None, "no scalar"),
+        (lambda s, y: F.cross_entropy(s, y).item(), "not a scalar"),
+        (lambda s, y: F.cross_entropy(s, y, reduction="none"), "not a scalar"),
+        (lambda s, y: F.cross_entropy(s, y)[None], "not a scalar"),
+        (lambda s, y: (s.argmax(1) == y).sum(), "not a scalar"),
+        (lambda s, y: None, "not a scalar"),
         (lambda s: s.sum(), "fails on a batch"),
         (F.mse_loss, "fails on a batch"),
         (nn.CrossEntropyLoss, "the loss is a CrossEntropyLoss"),

@@ -342,7 +342,7 @@ def test_further_policies_have_columns_of_their_own_at_the_last_test(tmp_path):
 
 @pytest.mark.parametrize("also", [("augmented",), ("own", "own"), ("plain",), "own"])
 def test_further_policies_are_different_ones(also):
-    with pytest.raises(ConfigError, match="also = .* must be different ones of: own, averaged, reestimated, fresh"):
+    with pytest.raises(ConfigError, match="also = .* must be distinct values from: own, averaged, reestimated, fresh"):
         Settings(also=also)
 
 

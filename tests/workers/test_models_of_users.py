@@ -154,7 +154,7 @@ def test_a_rate_that_an_optimizer_has_by_itself_stays():
 @pytest.mark.parametrize(
     ("settings", "said"),
     [
-        ({"optimizer": "adam"}, "lr is 0.4, which suits SGD; for Adam it is mostly 0.001 to 0.01"),
+        ({"optimizer": "adam"}, "lr is 0.4, which suits SGD; for Adam it is usually 0.001 to 0.01"),
         ({"optimizer": "adam", "lr": 0.01, "momentum": 0.9}, "momentum has no effect without optimizer sgd"),
         ({"schedule": "cosine", "lr_drops": [(1, 0.1)]}, "lr_drops has no effect without schedule steps"),
         ({"optimizer": torch.optim.SGD, "lr": 0.1}, "weight_decay is 0.0005 here, and 0 in SGD by itself"),
@@ -278,14 +278,14 @@ def test_a_loss_that_crosses_outputs_with_targets_is_refused(recwarn):
     for loss in (lambda o, t: (o - t).abs().mean(), lambda o, t: (o.squeeze(1) - t.squeeze(1)).abs().mean()):
         train(Single(1), lambda: nn.Linear(4, 1), NUMBERS, loss=loss, epochs=1)
     assert not recwarn
-    with pytest.raises(ConfigError, match="takes each output with every target"):
+    with pytest.raises(ConfigError, match="broadcasts each output against every target"):
         train(Single(1), lambda: nn.Linear(4, 1), NUMBERS, loss=lambda o, t: (o.squeeze(1) - t).abs().mean())
 
 
 def test_a_loss_may_want_others_than_the_metrics():
     labels = (X[:, :3] > 0).float()
     data = Data.from_arrays(X, labels, X, labels)
-    with pytest.warns(UserWarning, match="r2 and rmse compare outputs with targets as they are"):
+    with pytest.warns(UserWarning, match="r2 and rmse compare the raw outputs with the targets"):
         train(Single(1), lambda: nn.Linear(4, 3), data, loss=nn.BCEWithLogitsLoss(), epochs=1)
     share = nn.Parameter(torch.zeros(()))
     with pytest.warns(UserWarning, match="the loss has parameters of its own"):

@@ -55,7 +55,7 @@ def moved(info, options, sparse, method):
 def test_wrapped_is_what_it_is_alone(info, method):
     layouts = [True] if info.only_supports_sparse_grads else [False, True] if info.supports_sparse else [False]
     if method == "direction" and info.step_requires_closure:
-        with pytest.raises(ConfigError, match="looks at the loss more than once"):
+        with pytest.raises(ConfigError, match="evaluates the loss more than once"):
             moved(info, {}, False, method)
         return
     if method == "gradients":

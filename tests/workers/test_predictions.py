@@ -53,7 +53,7 @@ def test_a_model_of_a_table_takes_rows_as_they_came(tmp_path):
     # What ``load`` gave is standardised already.
     for model in (saved, result.averaged_model(), load_model(tmp_path / "models", 1, linear)):
         assert (model(data.test_inputs) - data.test_targets).abs().max() < 1
-    for given, message in (({"size": [3.5]}, "lack 'city'"), (torch.ones(2, 5), "no rows of 2 columns"),
+    for given, message in (({"size": [3.5]}, "lack 'city'"), (torch.ones(2, 5), "not rows of 2 columns"),
                            (pd.concat([first, first], axis=1), "have two columns 'city'"),
                            ({"size": "large", "city": "Oslo"}, "'size' of the rows must hold numbers")):  # fmt: skip
         with pytest.raises(ConfigError, match=message):
@@ -108,11 +108,11 @@ def test_new_numbers_are_in_the_units_of_training(tmp_path):
         assert torch.equal(whole(same), whole(pixels.astype("f4")))
     assert scaled.predict(np.array([[1, 0, 0, 1]])) == scaled.predict(np.array([[1.0, 0, 0, 1]]))
     for saved, given, said in (
-        (parts, pixels.astype("f4"), "from 0 to 255, and those of training from 0 to 1"),
-        (whole, pixels / 255, "from 0 to 1, and those of training from 0 to 255"),
+        (parts, pixels.astype("f4"), "from 0 to 255, but the training inputs are from 0 to 1"),
+        (whole, pixels / 255, "from 0 to 1, but the training inputs are from 0 to 255"),
         (scaled, pixels, "are bytes, and training had floats of other units"),
         (scaled, np.ones((2, 3)), r"takes no inputs \(2, 3\) .* in training they were \(b, 4\)"),
-        (scaled, np.ones(4), "are of no samples"),
+        (scaled, np.ones(4), "have no batch dimension"),
         (scaled, np.full((1, 4), np.nan), "not finite"),
     ):
         with pytest.raises(ConfigError, match=said):
@@ -162,11 +162,13 @@ def test_features_that_had_names_are_taken_by_these():
     right = model(torch.tensor(numbers)).argmax(1).tolist()
     for given in (rows, rows[["c", "a", "b"]].assign(d="x"), numbers, numbers.tolist()):
         assert saved.predict(given) == right
-    with pytest.raises(ConfigError, match="no or several columns 'b'"):
+    with pytest.raises(ConfigError, match="column 'b' is missing or duplicated"):
         saved(rows.drop(columns="b"))
-    with pytest.raises(ConfigError, match=r"a dict is no input of this model: give a tensor \(b, 3\), or a DataFrame"):
+    with pytest.raises(
+        ConfigError, match=r"a dict is not an input of this model: give a tensor \(b, 3\), or a DataFrame"
+    ):
         saved({"a": 1, "b": 0, "c": 2})
-    with pytest.raises(ConfigError, match="in training they had none"):
+    with pytest.raises(ConfigError, match="the training data had none"):
         unnamed(rows)
 
 
@@ -177,7 +179,7 @@ def test_inputs_that_are_standardised_already_are_no_rows(tmp_path):
     saved = load_model(train(Single(1), linear, data, epochs=1, lr=0.1).save(tmp_path / "models"), build=linear)
     torch.save(data.test_inputs, tmp_path / "inputs.pt")
     for given in (data.test_inputs.numpy(), torch.load(tmp_path / "inputs.pt")):
-        with pytest.raises(ConfigError, match="give that tensor itself, or rows by name"):
+        with pytest.raises(ConfigError, match="pass that tensor itself, or raw rows"):
             saved(given)
     assert torch.allclose(saved(x), saved({"a": x[:, 0], "b": x[:, 1]}))
 
@@ -201,8 +203,8 @@ def test_a_model_of_images_takes_files(tmp_path):
     assert saved.predict(dark) == saved.predict(torch.from_numpy(dark / 255)) == ["night"]
     for given, message in ((dark.astype(float), "give pixels as uint8, or floats from 0 to 1"),
                            (dark.transpose(0, 2, 3, 1), "have other channels"),
-                           (b"GIF", "an image of bytes is no readable image"),
-                           (Image.new("L", (4, 4)), "names no images")):  # fmt: skip
+                           (b"GIF", "an image of bytes is not a readable image"),
+                           (Image.new("L", (4, 4)), "cannot be read as images")):  # fmt: skip
         with pytest.raises(ConfigError, match=message):
             saved(given)
 

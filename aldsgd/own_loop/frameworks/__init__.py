@@ -44,7 +44,9 @@ def check_processes(known: int, option: str) -> None:
     is told of them: each worker would go through all samples."""
     launched = int(os.environ.get("WORLD_SIZE", 1))
     if known < launched:
-        raise ConfigError(f"{launched} processes were started, the framework knows of {known}; on CPUs say {option}")
+        raise ConfigError(
+            f"{launched} processes were started, but the framework knows of {known}; on CPUs, set {option}"
+        )
 
 
 @contextmanager
@@ -72,7 +74,7 @@ def keep(folder: str | Path, rank: int, states: list[dict]) -> None:
 def warn_missing(place: str | Path, rank: int) -> None:
     """Say that a worker's own file is not there; rank 0 needs none beside what a framework has saved."""
     if rank:
-        warnings.warn(f"{place} is not there: worker {rank} goes on from the model of rank 0", stacklevel=3)
+        warnings.warn(f"{place} is not there: worker {rank} resumes from the model of rank 0", stacklevel=3)
 
 
 def go_on(folder: str | Path, rank: int, parts: list[Any], weights_only: bool = True) -> None:

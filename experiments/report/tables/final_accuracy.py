@@ -48,7 +48,9 @@ def policies(root: Path) -> Table:
     runs = Experiment(root, "final_accuracy")
     main, unit = runs.under(OWN_RATES), Unit.of(runs)
     if not any(config.get("also") for config in main.configs):
-        raise ConfigError("no run of final_accuracy was tested under several policies; train its preset mid")
+        raise ConfigError(
+            "no run of final_accuracy was evaluated under several BatchNorm policies; train its preset mid"
+        )
     rows = [
         {"method": variant}
         | {

@@ -240,15 +240,17 @@ def varied(defaults: Mapping[str, Any], name: str, *values: str) -> dict[str, li
 
     if name not in defaults:
         known = ", ".join(sorted(defaults)) or "none"
-        raise ConfigError(f"--vary {name}: it is no option of the method, which has: {known}")
+        raise ConfigError(f"--vary {name}: it is not an option of the method, which has: {known}")
     found = [parsed(f"{name}={value}")[name] for value in values]
     default = defaults[name]
     if len(set(found)) < len(found):
-        raise ConfigError(f"--vary {name} {' '.join(values)} holds a value twice, so that less would be tried")
+        raise ConfigError(
+            f"--vary {name} {' '.join(values)} holds a value twice, so fewer configurations would be tried"
+        )
     kind = int | float if isinstance(default, int | float) else type(default)
     for value in found:
         if default is not None and not isinstance(value, kind):
-            raise ConfigError(f"--vary {name}: {value!r} is unlike its default, {default!r}")
+            raise ConfigError(f"--vary {name}: {value!r} does not have the type of its default, {default!r}")
     return {name: found}
 
 
@@ -267,9 +269,9 @@ def main(session: Session) -> None:
                    help="show how the gains depend on how much the baseline was tuned")  # fmt: skip
     options = p.parse_args()
     if launched() > 1:
-        raise ConfigError("what is judged follows from what was searched: start it without a launcher, with --jobs")
+        raise ConfigError("the final runs depend on the search: start this command without a launcher, and use --jobs")
     if options.method is None and (options.vary or options.baseline):
-        raise ConfigError("--vary and --baseline belong to a method of your own; name it with --method")
+        raise ConfigError("--vary and --baseline apply only to your own method; name it with --method")
     if options.search > 1 and options.preset not in (None, "cpu"):
         raise ConfigError(f"--search {options.search} repeats preset cpu: leave --preset {options.preset} out")
     # What is judged follows from what was searched, so that no list of runs can be compared.

@@ -62,7 +62,7 @@ class Hosts:
 def hosts(count: int) -> Iterator[Hosts]:
     """So many hosts for a while. Raises ConfigError where this machine cannot have any."""
     if sys.platform != "linux" or os.geteuid() != 0 or not (shutil.which("ip") and shutil.which("tc")):
-        raise ConfigError("hosts with links of their own need Linux, root and the commands ip and tc (iproute2)")
+        raise ConfigError("emulated hosts need Linux, root and the commands ip and tc (iproute2)")
     made = Hosts(count)
     try:
         for name in (made.hub, *made.names):
