@@ -1,4 +1,4 @@
-"""A2CiD2 (Nabli et al. 2023, arXiv 2306.08289; rule of AdelNabli/ACiD): AD-PSGD whose averaging has a momentum.
+"""A2CiD2 (Nabli et al. 2023, arXiv 2306.08289; follows AdelNabli/ACiD): AD-PSGD with momentum on the averaging.
 
 Each worker keeps an x~_i beside x_i. Over a time dt, in units of a gradient, the two flow into each other,
 

@@ -1,4 +1,5 @@
-"""Asynchronous D-PSGD, AD-PSGD (Lian et al. 2018, arXiv 1710.06952): pairs average while gradients are computed.
+"""Asynchronous D-PSGD, AD-PSGD (Lian et al. 2018, arXiv 1710.06952): pairs of workers average their models while they
+compute gradients.
 
 As a gradient at x_i begins, worker i asks a random neighbour j; one message later both have (x_i + x_j) / 2, at once.
 When the gradient is done, x_i <- x_i - eta g, by then at another x_i. The sum of all models changes by the local moves

@@ -1,4 +1,5 @@
-"""ADSGD (2025, arXiv 2505.10322): nobody waits; a worker mixes what it last received: x_i <- sum_j W_ij x_j - eta g_i.
+"""ADSGD (2025, arXiv 2505.10322): asynchronous gossip in which each worker mixes the latest models that it has
+received, x_i <- sum_j W_ij x_j - eta g_i.
 
 When a gradient g_i(x_i) of worker i is done, x_j is the latest copy that has arrived from worker j, and the new x_i
 goes to all neighbours. W and the links are those of a gossip method, D-PSGD or MATCHA, at the worker's own step. With

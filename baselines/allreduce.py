@@ -1,4 +1,4 @@
-"""All-reduce SGD: every worker takes the mean of all after each step, C_t = J.
+"""All-reduce SGD: after each step, every worker takes the mean of all models (C_t = J).
 
 For SGD from a common start, with momentum or without, averaging models and averaging gradients are the same; for Adam,
 or where each worker clips its gradient, they are not. How the mean is worked out, around a ring, by a parameter server

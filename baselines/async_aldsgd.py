@@ -1,4 +1,5 @@
-"""Asynchronous AL-DSGD: leaders among the copies that a worker last received. Open in the paper; choices are ours.
+"""Asynchronous AL-DSGD: each worker chooses its leaders among the latest models that it has received. The paper leaves
+this variant open, so the design is ours.
 
 Core: ADSGD, since with it a worker has, when it moves, a copy of every neighbour's model to choose among. With each
 model travel the loss of the sender's last mini-batch, its degree and a time stamp. When a gradient of worker i is done,

@@ -1,4 +1,4 @@
-"""Asynchronous EASGD and EAMSGD (Zhang, Choromanska, LeCun 2015, arXiv 1412.6651; order as in sixin-zh/mpiT).
+"""Asynchronous EASGD and EAMSGD (Zhang, Choromanska, LeCun 2015, arXiv 1412.6651; update order of sixin-zh/mpiT).
 
 When its own clock is divisible by tau, a worker asks for the centre c, sends s = alpha (x - c), which the centre adds
 when it arrives, takes its local step from the unpulled x, and then subtracts s:

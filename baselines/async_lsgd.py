@@ -1,4 +1,5 @@
-"""LSGD, asynchronous as released (yunfei-teng/LSGD; Teng et al. 2019, arXiv 1905.10395): unequal numbers of steps.
+"""Asynchronous LSGD (Teng et al. 2019, arXiv 1905.10395; follows yunfei-teng/LSGD): workers take different numbers of
+steps between exchanges.
 
 Each worker steps at its own pace, x_i <- (1 - p/tau) x_i + (p/tau) s_i after each step, s_i the leader as it was last
 sent. When all together have taken n tau steps, whoever ends a step waits; when all wait, b is the one with the smallest

@@ -1,4 +1,5 @@
-"""Asynchronous parameter server (as in Dean et al. 2012, DOWNPOUR at one step): gradients at old parameters.
+"""Asynchronous parameter server (Dean et al. 2012; DOWNPOUR with one local step): the server applies stale gradients as
+they arrive.
 
 A worker sends its gradient to the server, which moves its model c by the local rule, c <- c - eta g / n, and sends c
 back; there the worker takes its next gradient. 1/n: so n gradients go as far as a step of all-reduce, and one learning

@@ -1,4 +1,5 @@
-"""DeMo (Peng et al. 2024, arXiv 2411.19870; as its released code): momenta stay apart, and a few numbers are sent.
+"""DeMo (Peng et al. 2024, arXiv 2411.19870; follows its authors' code): each worker keeps its own momentum and sends
+only its largest DCT components.
 
 At every step, with the cosine transform of each 64 x 64 block of each tensor, and the k largest numbers of a block,
 

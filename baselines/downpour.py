@@ -1,4 +1,5 @@
-"""DOWNPOUR (Dean et al. 2012, NIPS; order as in sixin-zh/mpiT): tau local steps, then their sum goes to the server.
+"""DOWNPOUR (Dean et al. 2012, NIPS; update order of sixin-zh/mpiT): each worker takes tau local steps and sends their
+sum to a server.
 
 A worker moves by itself and adds up its moves; after tau of them it sends the sum to the server, c <- c + sum / n, and
 goes on from the c that comes back. Released: without 1/n, which is here so that n workers go as far as a synchronous

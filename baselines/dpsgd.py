@@ -1,5 +1,5 @@
-"""Decentralized parallel SGD, D-PSGD (Lian et al. 2017, arXiv 1705.09056): x_i <- sum_j W_ij (x_j - eta g_j); as first
-published it combines while adapting, x_i <- sum_j W_ij x_j - eta g_i.
+"""Decentralized parallel SGD, D-PSGD (Lian et al. 2017, arXiv 1705.09056): x_i <- sum_j W_ij (x_j - eta g_j). The
+original paper uses the combine-while-adapting form, x_i <- sum_j W_ij x_j - eta g_i.
 
 ``DPSGD`` is the method, in both forms: all edges of the graph, at each iteration. ``ReleasedDPSGD`` is the baseline
 that the released code of MATCHA and AL-DSGD runs under this name, which is another method: only one of the first two

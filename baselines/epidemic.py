@@ -1,4 +1,5 @@
-"""Epidemic Learning, EL (de Vos et al. 2023, arXiv 2310.01972; as in decentralizepy): new random links at each step.
+"""Epidemic Learning, EL (de Vos et al. 2023, arXiv 2310.01972; follows decentralizepy): gossip on a new random graph at
+each step.
 
 After its gradient step each worker takes the mean of its own model and of all that it receives. With s = peers,
 

@@ -1,4 +1,5 @@
-"""Fading leaders, the repository's own rule: AL-DSGD judged by the receiver, with coefficients that follow the rate.
+"""Fading leaders, this repository's variant of AL-DSGD: each worker evaluates its neighbours on its own batch, and the
+coefficients decay with the learning rate.
 
     C_t = (1 - s p1 - s p2) [(1 - s c1 - s c2) W_t + s c1 S_N + s c2 S_tau] + s p1 S_N + s p2 S_tau,   s = eta_t / eta_0
 

@@ -1,4 +1,4 @@
-"""GASLoC (Cagnasso et al. 2026, arXiv 2606.11081): DiLoCo's outer step with gossip in the place of its all-reduce.
+"""GASLoC (Cagnasso et al. 2026, arXiv 2606.11081): DiLoCo's outer step with gossip instead of all-reduce.
 
 Every tau steps, with Z what each worker last started from,
 

@@ -1,4 +1,5 @@
-"""MATCHA (Wang et al. 2019, arXiv 1905.09435): matchings switched on at random, critical links more often.
+"""MATCHA (Wang et al. 2019, arXiv 1905.09435): each step uses a random subset of the graph's matchings, and edges that
+matter for connectivity are used more often.
 
 Matching j of the graph is active at step t with probability p_j, independently; W_t = I - alpha sum_j B_j(t) L_j.
 p maximises lambda_2(sum_j p_j L_j) under the budget, alpha minimises rho (``aldsgd.graphs.weights``).

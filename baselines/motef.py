@@ -1,4 +1,4 @@
-"""MoTEF (Islamov et al. 2024, arXiv 2405.20114; as in synthetic/ of mlolab/MoTEF): BEER that tracks a momentum.
+"""MoTEF (Islamov et al. 2024, arXiv 2405.20114; follows synthetic/ in mlolab/MoTEF): BEER with momentum tracking.
 
     M <- beta M + (1 - beta) G,   M_0 = G_0,   Y <- Y + gamma (W - I) Y^ + M_new - M_old
 

@@ -1,4 +1,4 @@
-"""No exchange: every worker trains alone on its own shard. The floor of every comparison."""
+"""No exchange: every worker trains alone on its own shard. This is the lower reference in every comparison."""
 
 from typing import Any
 

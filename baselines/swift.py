@@ -1,4 +1,5 @@
-"""SWIFT (Bornstein et al. 2022, arXiv 2210.14026, order as released): mixes what was last received, without waiting.
+"""SWIFT (Bornstein et al. 2022, arXiv 2210.14026; update order of its authors' code): each worker mixes the latest
+models that it has received, without waiting.
 
 When a gradient of worker i is done, it sends its model, mixes what it last received, and only then takes the step:
 x_i <- sum_j W_ij x_j - eta g_i. So a neighbour gets each model one gradient later than from ADSGD. The weights are

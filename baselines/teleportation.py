@@ -1,4 +1,5 @@
-"""Teleportation (Takezawa, Stich 2025, arXiv 2501.15259; from its abstract and summaries): few train, others take over.
+"""Teleportation (Takezawa, Stich 2025, arXiv 2501.15259; based on its abstract and summaries): a few workers are active
+at each step, and pass their models to the next active ones.
 
 At each step k random workers are active, with the models that those of the step before left them:
 
