@@ -224,7 +224,7 @@ def test_a_run_of_a_version_that_read_a_table_in_another_way_stays_and_says_so(t
     [path] = (tmp_path / "r" / "runs").glob("*.json")
     path.write_text(re.sub(r'("data": ")[0-9a-f]{16}"', r'\g<1>0123456789abcdef"', path.read_text()))
     again = call(run, *words)
-    assert again.code == 0 and "in another way" in again.err and "in another way" not in first.err
+    assert again.code == 0 and "differently" in again.err and "differently" not in first.err
     assert again.out.splitlines()[-2] == first.out.splitlines()[-2]  # the last metric
 
 
