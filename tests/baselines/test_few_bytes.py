@@ -159,7 +159,7 @@ def test_every_worker_sends_its_few_entries_to_every_other():
         ),
         (lambda: StreamingDiLoCo(Single(4), 10, keep=1.5), "keep = 1.5"),
         (lambda: StreamingDiLoCo(AllReduce(4)), "averages all models by itself"),
-        (lambda: StreamingDiLoCo(Single(4), mu=1.0), "mu from 0 to below 1"),
+        (lambda: StreamingDiLoCo(Single(4), mu=1.0), "is not a valid momentum; give mu in"),
         (lambda: SparseLoCo(Single(4), None, beta=-0.1), "beta = -0.1"),
         (lambda: SparseLoCo(Single(4), None, tau=0), "tau = 0"),
         (lambda: RunConfig(method="sparseloco").but(share=0.0).algorithm(5), "share = 0.0"),

@@ -353,7 +353,7 @@ def test_d2_refuses_what_it_diverges_on_and_does_diverge_there():
 @pytest.mark.parametrize(
     "make, message",
     [
-        (lambda: QuasiGlobal(DPSGD(ring(4)), 1.0), "beta = 1.0 is no momentum"),
+        (lambda: QuasiGlobal(DPSGD(ring(4)), 1.0), "beta = 1.0 is not a valid momentum"),
         (lambda: QuasiGlobal(DPSGD(ring(4)), form="adam"), "heavy_ball, nesterov"),
         (lambda: QuasiGlobal(ring(4)), "wrap a gossip method, as in QuasiGlobal"),
         (lambda: QuasiGlobal(AllReduce(4)), "does not mix exactly once"),

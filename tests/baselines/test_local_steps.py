@@ -317,7 +317,7 @@ def test_methods_inside_come_with_their_options_from_the_command_line():
         (lambda: LocalSteps(AllReduce(4), 2, late=-1), "late = -1"),
         (lambda: OuterStep(AllReduce(4)), "averages all models by itself"),
         (lambda: OuterStep(Single(4), "fedavg"), "slowmo, diloco"),
-        (lambda: OuterStep(Single(4), mu=1.0), "mu from 0 to below 1"),
+        (lambda: OuterStep(Single(4), mu=1.0), "is not a valid momentum; give mu in"),
         (lambda: NoLoCo(4, nu=0.0), "nu above 0"),
         (lambda: DFedSAM(DPSGD(random_graph(4, 1)), rho=-1.0), "rho = -1.0"),
         (lambda: DFedSAM(DPSGD(random_graph(4, 1)), gossips=0), "gossips = 0"),

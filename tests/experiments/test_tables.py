@@ -278,7 +278,7 @@ def test_a_difference_is_to_one_label_of_one_metric_on_what_was_tested(tmp_path)
         for label in ("D-PSGD", "MATCHA") for lr in (0.1, 0.2)
     ]  # fmt: skip
     write_experiment(tmp_path, "larger", "cpu", entries)
-    with pytest.raises(ConfigError, match="'D-PSGD, lr 0.1' and 'MATCHA, lr 0.1' are not one"):
+    with pytest.raises(ConfigError, match="'D-PSGD, lr 0.1' and 'MATCHA, lr 0.1' are different runs"):
         by_label([Column.less("", lambda row: row.runs.select(lr=0.1), "mean")])(tmp_path, "larger")
     own = by_label([Column.less("x", lambda row: row.runs.select(lr=0.1, variant=row.variant), "mean")])
     table = own(tmp_path, "larger")

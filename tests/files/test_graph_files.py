@@ -351,7 +351,7 @@ def test_links_of_one_direction_are_taken_in_both_and_said(form, tmp_path):
 
 def test_workers_whom_no_link_names_are_said(tmp_path):
     (tmp_path / "some.txt").write_text("3 4\n4 6\n6 3\n")
-    with pytest.warns(UserWarning, match=r"workers \[0, 1, 2, 5\] have no link; 'n 7' above"):
+    with pytest.warns(UserWarning, match=r"workers \[0, 1, 2, 5\] have no edge; .* with 'n 7'"):
         assert Topology.from_file(tmp_path / "some.txt").n == 7
 
 
@@ -386,7 +386,7 @@ def test_a_link_that_is_down_is_none(form, tmp_path):
         "JSON": lambda: json.dumps(node_links(graph)).encode(),
         "GraphML": lambda: written(nx.write_graphml_xml, graph),
     }.get(form, f"status,source,target\n{states}".encode)())  # fmt: skip
-    with pytest.warns(UserWarning, match="down are no links|edges marked as off or down"):
+    with pytest.warns(UserWarning, match="down are no links|1 links are off, down or the like"):
         found = Topology.from_file(tmp_path / "g.txt")
     names = found.workers
     links = {frozenset(edge) for edge in graph.edges} - {frozenset(("gate", "yard"))}

@@ -342,7 +342,7 @@ def test_a_store_full_of_an_earlier_launch_misleads_nobody():
         mine.set("key", f"launch {len(names)}")
         names += {other.get("key").decode() for other in others}
     assert names == ["launch 0", "launch 1", "launch 2"]
-    with pytest.raises(RuntimeError, match="ranks 1, 2 did not come within 0.1 s"):
+    with pytest.raises(RuntimeError, match="ranks 1, 2 did not connect within 0.1 s"):
         meet(store, 0, 3, 0.1)
 
 

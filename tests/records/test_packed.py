@@ -158,7 +158,9 @@ def test_where_a_log_was_altered_the_old_one_is_asked_for(root):
     old, before = log.read_text(), load_experiment(root, "first")
     log.write_text(old.replace('"D-PSGD, ""own"" rate"', "mine"))
     with pytest.warns(UserWarning, match="no longer holds the numbers"):
-        with pytest.raises(ConfigError, match="1 of 4 runs of first are .*first.cpu.csv was altered: bring the old"):
+        with pytest.raises(
+            ConfigError, match="1 of 4 runs of first are .*first.cpu.csv was altered: restore the original"
+        ):
             load_experiment(root, "first")
     log.write_text(old)
     assert load_experiment(root, "first") == before and packed.instead(root, "train") == "train"

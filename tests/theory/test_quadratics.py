@@ -186,7 +186,7 @@ def test_bad_input_is_named():
 
 def test_a_graph_of_other_workers_is_named():
     schedule = dpsgd_schedule(complete(5))
-    with pytest.raises(ConfigError, match="5 workers where 8 are due"):
+    with pytest.raises(ConfigError, match="5 workers instead of 8"):
         simulate(PROBLEM, leader_mixer(schedule, CORE), 0.1, 2, 1, START)
     with pytest.raises(ConfigError, match="5 workers for a problem of 8"):
         exact(schedule, CORE, 2)

@@ -379,8 +379,8 @@ def test_folders_in_place_of_files_and_files_in_place_of_folders(tmp_path):
     (tmp_path / "run" / "epoch-000006").write_text("")
     (tmp_path / "run" / ".partial").write_text("")
     with (
-        pytest.warns(UserWarning, match="passed over: .*Not a directory"),
-        pytest.warns(match="passed over: .*Is a dir"),
+        pytest.warns(UserWarning, match="is skipped: .*Not a directory"),
+        pytest.warns(match="is skipped: .*Is a dir"),
     ):
         assert kept.newest().state["epoch"] == 2
     kept.save(6, {"epoch": 6}, some_tensors(6))
