@@ -1,16 +1,25 @@
-"""Question: does training go on where workers are killed, cut off or slow, and what does that cost?
+"""Does elastic training continue when workers are killed, disconnected or slow, and at what cost?
 
-What:     workers with DecentralizedOptimizer(..., elastic=True) on a part of the digits each. At random: five workers,
-          200 steps of 20 ms beside the gradient, three workers killed and two others started at random steps. On hosts
-          of this machine's own, joined by links of 100 Mb/s: four workers, 400 steps of 50 ms; one killed and replaced,
-          two at once, a link that is down for ten seconds, a worker at half speed, each beside an undisturbed run. On
-          this machine itself a killed worker for which torchrun starts all again from what they saved last, every 50
-          steps.
-Command:  python -m experiments.tools.lost_workers       prints what is recorded; --results DIR measures anew
-Hardware: Linux; for the hosts also root. Two cores: 20 runs at random take up to half an hour, the others ten minutes.
-Expect:   written before the first run: no run at random hangs, and in each the four workers that are left hold models
-          of one run. A killed worker costs the others under ten seconds, a restart of all more than that. (It cost
-          more: the table has the seconds of each case.)
+    python -m experiments.tools.lost_workers                  print the recorded results
+    python -m experiments.tools.lost_workers --results DIR    measure again
+
+Each worker uses DecentralizedOptimizer(..., elastic=True) on its part of the digits dataset. There
+are three kinds of runs:
+- Random failures: five workers take 200 steps, each of 20 ms plus the gradient. At random steps,
+  three workers are killed and two new ones start.
+- Emulated hosts on this machine, with links of 100 Mb/s: four workers take 400 steps of 50 ms. One
+  worker is killed and replaced, two are killed at once, a link is down for ten seconds, or a worker
+  runs at half speed. Each case is compared with an undisturbed run.
+- A full restart: one worker is killed, and torchrun restarts all workers from the last checkpoint,
+  which is written every 50 steps.
+
+Pre-registered expectation: no run with random failures hangs, and in each the four remaining
+workers hold models of the same training run. A killed worker costs the others less than ten
+seconds, and a full restart costs more. The measured cost was higher than expected: the table shows
+the seconds for each case.
+
+This needs Linux, and root for the emulated hosts. On two CPU cores, the 20 runs with random
+failures take up to half an hour and the others ten minutes.
 """
 
 import argparse
@@ -265,9 +274,9 @@ TABLES = {"lost_workers": table}
 
 def main(session: Session) -> None:
     p = Parser(description=__doc__)
-    p.add_argument("--results", type=Path, help="measure anew, and keep it in this folder")
-    p.add_argument("--runs", type=positive, default=20, help="how many at random (default: 20)")
-    p.add_argument("--random-only", action="store_true", help="leave out the runs on hosts, which need root")
+    p.add_argument("--results", type=Path, help="measure again, and store the results in this folder")
+    p.add_argument("--runs", type=positive, default=20, help="number of runs with random failures (default: 20)")
+    p.add_argument("--random-only", action="store_true", help="skip the emulated hosts, which need root")
     p.add_argument("--work", type=Path, help=argparse.SUPPRESS)
     options = p.parse_args()
     if options.results and not hasattr(os, "fork"):
