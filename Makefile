@@ -46,7 +46,7 @@ tables: $(VENV)/installed
 	$(BIN)/python paper_tables.py --results $(RESULTS) --out $(RESULTS)/tables.md
 endif
 
-# Without the files that take minutes (tests/conftest.py), which test-all runs.
+# The quick tests. `make test-all` runs the rest: those marked long, in tests/slow.txt or in LONGEST of tests/conftest.py.
 test: $(VENV)/installed
 	$(BIN)/python -m pytest -n 2 --dist loadfile -m "not long"
 

@@ -4,6 +4,7 @@ project's modules compiled, also where Python is told to write none, and those o
 import contextlib
 import os
 import sys
+from pathlib import Path
 
 import pytest
 
@@ -34,8 +35,11 @@ def pytest_configure(config):
 
 def pytest_collection_modifyitems(items):
     order = {f"test_{name}": place for place, name in enumerate(LONGEST)}
+    tests = Path(__file__).parent
+    slow = set((tests / "slow.txt").read_text(encoding="utf-8").splitlines())
     for item in items:
-        if item.path.stem in order:
+        file = item.path.relative_to(tests).as_posix() if item.path.is_relative_to(tests) else ""
+        if item.path.stem in order or file in slow or f"{file}::{item.name.partition('[')[0]}" in slow:
             item.add_marker("long")
     items.sort(key=lambda item: order.get(item.path.stem, len(order)))
 
