@@ -46,6 +46,7 @@ BOLD = re.compile(r"\*\*[^*]+\*\*")
 LATEX = {
     "||X - JX||²/n": r"$\|X-JX\|^2/n$", "10⁶": "$10^6$", "±": r"$\pm$", "²": "$^2$", "⁶": "$^6$",
     "×": r"$\times$", "≤": r"$\leq$", "≥": r"$\geq$", "−": "$-$", "α": r"$\alpha$", "λ": r"$\lambda$", "ρ": r"$\rho$",
+    "ζ": r"$\zeta$", "η": r"$\eta$",
     **{character: rf"\{character}" for character in "%&_#${}"},
     "\\": r"\textbackslash{}", "^": r"\textasciicircum{}", "~": r"\textasciitilde{}", "|": r"\textbar{}",
     "<": r"\textless{}", ">": r"\textgreater{}", '"': r"\texttt{\char34}", "[": "{[}",  # an option of the \\ before it
