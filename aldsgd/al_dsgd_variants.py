@@ -85,7 +85,7 @@ Selection = Annotated[str, Option("how the leader is selected from the scores", 
 Sharpness = Annotated[
     float,
     Option(
-        "how strongly the selections soft and rank prefer the best worker",
+        "with --selection soft or rank, how strongly the best worker is preferred",
         check_coefficient,
         when=lambda o: o.selection != "argmin",
     ),
@@ -124,7 +124,7 @@ class ALDSGD(al_dsgd.ALDSGD):
         judge: The score that determines the best worker.
             "batch": the loss of the mini-batch whose gradient is taken, as in the paper.
             "second": the loss of a second mini-batch of the sender, independent of the gradient.
-            "average": a running average of the mini-batch losses, with weight MEMORY on the past.
+            "average": a running average of the mini-batch losses, with weight 0.9 on the past.
             "shared": the loss on ``shared`` samples that all workers have.
             "gradient": the gradient norm, as in SDTL's LSGD. In the printed order it is that of the previous step.
             "receiver": the loss of the received model on the receiver's next mini-batch.
@@ -132,7 +132,7 @@ class ALDSGD(al_dsgd.ALDSGD):
             "none": all scores are equal, so every worker leads itself.
         selection: How the scores l_j become the selection matrix S_N.
             "argmin": weight one on the candidate with the lowest score, as in the paper.
-            "soft": W tilted toward low scores, S_ij ~ W_ij exp(-a (l_j - l_i) / s), where s is the spread of the
+            "soft": W reweighted toward low scores, S_ij ~ W_ij exp(-a (l_j - l_i) / s), where s is the spread of the
             candidates' scores.
             "rank": like "soft", with l_j replaced by the number of candidates that have a lower score.
         sharpness: The factor a. Zero gives exactly W, and a large value approaches argmin among the candidates with
@@ -225,7 +225,13 @@ TIMINGS = ("constant", "rate", "late")
 class Timed(OnCore):
     """Options of AL-DSGD beside its arguments."""
 
-    timing: str = option("constant", "when and how strongly leaders act", TIMINGS, recorded=False)
+    timing: str = option(
+        "constant",
+        "when leaders act: constant at full strength throughout, rate in proportion to the learning rate, "
+        "late only in the second half of training",
+        TIMINGS,
+        recorded=False,
+    )
 
     def further(self, setting: Setting) -> dict[str, Any]:
         checked_choice("timing", self.timing, TIMINGS)

@@ -26,15 +26,25 @@ from aldsgd.support.errors import checked_numbers
 from .adpsgd import ADPSGD
 
 Flow = Annotated[
-    float | None, Option("rate at which x and x~ are mixed; none derives it from the graph", checked_numbers)
+    float | None,
+    Option(
+        "rate at which A2CiD2 mixes a worker's model with its auxiliary model; none derives it from the graph",
+        checked_numbers,
+    ),
 ]
 Share = Annotated[
-    float | None, Option("step size of x~ in a pairwise exchange; none derives it from the graph", checked_numbers)
+    float | None,
+    Option(
+        "step size of A2CiD2's auxiliary model in a pairwise exchange; none derives it from the graph", checked_numbers
+    ),
 ]
 
 
 class A2CiD2(ADPSGD):
-    """A2CiD2; graphs and seed as of AD-PSGD. eta_h, alpha_tilde: h and a."""
+    """A2CiD2: AD-PSGD with momentum on the averaging.
+
+    ``graphs`` and ``seed`` are as for ``ADPSGD``. ``eta_h`` and ``alpha_tilde`` are h and a in the module docstring.
+    """
 
     meets, state = None, {"tilde": "row"}  # in real time x~ would be missing
 

@@ -15,10 +15,11 @@ from aldsgd.support.streams import uniform
 
 
 class ADPSGD(Asynchronous):
-    """AD-PSGD.
+    """AD-PSGD: random pairs of neighbours average their models asynchronously while they compute gradients.
 
     Args:
-        graphs: a Topology, or several, of which the union counts. seed: of the random neighbours.
+        graphs: A ``Topology``, or several, in which case their union is used.
+        seed: The seed for the random choice of neighbours.
     """
 
     meets = "pairs"

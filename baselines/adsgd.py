@@ -26,7 +26,10 @@ Queue = Annotated[bool, Option("queue models while a link is busy; with --no-que
 
 
 class ADSGD(AsynchronousGossip):
-    """ADSGD on the links and weights of ``core``, a gossip method."""
+    """ADSGD: each worker mixes the latest models that it has received, on the graph and weights of ``core``.
+
+    ``core`` must be a gossip method.
+    """
 
     #: Whether weights below zero can make it diverge, of which it then warns.
     positive = True

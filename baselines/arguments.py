@@ -25,13 +25,15 @@ def above_zero(given: Mapping[str, float]) -> None:
             raise ConfigError(f"{name} = {value} has no effect; give {name} above 0")
 
 
-Period = Annotated[int, Option("steps between exchanges, also across epochs", checked_counts)]
+Period = Annotated[int, Option("number of steps between exchanges; the count continues across epochs", checked_counts)]
 Pull = Annotated[
     float, Option("strength of the pull toward the global leader, or the centre, at each exchange", share, name="pull")
 ]
 Prox = Annotated[
     float, Option("strength of the pull, between exchanges, toward the model that was last sent", share, name="prox")
 ]
-MethodMomentum = Annotated[float, Option("the method's momentum, which is separate from the optimizer's", momentum)]
+MethodMomentum = Annotated[
+    float, Option("in momentum methods, the method's momentum, which is separate from the optimizer's", momentum)
+]
 OuterRate = Annotated[float, Option("outer learning rate", above_zero)]
 OuterMomentum = Annotated[float, Option("outer momentum", momentum)]

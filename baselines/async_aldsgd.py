@@ -26,13 +26,18 @@ from .adsgd import ADSGD
 from .arguments import above_zero
 
 Age = Annotated[
-    str, Option("how the staleness of a leader's model is taken into account", choices=("bound", "fade", "none"))
+    str,
+    Option(
+        "how stale leaders are treated: bound excludes models older than --age-limit, fade lowers their "
+        "weight, and none ignores their age",
+        choices=("bound", "fade", "none"),
+    ),
 ]
 Limit = Annotated[float, Option("maximum staleness of a leader's model, in gradient steps", above_zero)]
 
 
 class AsynchronousALDSGD(ADSGD):
-    """Asynchronous AL-DSGD on the links and weights of a gossip method."""
+    """Asynchronous AL-DSGD, on the graph and mixing weights of the gossip method ``core``."""
 
     positive = False  # leaders take most of the weight
 

@@ -18,7 +18,7 @@ from .easgd import Delta, Force
 
 
 class AsynchronousEASGD(Asynchronous):
-    """Asynchronous EASGD on n workers and a centre. The first exchange is at step 0."""
+    """Asynchronous EASGD: n workers and a central model pull on each other. The first exchange is at step 0."""
 
     centres, state, place = 1, {"pull": "row"}, "x"
     described: tuple[str, ...] = ("tau", "alpha")
@@ -57,8 +57,10 @@ class AsynchronousEASGD(Asynchronous):
 
 
 class AsynchronousEAMSGD(AsynchronousEASGD):
-    """Asynchronous EAMSGD; X holds x + delta v, where the gradient is taken, and x itself is in ``place``. delta = 0 is
-    EASGD."""
+    """Asynchronous EAMSGD: asynchronous EASGD with momentum ``delta``. With delta = 0 it is asynchronous EASGD.
+
+    X holds x + delta v, the point at which the gradient is taken. x itself is stored in ``place``.
+    """
 
     state, place = {"pull": "row", "place": "row", "velocity": "row"}, "place"
     own_momentum = "delta"

@@ -15,7 +15,7 @@ from .arguments import Period, Prox, Pull
 
 
 class AsynchronousLSGD(Asynchronous):
-    """LSGD with unequal numbers of local steps; tau: of a worker, on average."""
+    """LSGD in which workers take different numbers of steps between exchanges, ``tau`` each on average."""
 
     state = {"leader": "row", "total": "number", "seen": "number", "waits": "number"}
     described = ("tau", "c", "p")

@@ -11,7 +11,7 @@ from aldsgd.method.catalogue import Look, Method
 
 
 class AsynchronousServer(Asynchronous):
-    """The asynchronous parameter server of n workers; momentum and the like are the server's."""
+    """An asynchronous parameter server with n workers. The server holds the optimizer state, such as momentum."""
 
     centres, centre_moves, meets = 1, True, "server"
 

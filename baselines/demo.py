@@ -25,11 +25,13 @@ from aldsgd.support.errors import checked_counts
 
 from .arguments import MethodMomentum
 
-TopK = Annotated[int, Option("number of entries of each block that are sent", checked_counts)]
+TopK = Annotated[
+    int, Option("number of DCT components that DeMo sends for each 64 x 64 block of a tensor", checked_counts)
+]
 
 
 class DeMo(Algorithm):
-    """DeMo on n workers."""
+    """DeMo: each of n workers keeps its own momentum and sends only its largest DCT components."""
 
     # Q beside the marks of what was sent, whose mean says by how many.
     state, lasting = {"m": "row", "q": Fraction(2)}, ("m",)

@@ -14,7 +14,7 @@ from .arguments import Period
 
 
 class Downpour(Asynchronous):
-    """DOWNPOUR of n workers."""
+    """DOWNPOUR: each of n workers takes ``tau`` local steps and sends their sum to a server."""
 
     centres, state = 1, {"moved": "row"}
     described = ("tau",)

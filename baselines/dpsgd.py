@@ -107,15 +107,17 @@ class DPSGD(Algorithm):
 
 
 class ReleasedDPSGD(Algorithm):
-    """The "D-PSGD" of the released code: matching 0 and matching 1 in turn, alpha of the whole graph, all others idle.
+    """The "D-PSGD" of the authors' code, which alternates between matchings 0 and 1 and never uses the other edges.
+
+    The edge weight alpha is still that of the whole graph. This schedule can disconnect workers, such as workers 0 and
+    4 on the paper's 100 % graph A. The class exists to reproduce that effect.
 
     Args:
-        graphs: one Topology: its first two matchings alternate. Several: they rotate (the released code forces this),
-            each with its own count of uses, starting with matching 1.
-        rotation: as for ``DPSGD``. first_matching: of one graph, 0 or 1. The released code begins with 1; the recorded
-            runs begin with 0, and have the same models a step earlier or later.
-
-    The schedule can cut workers off (workers 0 and 4 on the paper's 100 % graph A); that is the point of keeping it.
+        graphs: One ``Topology``, whose first two matchings alternate, or several, which rotate as the authors' code
+            requires. Each rotating graph counts its own uses and starts with matching 1.
+        rotation: As for ``DPSGD``.
+        first_matching: The matching that a single graph starts with, 0 or 1. The authors' code starts with 1. The
+            recorded runs start with 0, and have the same models a step earlier or later.
     """
 
     def __init__(

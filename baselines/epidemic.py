@@ -22,11 +22,20 @@ from aldsgd.support.errors import ConfigError, checked_counts
 from aldsgd.support.streams import rng
 
 Peers = Annotated[int, Option("number of workers to which each one sends its model in a step", checked_counts)]
-Drawn = Annotated[str, Option("who draws the edges in Epidemic Learning", choices=("oracle", "local"))]
+Drawn = Annotated[
+    str,
+    Option(
+        "in Epidemic Learning, oracle uses a random regular graph, and local lets each worker draw its receivers",
+        choices=("oracle", "local"),
+    ),
+]
 
 
 class EpidemicLearning(Algorithm):
-    """Epidemic Learning on n workers. peers: s. seed: of the links."""
+    """Epidemic Learning: each of n workers sends its model to ``peers`` others, on a new random graph at each step.
+
+    ``peers`` is s in the module docstring, and ``seed`` determines the graphs.
+    """
 
     def __init__(self, n: int, peers: Peers = 3, form: Drawn = "oracle", seed: int = 0):
         checked_counts(dict(workers=n))

@@ -20,7 +20,12 @@ from aldsgd.method.catalogue import Method, option
 class Fading(Timed):
     """Options of AL-DSGD, with leaders that follow the rate."""
 
-    timing: str = option("rate", "when and how strongly leaders act", TIMINGS)
+    timing: str = option(
+        "rate",
+        "when leaders act: constant at full strength throughout, rate in proportion to the learning rate, "
+        "late only in the second half of training",
+        TIMINGS,
+    )
 
 
 # Not within local steps, whose clock counts exchanges: the rate follows steps.

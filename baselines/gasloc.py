@@ -21,7 +21,10 @@ from .dpsgd import PositiveWeights
 
 
 class GASLoC(Wrapper):
-    """GASLoC with the links and weights of a gossip method, whose own clock counts exchanges."""
+    """GASLoC: DiLoCo's outer step with the gossip method ``core`` instead of all-reduce.
+
+    The schedule of ``core`` advances once per exchange, not once per step.
+    """
 
     own, lasting = {"z": "row", "y_old": "row"}, ("z", "y_old")
     moves = positive = remembers_place = True

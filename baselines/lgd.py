@@ -35,7 +35,7 @@ class Follow:
 
 
 class LGD(Algorithm):
-    """LGD on n workers; the force acts at every tau-th step."""
+    """Leader gradient descent on n workers: every ``tau`` steps, a pull toward the leader is added to the gradient."""
 
     described = ("tau",)
 

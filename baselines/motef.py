@@ -22,7 +22,10 @@ if TYPE_CHECKING:
 
 
 class MoTEF(BEER):
-    """MoTEF on the links and weights of D-PSGD; the others as for ``CHOCO``. ``state.g`` holds M."""
+    """MoTEF: BEER with momentum ``beta``, on the graph and weights of D-PSGD.
+
+    The other arguments are as for ``CHOCO``. ``state.g`` holds the momentum M.
+    """
 
     def __init__(
         self, core: Algorithm, codec: Codec | None, gamma: Consensus = 0.1, seed: int = 0, beta: MethodMomentum = 0.9

@@ -12,7 +12,10 @@ from .adsgd import ADSGD, OnPositive
 
 
 class SWIFT(ADSGD):
-    """SWIFT on the links and weights of ``core``, a gossip method."""
+    """SWIFT: each worker sends its model, mixes the latest ones that it has received, and steps without waiting.
+
+    It uses the graph and weights of the gossip method ``core``.
+    """
 
     def start(self, i, net):
         net.compute(i)

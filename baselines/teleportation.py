@@ -24,7 +24,11 @@ from .dpsgd import Weights, gossip
 
 
 class Teleportation(Wrapper):
-    """Teleportation. core: a gossip method of the k active workers. n: all workers. seed: of who is active."""
+    """Teleportation: k random workers are active at each step, and pass their models to the next active ones.
+
+    ``core`` is a gossip method for k workers, ``n`` is the total number of workers, and ``seed`` determines which are
+    active.
+    """
 
     moves = True
 

@@ -253,7 +253,7 @@ def load(
         task: "classification" or "regression", to override the task that is inferred for a table.
         image_size: scale and crop the images of folder:PATH to squares of this size.
         decimal: the decimal separator of a table, "." or ",", if it is ambiguous.
-        day_first: whether 01/02/2024 in a table is in February.
+        day_first: whether a date such as 01/02/2024 in a table means 1 February.
         sheet: the sheet of a workbook to read.
         no_header: whether the first row of a table is data.
         classes: for your own files, all class names in order, if these files may lack some; for a text, its characters.

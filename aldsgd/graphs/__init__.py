@@ -334,7 +334,7 @@ class Rotation:
 
     @property
     def period(self) -> int:
-        """Steps after which the order begins again."""
+        """Number of steps after which the order repeats."""
         return self.count if self.order == "uniform" or self.count == 1 else self.steps_per_epoch
 
     def at(self, t: int) -> int:

@@ -167,7 +167,7 @@ class Topology:
 
     @cached_property
     def edges(self) -> tuple[Edge, ...]:
-        """All edges, matching after matching."""
+        """All edges, in the order of their matchings."""
         return tuple(itertools.chain.from_iterable(self.matchings))
 
     @cached_property

@@ -63,7 +63,7 @@ class Codec(Protocol):
 
 @dataclass(frozen=True)
 class Gossip:
-    """Equal mixing weights: ``weight`` on each neighbour, and the remainder up to one on the worker itself."""
+    """Equal mixing weights: ``weight`` on each neighbour, and one minus their sum on the worker itself."""
 
     weight: float
 

@@ -275,17 +275,19 @@ def processes() -> int:
 
 
 def join(device: str = "cpu", timeout: float = TIMEOUT) -> World:
-    """Meet the other processes: in the process group that there is, or those that the launcher started; without a
-    launcher, a world of one.
+    """Connect to the other processes of the job, and return a ``World`` that describes them.
+
+    An existing process group is used if there is one. Otherwise the processes that the launcher started connect here.
+    Without a launcher, the world consists of this process alone.
 
     Args:
-        device: "cpu" (gloo) or "cuda" (NCCL, each process on the GPU of its local number).
-        timeout: seconds after which a process that does not answer ends the job; a group that is there has its own.
+        device: "cpu" (gloo) or "cuda" (NCCL, with each process on the GPU of its local rank).
+        timeout: Seconds after which an unresponsive process ends the job. An existing group keeps its own timeout.
 
     Raises:
-        ConfigError: more processes than GPUs, a device that every process would share, a timeout or an environment
-            that makes no sense, an older version of this package elsewhere.
-        PeerError: the processes did not meet.
+        ConfigError: There are more processes than GPUs, all processes would share one device, the timeout or the
+            environment is invalid, or another process has an older version of this package.
+        PeerError: The processes could not connect.
     """
     limit_of(timeout)
     if dist.is_available() and dist.is_initialized():

@@ -11,7 +11,7 @@ from aldsgd.support.shared_names import claim_names
 
 def listed() -> str:
     """Every command by topic, a line each."""
-    lines = ["usage: aldsgd COMMAND [OPTIONS]; aldsgd COMMAND --help explains one"]
+    lines = ["usage: aldsgd COMMAND [OPTIONS]; for details, run aldsgd COMMAND --help"]
     for topic, commands in topics().items():
         lines += ["", f"{topic}:", *(f"  {name:21s} {about}" for name, about in commands.items())]
     return "\n".join(lines)

@@ -49,15 +49,21 @@ def consensus_bound(eta: float, smoothness: float, sigma2: float, zeta2: float, 
 def rate_bound(
     gap: float, eta: float, steps: int, smoothness: float, sigma2: float, zeta2: float, n: int, rho: float
 ) -> float:
-    """Bound on (1/K) sum_{t=1..K} E||grad F(mean of X_t)||^2, K = steps, gap = F(x_1) - F_inf, from a common start:
+    """Return a bound on the average squared gradient at the mean model, for workers that start from one model.
 
-        2 gap / (eta K) + eta L sigma2 / n + L^2 * consensus_bound.
+    With K = steps, L = smoothness and gap = F(x_1) - F_inf, the bound is
 
-    From the descent lemma at the mean, -2<a, b> = ||a - b||^2 - ||a||^2 - ||b||^2, eta L <= 1, and
-    ||grad F(mean) - mean of grad f_i(x_i)||^2 <= L^2 ||(I - J) X||_F^2 / n. Assumptions and step as in
-    ``consensus_bound``; the first two terms and the order of the third are those of MATCHA's theorem. It holds for
-    W_t that keep the mean: nothing is claimed for leaders. eta = sqrt(n/K) gives O(1/sqrt(nK)) + O(n/K), once K is so
-    large that this step is allowed: K >= n / ``largest_step``^2.
+        (1/K) sum_{t=1..K} E||grad F(mean of X_t)||^2 <= 2 gap / (eta K) + eta L sigma2 / n + L^2 * consensus_bound.
+
+    The assumptions and the limit on the learning rate eta are those of ``consensus_bound``. The bound holds for mixing
+    matrices W_t that preserve the mean, so it says nothing about leaders. Choosing eta = sqrt(n/K) gives O(1/sqrt(nK))
+    + O(n/K), once K is large enough to allow this learning rate: K >= n / ``largest_step``^2.
+
+    The first two terms and the order of the third are those of MATCHA's theorem. The proof applies the descent lemma at
+    the mean model, and uses eta L <= 1 and
+
+        -2<a, b> = ||a - b||^2 - ||a||^2 - ||b||^2,
+        ||grad F(mean) - mean of grad f_i(x_i)||^2 <= L^2 ||(I - J) X||_F^2 / n.
     """
     _check(0, gap=gap)
     _check(1, steps=steps)

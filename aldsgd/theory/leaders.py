@@ -66,9 +66,10 @@ def in_turn(graphs: Topology | Sequence[Topology]) -> tuple[Topology, ...]:
 def dpsgd_schedule(graphs: Topology | Sequence[Topology], rotation: Rotation | None = None,
                    period: int | None = None, rule: str = "nonzero",
                    matrix: np.ndarray | None = None) -> list[GossipStep]:  # fmt: skip
-    """D-PSGD: all edges of the step's graph, best equal weights; a period of the rotation.
+    """Return D-PSGD's gossip steps for one period of the rotation. Each uses all edges, with the best equal weights.
 
-    matrix: a W (n, n) of one's own on one graph, as of ``DPSGD``; the schedules of several can be added up.
+    ``matrix`` is a custom mixing matrix (n, n) for a single graph, as for ``DPSGD``. To use several matrices,
+    concatenate their schedules.
     """
     graphs = in_turn(graphs)
     rotation = Rotation.over(graphs, rotation)

@@ -49,8 +49,15 @@ T = TypeVar("T")
 
 @dataclass(frozen=True)
 class Leading:
-    """How leaders act. weights: (a, b, c) of W, S_N, S_tau in C. force: (f, h) of S_N, S_tau in B. period: they act at
-    each ``period``-th step."""
+    """The coefficients of the leaders in the update X <- C (B X - eta G). The default has no leaders.
+
+    W is the mixing matrix of the base algorithm. S_N selects the lowest-loss leader and S_tau the highest-degree one.
+
+    Attributes:
+        weights: (a, b, c) in C = a W + b S_N + c S_tau.
+        force: (f, h) in B = I - f (I - S_N) - h (I - S_tau).
+        period: Leaders act at every ``period``-th step.
+    """
 
     weights: tuple[float, float, float] = (1.0, 0.0, 0.0)
     force: tuple[float, float] = (0.0, 0.0)
@@ -146,7 +153,11 @@ def over_period(schedule: Sequence[GossipStep], leading: Leading, of: Callable[[
 
 
 def led_rate(schedule: Sequence[GossipStep], leading: Leading) -> float:
-    """``leaders.agreement_rate`` for either order, and for leaders at some steps only."""
+    """Return the mean-square contraction rate per step when the losses are in random order.
+
+    The workers reach consensus if it is below one. This extends ``leaders.agreement_rate`` to both orders of the
+    update, and to leaders that act only at some steps.
+    """
     return mean_square_radius(
         over_period(schedule, leading, lambda step, how: operator(compress(step_moments(step, how).state)))
     )

@@ -25,10 +25,14 @@ MEMORY = 0.9
 
 @dataclass(frozen=True)
 class Quadratics:
-    """f_i(x) = (1/2) (x - a_i)^T H (x - a_i), H diagonal, with additive gradient noise.
+    """Quadratic objectives f_i(x) = (1/2) (x - a_i)^T H (x - a_i) with a diagonal H and additive gradient noise.
 
-    hessian: (d,) eigenvalues of H in [mu, L]. centres: (n, d), a_i. sigma2: E||noise||^2, normal, the same in every
-    coordinate. A draw xi makes the loss f_i(x) + xi . (x - a_i) and the gradient H (x - a_i) + xi: both unbiased.
+    With noise xi, the loss is f_i(x) + xi . (x - a_i) and the gradient is H (x - a_i) + xi. Both are unbiased.
+
+    Attributes:
+        hessian: The eigenvalues of H, shape (d,), in [mu, L].
+        centres: The workers' minima a_i, shape (n, d).
+        sigma2: E||xi||^2. The noise is Gaussian, with the same variance in every coordinate.
     """
 
     hessian: np.ndarray
@@ -223,7 +227,11 @@ def _sigmoid(value: np.ndarray) -> np.ndarray:
 
 
 def leader_mixer(schedule: list[GossipStep], leading: Leading) -> Mixer:
-    """AL-DSGD on a schedule, in either order (``orders``). Active edges are drawn anew for each run."""
+    """Return AL-DSGD's update on this schedule, for ``simulate``.
+
+    ``leading`` can describe either order of the update (see ``orders``). The active edges are drawn independently for
+    each run.
+    """
     (a, b, c), (f, h) = leading.weights, leading.force
 
     def table(step: GossipStep) -> list[np.ndarray]:
@@ -260,11 +268,16 @@ def simulate(
     problem, mixer: Mixer, eta: float, steps: int, runs: int, start: np.ndarray, seeds=(0,), judge: str = "own",
     every: int = 1,
 ) -> dict:  # fmt: skip
-    """SGD from a common start (d,), R = runs at once, one random stream from ``seeds``. Keys, each before every
-    ``every``-th step, K of them:
+    """Simulate R = ``runs`` runs of decentralized SGD at once, with all workers starting at ``start``, shape (d,).
 
-    mean: of the workers (R, K, d). gradient: ||grad F(mean)||^2 (R, K). consensus: ||(I - J) X||_F^2 / n (R, K).
-    judge: one of ``JUDGES``.
+    All runs draw from one random stream, which ``seeds`` determines. ``judge`` is the score by which leaders are
+    chosen: "own", "second", "running" or "random".
+
+    Returns:
+        A dict of arrays with K measurements, one taken before every ``every``-th step.
+        "mean": the mean of the workers' models, shape (R, K, d).
+        "gradient": ||grad F(mean)||^2, shape (R, K).
+        "consensus": the consensus distance ||(I - J) X||_F^2 / n, shape (R, K).
     """
     if judge not in JUDGES:
         raise ConfigError(f"unknown judge {judge!r}: use one of {', '.join(JUDGES)}")

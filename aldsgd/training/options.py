@@ -25,14 +25,14 @@ class TrainingOptions:
     schedule: str = option("steps", "learning-rate schedule", choices.SCHEDULES)
     lr_drops: tuple[tuple[int, float], ...] = option(
         (),
-        "EPOCH:FACTOR pairs for the schedule steps: multiply the learning rate by FACTOR from that epoch on, "
+        "EPOCH:FACTOR pairs for --schedule steps: multiply the learning rate by FACTOR from that epoch on, "
         "counting from 0",
     )
     warmup: float = option(0.0, "number of epochs over which the learning rate rises to its full value")
     seed: int = option(0, "seed of all random numbers")
     start: str = option(
         "different",
-        "the workers' initial models: each its own, all the same, or all the mean of different ones",
+        "whether the workers start from different random models, the same one, or the mean of different ones",
         choices.STARTS,
     )
     split: str = option(
@@ -55,7 +55,7 @@ class TrainingOptions:
     )
     also: tuple[str, ...] = option(
         (),
-        "further BatchNorm policies for the last evaluation, recorded in extra columns",
+        "further choices of --batchnorm for the last evaluation, recorded in extra columns",
         choices.POLICIES,
     )
     personalised: bool = option(
@@ -67,11 +67,9 @@ class TrainingOptions:
         None, "number of test samples, class-balanced, in the evaluations before the last; none uses all"
     )
     precision: str = option("float32", "floating-point precision of the forward and backward pass", choices.PRECISIONS)
-    compute_seconds: float = option(0.01, "seconds of computation per step in the modelled time")
+    compute_seconds: float = option(0.01, "seconds of computation per step that are assumed for the modelled time")
     real: bool = option(False, "run an asynchronous method in real time, with one torchrun process per worker")
-    fault: str | None = option(
-        None, "kind of fault of the faulty workers (see aldsgd/network/faults.py)", choices.FAULTS
-    )
+    fault: str | None = option(None, "how the faulty workers misbehave (see aldsgd/network/faults.py)", choices.FAULTS)
     faulty: tuple[int, ...] = option((), "which workers are faulty, counting from 0")
     lies: bool = option(False, "make the faulty workers report a loss of 0")
     fault_strength: float | None = option(None, "strength of the fault; none uses the fault's default")
@@ -81,8 +79,8 @@ class TrainingOptions:
         "how a worker protects itself when it combines its neighbours' models (see aldsgd/network/defences.py)",
         choices.DEFENCES,
     )
-    radius: float = option(1.0, "for the defence clip: maximum norm of the pull toward a neighbour")
-    trim: int = option(1, "for the defence trimmed: how many of the largest, and of the smallest, values are dropped")
+    radius: float = option(1.0, "with --defence clip, the maximum norm of the pull toward a neighbour")
+    trim: int = option(1, "with --defence trimmed, the number of values that are dropped at each end")
     lead_cap: int | None = option(
         None, "maximum number of consecutive steps in which the same neighbour may lead a worker"
     )

@@ -51,7 +51,7 @@ class Result:
 
     @property
     def final(self) -> dict:
-        """The log row of the last epoch for the network as a whole, with keys such as "worst_accuracy"."""
+        """The log row of the last epoch that summarises all workers, with keys such as "worst_accuracy"."""
         return next(row for row in reversed(self.rows) if row["worker"] is None)
 
     def averaged_model(self) -> nn.Module:

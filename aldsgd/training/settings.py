@@ -42,7 +42,7 @@ class Settings(TrainingOptions, RecordsGiven):
         link: The latency and bandwidth from which communication time is modelled.
         clock: Train in virtual time, as the asynchronous methods do (``aldsgd.asynchronous.virtual_time``).
         device: The torch device on which this process trains.
-        engine: How the workers of one process are computed (``aldsgd.workers.engines``).
+        engine: How the gradients of this process's workers are computed (``aldsgd.workers.engines``).
 
     ``given`` holds the names of the fields that the caller passed. It survives ``pickle``, ``copy`` and
     ``dataclasses.replace``, and two settings are equal only if they leave the same choices to a custom optimizer.

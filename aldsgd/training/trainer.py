@@ -62,7 +62,7 @@ class Trainer(Earlier):
         local: The local optimizer.
         steps: The number of steps in an epoch.
         unsound: For each worker that sent non-finite values, the first such epoch, counted from 1.
-        begun, spent: The epochs that ``run`` took over from a checkpoint, and the seconds that they had taken.
+        begun, spent: The epochs that ``run`` restored from a checkpoint, and the seconds that they had taken.
 
     Raises:
         ConfigError: The arguments are invalid or do not fit together.
@@ -143,7 +143,9 @@ class Trainer(Earlier):
         return self.stepper.diverged
 
     def train_epoch(self, epoch: int, on_step: OnStep = lambda step, losses: None) -> Tensor:
-        """Train one epoch (counted from 0). Returns each worker's mean training loss (w,), float64."""
+        """Train one epoch (counted from 0) and return the mean training loss of each worker in this process, in
+        float64.
+        """
         set_rate(self, epoch)
         unfinished, self.unfinished = self.unfinished, None
         if unfinished is not None and unfinished.train_loss is not None:
@@ -167,7 +169,7 @@ class Trainer(Earlier):
     def record(self, epoch: int, train_loss: Tensor) -> list[dict]:
         """Evaluate after an epoch (counted from 1) and return its log rows.
 
-        There is one row per worker, one per centre and one for the network as a whole. Every process must call this;
+        There is one row per worker, one per centre and one that summarises all workers. Every process must call this;
         only rank 0 gets the rows. ``train_loss`` is the result of ``train_epoch``.
         """
         started = time.perf_counter()
@@ -257,12 +259,12 @@ class Trainer(Earlier):
         Args:
             on_record: called on rank 0 with the rows of each evaluated epoch, first with those of the checkpoint.
             progress: whether to show a progress bar.
-            place: the line of the bar, counted from 0.
+            place: the terminal line of the progress bar, counted from 0.
             checkpoints: the folder for checkpoints; only rank 0 reads and writes it. None for no checkpoints.
             checkpoint_every: epochs between checkpoints; 0 for no checkpoints at all.
             deadline: the reading of ``time.perf_counter`` at which to write a checkpoint and raise ``TimeUp``.
-            checkpoint_seconds: also write a checkpoint when the last one is so many seconds old; 0 for never.
-            on_step: called after each step with its number and the hosted workers' losses.
+            checkpoint_seconds: also write a checkpoint when the last one is this many seconds old; 0 for never.
+            on_step: called after each step with its number and the losses of this process's workers.
 
         Raises:
             ConfigError: a negative interval, or a deadline without checkpoints.
@@ -382,8 +384,10 @@ class Trainer(Earlier):
         return f"{part} of epoch {epoch + 1} of {self.settings.epochs}"
 
     def save(self, checkpoints: Checkpoints, epoch: int, rows: list[dict], mid_epoch: MidEpoch | None = None) -> None:
-        """Write a checkpoint after ``epoch`` epochs and the part ``mid_epoch`` of the next. Every process takes part,
-        and rank 0 writes."""
+        """Write a checkpoint after ``epoch`` complete epochs. Every process must call this, and rank 0 writes.
+
+        ``mid_epoch`` describes the progress within the next epoch, if it has begun.
+        """
         progress = self.progress(epoch, rows)
         if mid_epoch is not None:
             progress |= {"step": progress["step"] + mid_epoch.position, "mid_epoch": mid_epoch.as_dict()}
@@ -413,11 +417,10 @@ class Trainer(Earlier):
         }
 
     def resume(self, checkpoints: Checkpoints) -> tuple[int, list[dict]]:
-        """Go back to the newest whole checkpoint: (epochs done, rows so far); (0, []) where there is none.
+        """Restore the newest complete checkpoint, and return (epochs done, log rows so far), or (0, []) without one.
 
-        If it is from within an epoch, the next ``train_epoch`` continues that epoch.
-
-        Raises ConfigError where it is of another run.
+        If the checkpoint was written during an epoch, the next ``train_epoch`` continues that epoch. Raises ConfigError
+        if the checkpoint belongs to another run.
         """
         if self._follow_file_order(checkpoints.folder):
             checkpoints.identity = ""

@@ -75,7 +75,7 @@ class RunConfig(TrainingOptions):
     )
     train_images: int | None = option(None, "use only this many training samples, class-balanced; none uses all")
     test_images: int | None = option(None, "use only this many test samples, class-balanced; none uses all")
-    resample: bool = option(False, "choose these subsets by the run's seed instead of using the same for all seeds")
+    resample: bool = option(False, "draw the subsets of --train-images and --test-images anew for each seed")
     validation: int | None = option(
         None, "hold out this many training samples, class-balanced, and evaluate on them instead of the test set"
     )

@@ -51,7 +51,9 @@ class Execution:
     download: bool = option(False, "download the data set if it is missing")
     results: str | None = option(None, "folder in which runs are stored")
     threads: int | None = option(None, "number of CPU threads (default: chosen by torch)")
-    timeout: float = option(TIMEOUT, "with several processes: end the job if one does not answer for this many seconds")
+    timeout: float = option(
+        TIMEOUT, "end a job with several processes if one of them does not respond for this many seconds"
+    )
     checkpoint_every: int = option(
         10, "epochs between checkpoints; the same command resumes from the last one; 0 turns all checkpoints off"
     )
@@ -270,7 +272,7 @@ def shared(found: Sequence[Field]) -> Field:
     if len(helps) == 1 and len({repr(f.default) for f in found}) == 1:
         return first
     own = "" if len({repr(f.default) for f in found}) == 1 else " (default: depends on the method)"
-    joined = option(first.default, "; for other methods: ".join(helps) + own, first.metadata["choices"], more=True)
+    joined = option(first.default, "; ".join(helps) + own, first.metadata["choices"], more=True)
     joined.name = first.name
     return joined
 
