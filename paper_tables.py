@@ -131,7 +131,9 @@ def main(arguments: list[str] | None = None) -> int:
         "(default: all experiments that have runs)",
     )
     parser.add_argument(
-        "--format", choices=list(FORMATS), help="output format (default: latex or csv if --out ends so, else markdown)"
+        "--format",
+        choices=list(FORMATS),
+        help="output format (default: latex or csv if --out ends in .tex or .csv, else markdown)",
     )
     parser.add_argument(
         "--page-width",

@@ -1,18 +1,19 @@
 """Does AL-DSGD need fewer bytes to reach a given accuracy? (claim C6)
 
 Shows test accuracy against the bytes that all workers have sent, for D-PSGD, MATCHA and AL-DSGD on
-top of each, as the authors compare and on equal terms. These are the CIFAR-10 runs of
-final_accuracy. AL-DSGD adds only 4 bytes to each message of its base algorithm, so it saves bytes
-only if it reaches an accuracy in fewer steps.
+top of each. Each comparison is made twice: with the baselines that we believe the authors used, and
+on equal terms (D-PSGD uses every edge, and all methods use the same graphs). These are the CIFAR-10
+runs of final_accuracy. AL-DSGD adds only 4 bytes to each message of its base algorithm, so it saves
+bytes only if it reaches an accuracy in fewer steps.
 
     python -m experiments.communication                 table and figure from results/
     python -m experiments.communication --data DIR      first train what is missing
     python -m experiments.communication --lambda-n 0.1  try another coefficient
 
-experiments/README.md has the running times. The further runs (--details, table `communication`)
-add all-reduce and the modelled time on links of 1, 10 and 100 Gb/s. At preset mid they use tuned
+experiments/README.md has the running times. The further runs (--details, table `communication`) add
+all-reduce and the modelled time on links of 1, 10 and 100 Gb/s. At preset mid they use tuned
 learning rates and add MATCHA for twice the epochs; at the other presets they add a ring, and the
-printed order of the update, which we read as two exchanges per step.
+update in the order printed in the paper, which we read as two exchanges per step.
 """
 
 from collections.abc import Iterator

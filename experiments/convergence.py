@@ -1,9 +1,10 @@
 """Does AL-DSGD converge in fewer epochs than D-PSGD and MATCHA? (claims C7 and C8)
 
 Shows the worst worker's training loss and test accuracy against epochs, for D-PSGD, MATCHA and
-AL-DSGD on top of each, as the authors compare and on equal terms. These are the CIFAR-10 runs of
-final_accuracy. If the paper is right, AL-DSGD's loss lies below that of its base algorithm, and
-its accuracy above.
+AL-DSGD on top of each. Each comparison is made twice: with the baselines that we believe the
+authors used, and on equal terms (D-PSGD uses every edge, and all methods use the same graphs).
+These are the CIFAR-10 runs of final_accuracy. If the paper is right, AL-DSGD's loss lies below that
+of its base algorithm, and its accuracy above.
 
     python -m experiments.convergence                 table and figure from results/
     python -m experiments.convergence --data DIR      first train what is missing

@@ -9,8 +9,8 @@ worst worker and by 2.1 points for the output model. This script compares three 
     control    D-PSGD on graphs A and B, that is, AL-DSGD without its leaders
 
 The paper's actual baseline is unknown, so this pairing is our conjecture. A second block compares
-the methods on equal terms. The two verdicts need the three runs of preset paper, seed 0; their
-rules are in docs/preregistration.md.
+the methods on equal terms: D-PSGD uses every edge, and all methods use the same graphs. The two
+verdicts need the three runs of preset paper, seed 0; their rules are in docs/preregistration.md.
 
     python -m experiments.main_result                 table, figure and verdicts from results/
     python -m experiments.main_result --data DIR      first train what is missing

@@ -4,8 +4,8 @@ example:
   python -m experiments.run --method aldsgd --graph ring --workers 12 --epochs 20 --seeds 0 1 2
 
 The script prints the final metrics of the worst, mean and best worker and of the averaged model, with 95 % confidence
-intervals over the seeds. Runs are stored in my_results, apart from the recorded runs in results. After Ctrl-C, run the
-same command again to resume.
+intervals over the seeds. Runs are stored in my_results/, separately from the recorded runs in results/. After Ctrl-C,
+run the same command again to resume.
 
 To use your own code from the working directory, give --method my.module:Class, --model my.module:build or
 --data my.module:data.

@@ -1,9 +1,11 @@
 """Is the gain of AL-DSGD largest on sparse graphs? (claims C3 and C5)
 
 Shows the final accuracy against the graphs' total degree at the paper's five levels: 13, 11, 9, 7
-and 5. The authors' graphs for the first two levels really have 12 and 10 edges. AL-DSGD rotates
-three graphs and is compared with its base algorithm, as the authors compare and on equal terms.
-If the paper is right, the gain grows as the degree falls. Preset mid leaves out MATCHA.
+and 5. The authors' graphs for the first two levels actually have 12 and 10 edges. AL-DSGD rotates
+three graphs and is compared with its base algorithm. Each comparison is made twice: with the
+baselines that we believe the authors used, and on equal terms (D-PSGD uses every edge, and all
+methods use the same graphs). If the paper is right, the gain grows as the degree falls. Preset mid
+leaves out MATCHA.
 
     python -m experiments.sparsity                 table and figure from results/
     python -m experiments.sparsity --data DIR      first train what is missing

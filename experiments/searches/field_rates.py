@@ -1,4 +1,4 @@
-"""Search the learning rates for the studies of other methods, at preset cpu.
+"""Tune the learning rates for the studies of other methods, at preset cpu.
 
     python -m experiments.searches.field_rates --data DIR
 

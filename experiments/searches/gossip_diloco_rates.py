@@ -1,4 +1,4 @@
-"""Search the learning rates for ``gossip_diloco``, with the same number of trials for every method.
+"""Tune the learning rates for ``gossip_diloco``, with the same number of trials for every method.
 
     python -m experiments.searches.gossip_diloco_rates --preset cpu --results DIR
 
@@ -11,8 +11,9 @@ Pre-registered rule: each best learning rate should lie inside its grid. If that
 or GASLoC is at an end of the grid, every method gets two more trials on that model, once. These
 three get one more inner learning rate beyond that end, and the others get two more learning rates.
 
-This rule applied to both models, because DiLoCo was best at its smallest learning rate. The eight
-trials include the extension: the smallest value of each grid, and 1.4 times the model's default.
+This rule was triggered for both models, because DiLoCo was best at its smallest learning rate. The
+eight trials include the extension: the smallest value of each grid, and 1.4 times the model's
+default.
 
 Cost: one CPU core; 112 runs of about 35 s.
 """

@@ -1,4 +1,4 @@
-"""Search the learning rate of each method in the language-model study, ``language``.
+"""Tune the learning rate of each method in the language-model study, ``language``.
 
     python -m experiments.searches.language_rates --preset cpu --data DIR
     python -m experiments.searches.language_rates --preset mid --data DIR

@@ -1,4 +1,4 @@
-"""Search the learning rate of each rule for choosing leaders, before the rules are compared.
+"""Tune the learning rate of each rule for choosing leaders, before the rules are compared.
 
     python -m experiments.searches.leader_rates --data DIR
 

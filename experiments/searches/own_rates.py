@@ -1,4 +1,4 @@
-"""Search the learning rate of each method in each setting of preset mid.
+"""Tune the learning rate of each method in each setting of preset mid.
 
     python -m experiments.searches.own_rates --preset mid --data DIR
 
@@ -13,9 +13,9 @@ tried at the full length, and the best of these is selected. For ``resnet_small`
 second stage came after the first comparisons had been run. ``half_rates`` reports those
 comparisons.
 
-The experiments use D-PSGD's learning rate for every method, as the paper does, and each method's
-own, which is in ``experiments.shared.rates``. A test checks that each best learning rate lies
-inside its grid and is the one that is used.
+The experiments use D-PSGD's learning rate for every method, as the paper does. They also run each
+method at its own learning rate, which is stored in ``experiments.shared.rates``. A test checks that
+each best learning rate lies inside its grid and is the one that is used.
 
 For reference, a single worker with all the images reaches 79.8 % (small ResNet, 20 epochs) and
 63.3 % (three-layer CNN, 12 epochs).

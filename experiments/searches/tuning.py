@@ -1,4 +1,4 @@
-"""Search D-PSGD's learning rate for each dataset of preset cpu, before any methods are compared.
+"""Tune D-PSGD's learning rate for each dataset of preset cpu, before any methods are compared.
 
     python -m experiments.searches.tuning --data DIR
 

@@ -1,15 +1,15 @@
 """Measure the assumptions of the theory during real AL-DSGD training.
 
-Eight workers train on the paper's 53.8 % graph, with IID and with Dirichlet shards. The script measures the
-smoothness (by power iteration on Hessian-vector products and by gradient differences), the variance of a mini-batch
-gradient, and the dissimilarity zeta^2. It also measures how well the loss on 16 samples ranks the workers, how often
-each leader is the truly best neighbour, and the largest distance between a worker and its leader.
+Eight workers train on the paper's 53.8 % graph, with IID and with Dirichlet shards. The script measures the smoothness
+(by power iteration on Hessian-vector products and by gradient differences), the variance of a mini-batch gradient, and
+the dissimilarity zeta^2 of the workers' gradients. It also measures how well the loss on 16 samples ranks the workers,
+how often each leader really is the best neighbour, and the largest distance between a worker and its leader.
 
 It trains logistic regression and an MLP on the digits data set. If --data or $ALDSGD_DATA contains Fashion-MNIST (or
 else CIFAR-10), it also trains the small ResNet. The CSV files name the data that was used.
 
-Expected result: after the first exchange, a mini-batch loss ranks the workers little better than chance. With
-Dirichlet shards it does worse than chance, because it shows whose data is easy. The highest-degree candidate is the
+Expected result: after the first exchange, a mini-batch loss ranks the workers little better than chance. With Dirichlet
+shards it does worse than chance, because a low loss mainly indicates an easy shard. The highest-degree candidate is the
 best one more often than the lowest-loss candidate, and the pull stays bounded.
 
 Command:  python -m experiments.theory.assumptions [--data DIR]

@@ -4,15 +4,15 @@ All four coefficients are multiplied by s, the current learning rate divided by 
 aldsgd/theory/fading.py). The first part computes the exact contraction rate, its bound and the drift of the mean
 model for s from 1 to 0.001, on the paper's graphs with D-PSGD (one and three graphs) and with MATCHA.
 
-The second part simulates eight workers with mini-batches of 16 while s falls to 0.3, 0.1 and 0.03. It compares
-D-PSGD with constant and fading leaders, chosen by their own mini-batch loss or evaluated by the receiver. All
-methods see the same samples. The problems are quadratics with additive noise and logistic regression with a rare
-class.
+The second part simulates eight workers with mini-batches of 16 while s falls to 0.3, 0.1 and 0.03. It compares D-PSGD
+with AL-DSGD, with constant and with fading coefficients. Leaders are chosen by their own mini-batch loss or evaluated
+by the receiver. All methods see the same samples. The problems are quadratics with additive noise and logistic
+regression with a rare class.
 
-Expected result, written before the run: the contraction rate approaches that of the base algorithm, but not always
-from one side. The drift divided by the learning rate stays constant with constant coefficients and falls with s with
-fading ones. At the lowest learning rate, AL-DSGD keeps more than half of its bias and fading leaders keep less than
-a quarter. If they keep more, or if AL-DSGD's bias disappears by itself, fading is not the cause.
+Expected result, written before the run: the contraction rate approaches that of the base algorithm, but not always from
+the same side. The drift divided by the learning rate stays constant with constant coefficients and falls with s with
+fading ones. At the lowest learning rate, AL-DSGD keeps more than half of its bias and fading leaders keep less than a
+quarter. If they keep more, or if AL-DSGD's bias disappears by itself, fading is not the cause.
 
 Command:  python -m experiments.theory.fading
 Hardware: one CPU core. Time: two minutes.

@@ -1,8 +1,8 @@
 """Test whether AL-DSGD's mixing matrices lead to consensus although their columns do not sum to one.
 
-For the paper's graphs and every base algorithm, the script computes the column sums, the one-step norm, the
-contraction rate, the norm over a period, the drift of the mean model, and the number of workers whose noise is
-averaged. It also maps the contraction rate over alpha and the weights of the two leaders. Leaders are modelled in
+For the paper's graphs and every base algorithm, the script computes the column sums, the one-step norm, the contraction
+rate, the norm over a period, the drift of the mean model, and the effective number of workers over which gradient noise
+is averaged. It also maps the contraction rate over alpha and the weights of the two leaders. Leaders are modelled in
 three ways:
 
     random      the losses are in random order; the result is exact
@@ -11,9 +11,9 @@ three ways:
 
 With --graph, your graph gets a row in every table. For a quick answer, use experiments.check_assumptions instead.
 
-Expected result: some columns sum to several times one, and one-step norms exceed one on sparse graphs. The
-contraction rate is still below one whenever the edges of a period connect all workers, even for worst-case leaders.
-The consensus model averages fewer than n workers.
+Expected result: some columns sum to several times one, and one-step norms exceed one on sparse graphs. The contraction
+rate is still below one whenever the edges of a period connect all workers, even for worst-case leaders. The consensus
+model effectively averages over fewer than n workers.
 
 Command:  python -m experiments.theory.leader_mixing [--graph file:PATH ...]
 Hardware: two CPU cores. Time: about three minutes, mostly for the worst-case bounds.

@@ -7,12 +7,11 @@
 
 L1 to L3 use full gradients on functions with known minima (aldsgd.theory.landscapes). LGD, which is LSGD with full
 gradients, is compared with EASGD and with workers that never communicate. The starts are random, or mirrored so that
-their mean and EASGD's centre lie on a saddle point, with and without a small disturbance. The pull ranges from weak
-to about the largest curvature. L4 counts the models sent and the modelled time of one exchange in the library's own
-steps.
+their mean and EASGD's centre lie on a saddle point, with and without a small perturbation. The pull ranges from weak to
+about the largest curvature. L4 counts the models sent and the modelled time of one exchange in the library's own steps.
 
-Expected result: the leader stops at stationary points, the other workers do not if the pull is weak, and EASGD's
-centre does not. Mirrored workers hold EASGD's centre at the saddle point. Whether LGD's mean leaves it depends on
+Expected result: LGD's leader stops at a stationary point, but EASGD's centre does not. If the pull is weak, LGD's other
+workers do not either. Mirrored workers hold EASGD's centre at the saddle point. Whether LGD's mean leaves it depends on
 the pull.
 
 Command:  python -m experiments.theory.lsgd

@@ -1,18 +1,20 @@
 """Test whether the results for the released order also hold for the printed order and for less frequent leaders.
 
-The variants are the released order and the printed order (with the pull unscaled, and scaled by a learning rate of
-0.1), with leaders at every step, every second step and every fortieth step (the default of the authors' code). For
-the paper's graphs and every base algorithm, the script computes the exact contraction rate with random leaders, the
-drift of the mean model and the number of workers whose noise is averaged. It measures the same in real runs on the
-digits data set, along with the distance to the leaders.
+The released order, that of the authors' code, averages and then pulls toward the leaders. The order printed in the
+paper pulls first, and is tested with the pull unscaled and scaled by a learning rate of 0.1. Leaders act at every step,
+every second step or every fortieth step (the default of the authors' code). For the paper's graphs and every base
+algorithm, the script computes the exact contraction rate with random leaders, the drift of the mean model and the
+effective number of workers over which gradient noise is averaged. It measures the same in real runs on the digits data
+set, along with the distance to the leaders.
 
 On quadratics with additive noise and on non-convex logistic regression, it compares the convergence rate with the
-bound, with leaders chosen on their own and on a second mini-batch. It also measures the gradient floor on complete
-graphs and the paper's 53.8 % graph, and compares exact moments with simulation.
+bound, with leaders chosen on the training mini-batch or on a second one. It also measures the floor (the limit of the
+squared gradient as the learning rate goes to zero) on complete graphs and the paper's 53.8 % graph, and compares exact
+moments with simulation.
 
-Expected result: every variant reaches consensus when its base algorithm does. With a scaled pull or infrequent
-leaders, it behaves almost like the base algorithm. The floor depends on the weight of the lowest-loss leader in C
-(w_N in the printed order), divided by the number of steps between leader updates.
+Expected result: every variant reaches consensus when its base algorithm does. With a scaled pull or infrequent leaders,
+it behaves almost like the base algorithm. The floor depends on the weight of the lowest-loss leader in the mixing
+matrix C (w_N in the printed order), divided by the number of steps between leader updates.
 
 Command:  python -m experiments.theory.orders
 Hardware: one CPU core. Time: about a minute.

@@ -1,15 +1,16 @@
 """Compare the convergence of D-PSGD, MATCHA and AL-DSGD with the bound, on problems whose constants are known.
 
-The problems are quadratics with a common Hessian and chosen L, mu, sigma and zeta (1 and 0), and non-convex logistic
-regression with bounds on its constants. The learning rate is c sqrt(n/K). The script measures the average squared
-gradient at the mean model for 1 to 64 workers and several K, its slopes in K and in n, and the bound of
-aldsgd.theory.bounds.rate_bound. It uses exponential graphs and the paper's 53.8 % graph, and includes a variant of
-AL-DSGD that chooses its leaders on a second, independent mini-batch. It also compares AL-DSGD's gradient floor on
-complete graphs with aldsgd.theory.selection.selection_floor, and exact moments with simulation.
+The problems are quadratics with a common Hessian and chosen smoothness L, strong convexity mu, noise sigma and
+dissimilarity zeta (zeta = 1 or 0), and non-convex logistic regression with bounds on its constants. For n workers and K
+steps, the learning rate is a constant times sqrt(n/K). The script measures the average squared gradient at the mean
+model for 1 to 64 workers and several K, its slopes in K and in n, and the bound of aldsgd.theory.bounds.rate_bound. It
+uses exponential graphs and the paper's 53.8 % graph, and includes a variant of AL-DSGD that chooses its leaders on a
+second, independent mini-batch. It also compares AL-DSGD's gradient floor on complete graphs with
+aldsgd.theory.selection.selection_floor, and exact moments with simulation.
 
 Expected result: D-PSGD has slopes near -1/2 in K and in n, and D-PSGD and MATCHA never exceed the bound. AL-DSGD's
-slope in K goes to zero, because the mini-batch that selects a leader also produces its gradient. With a second mini-
-batch and identical objectives, the slope returns. Exact and simulated moments agree.
+slope in K goes to zero, because the mini-batch that selects a leader also produces its gradient. With a second
+mini-batch and identical objectives, it regains D-PSGD's slope. Exact and simulated moments agree.
 
 Command:  python -m experiments.theory.rate
 Hardware: two CPU cores. Time: about five minutes.

@@ -1,9 +1,10 @@
 """Measure how D-PSGD and AL-DSGD scale from 8 to 4,096 workers.
 
 The library's own algorithms run on rings, tori, exponential graphs and random graphs with Metropolis weights. The
-script counts the steps until averaging alone (with random leaders) reduces the consensus distance to 1 %, and until
-the workers' mean excess loss falls to 1 % on noisy quadratics and to 10 % on logistic regression. A run that reaches
-the step limit first is marked as censored. It also records the consensus distance and the time per exchange.
+script counts the steps until averaging alone (with random leaders) reduces the consensus distance to 1 %, and until the
+workers' mean excess loss falls to 1 % on noisy quadratics and to 10 % on logistic regression. A run that reaches the
+step limit first is marked as censored (its true count is higher). It also records the consensus distance and the time
+per exchange.
 
 Expected result: the time per exchange is proportional to the number of edges. The steps to consensus hardly depend
 on n on exponential graphs, and exceed the limit on rings. AL-DSGD needs more steps when noise has to be averaged.

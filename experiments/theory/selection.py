@@ -2,10 +2,10 @@
 
 Eight workers with the same data and mini-batches of 16 solve a logistic regression with one rare class. The script
 compares where the mean model settles with the minimum of F and with the minimum of the mixture
-(aldsgd.theory.selection). It covers the complete graph, the paper's 53.8 % graph with D-PSGD and with MATCHA, and
-three rotating 38.5 % graphs, both orders of the update, leaders at every second step, and small and large learning
-rates. Leaders are chosen by their own mini-batch loss (as in AL-DSGD), by a second mini-batch, by a running average
-(0.9), or at random.
+(aldsgd.theory.selection). It covers the complete graph, the paper's 53.8 % graph with D-PSGD and with MATCHA, and three
+rotating 38.5 % graphs. It also tries both orders of the update, leaders at every second step, and small and large
+learning rates. Leaders are chosen by their own mini-batch loss (as in AL-DSGD), by a second mini-batch, by a running
+average (weight 0.9 on the past), or at random.
 
 It also compares the trajectory of the mean model with SGD on the mixture and on F, measures the recall of the rare
 class on ten data sets, and runs least squares, where all these minima coincide.

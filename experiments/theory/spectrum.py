@@ -8,8 +8,8 @@ With --graph, it only prints the contraction rates of D-PSGD and AL-DSGD, the be
 your graphs, and for their rotation if they have the same number of workers. experiments.check_assumptions gives a
 fuller answer.
 
-Expected result: the authors' schedule never reaches consensus on a single one of the paper's graphs, and the 38.5 %
-graphs reach it only when they rotate.
+Expected result: the authors' schedule never reaches consensus on any of the paper's graphs without rotation, and the
+38.5 % graphs reach it only when they rotate.
 
 Command:  python -m experiments.theory.spectrum [--graph file:PATH --graph torus:4x4 ...]
 Hardware: one CPU core. Time: ten seconds, mostly to solve for MATCHA's probabilities.

@@ -5,8 +5,8 @@
 
 Each worker uses DecentralizedOptimizer(..., elastic=True) on its part of the digits dataset. There
 are three kinds of runs:
-- Random failures: five workers take 200 steps, each of 20 ms plus the gradient. At random steps,
-  three workers are killed and two new ones start.
+- Random failures: five workers take 200 steps, each lasting 20 ms plus the time to compute the
+  gradient. At random steps, three workers are killed and two new ones start.
 - Emulated hosts on this machine, with links of 100 Mb/s: four workers take 400 steps of 50 ms. One
   worker is killed and replaced, two are killed at once, a link is down for ten seconds, or a worker
   runs at half speed. Each case is compared with an undisturbed run.

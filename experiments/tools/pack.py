@@ -8,8 +8,8 @@ interrupted and repeated. Incomplete experiments, and runs that no experiment li
     python -m experiments.tools.pack --results my_results --archive my_seeds.zip
     python -m experiments.tools.pack --results results --add their_seeds.zip
 
---add first checks the other runs: their checksums must be right, and their settings and data must equal those of the
-runs that they join. If a check fails, nothing is changed.
+--add first checks the other runs: their checksums must be right, and their settings and data must match those of the
+existing runs that they are merged with. If a check fails, nothing is changed.
 """
 
 from collections.abc import Mapping, Sequence

@@ -6,8 +6,8 @@
 
 From the model size, the time per step and the network links, this estimates each method's traffic,
 its share of time spent waiting, and its throughput relative to a single worker. It then recommends
-a method, says what that choice cost in accuracy in our recorded runs, and prints the Python code to
-use it. It takes seconds.
+a method, says how much accuracy that method lost in our recorded runs, and prints the Python code
+to use it. It takes seconds.
 
 The times come from the model in aldsgd/graphs/links.py. ``real_links`` checks that model against
 emulated networks, and the last row of the table compares it with times that others measured on real

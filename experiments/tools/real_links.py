@@ -4,15 +4,16 @@
     python -m experiments.tools.real_links --results DIR    measure again
 
 Four emulated hosts on this machine each run one process and train a small ResNet. The methods are
-D-PSGD, AL-DSGD on one graph and on three, MATCHA, all-reduce, CHOCO-SGD and DiLoCo. The links have
-1000, 100 or 10 Mb/s; or 100 Mb/s with one link of 10; or they drop from 100 to 10 Mb/s halfway
-through. The table shows the measured seconds per step and those modelled by aldsgd/graphs/links.py.
-The model's computation time is measured on workers that do not communicate.
+D-PSGD, AL-DSGD on one graph and on three, MATCHA, all-reduce, CHOCO-SGD and DiLoCo. In three
+settings, all links run at 1000, 100 or 10 Mb/s. In a fourth, one link runs at 10 Mb/s and the
+others at 100. In a fifth, all drop from 100 to 10 Mb/s halfway through. The table shows the
+measured seconds per step and those modelled by aldsgd/graphs/links.py. The model's computation time
+is measured on workers that do not communicate.
 
 Pre-registered rule: measured and modelled times differ by a factor of at most 1.33, for every
 method on links of 100 Mb/s or less. At 1000 Mb/s the overhead of the exchange itself, which the
-model ignores, may show. AL-DSGD should take as long as D-PSGD, because it sends the same models
-plus one loss with each.
+model ignores, may be noticeable. AL-DSGD should take as long as D-PSGD, because it sends the same
+models plus one loss with each.
 
 This needs Linux and root (for network namespaces and tc), and takes a few minutes on two idle CPU
 cores.

@@ -1,11 +1,12 @@
-"""Correct the bytes and the modelled time of stored runs whose first outer step was charged too much.
+"""Correct the bytes and the modelled time of stored runs whose first outer step was overcounted.
 
     python -m experiments.tools.recount --results my_results
 
-Versions up to 0.5.0 charged DiLoCo, SlowMo, Streaming DiLoCo and SparseLoCo for averaging their
-starting models even when all workers started from one model. This command removes that charge from
-the columns logical_bytes, rounds and modelled_communication_s. Losses, accuracies and keys do not
-change, and nothing is trained. It takes seconds, and keeps the original runs in DIR/before_recount.
+Versions up to 0.5.0 counted the communication for averaging the initial models in DiLoCo, SlowMo,
+Streaming DiLoCo and SparseLoCo, even when all workers started from one model. This command
+subtracts it from the columns logical_bytes, rounds and modelled_communication_s. Losses, accuracies
+and keys do not change, and nothing is trained. It takes seconds, and keeps the original runs in
+DIR/before_recount.
 """
 
 from collections.abc import Mapping

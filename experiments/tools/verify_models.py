@@ -1,12 +1,12 @@
 """Verify recorded accuracies by evaluating stored models with plain PyTorch.
 
-results/models/ holds the final model of the worst worker of paper-scale runs. This command evaluates each of them on
-the test set and prints the measured accuracy beside the recorded one. It uses neither the training code nor an engine.
-It exits with 1 if an accuracy differs by more than 0.1 points.
+results/models/ holds the final model of the worst worker of paper-scale runs. This command evaluates each model on the
+test set and prints the measured accuracy beside the recorded one. It uses neither the training code nor an engine. It
+exits with 1 if an accuracy differs by more than 0.1 points.
 
   python -m experiments.tools.verify_models --data DIR
 
-To store the worst worker's model of a recorded run, name the run's folder that --save-models wrote:
+To store the worst worker's model of a recorded run, give the folder that --save-models wrote for that run:
 
   python -m experiments.tools.verify_models --data DIR --add MODELS/cifar10-aldsgd-b989406a4139
 """

@@ -8,8 +8,8 @@ asynchronous ones are ADSGD, AD-PSGD, a parameter server, and asynchronous AL-DS
 the staleness of leaders.
 
 There are 8, 32 or 128 workers on an exponential graph, with exponentially distributed computation
-times. Every run gets the simulated time for the same number of gradients per worker. With 128
-workers it gets a third more, because an epoch consists of whole batches. Preset cpu trains an MLP
+times. Every run gets enough simulated time for the same number of gradients per worker. Runs with
+128 workers get a third more, because an epoch consists of whole batches. Preset cpu trains an MLP
 on 3,000 Fashion-MNIST images, with five seeds. Preset paper adds 512 workers.
 
 Pre-registered rule: the gain is the final mean worker accuracy of a method minus that of its

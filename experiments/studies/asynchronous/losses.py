@@ -11,8 +11,8 @@ Preset cpu trains an MLP on 3,000 Fashion-MNIST images for 4 epochs, with five s
 adds synchronous AL-DSGD.
 
 Pre-registered rule: each method is compared with itself without lost messages, on the final
-accuracy of the mean and the worst worker, paired by seed. It suffers if the 95 % interval of the
-difference lies below zero.
+accuracy of the mean and the worst worker, paired by seed. Lost messages harm it if the 95 %
+interval of the difference lies below zero.
 
 Pre-registered expectation: every method loses less than two points. A message takes a twentieth of
 the time of a gradient, and a model that is one gradient step older is not much worse.

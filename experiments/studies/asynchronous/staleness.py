@@ -4,9 +4,10 @@
 
 This compares ADSGD, SWIFT and three forms of asynchronous AL-DSGD: with no limit on the staleness
 of leaders, with a limit of three gradient steps, and with a weight that decays with staleness.
-Messages are delayed by the time of 0, 1, 4, 8 or 16 gradients. Computation times are lognormal.
-Every run gets the simulated time that undisturbed workers need for the given number of epochs.
-Preset cpu trains an MLP on 3,000 Fashion-MNIST images for 4 epochs, with five seeds.
+Messages are delayed by 0, 1, 4, 8 or 16 times the duration of a gradient computation. Computation
+times are lognormal. Every run gets the simulated time that undisturbed workers need for the given
+number of epochs. Preset cpu trains an MLP on 3,000 Fashion-MNIST images for 4 epochs, with five
+seeds.
 
 Pre-registered rule, on the final accuracy of the mean and the worst worker, paired by seed:
 - Staleness costs accuracy if a method minus the same method without delay lies below zero.

@@ -4,7 +4,8 @@
 
 One of eight workers is 1.5 to 10 times slower than the others, or all computation times are
 exponentially distributed. Each synchronous method is compared with its asynchronous forms:
-- D-PSGD (combine while adapting) with ADSGD, SWIFT, AD-PSGD and A2CiD2;
+- D-PSGD (in its combine-while-adapting form, which mixes before the gradient step) with ADSGD,
+  SWIFT, AD-PSGD and A2CiD2;
 - all-reduce with an asynchronous parameter server and DOWNPOUR;
 - AL-DSGD with asynchronous AL-DSGD, with and without a limit on the staleness of leaders;
 - LSGD, EASGD and EAMSGD each with its own asynchronous form.
@@ -22,7 +23,7 @@ Pre-registered rule, on the final mean worker accuracy, paired by seed:
   their difference lies above zero with one worker k times slower, and at every larger k that was
   run.
 - The break-even slowdown is where the difference, interpolated linearly in log k, last crosses
-  zero. It is computed per seed, and its interval is that of its logarithm.
+  zero. It is computed per seed, and its confidence interval is computed on a log scale.
 - Stale leaders help (or hurt) if the interval of asynchronous AL-DSGD with no limit minus ADSGD
   lies above (or below) zero.
 

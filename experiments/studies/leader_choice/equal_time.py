@@ -4,7 +4,7 @@
 
 With fading leaders (this repository's rule, ``baselines.fading_leaders``), each worker evaluates
 every neighbour's model by a forward pass. The rule is compared with D-PSGD, all-reduce and the
-paper's AL-DSGD at twice the epochs. These take about the same modelled time (10 ms per step, a
+paper's AL-DSGD at twice the epochs. These runs take about the same modelled time (10 ms per step, a
 third of that per forward pass, 10 Gb/s) and send twice the bytes. The learning rate drops at the
 same fractions of every run.
 

@@ -17,12 +17,12 @@ paper trains the narrow ResNet-50 on CIFAR-10 for 200 epochs, with one learning 
 methods.
 
 Global leaders should suffer most from label skew, since each worker's loss is measured on its own
-shard. The following rule was fixed only before the runs with spread learning rates, with wrong
-labels at 2 and 6 workers, and with the one broken worker.
+shard. The rule below predates only some of the runs: those with spread learning rates, with wrong
+labels at 2 and 6 workers, and with one worker whose labels are all wrong.
 
-Pre-registered rule: the losses identify whom to follow if LSGD's worst worker beats all-reduce's
-with wrong labels at 6 workers and with spread learning rates. Where all-reduce's is better,
-following the losses is worse than plain averaging.
+Pre-registered rule: the losses identify the right worker to follow if LSGD has a higher
+worst-worker accuracy than all-reduce, both with wrong labels at 6 workers and with spread learning
+rates. Where all-reduce has the higher one, following the lowest loss is worse than plain averaging.
 
 Cost: one CPU core; 770 runs of about 1.5 s.
 """

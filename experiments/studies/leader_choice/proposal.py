@@ -2,10 +2,11 @@
 
     python -m experiments.studies.leader_choice.proposal --data DIR
 
-Fading leaders (``baselines.fading_leaders``) are compared with D-PSGD, DSGD-AC with equal and with
-Metropolis weights, all-reduce, and the paper's AL-DSGD. The presets, conditions and learning rates
-are those of ``who_leads``. Preset cpu uses seeds 20 to 29, which were used neither to select the
-rule nor to tune it.
+With fading leaders (``baselines.fading_leaders``), each worker evaluates its neighbours on its own
+batch, and the coefficients decay with the learning rate. They are compared with D-PSGD, DSGD-AC
+with equal and with Metropolis weights, all-reduce, and the paper's AL-DSGD. The presets, conditions
+and learning rates are those of ``who_leads``. Preset cpu uses seeds 20 to 29, which were used
+neither to select the rule nor to tune it.
 
 Pre-registered rule: one method beats another if the 95 % interval of the difference in the worst
 worker's accuracy, paired by seed, lies above zero. The hypotheses are that fading leaders beat:

@@ -7,13 +7,12 @@ follows it through both the mixing weights and a force, with constant coefficien
 change one factor at a time:
 - the receiver evaluates its neighbours on its own next mini-batch;
 - the choice is soft instead of an argmin;
-- the pull is a translation of the neighbourhood;
+- the pull shifts a worker along the direction from the neighbourhood mean to the leader;
 - the coefficients fade with the learning rate;
 - leaders act only in the second half of training;
-- "soft gossip" only tilts the Metropolis weights toward low losses, measured on the sender's or the
-  receiver's batch.
-The combination of the receiver's batch and fading was added after three seeds had shown the effect
-of each.
+- "soft gossip" only shifts the Metropolis weights toward low losses, measured on the sender's or
+  the receiver's batch. The combination of the receiver's batch and fading was added after three
+  seeds had shown the effect of each.
 
 The controls are lazy gossip (each worker is its own leader), Metropolis weights, DSGD-AC with equal
 weights (unstable) and with Metropolis weights, and all-reduce. For other ways to measure the loss
@@ -27,16 +26,17 @@ Preset paper trains the narrow ResNet-50 on CIFAR-10 for 200 epochs, with one le
 methods.
 
 Pre-registered rule: among the candidates, select the one with the largest gain in worst worker
-accuracy over D-PSGD, averaged over the three conditions and paired over seeds 0 to 9. Within 0.05
-points, select the one with less modelled computation. Then confirm it on seeds 20 to 29, which are
-used neither for the selection nor for tuning (``proposal``). From the evidence on DSGD-AC and DPPF,
-no candidate was expected to gain with identical workers.
+accuracy over D-PSGD, averaged over the three conditions and paired over seeds 0 to 9. If candidates
+are within 0.05 points of each other, select the one with less modelled computation. Then confirm it
+on seeds 20 to 29, which are used neither for the selection nor for tuning (``proposal``). From the
+evidence on DSGD-AC and DPPF, no candidate was expected to gain with identical workers.
 
 Three more rules were explored after the selection: choosing by the sender's gradient norm, choosing
 by the loss on samples that all workers share, and a soft choice by ranks. Ranks were expected to
 match the soft choice. Shared samples should help under label skew, but cannot be run there, because
-a shard may be smaller than its contribution. If one of these gains more than the selected rule,
-that is reported, but the selection stands, because these seeds cannot confirm another rule.
+a shard may have fewer samples than it would have to contribute. If one of these gains more than the
+selected rule, that is reported, but the selection stands, because these seeds cannot confirm
+another rule.
 
 Cost: one CPU core; 530 runs of about 1.5 s.
 """

@@ -10,8 +10,8 @@ the searches for ``schedules`` and ``local_steps``. Closely related methods shar
 
 The methods' traffic differs by a factor of several hundred, so no run is lengthened to fill a
 budget. Accuracy at equal bytes or equal modelled time is interpolated linearly between two
-evaluations. A run that ends earlier counts with its final accuracy. The budgets are half of
-D-PSGD's total bytes and half of its time on the link.
+evaluations. If a run ends before the budget is used up, its final accuracy is used. The budgets are
+half of D-PSGD's total bytes and half of its time on the link.
 
 Time is modelled for links of 1, 0.1 and 0.01 Gb/s, with 50 us per message and 10 ms of computation
 per step. The runs are recorded with an artificial link (``COUNTED``), from which the time on any

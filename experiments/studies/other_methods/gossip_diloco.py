@@ -6,16 +6,16 @@
 The first command prints the recorded results, and the second retrains. Four workers, each with a
 different text (``experiments/shared/four_texts.py``), start from one model and use AdamW with a
 cosine schedule. Twelve times per run, DiLoCo and local SGD average over all workers, and NoLoCo and
-GASLoC with one random neighbour. All-reduce, D-PSGD with one random neighbour, and DeMo (which uses
-SGD) communicate at every step. Every method gets the same number of tuning trials on validation
-text (``gossip_diloco_rates``).
+GASLoC average with one random neighbour. All-reduce, D-PSGD with one random neighbour, and DeMo
+(which uses SGD) communicate at every step. Every method gets the same number of tuning trials on
+validation text (``gossip_diloco_rates``).
 
 There are two models, each with three seeds. The loss is measured on held-out windows of all four
 texts.
-- A small character-level GPT is trained from scratch for 192 steps, with communication every 16.
-  Preset smoke runs a few steps of this.
-- pythia-14m is fine-tuned with frozen embeddings for 96 steps, with communication every 8. This
-  needs transformers and access to the model hub.
+- A small character-level GPT is trained from scratch for 192 steps, with communication every 16
+  steps. Preset smoke trains this model for a few steps.
+- pythia-14m is fine-tuned with frozen embeddings for 96 steps, with communication every 8 steps.
+  This needs transformers and access to the model hub.
 
 Time is modelled for "equal" links of 0.1 Gb/s, and for "one slow" link of 0.01 Gb/s at one worker,
 with 10 ms per message and 10 ms of computation per step. In all these methods every worker takes
@@ -28,8 +28,8 @@ the first method diverges, and is open otherwise. Three seeds suffice only for t
 differences for the mean worker are shown but decide nothing. The claims are:
 - After the same number of steps, (a) NoLoCo and (b) GASLoC end less than 0.02 nats (2 % of
   perplexity) above DiLoCo.
-- With one slow link, (c) NoLoCo and (d) GASLoC are below DiLoCo at the time when the first of the
-  two runs ends. The other run is interpolated linearly between two evaluations.
+- With one slow link, (c) NoLoCo and (d) GASLoC have a lower loss than DiLoCo at the time when the
+  first of the two runs ends. The other run is interpolated linearly between two evaluations.
 - (e) DiLoCo ends below local SGD, that is, its outer step helps.
 - (f) DeMo ends less than 0.02 nats above all-reduce.
 

@@ -29,14 +29,14 @@ within 5 % of all-reduce's final loss. Confidence intervals are paired by seed.
 - (c) On unequal links, NoLoCo, whose pairs do not wait for all workers, reaches the target before
   DiLoCo. Confirmed if the interval of the difference lies below zero. Refuted if it lies above zero
   or NoLoCo never reaches the target.
-- (d) Leaders only follow the easiest passage, so AL-DSGD's final loss is no lower than D-PSGD's on
-  the same graph. Refuted if the interval lies below zero.
+- (d) The leader is merely the worker that drew the easiest passage, so AL-DSGD's final loss is no
+  lower than D-PSGD's on the same graph. Refuted if the interval lies below zero.
 
 One claim was added after AL-DSGD on three graphs had beaten D-PSGD on one:
 - (e) That gain is due to the graphs, and D-PSGD on the same three does as well. Refuted if the
   interval of AL-DSGD's loss minus D-PSGD's lies below zero.
 
-Cost: one CPU core; 30 runs of about 2 minutes. Preset mid has as many, of about 18 minutes each.
+Cost: one CPU core; 30 runs of about 2 minutes. Preset mid has the same number, of about 18 minutes each.
 """
 
 from typing import TYPE_CHECKING

@@ -1,4 +1,4 @@
-"""Are bytes better spent rarely, or late in training, than at every step? Do leaders change the answer?
+"""Is it better to communicate rarely, or late in training, than at every step? Do leaders change the answer?
 
     python -m experiments.studies.other_methods.local_steps --data DIR
 
@@ -6,8 +6,8 @@ All methods train 8 workers on the paper's 53.8 % graph, with IID data and five 
 - communication every tau = 4 or 16 steps: local SGD (with all-reduce, gossip or AL-DSGD), SlowMo,
   DiLoCo and NoLoCo;
 - post-local SGD, which switches to tau = 16 after half the epochs;
-- the bytes of tau = 16 spent late: gossip at every step of the last sixteenth of training, then one
-  final merge (an average of all models);
+- late communication, with the same bytes as tau = 16: gossip at every step of the last sixteenth of
+  training, then one final merge (an average of all models);
 - the final merge alone;
 - communication at every step: all-reduce, D-PSGD and AL-DSGD.
 
@@ -15,9 +15,9 @@ Workers start from different models, whose average is not a useful model. The me
 late therefore also run from a common initial model. Those runs were added after the other results
 were known.
 
-Each row's learning rate is tuned, with three exceptions. The merge alone uses that of late
-communication. Local D-PSGD from a common model uses that from different models. D-PSGD and AL-DSGD
-use those of ``schedules``.
+Each row's learning rate is tuned, with three exceptions. The final merge alone uses the learning
+rate of late communication. Local D-PSGD from a common model uses the one tuned with different
+initial models. D-PSGD and AL-DSGD use their learning rates from ``schedules``.
 
 Preset cpu trains a narrow MLP on Fashion-MNIST for 8 epochs of 32 steps, with 4,096 training images
 drawn per seed and 2,000 test images. Preset paper trains the narrow ResNet-50 on CIFAR-10 for 200

@@ -8,7 +8,7 @@
 The first command tests the claims in ``claimed.toml``, each against the baseline and under the
 condition for which it was made. --search 2 (or 3) repeats everything on other seeds, --preset mid
 repeats the test on CIFAR-10, and --method tests your own method in the same way. No outcome was
-predicted, except no difference or a loss for AL-DSGD, as in CLAIMS.md.
+predicted, except that AL-DSGD would be no better than its baseline, as in CLAIMS.md.
 
 Setting: 8 workers train a narrow MLP from one initial model, on the paper's 53.8 % graph with
 Metropolis weights. They use Fashion-MNIST (4,096 training images drawn per seed, 2,000 test
@@ -43,16 +43,17 @@ The table also shows what each paper itself trained.
 Amendments: nine comparisons did not match what had been published, and got new runs. Their rules
 were fixed before the new runs but after the first verdicts were known. The first search lists the
 original comparisons too.
-- Late merging had no communication before its last steps, and lost 16 points. Its authors gossip
-  sparsely until they merge.
+- Late merging had no communication before its last steps, and lost 16 points. In its paper, the
+  workers gossip occasionally until the merge.
 - The claims that fewer bytes suffice were first tested at equal time (no difference), and then
   against a baseline that stops at the same bytes (the methods gained, but that baseline computes
   far fewer gradients). The verdict now uses a separately tuned baseline that spreads its bytes over
-  the whole time, with batches that are 8 times as large and take 8 times as long. It sends about as
-  much as CHOCO-SGD, and as much as local SGD with a period of 8 steps, which is no longer tuned.
+  the whole time, with batches that are 8 times as large and take 8 times as long. This baseline
+  sends about as much as CHOCO-SGD, and as much as local SGD with a period of 8 steps. That period
+  is no longer tuned.
 - In ADSGD and SWIFT, models queued for a busy link and arrived later and later. Now a worker sends
   nothing while its link is busy.
-- Asynchronous EASGD had half of the pull that its authors use.
+- The pull in asynchronous EASGD was half as strong as in its authors' setting.
 - MATCHA and SGP ran on a tree, which has no redundant edge, and with a slow worker, which delays
   every synchronous method. They now use "slow links alone", and SGP sends to one other worker per
   step, as its authors do.
@@ -73,8 +74,9 @@ exceptions:
 - The two highest learning rates were added because several methods were best at the highest of the
   first six.
 - Retesting the unconfirmed claims was decided later, but before their runs.
-- The two groups followed the first search alone until all results of this preset were known. With
-  those groups, three of the other claims were confirmed here instead of one.
+- Until all results of this preset were known, the claims were grouped into confirmed and
+  unconfirmed by the first search alone. With that grouping, three of the other claims were
+  confirmed here instead of one.
 
 Cost: one CPU core; 3,520 runs of about 2 s, all but 550 of them for tuning. No run is shared with
 another experiment, because the workers start from one model here.

@@ -1,4 +1,4 @@
-"""At equal bytes, do leaders improve on gossip with a good communication schedule, with momentum, or on DSGD-AC?
+"""At equal bytes, do leaders improve gossip that has a good schedule, momentum or adaptive consensus (DSGD-AC)?
 
     python -m experiments.studies.other_methods.schedules --data DIR
 

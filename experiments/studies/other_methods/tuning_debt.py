@@ -13,7 +13,7 @@ are selected on two seeds and evaluated on the third, for each of the three seed
 median over all draws, because the mean would be dominated by learning rates at which the baseline
 nearly diverges.
 
-Expectation: the fewer configurations the baseline tries, the more claims look like gains.
+Expectation: the fewer configurations the baseline tries, the more methods appear to beat it.
 """
 
 from pathlib import Path

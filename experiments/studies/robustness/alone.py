@@ -8,7 +8,7 @@ learning rate and five seeds. The eight-layer ResNet reaches 79.8 % in 20 epochs
 three-layer CNN reaches 63.3 % in 12 epochs.
 
 Expectation: this is higher than what any gossip method reaches with eight workers in the same
-epochs.
+number of epochs.
 
 Cost: one CPU core; 10 runs of about 8 minutes (ResNet) or 2 minutes (CNN).
 """

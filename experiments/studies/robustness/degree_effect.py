@@ -4,8 +4,8 @@
 
 Shows each worker's accuracy against its degree in graph A, for D-PSGD and AL-DSGD, with one graph
 and with three rotating graphs. It uses the paper's 100 % graphs (degrees 1 to 5) and 53.8 % graphs
-(degrees 1 to 3). The slope is fitted per run, so that the confidence interval counts seeds and not
-workers.
+(degrees 1 to 3). The slope is fitted per run, so that the confidence interval is over seeds and not
+over workers.
 
 Expectation: the slope is positive if the degree matters, and closer to zero with three graphs.
 

@@ -1,4 +1,4 @@
-"""Does finding no gain after 20 epochs depend on having only five seeds, or on one of our choices?
+"""We found no gain after 20 epochs. Is that due to having only five seeds, or to one of our choices?
 
     python -m experiments.studies.robustness.doubts --preset mid --data DIR
 
@@ -16,7 +16,8 @@ Pre-registered rule, on the worst worker's accuracy, with 95 % intervals paired 
 correction for multiple comparisons, which favours finding a gain.
 - A gain is reported if the interval of an AL-DSGD row minus D-PSGD on one graph lies above zero.
 - That gain is attributed to leaders only if the interval against D-PSGD on three graphs also lies
-  above zero. Weak leaders are D-PSGD at 39 of 40 steps, so they are expected to be close to it.
+  above zero. With weak leaders, 39 of 40 steps are D-PSGD steps, so the result is expected to be
+  close to D-PSGD's.
 - Leaders are said to be worse on the same graphs only for rows whose interval lies below zero.
 - The primary comparisons keep their five seeds.
 

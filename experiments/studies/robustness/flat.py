@@ -1,9 +1,10 @@
-"""Do leaders find flatter minima, and do they bring workers that start in different basins into one?
+"""Do leaders find flatter minima, and do they bring workers from different basins into the same one?
 
     python -m experiments.studies.robustness.flat --data DIR
 
-This uses the identical workers of ``leaders`` at preset cpu, with each method at its own learning
-rate if one was tuned. "No exchange" is the control. Three quantities are measured:
+This uses the setting of the study ``leaders`` with identical workers, at preset cpu, with each
+method at its own learning rate if one was tuned. "No exchange" is the control. Three quantities are
+measured:
 - the largest curvature of the training loss at the final averaged model, by power iteration;
 - the rise of that loss in random directions whose length is 5 % of the parameter norm;
 - the loss barrier between the two most distant workers, at the start (when every worker has a
@@ -14,8 +15,8 @@ Preset cpu trains an MLP on Fashion-MNIST for 8 epochs, with five seeds, and mea
 training images. Preset smoke runs only D-PSGD, on digits. For workers on opposite sides of a saddle
 point, see statement L3 of ``theory_lsgd``.
 
-Expectation: none for flatness. The barrier should remain without communication, and vanish with any
-method, whether or not it has leaders.
+Expectation: we made no prediction about flatness. The barrier should remain without communication,
+and vanish with any method, whether or not it has leaders.
 
 Cost: one CPU core; 40 runs of about 4 s.
 """

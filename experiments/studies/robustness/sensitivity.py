@@ -5,8 +5,9 @@
 There are three sweeps:
 - (a) The mixing weights (c1, c2) of the two leaders, up to a sum of 2.5, with forces p = 0 and the
   update order of the authors' code. In that order the mixing matrix is C = a W + b1 S_N + b2 S_tau,
-  with b = (1 - p1 - p2) c + p. This sweep therefore covers every choice of all four coefficients,
-  which a test checks. The values in the authors' README correspond to b = (0.38, 0.26).
+  where W is the gossip matrix, S_N and S_tau select the two leaders, and b = (1 - p1 - p2) c + p.
+  This sweep therefore covers every choice of all four coefficients, which a test checks. The values
+  in the authors' README correspond to b = (0.38, 0.26).
 - (b) The forces (p1, p2), with c = 0 and the order printed in the paper. There the force is applied
   first and has a different effect.
 - (c) Each method's learning rate, because the default was tuned only for D-PSGD.
