@@ -2,7 +2,7 @@
 
 The paper credits three mechanisms: extra averaging weights for two leaders, a force toward them,
 and rotating graphs. This script switches on the weights, the force, each leader and the rotation
-separately, on CIFAR-10 with 8 workers on the 53.8 % graphs. We could not read the paper's tables,
+separately, on CIFAR-10 with 8 workers on the 53.8 % graphs. We had no access to the paper's tables,
 so we do not know whether it has such an ablation. The authors' code has a few of these variants.
 
     python -m experiments.ablation                 table and figure from results/

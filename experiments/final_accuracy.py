@@ -1,9 +1,9 @@
 """Does every worker end with a higher accuracy than with D-PSGD or MATCHA? (claims C1, C2 and C8)
 
-Trains D-PSGD, MATCHA and AL-DSGD on top of each, on CIFAR-10 and CIFAR-100, with 8 workers on the
-53.8 % graphs. The table shows the final test accuracy of each worker, their mean and the worst,
-as the authors compare and on equal terms. If the paper is right, AL-DSGD gains about 2.1 points
-for the mean worker and 5.8 for the worst, and it gains on both base algorithms.
+Trains D-PSGD and MATCHA, each with and without AL-DSGD, on CIFAR-10 and CIFAR-100, with 8 workers
+on the 53.8 % graphs (total degree 7 of 13). The table shows the final test accuracy of each worker,
+their mean and the worst, as the authors compare and on equal terms. If the paper is right, AL-DSGD
+gains about 2.1 points for the mean worker and 5.8 for the worst, and it gains on both base algorithms.
 
     python -m experiments.final_accuracy                 table and figure from results/
     python -m experiments.final_accuracy --data DIR      first train what is missing

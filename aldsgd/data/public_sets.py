@@ -1,5 +1,6 @@
 """Load a public image data set: find a copy or download one, check it, and put its samples into the standard order."""
 
+import os
 import warnings
 from dataclasses import dataclass
 from pathlib import Path
@@ -108,14 +109,16 @@ def find(name: str, source: Source, root: Path) -> CheckedCopy:
 
 
 def _not_found(name: str, source: Source, root: Path, others: list[ConfigError], unreadable: list[Path]) -> ConfigError:
+    advice = "download it with --download, or name another folder with --data or $ALDSGD_DATA"
+    if not unreadable and not os.path.exists(root):
+        return ConfigError(f"no {name} data in {root}: the folder does not exist; {advice}")
     if unreadable:
         details = f" ({unreadable[0]} cannot be read: Permission denied)"
     else:
         details = f" (not usable: {others[0]})" if others else ""
     return ConfigError(
         f"no {name} data in {root}{details}: looked in all subfolders for {source.torchvision_folder} (torchvision's "
-        f"layout), the original archives, Parquet files, and image folders such as {name}/train/<class>; download it "
-        "with --download, or name another folder with --data or $ALDSGD_DATA"
+        f"layout), the original archives, Parquet files, and image folders such as {name}/train/<class>; {advice}"
     )
 
 

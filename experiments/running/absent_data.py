@@ -2,10 +2,28 @@
 
 import warnings
 from collections.abc import Sequence
+from pathlib import Path
 
 from aldsgd.support.errors import ConfigError, amount
 from experiments.report.paper.results import Planned, find_runs
-from experiments.running.options import Execution
+from experiments.running.options import Execution, launched
+from experiments.running.overrides import LARGE_IMAGE_SETS
+
+
+def check_data_folder(entries: Sequence[Planned], execution: Execution) -> None:
+    """Raise ConfigError if runs need a ``--data`` folder that does not exist, before their time is announced.
+
+    Several processes leave this to the runner, which ends all of them together.
+    """
+    if not execution.data or execution.download or launched() > 1 or Path(execution.data).expanduser().exists():
+        return
+    configs = [config for _, _, config in entries if config.dataset in LARGE_IMAGE_SETS]
+    for config, run in zip(configs, find_runs(configs, [str(execution.results)]), strict=True):
+        if run is None:
+            raise ConfigError(
+                f"no {config.dataset} data in {execution.data}: the folder does not exist; add --download to create "
+                "it, or name another folder with --data"
+            )
 
 
 def without_absent_datasets(entries: Sequence[Planned], execution: Execution) -> list[Planned]:

@@ -1,6 +1,7 @@
 """Settings of the paper's scripts that can be changed on the command line."""
 
 import argparse
+import warnings
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 
@@ -27,6 +28,7 @@ LARGE_IMAGE_SETS = (*CIFAR, "fashionmnist", "mnist", "svhn")
 DATASETS = (*LARGE_IMAGE_SETS, "digits")
 MODELS = tuple(name for name in choices.MODELS if name not in ("gru", "gpt"))
 MAX_EPOCHS = 100_000
+USUAL_RANGE = "coefficients are usually between 0 and 0.5, and each pair should add up to at most 1"
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -52,6 +54,23 @@ class Overrides:
             if value is not None:
                 words += [flag, str(value)]
         return words
+
+    def describe(self) -> str:
+        """Return the sentence that states the changes, such as "Changed: w_N = 0.5 (default 0.3)."."""
+        defaults = discovery.METHODS["aldsgd"].defaults
+        values = {"dataset": self.dataset, "model": self.model, "epochs": self.epochs, "learning rate": self.lr}
+        changes = [f"{name} = {value}" for name, value in values.items() if value is not None]
+        for name, value in self.coefficients.items():
+            changes.append(f"{symbol(name)} = {value:g} (default {defaults[name]:g})")
+        return f"Changed: {', '.join(changes)}." if changes else ""
+
+    def warn_if_unusual(self) -> None:
+        """Warn about coefficients with which the update is no longer a weighted average."""
+        values = {**discovery.METHODS["aldsgd"].defaults, **self.coefficients}
+        for pair in (("c1", "c2"), ("p1", "p2")):
+            if min(values[name] for name in pair) < 0 or sum(values[name] for name in pair) > 1:
+                given = " and ".join(f"{symbol(name)} = {values[name]:g}" for name in pair)
+                warnings.warn(f"{given} do not give a weighted average; {USUAL_RANGE}", stacklevel=2)
 
     def apply(self, trials: Iterable[Trial]) -> list[Trial]:
         """Return the trials with the changed settings. Raises ConfigError for a change that affects none of them."""
@@ -82,6 +101,11 @@ class Overrides:
             active = {name: value for name, value in self.coefficients.items() if config.options.get(name) != 0}
             config = config.but(**active)
         return config
+
+
+def symbol(name: str) -> str:
+    """Return the paper's symbol of a coefficient, such as "w_N" for c1."""
+    return COEFFICIENTS[name][1].rpartition(", ")[2]
 
 
 def method_name(config: RunConfig) -> str:
@@ -171,9 +195,10 @@ def add_override_options(parser: argparse.ArgumentParser) -> None:
     """Add the options that ``read_overrides`` reads."""
     group = parser.add_argument_group(
         "changed settings",
-        "Changed settings are other runs. They are stored in my_results, the table and the figure\n"
+        "Changing a setting trains new runs. They are stored in my_results, the table and the figure\n"
         "name the change, and the recorded results stay as they are. Without --data or --preset\n"
-        "they are tried on the bundled digits, which takes a minute or two.",
+        "they are trained on the bundled digits, with three seeds. AL-DSGD's\n"
+        f"{USUAL_RANGE}.",
     )
     group.add_argument(
         "--methods",
@@ -184,7 +209,7 @@ def add_override_options(parser: argparse.ArgumentParser) -> None:
     )
     group.add_argument("--dataset", help=f"one of {', '.join(DATASETS)}, or your own (docs/own_data.md)")
     group.add_argument("--model", help=f"one of {', '.join(MODELS)}, or your own as module:function")
-    group.add_argument("--epochs", type=int, help="number of epochs; the learning rate drops move in proportion")
+    group.add_argument("--epochs", type=int, help="number of epochs; the learning rate schedule is rescaled")
     group.add_argument("--lr", type=number, help="learning rate of every method")
     defaults = discovery.METHODS["aldsgd"].defaults
     for name, (paper_flag, meaning) in COEFFICIENTS.items():

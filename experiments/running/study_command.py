@@ -11,11 +11,12 @@ from pathlib import Path
 
 from aldsgd.records.listings import shown, write_experiment
 from aldsgd.support.commands import call
-from aldsgd.support.errors import ConfigError
+from aldsgd.support.errors import ConfigError, amount
+from experiments.report.paper.effect import effect_table
 from experiments.report.paper.results import Planned, Results, as_stored, load_rows
 from experiments.report.paper.wording import group_name
 from experiments.running import study_output
-from experiments.running.absent_data import without_absent_datasets
+from experiments.running.absent_data import check_data_folder, without_absent_datasets
 from experiments.running.command import Session, command
 from experiments.running.options import OWN, RECORDED, Execution, Parser, add_wide, execution, parser, positive
 from experiments.running.overrides import Overrides, add_override_options, read_overrides
@@ -26,6 +27,8 @@ from experiments.shared.scales import conditions_of, entries_of, resized
 COMMITTED = "results"
 #: The learning rate of the MLP on the digits, as in quickstart.
 DIGITS_LR = 0.1
+#: How many of the preset's seeds are trained on the digits. With fewer, the intervals are too wide to be of use.
+DIGITS_SEEDS = 3
 
 
 @dataclass(frozen=True)
@@ -39,6 +42,24 @@ class Request:
     execution: Execution
     #: Where runs are looked up. New runs go into the first folder.
     folders: Sequence[str]
+    #: The overrides that the user typed. They differ from ``overrides`` if the runs were moved to the digits.
+    typed: Overrides
+
+    @property
+    def moved_to_digits(self) -> bool:
+        return self.overrides != self.typed
+
+    def with_default_coefficients(self) -> "Request":
+        """Return the same request without the changed coefficients."""
+        overrides, typed = (replace(each, coefficients={}) for each in (self.overrides, self.typed))
+        return replace(self, overrides=overrides, typed=typed)
+
+    def change_note(self) -> str:
+        """Return the sentences that say what the user changed, and what was chosen for lack of data."""
+        if not self.moved_to_digits:
+            return self.typed.describe()
+        digits = "No data was given, so these runs use the bundled digits; rankings on them need not hold on CIFAR."
+        return f"{self.typed.describe()} {digits}".strip()
 
     @property
     def details(self) -> Details | None:
@@ -51,13 +72,16 @@ class Request:
     def load(self) -> Results:
         plan = self.study.plan(self.preset, overrides=self.overrides, seeds=self.options.seeds, link=self.options.link)
         extra_seeds = [] if self.options.seeds else self.study.extra_seeds(self.folders[0], self.preset)
-        return Results(self.preset, load_rows(plan, self.folders, extra_seeds), shlex.join(self.overrides.flags()))
+        rows, changes = load_rows(plan, self.folders, extra_seeds), shlex.join(self.overrides.flags())
+        return Results(self.preset, rows, changes, self.change_note(), self.options.seeds or ())
 
     def training_command(self) -> str:
         """Return the command that trains the runs of this request."""
         words = ["--preset", self.preset, *self.overrides.flags()]
         words += ["--seeds", *map(str, self.options.seeds)] if self.options.seeds else []
         words += ["--link", self.options.link] if self.options.link else []
+        if self.preset in ("mid", "long") and not (self.overrides or self.options.link):
+            words += ["--engine", "fused"]  # the running times in experiments/README.md assume it
         return call(self.study.name, *words, "--data", "DIR", results=self.options.results or COMMITTED)
 
 
@@ -107,11 +131,6 @@ def on_digits_if_no_data(study: Study, options: Namespace, overrides: Overrides)
     """Move new runs to the bundled digits if there is no data to train them on, so that they still give a table."""
     if options.preset or overrides.dataset or data_is_available(options) or not adds_runs(study, overrides, "mid"):
         return overrides
-    print(
-        "No --data was given, so the changed settings are tried on the bundled digits, which takes a minute or two.\n"
-        "For CIFAR-10, add --data DIR, and --download if DIR does not have it yet.\n",
-        file=sys.stderr,
-    )
     return replace(overrides, dataset="digits", model=overrides.model or "mlp", lr=overrides.lr or DIGITS_LR)
 
 
@@ -130,12 +149,14 @@ def choose_preset(study: Study, options: Namespace, overrides: Overrides) -> str
 
 
 def read_request(study: Study, options: Namespace) -> Request:
-    overrides = read_overrides(options)
+    overrides = typed = read_overrides(options)
     if options.out == "":
         raise ConfigError("--out is empty; name a folder, or leave it out")
     if overrides and not (options.workers or options.details):
         overrides = on_digits_if_no_data(study, options, overrides)
     preset = options.preset or choose_preset(study, options, overrides)
+    if overrides != typed and not options.seeds:
+        options.seeds = list(study.seeds[preset][:DIGITS_SEEDS])
     folder = None
     if options.workers:
         folder = f"{OWN}/workers_{options.workers}"
@@ -147,7 +168,7 @@ def read_request(study: Study, options: Namespace) -> Request:
     folders = [str(how.results)]
     if folder == OWN and not options.results:
         folders.append(COMMITTED)  # runs that the change does not affect, such as the baselines, are not retrained
-    request = Request(study, options, overrides, preset, how, folders)
+    request = Request(study, options, overrides, preset, how, folders, typed)
     if (options.workers or options.details) and request.details is None:
         flag = "--workers" if options.workers else "--details"
         if overrides:
@@ -188,13 +209,6 @@ def detail_entries(request: Request, details: Details) -> list[Planned]:
     return as_stored(sorted(entries, key=lambda entry: entry[0] in details.last), request.folders[0])
 
 
-def preset_entries(request: Request, preset: str) -> list[Planned]:
-    """Return the runs of the table at another preset, so that the runner can say how long they would take."""
-    other = replace(request, preset=preset)
-    listed = detail_entries(other, other.details) if other.details else []
-    return [*trial_entries(other.load(), request.folders[0]), *listed]
-
-
 def entries_at(request: Request, preset: str) -> list[Planned]:
     """Return the runs that the same request would have at another preset, for the runner's estimates of time."""
     other = replace(request, preset=preset)
@@ -207,7 +221,6 @@ def train(session: Session, request: Request, results: Results) -> None:
     from experiments.running.runner import train_missing  # only here, so that showing results does not load torch
 
     study, folder = request.study, request.folders[0]
-    session.presets = {preset: partial(preset_entries, request, preset) for preset in study.seeds}
     session.presets = {preset: partial(entries_at, request, preset) for preset in study.seeds}
     trials = [] if request.options.workers else trial_entries(results, folder)
     if request.details:
@@ -216,14 +229,39 @@ def train(session: Session, request: Request, results: Results) -> None:
     elif study.details is None and not request.overrides:
         name, listed, conditions = study.name, trials, None
     else:
-        if results.missing():
-            entries = without_absent_datasets(distinct(trials), request.execution)
-            train_missing(session, study.name, entries, request.execution)
+        needed = [results]
+        if request.moved_to_digits and request.overrides.coefficients:
+            needed.append(request.with_default_coefficients().load())  # to show what the change did
+            trials += trial_entries(needed[-1], folder)
+        if any(each.missing() for each in needed):
+            if request.moved_to_digits:
+                print_digits_notice(request)
+            train_missing(session, study.name, trainable(trials, request.execution), request.execution)
         return
-    entries = without_absent_datasets(distinct([*trials, *listed]), request.execution)
+    entries = trainable([*trials, *listed], request.execution)
+    table_keys = {config.key for _, _, config in trials}
+    further = sum(config.key not in table_keys for _, _, config in entries)
+    if trials and further and results.missing() and os.environ.get("RANK", "0") == "0":
+        print(f"The table has {amount(len(table_keys), 'run')}, which come first. --details adds {further} more.")
     train_missing(session, name, entries, request.execution, request.preset)
     records = [(label, seed, config.record()) for label, seed, config in listed]
     write_experiment(folder, name, request.preset, records, conditions)
+
+
+def trainable(entries: Sequence[Planned], how: Execution) -> list[Planned]:
+    """Return each run once, without those of an absent second dataset. Raises ConfigError if there is no data."""
+    remaining = without_absent_datasets(distinct(entries), how)
+    check_data_folder(remaining, how)
+    return remaining
+
+
+def print_digits_notice(request: Request) -> None:
+    seeds = amount(len(request.options.seeds), "seed")
+    print(
+        f"No --data was given, so this trains on the bundled digits, with {seeds} (--seeds chooses others).\n"
+        "For CIFAR-10, add --data DIR, and --download if DIR does not have it yet.\n",
+        file=sys.stderr,
+    )
 
 
 def distinct(entries: Sequence[Planned]) -> list[Planned]:
@@ -247,6 +285,7 @@ def run_study(study: Study, description: str, session: Session) -> None:
     request = read_request(study, options)
     results = request.load()
     if options.list:
+        request.overrides.warn_if_unusual()  # in training, AL-DSGD itself warns
         further = detail_entries(request, request.details) if request.details else []
         print(study_output.run_list(results, further, request.folders[0]))
         return
@@ -266,23 +305,36 @@ def run_study(study: Study, description: str, session: Session) -> None:
     elif not (options.results or Path(COMMITTED).is_dir()):
         print(NO_RECORDED_RUNS, file=sys.stderr)
 
+    if request.preset == "cpu" and not (options.preset or options.results or request.overrides):
+        print_preset_notice(study)
     if study.verdicts and not request.overrides:
         study_output.print_paragraphs(study.verdicts(study.load(request.folders[0], "paper")))
     study_output.show(study, results, wide=options.wide, out=options.out or options.results, strict=bool(options.out))
+    if request.overrides.coefficients:
+        print_effect(request, results)
     if request.details and (options.details or request.preset == "long"):  # the rules of preset long are in that table
         print()
         print_details(request, request.details)
     if results.missing():
         print(f"\n{study_output.missing_runs(results, request.training_command())}")
-    if request.preset == "cpu" and not (options.preset or options.results or request.overrides):
-        print_mid_hint(study)
 
 
-def print_mid_hint(study: Study) -> None:
+def print_effect(request: Request, results: Results) -> None:
+    """Compare the changed coefficients with the default ones, and say how to train the latter if they are missing."""
+    default_request = request.with_default_coefficients()
+    defaults = default_request.load()
+    if (table := effect_table(results, defaults)) is not None:
+        print()
+        study_output.print_table(table, request.options.wide)
+    if any(row.missing_seeds for row in defaults.rows if row.config.method == "aldsgd"):
+        print(f"\nTo train the default coefficients in the same setting: {default_request.training_command()}")
+
+
+def print_preset_notice(study: Study) -> None:
     """Say why the default is not preset mid."""
-    mid = study.load(COMMITTED, "mid")
-    if mid.missing():
-        print(f"\nPreset mid still lacks {len(mid.missing())} runs; {call(study.name, '--data', 'DIR')} trains them.")
+    if study.load(COMMITTED).preset == "cpu" and (missing := study.load(COMMITTED, "mid").missing()):
+        print(f"Showing preset cpu, because the larger preset mid lacks {amount(len(missing), 'run')}.")
+        print(f"To train those: {call(study.name, '--data', 'DIR', '--engine', 'fused')}\n")
 
 
 def main(study: Study, description: str | None) -> None:

@@ -14,28 +14,35 @@ from aldsgd.support.errors import ConfigError, amount
 from experiments.report.cells import Table
 from experiments.report.layouts import layout, to_latex, to_markdown
 from experiments.report.paper.results import Results, find_runs
+from experiments.report.paper.sparsity import degree_name
 from experiments.report.paper.terminal import to_terminal
-from experiments.report.paper.wording import group_name
+from experiments.report.paper.wording import group_name, setting
 from experiments.running.configuration import RunConfig
 from experiments.running.study import Study
 
 FOLDER = "my_figures"
-MAX_SUFFIX = 70
+MAX_SUFFIX = 90
 WITHOUT_DATA = "To try it without any download, use --preset cpu --dataset digits"
 
 
+def wrapped(paragraph: str) -> str:
+    """Wrap the lines of a paragraph, but only on a terminal."""
+    return fill(paragraph, min(shutil.get_terminal_size().columns, 120)) if sys.stdout.isatty() else paragraph
+
+
 def print_paragraphs(paragraphs: Iterable[str]) -> None:
-    """Print each paragraph and a blank line. Lines are wrapped only on a terminal."""
+    """Print each paragraph and a blank line."""
     for paragraph in paragraphs:
-        wrapped = fill(paragraph, min(shutil.get_terminal_size().columns, 120)) if sys.stdout.isatty() else paragraph
-        print(f"{wrapped}\n")
+        print(f"{wrapped(paragraph)}\n")
 
 
 def file_stem(study: Study, results: Results) -> str:
-    """Return the name of the output files. It holds the preset and the changes, so that none replaces another."""
-    changes = re.sub(r"[^A-Za-z0-9.-]+", "_", results.changes.replace("--", "")).strip("_")
-    if len(changes) > MAX_SUFFIX or ":" in results.changes:
-        changes = f"changed_{hashlib.sha256(results.changes.encode()).hexdigest()[:8]}"
+    """Return the name of the output files. It holds the preset, changes and seeds, so that none replaces another."""
+    seeds = ["--seeds", *map(str, results.chosen_seeds)] if results.chosen_seeds else []
+    arguments = " ".join([results.changes, *seeds]).strip()
+    changes = re.sub(r"[^A-Za-z0-9.-]+", "_", arguments.replace("--", "")).strip("_")
+    if len(changes) > MAX_SUFFIX or ":" in arguments:
+        changes = f"changed_{hashlib.sha256(arguments.encode()).hexdigest()[:8]}"
     return "_".join(filter(None, (study.output, results.preset, changes)))
 
 
@@ -46,7 +53,20 @@ def write_files(study: Study, results: Results, table: Table, folder: Path) -> l
     paths: list[Path] = figure.FIGURE.save(results, stem)
     latex_path = stem.with_name(f"{stem.name}.tex")
     write({latex_path: to_latex(table, label=study.output) + "\n"})
-    return [*paths, latex_path]
+    caption_path = stem.with_name(f"{stem.name}.caption.txt")
+    return [*paths, *([caption_path] if caption_path.exists() else []), latex_path]
+
+
+def print_table(table: Table, wide: bool | None) -> None:
+    print(to_terminal(table) if layout(wide) == "terminal" else to_markdown(table), flush=True)
+
+
+def print_with_notes_below(table: Table, results: Results, wide: bool | None) -> None:
+    """Print the caption up to the setting, then the table, then the rest of the caption."""
+    subject, described, notes = table.caption.partition(setting(results))
+    print_table(table._replace(caption=subject + described), wide)
+    if notes:
+        print(f"\n{wrapped(f'Notes: {notes.strip()}')}", flush=True)
 
 
 def show(study: Study, results: Results, *, wide: bool | None, out: str | None, strict: bool) -> None:
@@ -56,7 +76,7 @@ def show(study: Study, results: Results, *, wide: bool | None, out: str | None, 
     except ImportError as error:
         print(f"The runs are stored. Their table needs {error.name}, which is not installed here.")
         return
-    print(to_terminal(table) if layout(wide) == "terminal" else to_markdown(table), flush=True)
+    print_with_notes_below(table, results, wide)
     if not results.recorded_share:
         return
     try:
@@ -71,10 +91,11 @@ def show(study: Study, results: Results, *, wide: bool | None, out: str | None, 
 
 def missing_runs(results: Results, training_command: str) -> str:
     """Say which runs are not recorded yet, and how to get them."""
-    lines = [f"Not recorded yet at preset {results.preset} ({amount(len(results.missing()), 'run')}):"]
+    total = amount(len(results.missing()), "run")
+    lines = [f"Not recorded yet at preset {results.preset}: {total} (in brackets, the runs that each row lacks)"]
     for rows in results.groups:
         if incomplete := [f"{row.label} ({len(row.missing_seeds)})" for row in rows if row.missing_seeds]:
-            lines.append(f"  {group_name(results, rows[0])}: {'; '.join(incomplete)}")
+            lines.append(f"  {group_name(results, rows[0], degree_name)}: {'; '.join(incomplete)}")
     lines += [
         f"To train them (add --download if DIR does not have the data): {training_command}",
         WITHOUT_DATA,
@@ -90,7 +111,7 @@ def run_list(results: Results, further: Sequence[tuple[str, int, RunConfig]], fo
 
     lines = []
     for rows in results.groups:
-        lines.append(f"{group_name(results, rows[0])}:")
+        lines.append(f"{group_name(results, rows[0], degree_name)}:")
         lines += [line(seed in row.runs, row.config.but(seed=seed), row.label) for row in rows for seed in row.seeds]
     keys = {row.config.but(seed=seed).key for row in results.rows for seed in row.seeds}
     changes = f" with {results.changes}" if results.changes else ""

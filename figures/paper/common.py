@@ -1,7 +1,7 @@
 """What the paper's figures share: panels per comparison, curves with intervals, the legend and the caption."""
 
 from collections.abc import Callable, Iterable, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any
 
@@ -12,7 +12,7 @@ from matplotlib.lines import Line2D
 
 from aldsgd.records.listings import MissingRuns
 from aldsgd.support.commands import call
-from aldsgd.support.errors import ConfigError
+from aldsgd.support.errors import ConfigError, amount
 from aldsgd.support.statistics import Interval, mean_interval
 from experiments.report.captions import span
 from experiments.report.paper import wording
@@ -96,13 +96,17 @@ def plot_curves(
         axes.plot(x, mean, **line_style(row), markevery=(index % spacing, spacing))
 
 
+def legend_name(row: Row) -> str:
+    method = row.config.method, row.config.core if row.config.method == "aldsgd" else None
+    return LEGEND_NAMES.get(method, row.label)
+
+
 def add_legend(figure: Figure, rows: Iterable[Row]) -> None:
     """Add one legend entry per method that has runs."""
     handles = {}
     for row in rows:
         if row.runs:
-            method = row.config.method, row.config.core if row.config.method == "aldsgd" else None
-            label = style.verbatim(LEGEND_NAMES.get(method, row.label))
+            label = style.verbatim(legend_name(row))
             handles[label] = Line2D([], [], **line_style(row), label=label)
     # Each base algorithm above AL-DSGD on it: the legend fills its columns first.
     order = [*LEGEND_NAMES.values(), "D-PSGD", "AL-DSGD on D-PSGD", "MATCHA", "AL-DSGD on MATCHA"]
@@ -112,11 +116,10 @@ def add_legend(figure: Figure, rows: Iterable[Row]) -> None:
 
 def add_caption(figure: Figure, results: Results, subject: str, *notes: str, rows: Sequence[Row] = ()) -> None:
     """Set the caption that is written beside the figure. ``rows`` are those that it draws, if not all."""
-    drawn = Results(results.preset, rows or results.rows, results.changes)
+    drawn = replace(results, rows=rows or results.rows)
     counts = [len(row.runs) for row in drawn.rows if row.runs]
     seeds = "Each method was run once." if max(counts, default=1) == 1 else f"Means over {span(counts)} seeds."
-    missing = len(drawn.rows) - len(counts)
-    absent = f"{missing} of the {len(drawn.rows)} configurations are not recorded yet." if missing else ""
-    recorded = Results(results.preset, [row for row in drawn.rows if row.runs] or drawn.rows, results.changes)
+    absent = f"Not recorded yet: {amount(len(drawn.missing()), 'run')}." if drawn.missing() else ""
+    recorded = replace(results, rows=[row for row in drawn.rows if row.runs] or drawn.rows)
     parts = (subject, wording.setting(recorded), seeds, *notes, *wording.comparison_notes(drawn), absent)
     style.caption(figure, " ".join(filter(None, parts)).replace("`", ""))

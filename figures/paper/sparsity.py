@@ -8,7 +8,7 @@ from experiments.report.paper import wording
 from experiments.report.paper.results import MEASURES, Measure, Results, Row
 from experiments.report.paper.sparsity import DEGREE_NOTE, num_edges, series, total_degree
 from figures import style
-from figures.paper.common import PaperFigure, add_caption, add_legend, line_style, means_and_errors
+from figures.paper.common import PaperFigure, add_caption, add_legend, legend_name, line_style, means_and_errors
 
 
 def degree_label(row: Row) -> str:
@@ -16,14 +16,26 @@ def degree_label(row: Row) -> str:
     return str(degree) if edges == degree else f"{degree}\n({edges} edges)"
 
 
+def missing_note(methods: dict[str, list[Row]]) -> str:
+    """Return the text that names the points which a panel lacks."""
+    lines = []
+    for rows in methods.values():
+        if degrees := [str(total_degree(row.config)) for row in rows if not row.runs]:
+            where = "" if len(degrees) == len(rows) else f" at {', '.join(degrees)}"
+            lines.append(style.verbatim(f"{legend_name(rows[0])}{where}"))
+    return "\n".join(["not recorded:", *lines]) if lines else ""
+
+
 def plot_methods(axes: Axes, methods: dict[str, list[Row]], measure: Measure) -> None:
     for index, rows in enumerate(methods.values()):
         degrees = np.array([total_degree(row.config) for row in rows])
         mean, error = means_and_errors([row.interval(measure) for row in rows])
         offset = 0.4 * ((index + 0.5) / len(methods) - 0.5)  # keeps the bars of the methods apart
-        axes.errorbar(degrees + offset, mean, error, **line_style(rows[0]), elinewidth=0.8)
+        axes.errorbar(degrees - offset, mean, error, **line_style(rows[0]), elinewidth=0.8)
         axes.set_xticks(degrees, [degree_label(row) for row in rows])
-    axes.set(xlabel="total degree", xlim=(4.3, 13.7))
+    axes.set(xlabel="total degree", xlim=(13.7, 4.3))  # from dense to sparse, as in the table
+    if note := missing_note(methods):
+        axes.text(0.03, 0.04, note, transform=axes.transAxes, va="bottom", fontsize="small", style="italic")
 
 
 def plot(results: Results) -> Figure:

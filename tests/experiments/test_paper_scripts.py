@@ -11,6 +11,9 @@ from scipy import stats
 from aldsgd.records.listings import read_experiment, write_experiment
 from aldsgd.records.store import RunStore
 from experiments import ablation, baseline_audit, communication, convergence, final_accuracy, main_result, sparsity
+from experiments.report.paper.effect import effect_table
+from experiments.report.paper.results import Results, load_rows
+from experiments.report.paper.sparsity import series
 from experiments.report.paper.terminal import to_terminal
 from experiments.running import study_output
 from experiments.running.one_run import train_run
@@ -19,6 +22,7 @@ from experiments.running.overrides import Overrides
 from experiments.running.study_command import make_parser
 from experiments.shared.scales import CIFAR10
 from experiments.shared.trials import AUTHORS, EQUAL_TERMS, EQUAL_TERMS_ONE_GRAPH, equivalent_configs
+from figures.paper.sparsity import missing_note
 from tests.helpers.calling import files
 from tests.helpers.made_up_runs import write_run
 from tests.helpers.studies import run_study
@@ -120,12 +124,65 @@ def test_runs_of_other_seeds_count_once_they_are_listed(tmp_path):
 
 def test_a_changed_coefficient_gives_a_table_without_data_and_retrains_only_what_it_changes(here):
     ended = run_study(main_result, "--lambda-n", "0.1", *QUICK)
-    assert ended.code == 0 and "bundled digits" in ended.err and "--lambda-n 0.1`" in ended.out, ended.err
+    assert ended.code == 0 and "bundled digits" in ended.err and "lambda_N = 0.1 (default 0.2)" in ended.out, ended.err
+    assert "Changed: epochs = 1, lambda_N" in ended.out and "need not hold on CIFAR" in ended.out
+    assert "Effect of the change" in ended.out and "To train the default" not in ended.out
+    again = run_study(main_result, "--lambda-n", "0.1", *QUICK)
+    assert "trains on" not in again.err and "Effect of the change" in again.out
     assert [path.name for path in here.iterdir()] == ["my_results"] and not (here / "my_results/experiments").exists()
     before = files(here)
     assert run_study(main_result, "--p1", "0.3", *QUICK).code == 0 and before.items() < files(here).items()
     configs = [run.config for run in RunStore("my_results").runs()]
-    assert sorted(config["p1"] or 0 for config in configs) == [0, 0, 0, 0.1, 0.1, 0.3, 0.3]
+    assert sorted(config["p1"] or 0 for config in configs) == [0, 0, 0, 0.1, 0.1, 0.2, 0.2, 0.3, 0.3]
+
+
+def test_the_effect_of_a_change_is_paired_with_the_default_coefficients(tmp_path):
+    def recorded(coefficients, accuracies):
+        plan = main_result.STUDY.plan("cpu", overrides=Overrides(coefficients=coefficients), seeds=[0, 1, 2])
+        for trial, _ in plan:
+            for seed, accuracy in enumerate(accuracies if trial.config.method == "aldsgd" else ()):
+                write_run(tmp_path, trial.config.but(seed=seed), [accuracy] * 8)
+        return Results("cpu", load_rows(plan, [tmp_path]))
+
+    changed = recorded({"c1": 0.5}, [0.61, 0.73, 0.1])
+    assert effect_table(changed, recorded({}, [])) is None
+    cells = line_of(effect_table(changed, recorded({}, [0.6, 0.7])), "n equal terms", "AL-DSGD on D-PSGD")
+    means = [cells[f"worst, {column}"].value.mean for column in ("default", "changed", "effect")]
+    assert means == pytest.approx([65, 67, 2])
+
+
+def test_listing_a_change_promises_no_training_and_warns_about_an_unusual_coefficient(here):
+    ended = run_study(final_accuracy, "--w-n", "3", "--list")
+    assert ended.code == 0 and "between 0 and 0.5" in ended.err and "trains on" not in ended.err
+    assert set(re.findall(r"  seed (\d) ", ended.out)) == {"0", "1", "2"}
+    assert not run_study(final_accuracy, "--w-n", "0.5", "--list").err
+
+
+def test_selecting_methods_is_no_change_and_the_notes_follow_the_table(here):
+    out = run_study(convergence, "--methods", "dpsgd", "--results", ROOT / "results").out
+    assert "Changed" not in out and out.index("Setting:") < out.index("| D-PSGD") < out.index("On equal terms: D-PSGD")
+
+
+def test_other_seeds_get_other_files():
+    stems = {study_output.file_stem(sparsity.STUDY, Results("cpu", [], chosen_seeds=s)) for s in ([], [0], [0, 1])}
+    assert stems == {"paper_sparsity_cpu", "paper_sparsity_cpu_seeds_0", "paper_sparsity_cpu_seeds_0_1"}
+
+
+def test_a_data_folder_that_does_not_exist_is_reported_before_any_time_is_announced(here):
+    ended = run_study(sparsity, "--data", "nowhere")
+    assert ended.refused and "the folder does not exist" in ended.err and not ended.out
+
+
+def test_a_fallback_to_preset_cpu_and_missing_points_are_named(here):
+    for trial in sparsity.trials("cpu"):
+        if trial.comparison == EQUAL_TERMS:
+            write_run(Path("results"), trial.config, [0.5] * 8)
+    out = run_study(sparsity).out
+    assert out.startswith("Showing preset cpu, because the larger preset mid lacks 76 runs")
+    assert "--engine fused" in out and "degree 7 (53.8 %), as the authors compare: D-PSGD (5)" in out
+    panels = series(sparsity.STUDY.load("results", "cpu"))
+    assert missing_note(panels[AUTHORS]).startswith("not recorded:\nD-PSGD, authors' schedule\n")
+    assert not missing_note(panels[EQUAL_TERMS])
 
 
 def test_changed_settings_leave_the_list_of_a_results_folder_alone(here):

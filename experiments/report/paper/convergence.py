@@ -38,8 +38,13 @@ def common_epochs(runs: Sequence[Run], curve: Curve) -> list[int]:
 
 def curve_note(results: Results) -> str:
     """Return the sentence on the test images of the curves, if they are not those of the final evaluation."""
-    count = results.rows[0].config.interim_images
-    return f"Accuracy is evaluated on {count:,} test images during training, and on all at the end." if count else ""
+    config = results.rows[0].config
+    if not config.interim_images:
+        return ""
+    return (
+        f"Accuracy is evaluated on {config.interim_images:,} test images during training, and on the full test set "
+        f"after the last epoch. The two are not comparable, so the curves end before epoch {config.epochs}."
+    )
 
 
 def value_at(run: Run, *, curve: Curve, epoch: int) -> float:
@@ -63,7 +68,7 @@ def convergence_table(results: Results) -> Table:
             line[f"accuracy, epoch {epoch}"] = wording.estimate(
                 row.interval(partial(value_at, curve=worst_accuracy, epoch=epoch))
             )
-        line["average accuracy"] = wording.estimate(row.interval(average_accuracy))
+        line["accuracy averaged over epochs"] = wording.estimate(row.interval(average_accuracy))
         if results.baseline_of(row) is not None:
             line["gain in average"] = wording.difference(results.gain(row, average_accuracy))
         return line
@@ -73,5 +78,5 @@ def convergence_table(results: Results) -> Table:
         "Training loss and test accuracy (%) of the worst worker at the given epochs: the highest loss and the "
         "lowest accuracy of any worker."
     )
-    average = "The average over the epochs is higher for a method that learns sooner."
+    average = "The accuracy averaged over epochs is higher for a method that learns sooner."
     return wording.make_table(wording.caption(results, subject, curve_note(results), average, wording.GAINS), lines)

@@ -72,11 +72,15 @@ class Results:
         preset: The scale of the runs.
         rows: One row per trial, including those without a recorded run.
         changes: The settings that the user changed, as command-line arguments. Empty for the study as declared.
+        change_note: The sentences with which a caption states the changes. Selecting methods is not a change.
+        chosen_seeds: The seeds that replace the preset's, if any.
     """
 
     preset: str
     rows: Sequence[Row]
     changes: str = ""
+    change_note: str = ""
+    chosen_seeds: Sequence[int] = ()
 
     @property
     def groups(self) -> list[list[Row]]:

@@ -9,8 +9,8 @@ from experiments.running.configuration import RunConfig
 #: The authors name a level by its total degree as a percentage of this one.
 FULL_DEGREE = 13
 DEGREE_NOTE = (
-    "AL-DSGD rotates three graphs. The total degree counts a graph's edges, but the authors' graphs of degree 13 and "
-    "11 really have 12 and 10 edges. A single graph of degree 5 leaves workers isolated."
+    "AL-DSGD rotates three graphs. Total degree is the authors' term for the number of edges. Their graphs labelled 13 "
+    "and 11 have 12 and 10 edges. A single graph of degree 5 leaves workers isolated."
 )
 
 
@@ -31,8 +31,13 @@ def series(results: Results) -> dict[str, dict[str, list[Row]]]:
     return comparisons
 
 
+def degree_name(config: RunConfig) -> str:
+    """Return both names of a sparsity level, such as "degree 7 (53.8 %)"."""
+    return f"degree {total_degree(config)} ({wording.level_of(config)})"
+
+
 def column_title(row: Row) -> str:
-    return f"degree {total_degree(row.config)} ({wording.level_of(row.config)})"
+    return degree_name(row.config)
 
 
 def sparsity_table(results: Results) -> Table:

@@ -1,6 +1,6 @@
 """Captions, headings and cells that the paper's tables and figures share."""
 
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 
 from aldsgd.support.statistics import Interval
 from experiments.report.captions import SPOKEN, listed, span
@@ -21,8 +21,8 @@ SCALES = {
 }
 EQUAL_TERMS_MEANS = "On equal terms: D-PSGD uses every edge, and all methods have the same graphs."
 COMPARISONS = {
-    AUTHORS: "As the authors compare (our conjecture): the baselines stay on graph A, and D-PSGD uses only two "
-    "matchings, as in their code.",
+    AUTHORS: "As the authors compare (our conjecture): the baselines stay on graph A, while AL-DSGD rotates its "
+    "graphs. D-PSGD and AL-DSGD on it follow the authors' schedule, which uses only two matchings of a graph.",
     AUTHORS_SCHEDULE: "The authors' schedule alternates between two matchings of a graph and never uses the others.",
     EQUAL_TERMS: EQUAL_TERMS_MEANS,
     EQUAL_TERMS_ONE_GRAPH: EQUAL_TERMS_MEANS,
@@ -52,10 +52,14 @@ def model_of(config: RunConfig) -> str:
     return SPOKEN.get(config.model, config.model)
 
 
-def group_name(results: Results, row: Row) -> str:
+def level_name(config: RunConfig) -> str:
+    return f"{level_of(config)} graphs"
+
+
+def group_name(results: Results, row: Row, describe_graphs: Callable[[RunConfig], str] = level_name) -> str:
     """Return the name of a row's group: its comparison, after whatever else differs between the groups."""
     parts = []
-    for describe in (dataset_of, model_of, lambda config: f"{level_of(config)} graphs"):
+    for describe in (dataset_of, model_of, describe_graphs):
         if len({describe(other.config) for other in results.rows}) > 1:
             parts.append(describe(row.config))
     return ", ".join([*parts, row.trial.comparison]) if parts else capitalized(row.trial.comparison)
@@ -72,12 +76,12 @@ def setting(results: Results) -> str:
     subset = f" ({first.train_images:,} training images)" if first.train_images else ""
     levels = {level_of(config) for config in configs}
     graphs = f" on the {levels.pop()} graphs" if len(levels) == 1 else ""
-    scale = "" if results.changes and results.preset not in ("smoke", "cpu") else SCALES[results.preset]
+    scale = "" if results.change_note and results.preset not in ("smoke", "cpu") else SCALES[results.preset]
     sentences = [
         f"Setting: {distinct(map(dataset_of, configs))}{subset}, "
         f"{distinct(map(model_of, configs))}, {first.workers} workers{graphs}, "
         f"{first.epochs} epoch{'s' * (first.epochs != 1)}, learning rate {first.lr:g}.",
-        f"Changed settings: `{results.changes}`." if results.changes else "",
+        results.change_note,
         scale,
     ]
     return " ".join(filter(None, sentences))
@@ -90,7 +94,7 @@ def statistics(results: Results) -> str:
     if counts and max(counts) == 1:
         sentences.append("Each number comes from a single run.")
     elif counts:
-        sentences.append(f"Means over {span(counts)} seeds, ± the half-width of the 95 % interval.")
+        sentences.append(f"Means over {span(counts)} seeds; ±, where shown, is the half-width of the 95 % interval.")
     if len(counts) < len(results.rows):
         sentences.append("A dash marks runs that are not recorded yet.")
     return " ".join(sentences)
@@ -101,9 +105,18 @@ def comparison_notes(results: Results) -> list[str]:
     return list(dict.fromkeys(COMPARISONS.get(row.trial.comparison, "") for row in results.rows))
 
 
+def repeated_note(results: Results) -> str:
+    """Return the sentence that explains why AL-DSGD on MATCHA has the same numbers in two blocks, if it does."""
+    keys = [row.config.key for row in results.rows if row.label == "AL-DSGD on MATCHA" and row.runs]
+    if len(set(keys)) == len(keys):
+        return ""
+    return "AL-DSGD on MATCHA with rotating graphs is the same run in both comparisons; only its baseline differs."
+
+
 def caption(results: Results, subject: str, *notes: str) -> str:
     """Return a caption that can be read without the text around it."""
-    return " ".join(filter(None, (subject, setting(results), statistics(results), *comparison_notes(results), *notes)))
+    general = (setting(results), statistics(results), *comparison_notes(results), repeated_note(results))
+    return " ".join(filter(None, (subject, *general, *notes)))
 
 
 def estimate(interval: Interval | None, *, scale: float = 100, digits: int = 1, spread: bool = False) -> Cell:
