@@ -103,7 +103,7 @@ def train(session: Session, lines: list[Line], options: argparse.Namespace, how:
     missing_before = find_runs(configs, [folder]).count(None)
     entries = as_stored([(label, config.seed, config) for _, label, config in lines], folder)
     try:
-        train_missing(session, "paper_grid", without_absent_datasets(entries, how), how)
+        train_missing(session, "paper_grid", entries, how, select=without_absent_datasets)
     finally:
         # Also after a time limit or an error, unless nothing was trained before it.
         missing = find_runs(configs, [folder]).count(None)

@@ -11,19 +11,21 @@ from experiments.running.overrides import LARGE_IMAGE_SETS
 
 
 def check_data_folder(entries: Sequence[Planned], execution: Execution) -> None:
-    """Raise ConfigError if runs need a ``--data`` folder that does not exist, before their time is announced.
+    """Raise ConfigError if every dataset has runs to train from a ``--data`` folder that does not exist.
 
-    Several processes leave this to the runner, which ends all of them together.
+    This needs no torch, so it can precede the estimate of time. Several processes leave the error to the runner, which
+    ends all of them together.
     """
     if not execution.data or execution.download or launched() > 1 or Path(execution.data).expanduser().exists():
         return
-    configs = [config for _, _, config in entries if config.dataset in LARGE_IMAGE_SETS]
-    for config, run in zip(configs, find_runs(configs, [str(execution.results)]), strict=True):
-        if run is None:
-            raise ConfigError(
-                f"no {config.dataset} data in {execution.data}: the folder does not exist; add --download to create "
-                "it, or name another folder with --data"
-            )
+    configs = [config for _, _, config in entries]
+    runs = find_runs(configs, [str(execution.results)])
+    needed = {config.dataset for config, run in zip(configs, runs, strict=True) if run is None}
+    if configs and all(config.dataset in needed and config.dataset in LARGE_IMAGE_SETS for config in configs):
+        raise ConfigError(
+            f"no {configs[0].dataset} data in {execution.data}: the folder does not exist; add --download to create "
+            "it, or name another folder with --data"
+        )
 
 
 def without_absent_datasets(entries: Sequence[Planned], execution: Execution) -> list[Planned]:

@@ -9,7 +9,7 @@ import signal
 import sys
 import time
 import warnings
-from collections.abc import Iterator, Mapping
+from collections.abc import Callable, Iterator, Mapping
 from contextlib import AbstractContextManager, nullcontext, suppress
 from dataclasses import replace
 from functools import partial
@@ -56,13 +56,23 @@ def run_experiment(
 
 
 def train_missing(
-    session: Session, name: str, entries: list[Planned], execution: Execution, preset: str | None = None
+    session: Session,
+    name: str,
+    entries: list[Planned],
+    execution: Execution,
+    preset: str | None = None,
+    *,
+    select: Callable[[list[Planned], Execution], list[Planned]] | None = None,
 ) -> RunStore:
     """Train every entry that the store lacks; returns the store, which then has all. See ``run_experiment``.
 
     preset: of the list that will be written of them, None where none will.
+    select: returns the entries to keep. It is called after the time has been announced, so it may load torch.
     """
     store, forecast = RunStore(execution.results), announce(name, entries, execution, session.presets)
+    if select is not None and len(selected := select(entries, execution)) < len(entries):
+        entries = selected
+        forecast = announce(name, entries, execution, session.presets)
 
     def lacking() -> str:
         if preset is not None:

@@ -236,23 +236,18 @@ def train(session: Session, request: Request, results: Results) -> None:
         if any(each.missing() for each in needed):
             if request.moved_to_digits:
                 print_digits_notice(request)
-            train_missing(session, study.name, trainable(trials, request.execution), request.execution)
+            check_data_folder(trials, request.execution)
+            train_missing(session, study.name, distinct(trials), request.execution, select=without_absent_datasets)
         return
-    entries = trainable([*trials, *listed], request.execution)
+    entries = distinct([*trials, *listed])
+    check_data_folder(entries, request.execution)
     table_keys = {config.key for _, _, config in trials}
     further = sum(config.key not in table_keys for _, _, config in entries)
     if trials and further and results.missing() and os.environ.get("RANK", "0") == "0":
         print(f"The table has {amount(len(table_keys), 'run')}, which come first. --details adds {further} more.")
-    train_missing(session, name, entries, request.execution, request.preset)
+    train_missing(session, name, entries, request.execution, request.preset, select=without_absent_datasets)
     records = [(label, seed, config.record()) for label, seed, config in listed]
     write_experiment(folder, name, request.preset, records, conditions)
-
-
-def trainable(entries: Sequence[Planned], how: Execution) -> list[Planned]:
-    """Return each run once, without those of an absent second dataset. Raises ConfigError if there is no data."""
-    remaining = without_absent_datasets(distinct(entries), how)
-    check_data_folder(remaining, how)
-    return remaining
 
 
 def print_digits_notice(request: Request) -> None:

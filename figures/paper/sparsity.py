@@ -35,7 +35,7 @@ def plot_methods(axes: Axes, methods: dict[str, list[Row]], measure: Measure) ->
         axes.set_xticks(degrees, [degree_label(row) for row in rows])
     axes.set(xlabel="total degree", xlim=(13.7, 4.3))  # from dense to sparse, as in the table
     if note := missing_note(methods):
-        axes.text(0.03, 0.04, note, transform=axes.transAxes, va="bottom", fontsize=style.SMALLEST, style="italic")
+        axes.text(0.09, 0.04, note, transform=axes.transAxes, va="bottom", fontsize=style.SMALLEST, style="italic")
 
 
 def plot(results: Results) -> Figure:

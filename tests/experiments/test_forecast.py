@@ -54,7 +54,8 @@ def clock(monkeypatch):
 
 
 def test_the_paper_preset_names_its_time_and_the_cheaper_choices_before_torch_is_loaded(tmp_path):
-    said = printed_before_torch("experiments.final_accuracy", "--preset", "paper", "--data", "D", "--results", tmp_path)
+    folders = "--data", tmp_path, "--results", tmp_path
+    said = printed_before_torch("experiments.final_accuracy", "--preset", "paper", *folders)
     assert "0 already complete" in said and "runs to train on the CPU: about " in said and "days) in total" in said
     for choice in ("--preset mid", "--preset cpu", "--preset smoke", "--seeds 0", "--engine fused", "--device cuda"):
         assert f"\n  {choice} " in said
