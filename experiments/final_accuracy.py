@@ -2,8 +2,10 @@
 
 Trains D-PSGD and MATCHA, each with and without AL-DSGD, on CIFAR-10 and CIFAR-100, with 8 workers
 on the 53.8 % graphs (total degree 7 of 13). The table shows the final test accuracy of each worker,
-their mean and the worst, as the authors compare and on equal terms. If the paper is right, AL-DSGD
-gains about 2.1 points for the mean worker and 5.8 for the worst, and it gains on both base algorithms.
+their mean and the worst. Each comparison is made twice: with the baselines that we believe the
+authors used, and on equal terms (D-PSGD uses every edge, and all methods use the same graphs). If
+the paper is right, AL-DSGD gains about 2.1 points for the mean worker and 5.8 for the worst, and it
+gains on both base algorithms.
 
     python -m experiments.final_accuracy                 table and figure from results/
     python -m experiments.final_accuracy --data DIR      first train what is missing

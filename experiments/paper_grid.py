@@ -6,13 +6,13 @@
     python -m experiments.paper_grid --device cuda --data DIR --stages 10 --time-limit 500
 
 The same command resumes after an interruption. Stages 10 to 14 come first and hold the runs behind the
-tables of main_result, final_accuracy, convergence, sparsity, communication and ablation, each run once.
-At preset paper, stages 1 to 9 follow with a few additional configurations. Runs that earlier versions
-of this script stored still count, here and in those tables.
+tables of main_result, final_accuracy, convergence, sparsity, communication and ablation. A run that
+several tables share is trained once. At preset paper, stages 1 to 9 follow with a few additional
+configurations. Runs that earlier versions of this script stored still count, here and in those tables.
 
 No run has been timed on a GPU yet. We expect 5 minutes or less per run of the narrow ResNet-50 on an
-H200. --precision tf32 or bf16 gives other runs, which the tables do not use; --compare tests with three
-or more seeds whether their accuracies differ from those in float32.
+H200. --precision tf32 or bf16 produces separate runs, which the tables do not use. Given three or more
+seeds, --compare tests whether their accuracies differ from those in float32.
 
 Training needs torch and NumPy, and torchvision or Pillow to read the images. MATCHA also needs cvxpy,
 unless --prepare has solved its weights and the cache folder was copied along.
@@ -64,7 +64,7 @@ def make_parser() -> Parser:
         "--precision",
         choices=("float32", "tf32", "bf16"),
         default="float32",
-        help="arithmetic of all runs (default: float32, the reference)",
+        help="floating-point precision of all runs (default: float32, the reference)",
     )
     arguments.add_argument("--list", action="store_true", help="list the runs and their results; train nothing")
     arguments.add_argument(
