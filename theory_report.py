@@ -59,7 +59,7 @@ PLACE = Path("docs", "theory")
 SMOKE = " Preset smoke only shows that the code runs; no conclusion may be drawn from it."
 HEAD = (
     "[THEORY.md](../../THEORY.md) defines the symbols, and [docs/theory.md](../theory.md) explains the verdicts and "
-    "terms. Each statement is tested on several cases, such as different graphs. The column Measurement gives the "
+    "terms. Each statement is tested on several cases, such as different graphs. The Measurement column gives the "
     "smallest and largest value among them, and [cases.csv](cases.csv) lists every case."
 )
 

@@ -19,7 +19,7 @@ from experiments.report.tables.theory_floor import FLOOR_TESTS, floor_cases, flo
 from experiments.shared.rates import OWN_RATES
 
 NOT_MEASURED = "Not measured."
-PENDING = "No verdict yet: the three runs with the paper's network are not recorded."
+PENDING = "No verdict yet: the three runs with the paper's network have not been recorded."
 REPRODUCED = {"yes": "Reproduced", "partly": "Partly reproduced", "no": "Not reproduced"}
 
 
@@ -92,7 +92,10 @@ def convergence_rate(root: Path) -> Finding:
         else:
             outcome = "it is undecided" if UNTESTED in words else "we found no contradiction"
         verdicts.append(f"{test.setting}, {outcome}.")
-    limitation = "We could not read the theorem: its setting comes from summaries, and it may exclude these problems."
+    limitation = (
+        "We had no access to the paper's full text, so the theorem's setting comes from summaries. Its assumptions may "
+        "exclude these problems."
+    )
     explanation = "The claim needs a squared gradient that goes to zero with the learning rate."
     command = ", ".join(f"`{call(test.script)}`" for test in FLOOR_TESTS)
     if not tables:
@@ -129,7 +132,7 @@ def _sparsity(measures: Measures) -> tuple[str, str]:
     if verdict == NO_GAIN:
         verdict = "the leaders cost less accuracy on sparse graphs, but no gain was found"
     evidence = f"On the same three graphs, the leaders change the worst worker's accuracy by {gains}."
-    return f"{verdict}.", f"{evidence} Sparse minus dense: {measures.value('')}."
+    return f"{verdict}.", f"{evidence} The difference, sparse minus dense, is {measures.value('')}."
 
 
 def _neighbours(measures: Measures) -> tuple[str, str]:
@@ -141,9 +144,10 @@ def _communication(measures: Measures) -> tuple[str, str]:
     to_target, at_equal_bytes = THREE, f"{THREE}, minus MATCHA"
     verdict = f"against D-PSGD, {measures.verdict(to_target)}; against MATCHA, {measures.verdict(at_equal_bytes)}."
     evidence = (
-        "Bytes that AL-DSGD on three graphs needs to reach 95 % of D-PSGD's final accuracy, in percent more than "
-        f"D-PSGD: {measures.value(to_target)}. Its mean worker minus MATCHA's after the same number of bytes: "
-        f"{measures.value(at_equal_bytes)} points (D-PSGD's: {measures.value('D-PSGD, minus MATCHA')})."
+        "Compared with D-PSGD, AL-DSGD on three graphs changes the bytes needed to reach 95 % of D-PSGD's final "
+        f"accuracy by {measures.value(to_target)} percent. After the same number of bytes, the mean worker's "
+        f"accuracy differs from MATCHA's by {measures.value(at_equal_bytes)} points for AL-DSGD and by "
+        f"{measures.value('D-PSGD, minus MATCHA')} points for D-PSGD."
     )
     return verdict, evidence
 
@@ -152,7 +156,8 @@ def _speed(measures: Measures) -> tuple[str, str]:
     dpsgd, matcha = f"{THREE}, minus D-PSGD", f"{THREE}, minus MATCHA"
     verdict = f"against D-PSGD, {measures.verdict(dpsgd)}; against MATCHA, {measures.verdict(matcha)}."
     evidence = (
-        f"The mean worker's accuracy, averaged over the epochs. AL-DSGD on three graphs gains {measures.value(dpsgd)} "
+        "Speed is measured as the mean worker's accuracy, averaged over all epochs. "
+        f"AL-DSGD on three graphs gains {measures.value(dpsgd)} "
         f"over D-PSGD and {measures.value(matcha)} over MATCHA, but D-PSGD without leaders gains "
         f"{measures.value('D-PSGD, minus MATCHA')} over MATCHA."
     )
@@ -167,7 +172,7 @@ def _speed(measures: Measures) -> tuple[str, str]:
 def _both_bases(measures: Measures) -> tuple[str, str]:
     verdict = f"on D-PSGD, {measures.verdict(ONE)}; on MATCHA, {measures.verdict(ON_MATCHA)}."
     evidence = (
-        f"AL-DSGD trains on both. The leaders change the worst worker's accuracy by {measures.value(ONE)} on D-PSGD "
+        f"AL-DSGD runs on both. The leaders change the worst worker's accuracy by {measures.value(ONE)} on D-PSGD "
         f"and by {measures.value(ON_MATCHA)} on MATCHA. The result on D-PSGD depends on the learning rates (table "
         "`same_graphs`)."
     )

@@ -107,7 +107,7 @@ def assumptions(frames: Mapping[str, Frames], limits: dict[tuple[str, str], Inte
         [
             "The columns of C sum to 1, so the mean model is preserved.",
             "no",
-            "A worker that leads many others counts more.",
+            "A worker that leads many others gets more weight.",
             "With all edges of the 100 % graph active, the RMS error of a column sum is "
             f"{number(one(own, 'column_rms'))}.",
         ],
@@ -141,7 +141,7 @@ def assumptions(frames: Mapping[str, Frames], limits: dict[tuple[str, str], Inte
         [
             "σ² is bounded.",
             "not testable",
-            "A finite run cannot show it.",
+            "A finite run cannot prove that a bound exists.",
             f"In all training runs on that graph, σ² reaches at most {number(grown)} times its initial value.",
         ],
         [

@@ -238,16 +238,19 @@ def leaders_in_training(probes: Frame) -> list[Statement]:
     ranks, share = "mean rank correlation", "hit rate minus chance level"
     return [
         Statement(
-            "The loss on a mini-batch of 16 samples ranks the workers like their loss on the full training set",
+            "A worker with a lower loss on a mini-batch of 16 samples tends to have a lower loss on all training data",
             ranks,
             loss,
             ALONG,
         ),
         Statement(
-            "The loss on a mini-batch of 16 samples ranks the workers like their test accuracy", ranks, accuracy, ALONG
+            "A worker with a lower loss on a mini-batch of 16 samples tends to have a higher test accuracy",
+            ranks,
+            accuracy,
+            ALONG,
         ),
-        Statement("The lowest-loss leader is the truly best candidate more often than chance", share, best, ALONG),
-        Statement("The highest-degree leader is the truly best candidate more often than chance", share, degree, ALONG),
+        Statement("The lowest-loss leader is the best candidate more often than chance", share, best, ALONG),
+        Statement("The highest-degree leader is the best candidate more often than chance", share, degree, ALONG),
     ]
 
 

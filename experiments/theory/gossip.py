@@ -181,8 +181,8 @@ def agreeing(rows: Frame) -> list[Statement]:
             for column, begun in (("start", "its first step"), ("worst", "any step"))
         ),
         Statement(
-            "Per model sent, these schedules and random matchings reach consensus faster than a fixed tree, "
-            "ring or torus",
+            "For the same number of models sent, these schedules and random matchings reach consensus faster than a "
+            "fixed tree, ring or torus",
             "remaining consensus distance relative to the fixed graph",
             cases,
             ANY,
@@ -203,7 +203,7 @@ def with_leaders(rows: Frame) -> list[Statement]:
     return [
         Statement(
             "One period ends with a smaller consensus distance with leaders than without",
-            "remaining fraction",
+            "remaining fraction of the consensus distance",
             intervals(led["left"]).below(plain),
             RANKS,
         ),

@@ -141,7 +141,7 @@ def statements(frames: Frames) -> list[Statement]:
         Statement(
             "An attacker that always sends the same model pulls the honest workers halfway to it in fewer steps"
             " than under D-PSGD",
-            "largest ratio of steps",
+            "largest ratio to D-PSGD's number of steps",
             each(sooner, sooner < 1),
             GRAPHS,
         ),

@@ -186,7 +186,7 @@ def stationary(rest: Frame) -> list[Statement]:
     ] + [
         Statement(
             "L1, both methods: if all workers start at a stationary point of f, they stay there",
-            "speed at that point",
+            "speed of the workers at that point",
             at_most(rest["kept"].dropna(), STILL),
             FLOW,
         )

@@ -170,13 +170,13 @@ def statements(frames: Frames) -> list[Statement]:
         ),
         Statement(
             "A larger budget never raises MATCHA's ρ",
-            "largest rise between budgets",
+            "largest increase in ρ from one budget to the next",
             at_most(rho.diff(axis=1).max(axis=1), 1e-6),
             ANY,
         ),
         Statement(
             "With budget 0.5, MATCHA keeps at least half of D-PSGD's speed of consensus, log(1/ρ)",
-            "fraction kept",
+            "speed relative to D-PSGD",
             each(kept, kept >= 0.5),
             ANY,
         ),

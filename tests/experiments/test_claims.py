@@ -176,7 +176,7 @@ def test_rates_come_from_the_theory_with_their_problem(tmp_path):
 def test_c4_has_a_verdict_for_each_setting_that_was_run(tmp_path):
     shutil.copytree(ROOT / "results" / "theory", tmp_path / "theory")
     verdict = page_rows(tmp_path)["C4"]["verdict"]
-    assert verdict.count("fails on 3 of 3 test problems") == 2 and "could not read the theorem" in verdict
+    assert verdict.count("fails on 3 of 3 test problems") == 2 and "no access to the paper's full text" in verdict
     (tmp_path / "theory" / "theory_floor_matcha.json").unlink()
     assert "In the theorem's setting, it is not measured." in page_rows(tmp_path)["C4"]["verdict"]
 
