@@ -42,6 +42,8 @@ WRITTEN = (
 PAGES = {path: path.read_text(encoding="utf-8") for path in WRITTEN}
 
 
+#: Pre-registered thresholds, and the difference between the two announced gains. They are not measurements.
+FIXED_BY_RULE = {"1.5 points", "2.4 points", "3.7 points"}
 #: What docs/own_method.md shows how to add.
 WRITTEN_BY_THE_READER = {"experiments.larger"}
 
@@ -138,7 +140,7 @@ def test_the_tables_are_those_of_the_committed_runs():
 
 def test_every_number_in_a_sentence_comes_from_a_record():
     """In what the README found, and wherever a unit follows: marked (``report.named``), a setting, or code."""
-    settings = {f"{level} %" for level in PAPER} | {f"{TIMEOUT:g} s", "95 %"}
+    settings = {f"{level} %" for level in PAPER} | {f"{TIMEOUT:g} s", "95 %", *FIXED_BY_RULE}
     unit = r"[-+±]?\d[\d.,]*(?: to \d[\d.]*)?\s?(?:%|points?|ms|s|min|minutes?|hours?|h|[kMGT]?B|times)(?![\w])"
     for path, page in PAGES.items():
         assert not re.search(r"^\s*<!-- = ", page, re.MULTILINE), (

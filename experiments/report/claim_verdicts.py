@@ -5,6 +5,7 @@ from collections.abc import Callable, Sequence
 from pathlib import Path
 from typing import NamedTuple
 
+from aldsgd.graphs.paper import PAPER
 from aldsgd.support.commands import call, registry
 from aldsgd.support.errors import amount
 from aldsgd.support.statistics import Interval
@@ -13,7 +14,7 @@ from experiments.report.discovery import studies
 from experiments.report.paper import main_result
 from experiments.report.paper.results import MEASURES, Row
 from experiments.report.primary_comparisons import NO_GAIN, ON_MATCHA, ONE, THREE, points
-from experiments.report.runs import REFERENCE, experiment
+from experiments.report.runs import REFERENCE, Runs, experiment
 from experiments.report.statements import REFUTED, UNTESTED
 from experiments.report.tables.theory_floor import FLOOR_TESTS, floor_cases, floor_summary, recorded_floors
 from experiments.shared.rates import OWN_RATES
@@ -96,7 +97,7 @@ def convergence_rate(root: Path) -> Finding:
         "We had no access to the paper's full text, so the theorem's setting comes from summaries. Its assumptions may "
         "exclude these problems."
     )
-    explanation = "The claim needs a squared gradient that goes to zero with the learning rate."
+    explanation = "The claim needs the squared gradient to vanish with the learning rate; we extrapolate its limit."
     command = ", ".join(f"`{call(test.script)}`" for test in FLOOR_TESTS)
     if not tables:
         return Finding(NOT_MEASURED, NOT_MEASURED, command)
@@ -130,9 +131,30 @@ def _sparsity(measures: Measures) -> tuple[str, str]:
     gains = " and ".join(f"{measures.value(level)} {level.removeprefix('gain ')}" for level in levels)
     verdict = measures.verdict("")
     if verdict == NO_GAIN:
-        verdict = "the leaders cost less accuracy on sparse graphs, but no gain was found"
+        verdict = (
+            "the leaders cost less accuracy on sparse graphs, but they gain nothing there (the pre-registered rule, "
+            "which we changed after the runs, counts this smaller loss as 'better')"
+        )
     evidence = f"On the same three graphs, the leaders change the worst worker's accuracy by {gains}."
     return f"{verdict}.", f"{evidence} The difference, sparse minus dense, is {measures.value('')}."
+
+
+def with_rotation(finding: Finding, runs: Runs) -> Finding:
+    """Add to claim C3 the gain of the whole method, leaders and rotation together, over D-PSGD on one graph."""
+    gains = {}
+    for level in PAPER:
+        al_dsgd = runs.select(graph=f"paper:{level}", family=ONE, graphs=3)
+        if gain := al_dsgd.less(runs.select(graph=f"paper:{level}", family=REFERENCE, graphs=1), "worst"):
+            gains[level] = gain
+    if len(gains) < 2:
+        return finding
+    whole = " and ".join(f"{points(gain)} at {level} %" for level, gain in gains.items())
+    evidence = f"With leaders and rotation together, the worst worker gains {whole} over D-PSGD on one graph."
+    densest, *_, sparsest = gains.values()
+    verdict = finding.verdict
+    if sparsest.low > max(0, densest.high):
+        verdict += " With rotation included, AL-DSGD does gain most on the sparsest graph."
+    return finding._replace(verdict=verdict, evidence=f"{evidence} {finding.evidence}")
 
 
 def _neighbours(measures: Measures) -> tuple[str, str]:
@@ -164,7 +186,7 @@ def _speed(measures: Measures) -> tuple[str, str]:
     if measures.find(tuned := f"{dpsgd}, each at its own rate"):
         evidence += (
             " These runs share one learning rate. With each method's learning rate tuned for its final accuracy, the "
-            f"gain over D-PSGD is {measures.value(tuned)}."
+            f"gain over D-PSGD is {measures.value(tuned)}; the pre-registered comparison is this one (table `primary`)."
         )
     return verdict, evidence
 

@@ -115,7 +115,8 @@ def finding(claim: Claim, root: Path, runs: Mapping[str, Any]) -> claim_verdicts
     measures = claim_verdicts.Measures(claim.measure(runs), source.preset)
     names = dict.fromkeys(measure.experiment or claim.experiment for measure in measures.taken) or [claim.experiment]
     command = ", ".join(f"`{call(name)} --details`" for name in names)
-    return claim_verdicts.from_measures(claim.name, measures, on(source), command)
+    result = claim_verdicts.from_measures(claim.name, measures, on(source), command)
+    return claim_verdicts.with_rotation(result, source) if claim.name == "C3" else result
 
 
 def verdict_table(root: Path) -> Table:
@@ -171,7 +172,7 @@ def render(root: Path | str = "results") -> str:
 
 #: What the table `gain` compares -> the two methods.
 COMPARED = {
-    "AL-DSGD on three graphs, D-PSGD on one": (THREE, REFERENCE),
+    "AL-DSGD on three graphs, plain gossip on one": (THREE, REFERENCE),
     "both on the same three graphs": (THREE, CONTROL),
 }
 #: Column -> what is measured, and the claim that gives its published points.
@@ -192,7 +193,7 @@ def published_points(runs: Mapping) -> dict[str, str]:
 def gain(root: Path) -> Table:
     """What AL-DSGD gains over D-PSGD, beside what is published; runs of the paper's length first, where recorded."""
     source, long = experiment(root, "final_accuracy"), experiment(root, "final_accuracy.long")
-    published, unit, head = published_points(needed(root)), Unit.of(source), "AL-DSGD minus D-PSGD (points)"
+    published, unit, head = published_points(needed(root)), Unit.of(source), "gain over plain gossip (points)"
     (_, short, _), *_ = parts(source, (0, 0))
     rows: list[dict] = [{head: "published", "epochs": "", "seeds": ""}]
     rows[0] |= {column: published[claim] for column, (_, claim) in COLUMNS.items()}
@@ -203,7 +204,12 @@ def gain(root: Path) -> Table:
             gains = {title: unit.gain(ours.less(theirs, column)) for title, (column, _) in COLUMNS.items()}
             rows.append({head: text, "epochs": Cell(ours.field("epochs")[0]), "seeds": Cell(worst.n)} | gains)
     on = f"{trained_on(short)}. Over 20 epochs, each method has its tuned learning rate" if short else "Not measured"
-    return Table.of(on + "; over 200 epochs, both have D-PSGD's" * bool(long) + ".", rows)
+    shown = {
+        head: "AL-DSGD minus D-PSGD (points)",
+        "published": "reported by the authors (worst worker; output model)",
+        apart: "AL-DSGD on three graphs, D-PSGD on one",
+    }
+    return Table.of(on + "; over 200 epochs, both have D-PSGD's" * bool(long) + ".", rows, shown=shown)
 
 
 def answer(root: Path) -> str:

@@ -350,7 +350,7 @@ def test_before_there_are_runs_the_table_names_the_command(tmp_path):
 
 def test_the_gain_table_of_the_report_is_of_paired_runs():
     """Each gain worked out again from the recorded ends of the main comparison, each method at its own rate."""
-    rows = paper_tables.table("gain", ROOT / "results").rows.set_index("AL-DSGD minus D-PSGD (points)")
+    rows = paper_tables.table("gain", ROOT / "results").rows.set_index("gain over plain gossip (points)")
     rows = rows[rows.pop("epochs").map(str) != "200"].drop(columns="seeds")
     ends = Experiment(ROOT / "results", "final_accuracy").under(OWN_RATES).frame.pivot(index="seed", columns="variant")
     for text, (ours, theirs) in claims_page.COMPARED.items():
