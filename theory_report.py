@@ -58,7 +58,7 @@ def shown(text: str) -> list[str]:
 PLACE = Path("docs", "theory")
 SMOKE = " Preset smoke only shows that the code runs; no conclusion may be drawn from it."
 HEAD = (
-    "[THEORY.md](../../THEORY.md) defines the symbols, and [docs/theory.md](../theory.md) explains the verdicts and "
+    "[THEORY.md](../../THEORY.md) defines the symbols, and [this page](../theory_checks.md) explains the verdicts and "
     "terms. Each statement is tested on several cases, such as different graphs. The Measurement column gives the "
     "smallest and largest value among them, and [cases.csv](cases.csv) lists every case."
 )

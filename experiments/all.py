@@ -8,8 +8,8 @@ examples:
   python -m experiments.all --preset cpu --data DIR --results my_results --jobs 2
   python -m experiments.all --preset cpu --data DIR --results my_results --only sparsity ablation
 
-On two CPU cores, preset smoke takes about a minute, and cpu and mid take many hours (see docs/rerun.md). Preset paper
-would take years on a GPU, so choose experiments with --only. Afterwards, paper_tables.py prints the tables and
+On two CPU cores, preset smoke takes about a minute, and cpu and mid take many hours (see docs/commands.md). Preset
+paper would take years on a GPU, so choose experiments with --only. Afterwards, paper_tables.py prints the tables and
 figures.all draws the figures.
 """
 

@@ -49,7 +49,7 @@ def meant(options: argparse.Namespace) -> list[int] | None:
         return stages
     renumbered = [COUNTED[number] for number in stages]
     advice = f"for those of the third release write --stages {' '.join(map(str, renumbered))}"
-    # The command of that release's docs/machines.md, which no other release showed.
+    # The command of that release's docs/clusters.md, which no other release showed.
     if (stages, [*(options.seeds or ())], options.precision) == ([2, 5], [0, 1, 2], "bf16"):
         stages, advice = renumbered, "these were 2 and 5 in the third release; for today's write --stages 5 2"
     titles = "; ".join(f"{stage.number} is {stage.title}" for stage in STAGES if stage.number in stages)

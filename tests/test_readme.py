@@ -37,14 +37,14 @@ WRITTEN = (
     ROOT / "README.md",
     ROOT / "CONTRIBUTING.md",
     *sorted((ROOT / "docs").glob("*.md")),
-    *sorted((ROOT / "docs" / "found").glob("*.md")),
+    *sorted((ROOT / "docs" / "findings").glob("*.md")),
 )
 PAGES = {path: path.read_text(encoding="utf-8") for path in WRITTEN}
 
 
 #: Pre-registered thresholds, and the difference between the two announced gains. They are not measurements.
 FIXED_BY_RULE = {"1.5 points", "2.4 points", "3.7 points"}
-#: What docs/own_method.md shows how to add.
+#: What docs/custom_methods.md shows how to add.
 WRITTEN_BY_THE_READER = {"experiments.larger"}
 
 
@@ -153,7 +153,7 @@ def test_every_number_in_a_sentence_comes_from_a_record():
         found = re.findall(unit, prose)
         if path.name == "README.md":
             found += re.findall(r"\d+\.\d+(?: %)?", prose.partition("## Results")[2].partition("\n## ")[0])
-        if path.parent.name == "found":
+        if path.parent.name == "findings":
             found += re.findall(r"\d+\.\d+(?: %)?", prose)
         assert set(found) <= settings, f"{path}: mark these, or leave them out: {sorted(set(found) - settings)}"
 

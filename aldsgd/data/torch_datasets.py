@@ -108,7 +108,7 @@ def _check_memory(name: str, count: int, size: int) -> None:
     if count * size > memory > 0:
         raise ConfigError(
             f"{name} would take {count * size / 1000000000.0:,.0f} GB of this machine's {memory / 1000000000.0:,.0f} "
-            "GB of memory: give a part of it, smaller samples, or use your own training loop (docs/own_loop.md)"
+            "GB of memory: give a part of it, smaller samples, or use your own training loop (docs/training_loop.md)"
         )
 
 

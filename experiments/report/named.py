@@ -72,7 +72,7 @@ def found_all(root: Path, readme: bool = False) -> Table:
         if one.get("readme") or not readme:
             question = one["question"]
             anchor = re.sub(r"[^\w -]", "", question.lower()).replace(" ", "-")
-            link = f"[{question}]({'docs/' * readme}found/{one['page']}.md#{anchor})"
+            link = f"[{question}]({'docs/' * readme}findings/{one['page']}.md#{anchor})"
             rows.append({"question": link} | {part: numbers.filled(one[part]) for part in ("answer", "limit")})
     caption = "Points are percentage points of test accuracy, and ± is the half-width of the 95 % interval."
     return Table.of(caption, rows, shown={"limit": "main limitation"})

@@ -272,7 +272,10 @@ def shared(found: Sequence[Field]) -> Field:
     if len(helps) == 1 and len({repr(f.default) for f in found}) == 1:
         return first
     own = "" if len({repr(f.default) for f in found}) == 1 else " (default: depends on the method)"
-    joined = option(first.default, "; ".join(helps) + own, first.metadata["choices"], more=True)
+    same_choices = len({f.metadata["choices"] for f in found}) == 1  # otherwise the help text names them
+    joined = option(
+        first.default, "; ".join(helps) + own, first.metadata["choices"] if same_choices else None, more=True
+    )
     joined.name = first.name
     return joined
 

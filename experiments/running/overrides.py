@@ -207,7 +207,7 @@ def add_override_options(parser: argparse.ArgumentParser) -> None:
         help=f"show only these of {', '.join(PAPER_METHODS)}. Any other method of docs/methods.md, or your own as "
         "module:Class, is added beside D-PSGD on equal terms",
     )
-    group.add_argument("--dataset", help=f"one of {', '.join(DATASETS)}, or your own (docs/own_data.md)")
+    group.add_argument("--dataset", help=f"one of {', '.join(DATASETS)}, or your own (docs/data.md)")
     group.add_argument("--model", help=f"one of {', '.join(MODELS)}, or your own as module:function")
     group.add_argument("--epochs", type=int, help="number of epochs; the learning rate schedule is rescaled")
     group.add_argument("--lr", type=number, help="learning rate of every method")

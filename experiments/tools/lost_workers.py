@@ -263,8 +263,13 @@ def table(root: Path) -> Table:
     return Table.of(
         "Training on digits while workers fail: the total time, the longest step of any worker, and the accuracy in "
         "percent. Over several runs, the longest step and the worst worker are extremes, and the other values are "
-        "medians. 'Apart' means that the remaining workers do not hold models of the same run.",
+        "medians. 'Split' means that the remaining workers do not hold models of the same run.",
         rows,
+        shown={
+            "hung, failed or apart": "hung, failed or split",
+            "the same, which leaves steps out": "one at half speed, local steps, skipping steps",
+            RESTARTED: "one killed, torchrun restarts all workers",
+        },
     )
 
 

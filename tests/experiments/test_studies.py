@@ -19,7 +19,7 @@ ROOT = Path(__file__).resolve().parents[2]
 
 @pytest.fixture
 def larger(tmp_path, monkeypatch):
-    """A checkout with the study that docs/own_method.md shows, and no other change."""
+    """A checkout with the study that docs/custom_methods.md shows, and no other change."""
     (tmp_path / "experiments").mkdir()
     for path in (ROOT / "experiments").iterdir():
         (tmp_path / "experiments" / path.name).symlink_to(path)

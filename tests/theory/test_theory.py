@@ -215,8 +215,8 @@ def test_bounds_by_hand():
 
 
 def test_numbers_of_ones_own():
-    """The listing of docs/theory.md, by hand: L has the eigenvalues 0, 2, 4 and 4."""
-    page = (Path(__file__).parents[2] / "docs" / "theory.md").read_text(encoding="utf-8")
+    """The listing of docs/theory_checks.md, by hand: L has the eigenvalues 0, 2, 4 and 4."""
+    page = (Path(__file__).parents[2] / "docs" / "theory_checks.md").read_text(encoding="utf-8")
     scope: dict = {}
     exec(re.search(r"<!-- listing: theory -->\n```python\n(.*?)```", page, re.DOTALL).group(1), scope)
     problem, rho = scope["problem"], scope["rho"]

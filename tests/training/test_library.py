@@ -16,7 +16,7 @@ from tests.helpers import warm
 from tests.test_readme import listing
 
 ROOT = Path(__file__).parents[2]
-# The listing of docs/machines.md, twice more in float64, and what each process has in the end.
+# The listing of docs/clusters.md, twice more in float64, and what each process has in the end.
 SCRIPT = f"""{listing("processes")}
 import json, sys
 

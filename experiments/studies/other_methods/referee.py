@@ -225,7 +225,7 @@ def entrant(options: Namespace) -> list[Claim]:
     if entry.graph and "weights" not in entry.defaults:
         print(
             f"warning: {entry.label} takes no weights, and so is not given the Metropolis weights of its baseline "
-            "(docs/own_method.md)",
+            "(docs/custom_methods.md)",
             file=sys.stderr,
         )
     # Who never waits has no steps to compare but in virtual time.
