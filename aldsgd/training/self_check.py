@@ -17,6 +17,7 @@ import torch
 from torch import Tensor
 
 from aldsgd.support.errors import one_line
+from aldsgd.support.streams import torch_seed
 from aldsgd.training.gradients import Passes
 from aldsgd.workers.engines import Loop
 from aldsgd.workers.flat_models import assign, remembered, running_statistics, same_modes
@@ -123,7 +124,8 @@ def _run_steps(passes: Passes, step: Callable[[int], None], noise: float = 0.0) 
     losses, gradients = [], []
     with _restored([workers.parameters, *model_buffers(workers), *counters]):
         if noise:
-            factors = torch.randn(workers.parameters.shape[1], generator=torch.Generator().manual_seed(0))
+            generator = torch.Generator().manual_seed(torch_seed("self-check", workers.seed))
+            factors = torch.randn(workers.parameters.shape[1], generator=generator)
             workers.parameters.mul_(1 + noise * factors.to(workers.parameters))
         for t in range(STEPS):
             passes.position.fill_(t % passes.steps)

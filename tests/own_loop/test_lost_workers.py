@@ -211,7 +211,7 @@ def test_refuses_a_method_for_one_number_of_workers_and_a_model_elsewhere(counte
     "method", [lambda n: ALDSGD(DPSGD(ring(n) if n > 2 else line(n))), AllReduce, lambda n: LocalSGD(n, 1)]
 )
 def test_a_step_whose_neighbours_are_lost_is_one_without_them(method, counted, monkeypatch):
-    def lost(*_):
+    def lost(*_, **__):
         raise PeerError("connection closed by peer")
 
     monkeypatch.setattr(World, "_beat", lambda self: None)
