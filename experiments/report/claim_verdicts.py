@@ -89,7 +89,7 @@ def convergence_rate(root: Path) -> Finding:
             continue
         words = [case.word for case in floor_cases(tables[test.table], test.control)[test.method]]
         if REFUTED in words:
-            outcome = f"it fails on {words.count(REFUTED)} of {len(words)} test problems"
+            outcome = f"the claim fails on {words.count(REFUTED)} of {len(words)} test problems"
         else:
             outcome = "it is undecided" if UNTESTED in words else "we found no contradiction"
         verdicts.append(f"{test.setting}, {outcome}.")
@@ -132,8 +132,8 @@ def _sparsity(measures: Measures) -> tuple[str, str]:
     verdict = measures.verdict("")
     if verdict == NO_GAIN:
         verdict = (
-            "the leaders cost less accuracy on sparse graphs, but they gain nothing there (the pre-registered rule, "
-            "which we changed after the runs, counts this smaller loss as 'better')"
+            "the leaders cost less accuracy on sparse graphs, but they gain nothing there. The pre-registered rule "
+            "counts this smaller loss as 'better', but we changed that rule after the runs"
         )
     evidence = f"On the same three graphs, the leaders change the worst worker's accuracy by {gains}."
     return f"{verdict}.", f"{evidence} The difference, sparse minus dense, is {measures.value('')}."
@@ -186,7 +186,8 @@ def _speed(measures: Measures) -> tuple[str, str]:
     if measures.find(tuned := f"{dpsgd}, each at its own rate"):
         evidence += (
             " These runs share one learning rate. With each method's learning rate tuned for its final accuracy, the "
-            f"gain over D-PSGD is {measures.value(tuned)}; the pre-registered comparison is this one (table `primary`)."
+            f"gain over D-PSGD is {measures.value(tuned)}. This tuned comparison is the pre-registered one "
+            "(table `primary`)."
         )
     return verdict, evidence
 

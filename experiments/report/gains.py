@@ -186,8 +186,8 @@ def in_short(root: Path) -> Table:
         found.append(row | {"what speaks against it": claim.doubt})
     on = f" {brief([pair(own[0], one.claim)[0] for own, one, *_ in judged])}." if judged else ""
     return Table.of(
-        "Test accuracy of each method and its baseline after equal tuning. It is that of the averaged model, and "
-        "under label skew that of the mean worker. 'Confirmed' means that the method is better by at least "
+        "Test accuracy of each method and its baseline after equal tuning. We report the averaged model, or the mean "
+        "worker under label skew. 'Confirmed' means that the method is better by at least "
         f"{100 * MARGIN:g} points in every search, with p below {LEVEL} after Holm's correction. 'Worse here' means "
         f"the opposite, on this small network.{on} ± is the half-width of the 95 % interval over {OVER}."
         + (

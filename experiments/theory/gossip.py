@@ -173,12 +173,13 @@ def agreeing(rows: Frame) -> list[Statement]:
     return [
         *(
             Statement(
-                f"The hypercube, one-peer, Base-2 and Base-3 schedules average exactly in one period from {begun}",
+                "The hypercube, one-peer, Base-2 and Base-3 schedules average exactly in one period, "
+                f"starting at {begun}",
                 "remaining squared norm",
                 at_most(exact[column], EXACT),
                 ANY,
             )
-            for column, begun in (("start", "its first step"), ("worst", "any step"))
+            for column, begun in (("start", "the first step"), ("worst", "any step"))
         ),
         Statement(
             "For the same number of models sent, these schedules and random matchings reach consensus faster than a "

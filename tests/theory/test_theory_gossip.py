@@ -69,7 +69,9 @@ def test_the_script_and_its_verdicts(tmp_path, monkeypatch):
     theory_common.main(vars(theory_gossip))
     _, frames = records.read(tmp_path, "theory_gossip")
     found = {s.text: s.verdict for s in gossip_statements(frames)}
-    exact = "The hypercube, one-peer, Base-2 and Base-3 schedules average exactly in one period from its first step"
+    exact = (
+        "The hypercube, one-peer, Base-2 and Base-3 schedules average exactly in one period, starting at the first step"
+    )
     assert found[exact] == "confirmed"
     frames["gossip_agreement"].loc[lambda rows: rows["schedule"] == "one_peer", "start"] = 1e-3
     assert {s.text: s.verdict for s in gossip_statements(frames)}[

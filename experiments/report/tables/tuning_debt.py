@@ -96,7 +96,7 @@ def debt(runs: Runs, claims: Iterable[Claim]) -> Table:
         "Gain of a fully tuned method (18 configurations) over a baseline that tried only the given number of "
         "configurations, in percentage points of validation accuracy. The baseline's configurations are drawn at "
         f"random, with learning rates within a factor of {WITHIN} of its best one; we take the median over all "
-        "draws. Two seeds choose the configuration and the third evaluates it, averaged over the three choices. "
+        "draws. We select the configuration on two seeds, evaluate it on the third, and average over the three splits. "
         "Fashion-MNIST, narrow MLP, 8 workers. The counts use no significance test. The last row compares each "
         "fully tuned baseline with its less tuned self.",
         rows,
