@@ -227,8 +227,8 @@ class Timed(OnCore):
 
     timing: str = option(
         "constant",
-        "when leaders act: constant at full strength throughout, rate in proportion to the learning rate, "
-        "late only in the second half of training",
+        "when leaders act: constant (at full strength throughout), rate (in proportion to the learning rate) or "
+        "late (only in the second half of training)",
         TIMINGS,
         recorded=False,
     )

@@ -22,8 +22,8 @@ class Fading(Timed):
 
     timing: str = option(
         "rate",
-        "when leaders act: constant at full strength throughout, rate in proportion to the learning rate, "
-        "late only in the second half of training",
+        "when leaders act: constant (at full strength throughout), rate (in proportion to the learning rate) or "
+        "late (only in the second half of training)",
         TIMINGS,
     )
 

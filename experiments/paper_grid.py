@@ -15,7 +15,7 @@ H200. --precision tf32 or bf16 produces separate runs, which the tables do not u
 seeds, --compare tests whether their accuracies differ from those in float32.
 
 Training needs torch and NumPy, and torchvision or Pillow to read the images. MATCHA also needs cvxpy,
-unless --prepare has solved its weights and the cache folder was copied along.
+unless you have computed its weights with --prepare and copied the cache folder to the training machine.
 """
 
 import argparse

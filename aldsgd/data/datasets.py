@@ -256,8 +256,9 @@ def load(
         day_first: whether a date such as 01/02/2024 in a table means 1 February.
         sheet: the sheet of a workbook to read.
         no_header: whether the first row of a table is data.
-        classes: for your own files, all class names in order, if these files may lack some; for a text, its characters.
-        table: the ``table`` of another site's data, so that the columns of this table become the same inputs.
+        classes: all class names, in order; use it if your own files may not contain every class. For a text, give its
+            characters.
+        table: the ``table`` of another site's data, so that both sites encode their columns in the same way.
         file_order: keep the samples of a public data set in the order of its files, as earlier versions did.
 
     Raises:

@@ -62,7 +62,7 @@ def matcha_graph(k: int) -> Topology:
 
 
 def ring(n: int) -> Topology:
-    """Return a cycle of n workers. For n = 8 it has the matchings of the authors' code. An odd ring has three."""
+    """Return a cycle of n workers. For n = 8 the matchings are the authors'. For odd n there are three matchings."""
     if worker_count(n) < 3:
         raise ConfigError(f"a ring needs at least 3 workers, not {n}: use line")
     steps = [(i, (i + 1) % n) for i in range(n)]

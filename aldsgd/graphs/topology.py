@@ -38,8 +38,8 @@ class Topology:
     Edges are stored as (smaller id, larger id). The order of the matchings is kept, because it breaks ties between
     leaders and the authors' schedules depend on it. Names are ignored when graphs are compared.
 
-    ``workers`` holds the names of the workers, by which the sites of a table and other graphs refer to them. It is
-    empty if the workers are only numbered.
+    ``workers`` holds the workers' names, which are used to match them to the sites in a table and to the workers of
+    other graphs. It is empty if the workers are only numbered.
 
     Raises:
         ConfigError: n is below 1, an id is outside 0..n-1, an edge is a self-loop or appears twice (in any direction

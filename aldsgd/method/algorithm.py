@@ -174,7 +174,8 @@ class Wrapper(Algorithm):
 
     Attributes:
         own: The state that this method keeps in addition to that of the base algorithm.
-        moves: True if ``update`` does not call the ``update`` of the base algorithm, which then must not have one.
+        moves: True if ``update`` does not call the ``update`` of the base algorithm. In that case the base algorithm
+            must not have an update rule of its own.
         positive: True if negative mixing weights can make the method diverge. It then warns about them.
 
     Raises:

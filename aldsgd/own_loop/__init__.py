@@ -332,7 +332,7 @@ class DecentralizedOptimizer(OptimizerProxy):
         return Evaluation(everyone, averaged, self.distance, self.meter.bytes, self.evaluating, happened)
 
     def state_dict(self) -> dict[str, Any]:
-        """Return the wrapped optimizer's state and this worker's state of the method. Save the model separately."""
+        """Return the wrapped optimizer's state and the method's state for this worker. Save the model separately."""
         found = self.optimizer.state_dict()
         if self._network is not None:
             self._tell_unsound()

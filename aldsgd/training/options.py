@@ -37,8 +37,8 @@ class TrainingOptions:
     )
     split: str = option(
         "iid",
-        "how the training set is divided among the workers; column:NAME gives each worker one value of a table's "
-        "column",
+        "how the training set is divided among the workers; column:NAME splits a table by that column, with "
+        "one value per worker",
         choices.SPLITS,
         more=True,
     )
@@ -67,7 +67,7 @@ class TrainingOptions:
         None, "number of test samples, class-balanced, in the evaluations before the last; none uses all"
     )
     precision: str = option("float32", "floating-point precision of the forward and backward pass", choices.PRECISIONS)
-    compute_seconds: float = option(0.01, "seconds of computation per step that are assumed for the modelled time")
+    compute_seconds: float = option(0.01, "assumed computation time per step, in seconds, for the modelled time")
     real: bool = option(False, "run an asynchronous method in real time, with one torchrun process per worker")
     fault: str | None = option(None, "how the faulty workers misbehave (see aldsgd/network/faults.py)", choices.FAULTS)
     faulty: tuple[int, ...] = option((), "which workers are faulty, counting from 0")

@@ -29,13 +29,13 @@ OPTIMIZER_DEFAULTS = frozenset({"lr", "weight_decay"})
 class Settings(TrainingOptions, RecordsGiven):
     """The hyperparameters of a run. ``train`` takes the same fields as keyword arguments.
 
-    Some fields accept more in Python than on the command line, and some exist only in Python:
+    Some fields accept more kinds of value in Python than on the command line, and some exist only in Python:
 
     Args:
         lr: One learning rate, or a sequence with one per worker.
         optimizer: A name, or a function (parameters, lr) -> ``torch.optim.Optimizer`` that is called once per worker.
-            Such an optimizer keeps its own weight decay; if that is zero, a ``weight_decay`` that you pass applies.
-            The classes ``SGD`` and ``Adam`` themselves mean the same as "sgd" and "adam".
+            Such an optimizer keeps its own weight decay. A ``weight_decay`` that you pass applies only if the
+            optimizer's own is zero. Passing the class ``SGD`` or ``Adam`` is the same as passing "sgd" or "adam".
         schedule: A name, or a function that takes the optimizer and returns a learning-rate scheduler.
         schedule_per: Whether that scheduler is stepped once per "step" or once per "epoch".
         split: A name, or a list with one array of sample indices per worker.
@@ -45,7 +45,8 @@ class Settings(TrainingOptions, RecordsGiven):
         engine: How the gradients of this process's workers are computed (``aldsgd.workers.engines``).
 
     ``given`` holds the names of the fields that the caller passed. It survives ``pickle``, ``copy`` and
-    ``dataclasses.replace``, and two settings are equal only if they leave the same choices to a custom optimizer.
+    ``dataclasses.replace``. With a custom optimizer, two ``Settings`` are equal only if they also agree on whether
+    ``lr`` and ``weight_decay`` were passed.
 
     Raises:
         ConfigError: A value is invalid.

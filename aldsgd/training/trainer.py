@@ -62,7 +62,7 @@ class Trainer(Earlier):
         local: The local optimizer.
         steps: The number of steps in an epoch.
         unsound: For each worker that sent non-finite values, the first such epoch, counted from 1.
-        begun, spent: The epochs that ``run`` restored from a checkpoint, and the seconds that they had taken.
+        begun, spent: The number of epochs that ``run`` restored from a checkpoint, and their duration in seconds.
 
     Raises:
         ConfigError: The arguments are invalid or do not fit together.
@@ -257,7 +257,8 @@ class Trainer(Earlier):
         itself are left alone, and no handler remains after the call.
 
         Args:
-            on_record: called on rank 0 with the rows of each evaluated epoch, first with those of the checkpoint.
+            on_record: called on rank 0 with the rows of each evaluated epoch. A resumed run first calls it with the
+                rows stored in the checkpoint.
             progress: whether to show a progress bar.
             place: the terminal line of the progress bar, counted from 0.
             checkpoints: the folder for checkpoints; only rank 0 reads and writes it. None for no checkpoints.

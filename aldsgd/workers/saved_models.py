@@ -67,7 +67,7 @@ def load_state(path: str | Path) -> dict[str, Tensor]:
 
 
 def describe(data: Data, model: str | None) -> dict:
-    """Return the contents of ``model.json``: the data that a model was built for, and its name if it has one."""
+    """Return the contents of ``model.json``: a description of the model's data, and the model's name if any."""
     return {
         "format": FORMAT,
         "model": model,

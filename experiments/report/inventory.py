@@ -57,12 +57,16 @@ def in_python(name: str) -> str:
 
 def catalogue(root: Path) -> Table:
     """One row a method, in the order of the registry."""
-    rows, told = [], set()
+    rows = []
+    first_label: dict[str, str] = {}
     for name, entry in METHODS.items():
         module = module_of(name)
         path = module.replace(".", "/") + ".py"
-        head = "as above" if module in told else (import_module(module).__doc__ or "").split("\n\n")[0]
-        told.add(module)
+        if module in first_label:
+            head = f"See the row for {first_label[module]}."
+        else:
+            head = (import_module(module).__doc__ or "").split("\n\n")[0]
+            first_label[module] = entry.label
         rows.append(
             {
                 "method, with equation and source": f"[{entry.label}](../{path})",

@@ -82,8 +82,8 @@ class RunConfig(TrainingOptions):
     workers: int = option(8, "number of workers")
     graph: str = option(
         "paper:53.8",
-        "communication graph: ring, complete, torus:3x4, ..., or file:PATH with one edge per line; an unknown "
-        "name lists all built-in graphs",
+        "communication graph: ring, complete, torus:3x4, ..., or file:PATH with one edge per line; give an "
+        "unknown name to list all built-in graphs",
     )
     graphs: int = option(1, "number of rotating graphs, which are derived from the first")
     graph_order: str = option(
@@ -108,7 +108,7 @@ class RunConfig(TrainingOptions):
     virtual: bool = option(
         False,
         "train a synchronous method in virtual (simulated) time, as asynchronous methods are; an epoch then lasts"
-        " as long as it takes a worker without delays",
+        " as long as a worker would need for it with no delays",
     )
     times: str = option(
         "constant",

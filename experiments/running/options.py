@@ -71,8 +71,8 @@ class Execution:
     )
     deterministic: bool = option(
         False,
-        "make runs on a GPU repeat bit for bit, also after resuming from a checkpoint; this is slower, and runs on a "
-        "CPU always repeat",
+        "make runs on a GPU repeat bit for bit, also after resuming from a checkpoint; this is slower (runs on a "
+        "CPU are always reproducible)",
     )
     jobs: int = option(1, "number of runs to train at the same time, each in its own process")
     quiet: bool = option(False, "show no progress bars and no progress lines")

@@ -3,17 +3,17 @@
     python -m experiments.searches.gossip_diloco_rates --preset cpu --results DIR
 
 Each method gets eight full-length trials per model, with seed 100, which no experiment uses.
-A method with an outer step tries four inner learning rates, each with the method's defaults and
-with outer learning rate 1.2 and momentum 0.5. Every other method tries eight learning rates. The
-search selects the lowest validation loss of the averaged model. The test text is not used.
+A method with an outer step tries four inner learning rates, each twice: with the method's defaults,
+and with outer learning rate 1.2 and momentum 0.5. Every other method tries eight learning rates.
+The search selects the lowest validation loss of the averaged model. The test text is not used.
 
 Pre-registered rule: each best learning rate should lie inside its grid. If that of DiLoCo, NoLoCo
 or GASLoC is at an end of the grid, every method gets two more trials on that model, once. These
 three get one more inner learning rate beyond that end, and the others get two more learning rates.
 
 This rule was triggered for both models, because DiLoCo was best at its smallest learning rate. The
-eight trials include the extension: the smallest value of each grid, and 1.4 times the model's
-default.
+eight trials already include the added learning rates. These are the smallest value of each grid
+and, for methods without an outer step, 1.4 times the model's default.
 
 Cost: one CPU core; 112 runs of about 35 s.
 """

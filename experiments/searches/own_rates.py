@@ -3,9 +3,9 @@
     python -m experiments.searches.own_rates --preset mid --data DIR
 
 Each grid has at least four learning rates. Methods that are compared share a grid, which was
-extended for all of them if one was best at an end. The search uses seed 100, which no experiment
-uses. It selects the highest final mean worker accuracy on 5,000 images held out of the training
-set. The test set is not used.
+extended for all of them if any method's best learning rate was at either end. The search uses seed
+100, which no experiment uses. It selects the highest final mean worker accuracy on 5,000 images
+held out of the training set. The test set is not used.
 
 On the full dataset the search has two stages, because longer runs may need another learning rate.
 The whole grid is tried at half the epochs. Then every learning rate within one point of the best is

@@ -10,9 +10,9 @@ by the receiver. All methods see the same samples. The problems are quadratics w
 regression with a rare class.
 
 Expected result, written before the run: the contraction rate approaches that of the base algorithm, but not always from
-the same side. The drift divided by the learning rate stays constant with constant coefficients and falls with s with
-fading ones. At the lowest learning rate, AL-DSGD keeps more than half of its bias and fading leaders keep less than a
-quarter. If they keep more, or if AL-DSGD's bias disappears by itself, fading is not the cause.
+the same side. With constant coefficients, the ratio of the drift to the learning rate stays constant. With fading
+coefficients, it falls as s does. At the lowest learning rate, AL-DSGD keeps more than half of its bias and fading
+leaders keep less than a quarter. If they keep more, or if AL-DSGD's bias disappears by itself, fading is not the cause.
 
 Command:  python -m experiments.theory.fading
 Hardware: one CPU core. Time: two minutes.

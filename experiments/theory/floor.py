@@ -1,4 +1,4 @@
-"""Test whether the squared gradient goes to zero with the learning rate, for the authors' code on D-PSGD.
+"""Test whether the squared gradient goes to zero with the learning rate, for the authors' AL-DSGD on top of D-PSGD.
 
 A convergence rate of O(1/sqrt(K)) needs a learning rate that falls as 1/sqrt(K), and a squared gradient that goes to
 zero with it. A positive limit is called a floor.

@@ -6,7 +6,7 @@ is averaged. It also maps the contraction rate over alpha and the weights of the
 three ways:
 
     random      the losses are in random order; the result is exact
-    worst case  proved bounds from all 8! orders of the losses (a marked sample of orders for 16 workers)
+    worst case  proved bounds from all 8! orders of the losses (for 16 workers, only a sample, marked as such)
     observed    the leaders of real runs on the digits data set
 
 With --graph, your graph gets a row in every table. For a quick answer, use experiments.check_assumptions instead.

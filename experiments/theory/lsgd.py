@@ -1,7 +1,7 @@
 """Test the four advantages over elastic averaging (EASGD) that LSGD's abstract states (arXiv 1905.10395).
 
     L1  stationary points stay where they are
-    L2  no pull toward the average slows training down
+    L2  training is not slowed down by a pull toward the average
     L3  symmetric starts do not trap the workers
     L4  less communication
 

@@ -11,8 +11,8 @@ It also compares the trajectory of the mean model with SGD on the mixture and on
 class on ten data sets, and runs least squares, where all these minima coincide.
 
 Expected result: AL-DSGD settles at the minimum of the mixture, where the recall of the rare class is lower. With a
-second mini-batch or random leaders it settles at the minimum of F, and with a running average between the two. Least
-squares converges to its minimum.
+second mini-batch or random leaders it settles at the minimum of F. With a running average it settles between the two
+minima. Least squares converges to its minimum.
 
 Command:  python -m experiments.theory.selection
 Hardware: one CPU core. Time: about a minute.

@@ -2,9 +2,9 @@
 
 The first part compares the closed forms in aldsgd/theory/staleness.py with the virtual-time simulator: the staleness at
 a parameter server, the number of gradients relative to synchronous training, and the duration of a step. The second
-part checks the bound on how far one update of asynchronous AL-DSGD moves the mean model beyond its gradient. It does so
-for every update of runs on quadratics, with slow workers, link latency and each rule for handling stale leaders (--age
-of experiments.run).
+part checks the bound on how far one update of asynchronous AL-DSGD moves the mean model, apart from the gradient step.
+It does so for every update of runs on quadratics, with slow workers, link latency and each rule for handling stale
+leaders (--age of experiments.run).
 
 Expected result: the closed forms hold exactly when nothing is random, and the bound holds for every update. If
 staleness is ignored, the mean model is pulled back further as a worker gets slower.

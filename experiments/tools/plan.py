@@ -275,7 +275,7 @@ def main(session: Session) -> None:
     p.add_argument("--latency", metavar="TIME",
                    help="latency per message (default: 1ms, or 10us at 10 Gb/s and above)")  # fmt: skip
     p.add_argument(
-        "--slow-link", nargs="+", metavar="WORKER=SPEED", help="bandwidth of one worker that differs, such as 2=10Mb/s"
+        "--slow-link", nargs="+", metavar="WORKER=SPEED", help="a different bandwidth for one worker, such as 2=10Mb/s"
     )
     p.add_argument("--timeout", type=float, default=TIMEOUT, help="seconds to wait for another process of torchrun")
     p.add_argument("--format", choices=FORMATS, help="how to print the table (default: markdown)")

@@ -12,7 +12,7 @@ from aldsgd.own_loop.frameworks import ToldOptimizer, check_processes, go_on, ke
 
 
 class GossipTrainer(Trainer):
-    """A Hugging Face ``Trainer`` with one worker per process, which exchange models as ``algorithm`` prescribes.
+    """A Hugging Face ``Trainer`` whose workers, one per process, exchange models as ``algorithm`` prescribes.
 
     The other arguments are those of ``Trainer``. The saved model is rank 0's. A checkpoint also holds the other
     workers' models, and each worker resumes from its own. The loss is the mean over a worker's own tokens, regardless

@@ -2,10 +2,10 @@
 
     python -m experiments.studies.asynchronous.async_scale --data DIR
 
-They might, because a synchronous method waits for the slowest worker, and the slowest of many is
-slower. The synchronous methods are all-reduce and D-PSGD in its combine-while-adapting form. The
-asynchronous ones are ADSGD, AD-PSGD, a parameter server, and asynchronous AL-DSGD with no limit on
-the staleness of leaders.
+They might, because a synchronous method waits for the slowest worker, and the more workers there
+are, the slower the slowest one is. The synchronous methods are all-reduce and D-PSGD in its
+combine-while-adapting form. The asynchronous ones are ADSGD, AD-PSGD, a parameter server, and
+asynchronous AL-DSGD with no limit on the staleness of leaders.
 
 There are 8, 32 or 128 workers on an exponential graph, with exponentially distributed computation
 times. Every run gets enough simulated time for the same number of gradients per worker. Runs with

@@ -10,10 +10,12 @@ number of epochs. Preset cpu trains an MLP on 3,000 Fashion-MNIST images for 4 e
 seeds.
 
 Pre-registered rule, on the final accuracy of the mean and the worst worker, paired by seed:
-- Staleness costs accuracy if a method minus the same method without delay lies below zero.
-- Stale leaders hurt if asynchronous AL-DSGD with no limit minus ADSGD, at the same delay, lies
+- Staleness costs accuracy if the difference (a method with delay minus the same method without) is
   below zero.
-- The limit or the decay helps if that form minus the form with no limit lies above zero.
+- Stale leaders hurt if, at the same delay, the difference (asynchronous AL-DSGD with no limit minus
+  ADSGD) is below zero.
+- The limit or the decay helps if the difference (that form minus the form with no limit) is above
+  zero.
 
 Pre-registered expectation: no effect up to a delay of 4. At 16, leaders hurt without the limit but
 not with it.

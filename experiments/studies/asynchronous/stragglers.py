@@ -16,7 +16,7 @@ long. They use Metropolis weights: with equal weights the mixing matrix has an e
 and combining while adapting diverges at this learning rate.
 
 Preset cpu trains an MLP on 3,000 Fashion-MNIST images for 4 epochs, with five seeds. Preset paper
-adds a worker that is five times slower, and two slow workers.
+adds two cases: one worker that is five times slower, and two slow workers.
 
 Pre-registered rule, on the final mean worker accuracy, paired by seed:
 - An asynchronous method has overtaken its synchronous form at slowdown k if the 95 % interval of
@@ -24,8 +24,8 @@ Pre-registered rule, on the final mean worker accuracy, paired by seed:
   run.
 - The break-even slowdown is where the difference, interpolated linearly in log k, last crosses
   zero. It is computed per seed, and its confidence interval is computed on a log scale.
-- Stale leaders help (or hurt) if the interval of asynchronous AL-DSGD with no limit minus ADSGD
-  lies above (or below) zero.
+- Take asynchronous AL-DSGD with no staleness limit, and subtract ADSGD. Stale leaders help if the
+  interval of this difference lies above zero, and hurt if it lies below.
 
 Pre-registered expectation: break-even at a slowdown between 1.5 and 3, and no gain from leaders.
 

@@ -4,9 +4,9 @@
 
 With fading leaders (this repository's rule, ``baselines.fading_leaders``), each worker evaluates
 every neighbour's model by a forward pass. The rule is compared with D-PSGD, all-reduce and the
-paper's AL-DSGD at twice the epochs. These runs take about the same modelled time (10 ms per step, a
-third of that per forward pass, 10 Gb/s) and send twice the bytes. The learning rate drops at the
-same fractions of every run.
+paper's AL-DSGD, which all train for twice as many epochs. These runs take about the same modelled
+time (10 ms per step, a third of that per forward pass, 10 Gb/s) and send twice the bytes. The
+learning rate drops at the same fractions of every run.
 
 Preset cpu uses the conditions and seeds of ``proposal``. Each method has the learning rate that
 ``leader_rates`` selected for its number of epochs.

@@ -12,10 +12,11 @@ seeds. Preset mid trains an MLP on Fashion-MNIST for 8 epochs, with 10,000 train
 seed.
 
 Pre-registered rule:
-- With identical workers, leaders lose because of the winner's curse (the lowest loss belongs to the
-  luckiest batch) if the second mini-batch beats the training mini-batch and D-PSGD does not beat
-  the second mini-batch. They lose because they average over fewer workers if D-PSGD beats both the
-  second mini-batch and the random choice.
+- With identical workers, there are two possible reasons why leaders lose. If choosing by the second
+  mini-batch beats choosing by the training mini-batch, and D-PSGD does not beat the former, the
+  reason is the winner's curse (the lowest loss belongs to the luckiest batch). If D-PSGD beats both
+  the choice by the second mini-batch and the random choice, the reason is that leaders average over
+  fewer workers.
 - With wrong labels, leaders gain through the information in the loss if the training mini-batch
   beats the random choice. If it does not, they gain only through their mixing matrix.
 

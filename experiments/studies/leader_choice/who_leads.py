@@ -2,9 +2,9 @@
 
     python -m experiments.studies.leader_choice.who_leads --data DIR
 
-The paper's AL-DSGD on D-PSGD picks the neighbour with the lowest loss on its own mini-batch, and
-follows it through both the mixing weights and a force, with constant coefficients. The candidates
-change one factor at a time:
+In the paper's AL-DSGD on D-PSGD, each neighbour reports the loss on its own mini-batch. A worker
+follows the neighbour with the lowest loss through both the mixing weights and a force, with
+constant coefficients. The candidates change one factor at a time:
 - the receiver evaluates its neighbours on its own next mini-batch;
 - the choice is soft instead of an argmin;
 - the pull shifts a worker along the direction from the neighbourhood mean to the leader;

@@ -21,11 +21,12 @@ Time is modelled for "equal" links of 0.1 Gb/s, and for "one slow" link of 0.01 
 with 10 ms per message and 10 ms of computation per step. In all these methods every worker takes
 part in every round, so the slowest link sets the pace.
 
-Pre-registered rule (fixed before the searches too): each claim is judged for each model by the 95 %
+Pre-registered rule (fixed even before tuning): each claim is judged for each model by the 95 %
 interval of a difference in the averaged model's test loss, paired by seed. A claim holds if the
 whole interval lies below its limit. It is refuted if the interval lies above the limit or a run of
-the first method diverges, and is open otherwise. Three seeds suffice only for these rules. The
-differences for the mean worker are shown but decide nothing. The claims are:
+the first method diverges, and is open otherwise. With only three seeds, we draw no conclusions
+beyond these rules. The differences for the mean worker are shown but decide nothing. The claims
+are:
 - After the same number of steps, (a) NoLoCo and (b) GASLoC end less than 0.02 nats (2 % of
   perplexity) above DiLoCo.
 - With one slow link, (c) NoLoCo and (d) GASLoC have a lower loss than DiLoCo at the time when the

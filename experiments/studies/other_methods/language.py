@@ -36,7 +36,8 @@ One claim was added after AL-DSGD on three graphs had beaten D-PSGD on one:
 - (e) That gain is due to the graphs, and D-PSGD on the same three does as well. Refuted if the
   interval of AL-DSGD's loss minus D-PSGD's lies below zero.
 
-Cost: one CPU core; 30 runs of about 2 minutes. Preset mid has the same number, of about 18 minutes each.
+Cost: one CPU core; 30 runs of about 2 minutes. Preset mid has as many runs, which take about 18
+minutes each.
 """
 
 from typing import TYPE_CHECKING

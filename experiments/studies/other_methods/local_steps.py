@@ -23,9 +23,9 @@ Preset cpu trains a narrow MLP on Fashion-MNIST for 8 epochs of 32 steps, with 4
 drawn per seed and 2,000 test images. Preset paper trains the narrow ResNet-50 on CIFAR-10 for 200
 epochs.
 
-Pre-registered rule: spending the bytes late beats spending them evenly if the confidence interval
-of the mean worker accuracy after the merge, minus that of gossip every 16 steps, paired by seed,
-lies above zero.
+Pre-registered rule: take the mean worker accuracy of late communication after the merge, minus that
+of gossip every 16 steps, paired by seed. Spending the bytes late beats spending them evenly if the
+confidence interval of this difference lies above zero.
 
 Cost: one CPU core; 105 runs of about 2 s.
 """

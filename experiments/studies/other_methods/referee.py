@@ -36,8 +36,8 @@ under test, whether measured yet or not. No verdict is given until all ten seeds
 - "worse here": p < 0.05, and the method is worse by at least 0.5 points.
 - "no difference found": any other result.
 - "not testable at this scale": the claim cannot be tested with a small network.
-- "made for another condition": the claim is about none of the conditions above, which are those
-  that most claims name.
+- "made for another condition": the claim concerns a condition that is not listed above. We test the
+  conditions that most claims name.
 The table also shows what each paper itself trained.
 
 Amendments: nine comparisons did not match what had been published, and got new runs. Their rules
