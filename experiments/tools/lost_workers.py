@@ -262,8 +262,8 @@ def table(root: Path) -> Table:
         )
     return Table.of(
         "Training on digits while workers fail: the total time, the longest step of any worker, and the accuracy in "
-        "percent. Over several runs, the longest step and the worst worker are extremes, and the other values are "
-        "medians. 'Split' means that the remaining workers do not hold models of the same run.",
+        "percent. For a case with several runs, the table gives the longest step and the worst worker of all runs, "
+        "and the median of the other values. 'Split' means that the remaining workers did not end as one group.",
         rows,
         shown={
             "hung, failed or apart": "hung, failed or split",

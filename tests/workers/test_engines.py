@@ -423,3 +423,23 @@ def test_models_drawn_from_numpy_and_python_follow_from_the_seed(seed):
     assert (np.random.rand(), random.random()) == expected
     assert torch.equal(Workers(build, (2, 0), 3, seed).parameters, one[[2, 0]])
     assert not torch.equal(one[0], one[1])
+
+
+@pytest.mark.long
+def test_a_second_model_is_compiled_with_fixed_shapes(monkeypatch):
+    """With symbolic shapes, Inductor crashed on the small ResNet after it had compiled the paper's network."""
+    symbolic = []
+
+    def backend(graph, example_inputs):
+        symbolic.append(any(isinstance(value, torch.SymInt) for value in example_inputs))
+        return graph
+
+    compile_with = torch.compile
+    monkeypatch.setattr(torch, "compile", lambda run, **options: compile_with(run, backend=backend, **options))
+    torch._dynamo.reset()
+    for size in (8, 12):
+        build = lambda: nn.Sequential(nn.Conv2d(3, 4, 3), nn.AdaptiveAvgPool2d(1), nn.Flatten())  # noqa: E731
+        workers = Workers(build, range(2), 2, engine="compiled")
+        workers.compute_gradients(torch.randn(2, size, 3, size, size), torch.zeros(2, size, dtype=torch.long), 0)
+    torch._dynamo.reset()
+    assert len(symbolic) >= 2 and not any(symbolic)
