@@ -19,8 +19,9 @@ def draw(decided: dict[Primary, Decision]) -> Figure:
     places = np.arange(len(PRIMARY))
     fig, ((axes,),) = style.grid(1, 1, 3.9, 6.8)
     mean, half = ends([found.all_reduce for found in decided.values()])
-    axes.errorbar(mean, places + 0.18, xerr=half, color=MIXED, marker="|", markersize=8,
-                  markeredgecolor=MIXED, linestyle="none")  # fmt: skip
+    axes.errorbar(
+        mean, places + 0.18, xerr=half, color=MIXED, marker="|", markersize=8, markeredgecolor=MIXED, linestyle="none"
+    )
     mean, half = ends([found.difference for found in decided.values()])
     axes.errorbar(mean, places - 0.12, xerr=half, color=OURS, marker="o", markersize=5, linestyle="none")
     claimed = [np.nan if one.claimed is None else 100 * one.claimed for one in PRIMARY]
@@ -35,13 +36,23 @@ def draw(decided: dict[Primary, Decision]) -> Figure:
     axes.set_ylim(len(PRIMARY) - 0.5, -0.5)
     axes.grid(False, axis="y")
     axes.set_xlabel("percentage points of test accuracy")
-    looks = (("measured, 95 % interval", OURS, "o"), ("claimed", CLAIMED, "D"),
-             ("all-reduce, same reference", MIXED, "|"))  # fmt: skip
+    looks = (
+        ("measured, 95 % interval", OURS, "o"),
+        ("claimed", CLAIMED, "D"),
+        ("all-reduce, same reference", MIXED, "|"),
+    )
     handles = [
-        Line2D([], [], color=color, marker=marker, linestyle="-" if marker == "|" else "none", label=label,
-               markeredgecolor=MIXED if marker == "|" else "white")
+        Line2D(
+            [],
+            [],
+            color=color,
+            marker=marker,
+            linestyle="-" if marker == "|" else "none",
+            label=label,
+            markeredgecolor=MIXED if marker == "|" else "white",
+        )
         for label, color, marker in looks
-    ]  # fmt: skip
+    ]
     style.key(fig, handles)
     style.heading(
         fig, "Eight pre-registered comparisons: CIFAR-10, small networks, each method at its tuned learning rate"

@@ -19,10 +19,19 @@ MOST_NEIGHBOURS = 32  # workers whose effective neighbours, spectra of n^2 x n^2
 
 def add_graph(p: Parser) -> None:
     """The option for graphs of one's own."""
-    p.add_argument("--graph", action="append", default=[], metavar="SPEC",
-                   help="a custom graph, such as file:edges.txt; can be repeated")  # fmt: skip
-    p.add_argument("--workers", type=int, metavar="N",
-                   help="number of workers, for a graph such as star whose name does not fix it")  # fmt: skip
+    p.add_argument(
+        "--graph",
+        action="append",
+        default=[],
+        metavar="SPEC",
+        help="a custom graph, such as file:edges.txt; can be repeated",
+    )
+    p.add_argument(
+        "--workers",
+        type=int,
+        metavar="N",
+        help="number of workers, for a graph such as star whose name does not fix it",
+    )
 
 
 def usable(spec: str, workers: int | None = None, most: int = MOST_WORKERS) -> Topology:
