@@ -1,4 +1,4 @@
-"""No exchange: every worker trains alone on its own shard. This is the lower reference in every comparison."""
+"""No exchange: every worker trains alone on its own shard. Every comparison uses it as the low-end baseline."""
 
 from typing import Any
 

@@ -24,10 +24,10 @@ from .dpsgd import Weights, gossip
 
 
 class Teleportation(Wrapper):
-    """Teleportation: k random workers are active at each step, and pass their models to the next active ones.
+    """Teleportation: a random subset of workers is active at each step. They pass their models to the next subset.
 
-    ``core`` is a gossip method for k workers, ``n`` is the total number of workers, and ``seed`` determines which are
-    active.
+    ``core`` is a gossip method for the active workers, ``n`` is the total number of workers, and ``seed`` determines
+    which are active.
     """
 
     moves = True

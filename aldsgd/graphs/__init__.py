@@ -32,7 +32,7 @@ MOST_GRAPHS = 64  # of a set in turn; each is the best of 64 trials
 
 
 def paper_graph(level: float | str, which: str = "A") -> Topology:
-    """Return graph A, B or C of the AL-DSGD paper's 8 workers, as defined in the authors' code.
+    """Return the AL-DSGD paper's 8-worker graph A, B or C, as defined in the authors' code.
 
     ``level`` is the density in percent: 100, 84.6, 69.2, 53.8 or 38.5.
     """
@@ -55,7 +55,7 @@ def paper_set(level: float | str, count: int = 3) -> tuple[Topology, ...]:
 
 
 def matcha_graph(k: int) -> Topology:
-    """Return graph k = 1..4 of MATCHA's 16 workers, as defined in the authors' code."""
+    """Return MATCHA's 16-worker graph number k (1 to 4), as defined in the authors' code."""
     if k not in tuple(MATCHA):
         raise ConfigError(f"unknown MATCHA graph {brief(k)}: use 1, 2, 3 or 4")
     return Topology(MATCHA_WORKERS, matchings_from_text(MATCHA[k]), f"matcha:{k}")

@@ -55,7 +55,7 @@ class DecentralizedOptimizer(OptimizerProxy):
     parameters that ``optimizer`` trains are exchanged.
 
     Args:
-        optimizer: Any ``torch.optim`` optimizer. Give the wrapper, not this, to schedulers and gradient scalers.
+        optimizer: Any ``torch.optim`` optimizer. Schedulers and gradient scalers must be given the wrapper instead.
         model: The model, which ``evaluate`` and ``averaged`` use.
         algorithm: A synchronous method with as many workers as there are processes.
         synchronise: True starts every worker from rank 0's model, including its buffers, as DistributedDataParallel

@@ -263,7 +263,7 @@ class Trainer(Earlier):
             place: the terminal line of the progress bar, counted from 0.
             checkpoints: the folder for checkpoints; only rank 0 reads and writes it. None for no checkpoints.
             checkpoint_every: epochs between checkpoints; 0 for no checkpoints at all.
-            deadline: the reading of ``time.perf_counter`` at which to write a checkpoint and raise ``TimeUp``.
+            deadline: the ``time.perf_counter()`` value at which to write a checkpoint and raise ``TimeUp``.
             checkpoint_seconds: also write a checkpoint when the last one is this many seconds old; 0 for never.
             on_step: called after each step with its number and the losses of this process's workers.
 

@@ -133,7 +133,7 @@ def _sparsity(measures: Measures) -> tuple[str, str]:
     if verdict == NO_GAIN:
         verdict = (
             "the leaders cost less accuracy on sparse graphs, but they gain nothing there. The pre-registered rule "
-            "counts this smaller loss as 'better', but we changed that rule after the runs"
+            "counts this smaller cost as 'better', but we changed that rule after the runs"
         )
     evidence = f"On the same three graphs, the leaders change the worst worker's accuracy by {gains}."
     return f"{verdict}.", f"{evidence} The difference, sparse minus dense, is {measures.value('')}."
@@ -166,8 +166,8 @@ def _communication(measures: Measures) -> tuple[str, str]:
     to_target, at_equal_bytes = THREE, f"{THREE}, minus MATCHA"
     verdict = f"against D-PSGD, {measures.verdict(to_target)}; against MATCHA, {measures.verdict(at_equal_bytes)}."
     evidence = (
-        "Compared with D-PSGD, AL-DSGD on three graphs changes the bytes needed to reach 95 % of D-PSGD's final "
-        f"accuracy by {measures.value(to_target)} percent. After the same number of bytes, the mean worker's "
+        "We count the bytes needed to reach 95 % of D-PSGD's final accuracy. AL-DSGD on three graphs differs from "
+        f"D-PSGD by {measures.value(to_target)} percent. After the same number of bytes, the mean worker's "
         f"accuracy differs from MATCHA's by {measures.value(at_equal_bytes)} points for AL-DSGD and by "
         f"{measures.value('D-PSGD, minus MATCHA')} points for D-PSGD."
     )

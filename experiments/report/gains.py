@@ -89,8 +89,8 @@ def each(one: Decision) -> str:
 
 #: What an interval of published claims is over.
 OVER = (
-    f"the {SEARCHES} searches, so it includes the variance of tuning (with fewer searches, it is over the seeds of the "
-    "first)"
+    f"the {SEARCHES} searches, so it includes the variance of tuning (if there are fewer searches, the interval is "
+    "over the seeds of the first search)"
 )
 #: Title of a column -> its heading.
 SHOWN = {

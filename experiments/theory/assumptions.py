@@ -219,7 +219,7 @@ def statements(frames: Frames) -> list[Statement]:
     if "assumptions_force" in frames:  # not in earlier tables
         found.append(
             Statement(
-                "The largest distance from a worker to its leader falls between the second and the last quarter of "
+                "The largest distance from a worker to its leader decreases from the second to the last quarter of "
                 "training",
                 "change in distance",
                 distances(named(frames["assumptions_force"], KIND)),

@@ -210,7 +210,7 @@ def moved_means(rows: Frame, rest: Frame) -> list[Statement]:
             RANKS,
         ),
         Statement(
-            "With fading leaders, the drift of the mean model divided by η falls with s",
+            "With fading leaders, the drift of the mean model divided by η falls as s decreases",
             "log-log slope",
             fading.above(0.5),
             both,

@@ -195,7 +195,7 @@ def statements(frames: Frames) -> list[Statement]:
         ),
         Statement("Real training reaches consensus faster than runs with random leaders", "r", faster, DIGITS),
         Statement(
-            "The largest distance from a worker to its leader falls between the second and the last quarter of "
+            "The largest distance from a worker to its leader decreases from the second to the last quarter of "
             "training",
             "change in distance",
             gaps(runs, "distance_late", "distance_early").below(0),

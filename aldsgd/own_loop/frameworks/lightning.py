@@ -19,7 +19,8 @@ class GossipStrategy(DDPStrategy):
     """A Lightning strategy like ``DDPStrategy``, whose workers exchange models as ``algorithm`` prescribes.
 
     The other arguments are those of ``DDPStrategy``. Each optimizer of the module becomes a ``DecentralizedOptimizer``.
-    A checkpoint is rank 0's; every other worker saves its own beside it, in a file whose name ends with its number.
+    Rank 0 writes the main checkpoint. Every other worker saves its own next to it, in a file whose name ends with the
+    worker's number.
     """
 
     optimizers: Any  # both said here too, for a type check without Lightning

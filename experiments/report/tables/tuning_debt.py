@@ -98,7 +98,7 @@ def debt(runs: Runs, claims: Iterable[Claim]) -> Table:
         f"random, with learning rates within a factor of {WITHIN} of its best one; we take the median over all "
         "draws. We select the configuration on two seeds, evaluate it on the third, and average over the three splits. "
         "Fashion-MNIST, narrow MLP, 8 workers. The counts use no significance test. The last row compares each "
-        "fully tuned baseline with its less tuned self.",
+        "fully tuned baseline with the same baseline after less tuning.",
         rows,
         shown={"how many of the claims": "number of claims with"},
     )
