@@ -138,8 +138,8 @@ class ALDSGD(al_dsgd.ALDSGD):
         sharpness: The factor a. Zero gives exactly W, and a large value approaches argmin among the candidates with
             W_ij > 0. Negative entries of W stay as they are and select no leader; the positive entries keep their sum.
         shift: Adds shift * (S_N - U) to the mixing matrix, where U averages the closed neighbourhood. This moves the
-            workers toward the leader and leaves the speed of consensus to W. On the complete graph every worker moves
-            by shift * (best - mean), as in LSGD+.
+            workers toward the leader while W still sets the speed of consensus. On the complete graph every worker
+            moves by shift * (best - mean), as in LSGD+.
         share: A function of the step that multiplies all coefficients. None means 1.
     """
 

@@ -1,5 +1,5 @@
-"""DOWNPOUR (Dean et al. 2012, NIPS; update order of sixin-zh/mpiT): each worker takes tau local steps and sends their
-sum to a server.
+"""DOWNPOUR (Dean et al. 2012, NIPS; update order of sixin-zh/mpiT): each worker takes tau local steps and sends the
+summed updates to a server.
 
 A worker moves by itself and adds up its moves; after tau of them it sends the sum to the server, c <- c + sum / n, and
 goes on from the c that comes back. Released: without 1/n, which is here so that n workers go as far as a synchronous
@@ -14,7 +14,7 @@ from .arguments import Period
 
 
 class Downpour(Asynchronous):
-    """DOWNPOUR: each of n workers takes ``tau`` local steps and sends their sum to a server."""
+    """DOWNPOUR: each of n workers takes ``tau`` local steps and sends the summed updates to a server."""
 
     centres, state = 1, {"moved": "row"}
     described = ("tau",)

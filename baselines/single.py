@@ -1,4 +1,4 @@
-"""No exchange: every worker trains alone on its own shard. Every comparison uses it as the low-end baseline."""
+"""No exchange: every worker trains alone on its own shard. It is the minimal baseline in every comparison."""
 
 from typing import Any
 

@@ -115,8 +115,8 @@ class Data:
     def from_dataset(cls, train, test, **options) -> "Data":
         """Read two map-style torch ``Dataset``s of (input, target) pairs into memory.
 
-        The options are those of ``from_arrays``. Each sample is read once, so random transforms would be frozen. A
-        warning reports random transforms, and samples that are in both sets.
+        The options are those of ``from_arrays``. Each sample is read once, so random transforms would be frozen.
+        This method warns if it finds random transforms, or samples that are in both sets.
 
         Raises ConfigError if the samples are not pairs of one shape, or if a class name has different numbers in the
         two sets, as happens when one of two image folders lacks a class.

@@ -305,7 +305,7 @@ class Rotation:
         count: The number of graphs.
         order: "uniform" cycles through 0, 1, ..., count - 1 by the global step, which is the natural reading of the
             paper. "released" follows the authors' code, which uses the batch number within the epoch. With two graphs,
-            even batches use B and odd batches A. With three, even batches use B, other multiples of 3 use C, and the
+            even batches use B and odd batches A. With three, even batches use B, odd multiples of 3 use C, and the
             rest A.
         steps_per_epoch: Required by "released" if there is more than one graph; ConfigError is raised without it.
     """

@@ -169,7 +169,7 @@ class Broadcast:
 
 @dataclass(frozen=True)
 class Reduce(Broadcast):
-    """The reverse of a broadcast: the root of each group receives a weighted sum of its rows, up a binomial tree."""
+    """The reverse of a broadcast: each root receives a weighted sum of its group's rows, up a binomial tree."""
 
     @property
     def rounds(self) -> tuple[tuple[Arc, ...], ...]:

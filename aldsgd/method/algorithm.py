@@ -104,7 +104,10 @@ class Algorithm(Earlier):
         """
 
     def update(self, step: Step, state: SimpleNamespace, gradients: "Tensor", local: Any) -> Iterator[Exchange]:
-        """Take one step, written in the order of its equation. Each exchange of ``step`` happens where it is yielded.
+        """Take one step of the method.
+
+        Write the operations in the order of the method's equation. Each exchange of ``step`` happens where it is
+        yielded.
 
         Args:
             step: The result of ``self.step(t)``.

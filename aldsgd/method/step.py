@@ -180,7 +180,7 @@ class Step:
             "second": the losses before the update on a second mini-batch from each worker's shard.
             "shared": the losses before the update on samples that all workers share.
             "receiver": the loss of each model in the first exchange on its receiver's next mini-batch. Nothing is sent.
-            The name of a "number" in the method's state: its value at the first exchange that needs it.
+            The name of a "number" in the method's state: that number, read at the first exchange that needs it.
             A tuple with one number per worker: scores that follow from the schedule and need not be sent.
         acting: The workers that compute a gradient and take a step, or None for all.
     """

@@ -341,7 +341,10 @@ class DecentralizedOptimizer(OptimizerProxy):
         return joined(found, remembered(self))
 
     def load_state_dict(self, state_dict: Mapping[str, Any]) -> None:
-        """Resume from a saved state. Every process must call this. Raises ConfigError if their steps differ."""
+        """Resume from a saved state. Every process must call this.
+
+        Raises ConfigError if the processes load states from different steps.
+        """
         kept = parted(state_dict)[1]
         if missing := {"taken", "meter"} - set(kept):
             raise ConfigError(

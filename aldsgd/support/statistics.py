@@ -93,8 +93,8 @@ def by_seed(pairs: Iterable[tuple[int, T]]) -> dict[int, T]:
 def paired_by_seed(a: Mapping[int, float], b: Mapping[int, float], level: float = 0.95) -> Interval | None:
     """Return the confidence interval of the mean of a minus b, over the seeds that both have.
 
-    ``a`` and ``b`` map seeds to values; ConfigError is raised for values without seeds. Returns None if they have no
-    seed in common.
+    ``a`` and ``b`` map seeds to values. Returns None if they have no seed in common. Raises ConfigError if either is
+    not a mapping.
     """
     if not (isinstance(a, Mapping) and isinstance(b, Mapping)):
         raise ConfigError("paired_by_seed takes {seed: value, ...}; for lists in the same order take paired_interval")

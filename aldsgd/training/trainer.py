@@ -58,7 +58,7 @@ class Trainer(Earlier):
         hosting: The deprecated name of ``network``.
 
     Attributes:
-        state: The method's tensors, and in ``state.x`` the models of this process's workers and centres, one per row.
+        state: The method's tensors. ``state.x`` holds the models of this process's workers and centres, one per row.
         local: The local optimizer.
         steps: The number of steps in an epoch.
         unsound: For each worker that sent non-finite values, the first such epoch, counted from 1.

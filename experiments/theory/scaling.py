@@ -113,7 +113,7 @@ def statements(frames: Frames) -> list[Statement]:
         powers = own.apply(lambda g: np.polyfit(np.log(g["entries"]), np.log(g["seconds"]), 1)[0])
         found.append(
             Statement(
-                "From 128 workers on, the time per exchange grows no faster than the number of edges",
+                "With 128 or more workers, the time per exchange grows no faster than the number of edges",
                 "log-log slope",
                 at_most(powers, 1),
                 GOSSIP,
@@ -153,7 +153,7 @@ def statements(frames: Frames) -> list[Statement]:
         changes[name] = paired_interval(values.iloc[:, -1], values.get(32, values.iloc[:, 0]))
     found.append(
         Statement(
-            "From 32 workers on, adding workers lowers the consensus distance",
+            "With 32 or more workers, adding workers lowers the consensus distance",
             "change in consensus distance",
             changes.below(0),
             ADDITIVE,

@@ -504,7 +504,7 @@ def test_one_seed_tests_no_interval():
 
 def test_a_consensus_distance_that_grows_in_one_seed_is_not_said_to_fall():
     frames = records.read(ROOT / "results", "theory_scaling")[1]
-    start = "From 32 workers on"
+    start = "With 32 or more workers"
     assert words_of(scaling_statements(frames), start)["exponential, D-PSGD"] == CONFIRMED
     rows = frames["scaling"].copy()
     one = (rows["graph"] == "exponential") & (rows["method"] == "D-PSGD") & (rows["problem"] == "quadratics")
