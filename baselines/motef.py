@@ -1,9 +1,9 @@
-"""MoTEF (Islamov et al. 2024, arXiv 2405.20114; follows synthetic/ in mlolab/MoTEF): BEER with momentum tracking.
+"""MoTEF (Islamov et al. 2024, arXiv 2405.20114; follows mlolab/MoTEF's synthetic/ folder): BEER with momentum tracking.
 
     M <- beta M + (1 - beta) G,   M_0 = G_0,   Y <- Y + gamma (W - I) Y^ + M_new - M_old
 
-and all else as in BEER, which it is at beta = 0. beta is 1 - lambda of the paper, whose experiments take lambda from
-0.001 to 0.1.
+Everything else is as in BEER, and beta = 0 gives BEER itself. In the paper's notation, beta is 1 - lambda; its
+experiments use lambda from 0.001 to 0.1.
 """
 
 from types import SimpleNamespace

@@ -51,7 +51,7 @@ class Result:
 
     @property
     def final(self) -> dict:
-        """The log row of the last epoch that summarises all workers, with keys such as "worst_accuracy"."""
+        """The log row that summarises all workers after the last epoch, with keys such as "worst_accuracy"."""
         return next(row for row in reversed(self.rows) if row["worker"] is None)
 
     def averaged_model(self) -> nn.Module:
