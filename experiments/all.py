@@ -1,4 +1,4 @@
-"""Train the missing runs of all experiments, or of some, for one preset.
+"""Train the missing runs of one preset, for all experiments or for selected ones.
 
 A run that several experiments share is trained once. After Ctrl-C, --time-limit or a crash, the same command
 resumes from the checkpoints. A run that fails is reported at the end and does not stop the others.

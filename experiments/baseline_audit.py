@@ -2,8 +2,8 @@
 
 The authors' code alternates between the first two matchings of a graph and never uses the other
 edges. On graph A this isolates workers 1, 5 and 7 at the 53.8 % level, and disconnects workers 0
-and 4 from the others at the 100 % level. This script trains that schedule beside a D-PSGD that
-uses every edge, each with and without leaders, and shows every worker's final accuracy.
+and 4 from the others at the 100 % level. This script compares that schedule with a D-PSGD that uses
+every edge, each with and without leaders, and shows every worker's final accuracy.
 
     python -m experiments.baseline_audit             table and figure from results/
     python -m experiments.baseline_audit --data DIR  first train what is missing

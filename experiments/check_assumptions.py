@@ -67,8 +67,8 @@ def build_parser() -> Parser:
         "--base",
         "--core",
         metavar="{dpsgd,authors,matcha}",
-        help="dpsgd uses every edge at every step, authors alternates between the first two matchings as the authors' "
-        "code does, and matcha activates matchings at random (default: dpsgd; authors without --graph)",
+        help="'dpsgd' uses every edge at every step, 'authors' alternates between the first two matchings as the "
+        "authors' code does, and 'matcha' activates matchings at random (default: dpsgd; authors without --graph)",
     )
     add("--budget", type=float, metavar="X", help="MATCHA's communication budget, in (0, 1] (default: 0.5)")
     add(
@@ -88,7 +88,7 @@ def build_parser() -> Parser:
     leaders.add_argument(
         "--order",
         choices=("released", "printed"),
-        help="released averages and then pulls, as the authors' code does; printed pulls and then averages, as "
+        help="'released' averages and then pulls, as the authors' code does; 'printed' pulls and then averages, as "
         "summaries of the paper describe (default: released)",
     )
     leaders.add_argument(

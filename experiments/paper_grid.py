@@ -8,7 +8,7 @@
 The same command resumes after an interruption. Stages 10 to 14 come first and hold the runs behind the
 tables of main_result, final_accuracy, convergence, sparsity, communication and ablation. A run that
 several tables share is trained once. At preset paper, stages 1 to 9 follow with a few additional
-configurations. Runs that earlier versions of this script stored still count, here and in those tables.
+configurations. This script and those tables still use the runs stored by earlier versions of the script.
 
 No run has been timed on a GPU yet. We expect 5 minutes or less per run of the narrow ResNet-50 on an
 H200. --precision tf32 or bf16 produces separate runs, which the tables do not use. Given three or more

@@ -57,14 +57,14 @@ class RunConfig(TrainingOptions):
     )
     task: str | None = option(
         None,
-        "the task of a table, if it is inferred wrongly from the target column",
+        "type of task for tabular data; overrides the type inferred from the target column",
         choices.OF_TABLES,
     )
     image_size: int | None = option(
         None, "resize the images of folder:PATH to squares with this side length; none keeps their size"
     )
     decimal: str | None = option(
-        None, "decimal separator of a table in which numbers such as 1,234 are ambiguous", (".", ",")
+        None, "decimal separator (point or comma), for tables with ambiguous numbers such as 1,234", (".", ",")
     )
     day_first: bool | None = option(
         None, "read 01/02/2024 in a table as 1 February; --no-day-first reads it as 2 January"
@@ -107,8 +107,8 @@ class RunConfig(TrainingOptions):
     bandwidth: float = option(1.25e9, "bandwidth of a link in the modelled time, in bytes per second")
     virtual: bool = option(
         False,
-        "train a synchronous method in virtual (simulated) time, as asynchronous methods are; an epoch then lasts"
-        " as long as a worker would need for it with no delays",
+        "train a synchronous method in virtual (simulated) time, like the asynchronous methods; an epoch is then"
+        " the time that a worker needs for one pass over its data with no delays",
     )
     times: str = option(
         "constant",

@@ -12,7 +12,8 @@ regression with a rare class.
 Expected result, written before the run: the contraction rate approaches that of the base algorithm, but not always from
 the same side. With constant coefficients, the ratio of the drift to the learning rate stays constant. With fading
 coefficients, it falls as s does. At the lowest learning rate, AL-DSGD keeps more than half of its bias and fading
-leaders keep less than a quarter. If they keep more, or if AL-DSGD's bias disappears by itself, fading is not the cause.
+leaders keep less than a quarter. If they keep more, or if AL-DSGD's bias disappears by itself, then fading is not what
+removes the bias.
 
 Command:  python -m experiments.theory.fading
 Hardware: one CPU core. Time: two minutes.

@@ -3,9 +3,10 @@
 For 8, 12 and 16 workers, the script checks whether the hypercube, one-peer and Base-(k+1) schedules average exactly
 after one period, how fast each schedule reaches consensus per model sent, and how leaders change that.
 
-It then checks to which point drift-correcting methods, momentum methods and AL-DSGD converge at a constant learning
-rate without noise. The problems are quadratics whose minima and curvatures differ between workers, on the paper's
-53.8 % graph and on a ring, with equal and with Metropolis weights. All steps use the library's own code in float64.
+It then finds the point that drift-correcting methods, momentum methods and AL-DSGD each converge to, with a constant
+learning rate and no noise. The problems are quadratics whose minima and curvatures differ between workers, on the
+paper's 53.8 % graph and on a ring, with equal and with Metropolis weights. All steps use the library's own code in
+float64.
 
 Expected result: each schedule averages exactly where its paper says so (Base-(k+1) only from the start of its
 period), and leaders destroy this property. Only gradient tracking, exact diffusion, D2 and momentum tracking

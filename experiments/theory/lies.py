@@ -1,10 +1,10 @@
 """Measure how much influence a worker gains by lying about its loss.
 
-On each of the paper's graphs, each worker in turn is the attacker and sends a wrong model. Its influence is the
-fraction of its deviation by which one step moves the mean of the honest workers. The script compares the formulas in
-aldsgd/theory/lies.py with the library's own steps, for D-PSGD and for AL-DSGD with a true and with a false loss. It
-also counts the steps until the attacker has pulled the honest workers halfway to its model, the steps until it has
-affected all of them, and the number of faulty neighbours that each defence withstands.
+On each of the paper's graphs, each worker in turn is the attacker and sends a wrong model. If that model is off by d
+and one step moves the mean of the honest workers by kappa * d, the attacker's influence is kappa. The script compares
+the formulas in aldsgd/theory/lies.py with the library's own steps, for D-PSGD and for AL-DSGD with a true and with a
+false loss. It also counts the steps until the attacker has pulled the honest workers halfway to its model, the steps
+until it has affected all of them, and the number of faulty neighbours that each defence withstands.
 
 Expected result: lying always gives more influence than reporting the true loss. It gives more than under D-PSGD if
 b + c s > (1 - a) alpha. Here alpha is the edge weight, and a, b and c are the weights of the gossip average, the

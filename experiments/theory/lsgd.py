@@ -1,4 +1,4 @@
-"""Test the four advantages over elastic averaging (EASGD) that LSGD's abstract states (arXiv 1905.10395).
+"""Test the four advantages that LSGD claims over elastic averaging (EASGD) in its abstract (arXiv 1905.10395).
 
     L1  stationary points stay where they are
     L2  training is not slowed down by a pull toward the average
@@ -11,8 +11,8 @@ their mean and EASGD's centre lie on a saddle point, with and without a small pe
 about the largest curvature. L4 counts the models sent and the modelled time of one exchange in the library's own steps.
 
 Expected result: LGD's leader stops at a stationary point, but EASGD's centre does not. If the pull is weak, LGD's other
-workers do not either. Mirrored workers hold EASGD's centre at the saddle point. Whether LGD's mean leaves it depends on
-the pull.
+workers also stop at non-stationary points. Mirrored workers hold EASGD's centre at the saddle point. Whether LGD's mean
+leaves it depends on the pull.
 
 Command:  python -m experiments.theory.lsgd
 Hardware: one CPU core. Time: about half a minute.

@@ -1,4 +1,4 @@
-"""Compute from their spectra which graphs, schedules and budgets reach consensus, and how fast.
+"""Use eigenvalues to determine which graphs, schedules and budgets reach consensus, and how fast.
 
 The script covers the paper's graphs, MATCHA's graphs and common families. It computes the Laplacian spectra, the
 contraction rates of D-PSGD, of the authors' schedule and of rotating graphs, MATCHA's rho for budgets from 0.1 to 1,

@@ -13,8 +13,8 @@ are three kinds of runs:
 - A full restart: one worker is killed, and torchrun restarts all workers from the last checkpoint,
   which is written every 50 steps.
 
-Pre-registered expectation: no run with random failures hangs, and in each the four remaining
-workers hold models of the same training run. A killed worker costs the others less than ten
+Pre-registered expectation: no run with random failures hangs, and each ends with the four remaining
+workers still training together as one group. A killed worker costs the others less than ten
 seconds, and a full restart costs more. The measured cost was higher than expected: the table shows
 the seconds for each case.
 

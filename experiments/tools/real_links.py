@@ -7,8 +7,8 @@ Four emulated hosts on this machine each run one process and train a small ResNe
 D-PSGD, AL-DSGD on one graph and on three, MATCHA, all-reduce, CHOCO-SGD and DiLoCo. In three
 settings, all links run at 1000, 100 or 10 Mb/s. In a fourth, one link runs at 10 Mb/s and the
 others at 100. In a fifth, all drop from 100 to 10 Mb/s halfway through. The table shows the
-measured seconds per step and those modelled by aldsgd/graphs/links.py. The model's computation time
-is measured on workers that do not communicate.
+measured seconds per step and those modelled by aldsgd/graphs/links.py. The modelled times use a
+computation time measured on workers that do not communicate.
 
 Pre-registered rule: measured and modelled times differ by a factor of at most 1.33, for every
 method on links of 100 Mb/s or less. At 1000 Mb/s the overhead of the exchange itself, which the

@@ -1,8 +1,8 @@
 """Verify recorded accuracies by evaluating stored models with plain PyTorch.
 
-results/models/ holds the final model of the worst worker of paper-scale runs. This command evaluates each model on the
-test set and prints the measured accuracy beside the recorded one. It uses neither the training code nor an engine. It
-exits with 1 if an accuracy differs by more than 0.1 points.
+For paper-scale runs, the worst worker's final model is stored in results/models/. This command evaluates each model on
+the test set and prints the measured accuracy beside the recorded one. It uses neither the training code nor an engine.
+It exits with 1 if an accuracy differs by more than 0.1 points.
 
   python -m experiments.tools.verify_models --data DIR
 

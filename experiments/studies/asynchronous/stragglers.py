@@ -11,8 +11,8 @@ exponentially distributed. Each synchronous method is compared with its asynchro
 - LSGD, EASGD and EAMSGD each with its own asynchronous form.
 
 Every run gets the simulated time that undisturbed workers need for the given number of epochs. All
-methods use D-PSGD's learning rate, or a tenth of it if momentum makes their steps ten times as
-long. They use Metropolis weights: with equal weights the mixing matrix has an eigenvalue near -1,
+methods use D-PSGD's learning rate, or a tenth of it if momentum makes their updates ten times as
+large. They use Metropolis weights: with equal weights the mixing matrix has an eigenvalue near -1,
 and combining while adapting diverges at this learning rate.
 
 Preset cpu trains an MLP on 3,000 Fashion-MNIST images for 4 epochs, with five seeds. Preset paper

@@ -13,15 +13,16 @@ Preset cpu covers some of the faults, positions and defences. It trains an MLP o
 for D-PSGD with identical workers. Gradient tracking diverges at that learning rate, so it uses 0.05
 and Metropolis weights. Preset paper covers all cases, with the narrow ResNet-50 on CIFAR-10.
 
-Pre-registered rule: one faulty worker lowers the mean accuracy of the honest workers. Let E be this
-drop under AL-DSGD on D-PSGD minus the drop under D-PSGD, paired by seed. E is measured for a liar
-with each of three bad models: random, scaled, and trained on flipped labels. The risk is confirmed
-if the 95 % interval of E lies above 0, refuted if it lies below 0 or within 1 point of 0, and
-undecided otherwise. The overall verdict is the one that two of the three cases share.
+Pre-registered rule: take the drop in the honest workers' mean accuracy that one faulty worker
+causes. Let E be this drop under AL-DSGD on D-PSGD minus the drop under D-PSGD, paired by seed. E is
+measured for a liar with each of three bad models: random, scaled, and trained on flipped labels.
+The risk is confirmed if the 95 % interval of E lies above 0, refuted if it lies below 0 or within 1
+point of 0, and undecided otherwise. The overall verdict is the one that two of the three cases
+share.
 
 The clipping radius is the smallest of 0.1, 0.3, 1 and 3 at which D-PSGD without faults loses less
-than one point, on a separate seed. That run is not recorded, and over the study's five seeds D-PSGD
-loses more than one point.
+than one point, on a separate seed. That tuning run is not recorded. On the study's own five seeds,
+this radius costs D-PSGD more than one point.
 
 Cost: one CPU core; 310 runs of about 2 s, 10 minutes in total.
 """

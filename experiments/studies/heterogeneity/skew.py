@@ -19,8 +19,9 @@ epochs.
 
 Pre-registered rule: take AL-DSGD's mean worker accuracy minus that of the best drift-correcting
 method at equal bytes, paired by seed. AL-DSGD adds something if the confidence interval lies above
-zero, and loses if it lies below. Without momentum it is compared with the methods that have none
-(gradient tracking, D2, exact diffusion), and with momentum with the others.
+zero, and loses if it lies below. AL-DSGD without momentum is compared with the methods without
+momentum (gradient tracking, D2, exact diffusion). AL-DSGD with momentum is compared with the
+others.
 
 Cost: one CPU core; 290 runs of about 2 s.
 """

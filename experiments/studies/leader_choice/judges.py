@@ -13,12 +13,12 @@ seed.
 
 Pre-registered rule:
 - With identical workers, there are two possible reasons why leaders lose. If choosing by the second
-  mini-batch beats choosing by the training mini-batch, and D-PSGD does not beat the former, the
-  reason is the winner's curse (the lowest loss belongs to the luckiest batch). If D-PSGD beats both
-  the choice by the second mini-batch and the random choice, the reason is that leaders average over
-  fewer workers.
-- With wrong labels, leaders gain through the information in the loss if the training mini-batch
-  beats the random choice. If it does not, they gain only through their mixing matrix.
+  mini-batch beats choosing by the training mini-batch, and D-PSGD does not beat choosing by the
+  second mini-batch, the reason is the winner's curse (the lowest loss belongs to the luckiest
+  batch). If D-PSGD beats both the choice by the second mini-batch and the random choice, the reason
+  is that leaders average over fewer workers.
+- With wrong labels, leaders gain from the information in the loss if choosing by the training
+  mini-batch beats choosing at random. If it does not, they gain only through their mixing matrix.
 
 Cost: one CPU core; 200 runs of about 4 s, 14 minutes in total.
 """

@@ -22,7 +22,8 @@ labels at 2 and 6 workers, and with one worker whose labels are all wrong.
 
 Pre-registered rule: the losses identify the right worker to follow if LSGD has a higher
 worst-worker accuracy than all-reduce, both with wrong labels at 6 workers and with spread learning
-rates. Where all-reduce has the higher one, following the lowest loss is worse than plain averaging.
+rates. Where all-reduce has the higher worst-worker accuracy, following the lowest loss is worse
+than plain averaging.
 
 Cost: one CPU core; 770 runs of about 1.5 s.
 """

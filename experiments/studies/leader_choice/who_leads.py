@@ -33,8 +33,8 @@ evidence on DSGD-AC and DPPF, no candidate was expected to gain with identical w
 
 Three more rules were explored after the selection: choosing by the sender's gradient norm, choosing
 by the loss on samples that all workers share, and a soft choice by ranks. Ranks were expected to
-match the soft choice. Shared samples should help under label skew, but cannot be run there, because
-a shard may have fewer samples than it would have to contribute. If one of these gains more than the
+match the soft choice. Shared samples should help under label skew, but we cannot test that, because
+a worker's shard may be too small to supply its part of them. If one of these gains more than the
 selected rule, that is reported, but the selection stands, because these seeds cannot confirm
 another rule.
 

@@ -51,8 +51,8 @@ original comparisons too.
   the whole time, with batches that are 8 times as large and take 8 times as long. This baseline
   sends about as much as CHOCO-SGD, and as much as local SGD with a period of 8 steps. That period
   is no longer tuned.
-- In ADSGD and SWIFT, models queued for a busy link and arrived later and later. Now a worker sends
-  nothing while its link is busy.
+- In ADSGD and SWIFT, models waited in a queue when a link was busy, so their delay kept growing.
+  Now a worker sends nothing while its link is busy.
 - The pull in asynchronous EASGD was half as strong as in its authors' setting.
 - MATCHA and SGP ran on a tree, which has no redundant edge, and with a slow worker, which delays
   every synchronous method. They now use "slow links alone", and SGP sends to one other worker per
@@ -67,16 +67,16 @@ that of the mean over the searches, so it includes the variance of tuning.
 
 Preset mid retests the claims, the confirmed ones first, with a small CNN, 12 epochs and 16,000
 CIFAR-10 images drawn per seed. The main parameter keeps its selected value. Eight learning rates, a
-factor of 2 apart, are tried with seed 100 on 4,000 images held out of those. Seeds 30 to 34 give
-the verdict by the same rule. Holm's correction is applied separately to the confirmed claims
-(retested yet or not) and to the others. This was fixed before any result was known, with three
-exceptions:
+factor of 2 apart, are tried with seed 100 on 4,000 images held out of the training set. Seeds 30 to
+34 give the verdict by the same rule. Holm's correction is applied separately to the confirmed
+claims (retested yet or not) and to the others. This was fixed before any result was known, with
+three exceptions:
 - The two highest learning rates were added because several methods were best at the highest of the
   first six.
 - Retesting the unconfirmed claims was decided later, but before their runs.
 - Until all results of this preset were known, the claims were grouped into confirmed and
-  unconfirmed by the first search alone. With that grouping, three of the other claims were
-  confirmed here instead of one.
+  unconfirmed by the first search alone. With that grouping, this preset confirmed three of the
+  previously unconfirmed claims. With the current grouping, it confirms one.
 
 Cost: one CPU core; 3,520 runs of about 2 s, all but 550 of them for tuning. No run is shared with
 another experiment, because the workers start from one model here.

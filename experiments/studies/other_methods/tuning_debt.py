@@ -7,11 +7,11 @@ The second command does the same for your own method. This script trains nothing
 It reanalyses the searches of ``referee``, which have 18 configurations for each method and each
 baseline.
 
-The method keeps its whole search. The baseline gets the best of a given number of configurations,
-drawn at random from those whose learning rate is within a factor of 4 of its best. Configurations
-are selected on two seeds and evaluated on the third, for each of the three seeds. The gain is the
-median over all draws, because the mean would be dominated by learning rates at which the baseline
-nearly diverges.
+The method gets the best of all its configurations. The baseline gets the best of a given number of
+configurations, drawn at random from those whose learning rate is within a factor of 4 of its best.
+Configurations are selected on two seeds and evaluated on the third, for each of the three seeds.
+The gain is the median over all draws, because the mean would be dominated by learning rates at
+which the baseline nearly diverges.
 
 Expectation: the fewer configurations the baseline tries, the more methods appear to beat it.
 """
