@@ -100,9 +100,9 @@ def commands(root: Path) -> Table:
             command = f"`{call(name)}{WORDS.get(name, '')}`"
             rows.append({"question": about, "command": command, "time": taken(root, registry()[name].listed_as)})
     caption = (
-        "The time is the total that the recorded runs took, each on one shared CPU core: first for preset cpu, then "
-        "for preset mid. For a theory script it is processor time. `python paper_tables.py --table cost` gives the "
-        "time of single runs."
+        "The time column gives the total time of the recorded runs at preset cpu, followed by the total at preset mid. "
+        "Each run had one CPU core, shared with other work. For a theory script, the column gives processor time. "
+        "`python paper_tables.py --table cost` gives the time of single runs."
     )
     return Table.of(caption, rows)
 
