@@ -2,6 +2,7 @@
 
 import copy
 import re
+from types import SimpleNamespace
 
 import numpy as np
 import pytest
@@ -211,7 +212,7 @@ def test_no_step_waits_for_the_device(algorithm, gpu, monkeypatch):
     monkeypatch.setattr(World, "compare", lambda *_: None)
     monkeypatch.setattr(own_loop, "meet", lambda *_: World("cuda", 0, 2, store=object()))
     monkeypatch.setattr(ProcessNetwork, "_fly", echo)
-    monkeypatch.setattr(dist, "all_reduce", lambda total: total.mul_(2))
+    monkeypatch.setattr(dist, "all_reduce", lambda total, async_op: SimpleNamespace(wait=lambda: total.mul_(2)))
     inputs, targets = torch.randn(8, 4).to("cuda"), torch.zeros(8, dtype=torch.int64).to("cuda")
     model = nn.Linear(4, 3).to("cuda")
     sgd = torch.optim.SGD(model.parameters(), lr=0.1, momentum=0.9)
