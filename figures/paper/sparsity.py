@@ -23,7 +23,7 @@ def missing_note(methods: dict[str, list[Row]]) -> str:
         if degrees := [str(total_degree(row.config)) for row in rows if not row.runs]:
             where = "" if len(degrees) == len(rows) else f" at {', '.join(degrees)}"
             lines.append(style.verbatim(f"{legend_name(rows[0])}{where}"))
-    return "\n".join(f"(not recorded: {line})" for line in lines)
+    return f"(not recorded: {'; '.join(lines)})" if lines else ""
 
 
 def plot_methods(axes: Axes, methods: dict[str, list[Row]], measure: Measure) -> None:
@@ -34,7 +34,7 @@ def plot_methods(axes: Axes, methods: dict[str, list[Row]], measure: Measure) ->
         axes.errorbar(degrees - offset, mean, error, **line_style(rows[0]), elinewidth=0.8)
         axes.set_xticks(degrees, [degree_label(row) for row in rows])
     axes.set_xlim(13.7, 4.3)  # from dense to sparse, as in the table
-    axes.set_xlabel(f"total degree\n{missing_note(methods)}".strip())  # below the panel, where no curve can cross it
+    axes.set_xlabel(f"total degree {missing_note(methods)}".strip())  # below the panel, where no curve can cross it
 
 
 def plot(results: Results) -> Figure:

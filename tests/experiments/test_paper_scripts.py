@@ -181,7 +181,7 @@ def test_a_fallback_to_preset_cpu_and_missing_points_are_named(here):
     assert out.startswith("Showing preset cpu, because the larger preset mid lacks 76 runs")
     assert "--engine fused" in out and "degree 7 (53.8 %), as the authors compare: D-PSGD (5)" in out
     panels = series(sparsity.STUDY.load("results", "cpu"))
-    assert missing_note(panels[AUTHORS]).startswith("not recorded:\nD-PSGD, authors' schedule\n")
+    assert missing_note(panels[AUTHORS]).startswith("(not recorded: D-PSGD, authors' schedule; ")
     assert not missing_note(panels[EQUAL_TERMS])
 
 

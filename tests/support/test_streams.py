@@ -58,6 +58,7 @@ def streams_of_a_run(n: int, seed: int) -> list[tuple]:
         *(("torch", seed, i, t) for i in workers for t in range(STEPS)),
         *(("method", seed, rank, epoch) for rank in workers for epoch in range(EPOCHS)),
         ("own method", seed),
+        ("self-check", seed),
         ("own data", FIXED_SEED),
         ("statistics", FIXED_SEED),
         ("fixed choice", FIXED_SEED),
