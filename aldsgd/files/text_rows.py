@@ -16,6 +16,7 @@ import pyarrow.csv
 from pyarrow import compute
 
 from aldsgd.files.cells import Asked, Spelling, filled, is_value, spelling, tidy
+from aldsgd.files.cells import number as read_number
 from aldsgd.files.headings import Columns, are_names_of_rows, heading
 from aldsgd.files.total_rows import totals_in
 from aldsgd.support.errors import ConfigError, amount, brief
@@ -100,6 +101,8 @@ def cut(text: str, words: bool = False) -> tuple[str, str, bool, Sequence[str]]:
     text = "\n" * text.count("\n", 0, above) + text[above:]
     head = [line[0] for line in islice(re.finditer("^.*", text, re.M), HEAD)]
     separator = stated[1] if stated else separator_of(head)
+    if separator == "," and not stated and not words and are_commas_within_numbers(head[:100]):
+        separator = ""
     points = separator in ("", ",")
     if not separator and (words or any(is_value(word) for line in head[:100] for word in line.split())):
         rows = text.split("\n") if words else below_sentences(text.split("\n"))
@@ -126,6 +129,24 @@ def separator_of(lines: Sequence[str]) -> str:
     fits = {separator: fit(separator) for separator in SEPARATORS}
     best = max(SEPARATORS, key=fits.__getitem__)
     return best if fits[best] else ""
+
+
+def are_commas_within_numbers(lines: Sequence[str]) -> bool:
+    """Return whether the lines are a table with spaces between its cells and commas only in numbers, such as 1,600.
+
+    This takes a header without commas. Without one, ``Room 1,600`` is more likely to be a room and a number.
+    """
+    rows = [row for row in split([" ".join(line.split()) for line in lines], " ") if row]
+    width = Counter(map(len, rows)).most_common(1)[0][0]
+    table = [row for row in rows if len(row) == width]
+    header = table[0]
+    with_commas = [cell for row in rows[rows.index(header) :] for cell in row if "," in cell]
+    return (
+        width > 1
+        and 2 * len(table) > len(rows)
+        and not any("," in name for name in header)
+        and all(read_number(cell, ".") or read_number(cell, ",") for cell in with_commas)
+    )
 
 
 def split(lines: Sequence[str], separator: str) -> list[list[str]]:

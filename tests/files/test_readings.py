@@ -117,6 +117,27 @@ TABLES = {
     "a price or thousands": (PRICES, {}, r"1,600, which is 1600 \(--decimal .\) or 1.6 \(--decimal ,\)"),
     "a price": (PRICES, {"decimal": ","}, "price: numbers from 1.6 to 1.977"),
     "thousands": (PRICES, {"decimal": "."}, "price: numbers from 1,600 to 1,977"),
+    "thousands between spaces": (
+        "price rooms kind\n" + rows(price, lambda i: i % 4, separator=" "), {},
+        "24 training and 6 test .* price: numbers from 1,600 to 1,977 .* target kind: 3 classes",
+    ),
+    "thousands between spaces, in some rows and below a title": (
+        "Prices in May, by us\nprice rooms kind\n"
+        + rows(lambda i: f"{900 + 20 * i:,}", lambda i: i % 4, separator=" "), {},
+        "24 training and 6 test .* price: numbers from 900 to 1,480 .* target kind: 3 classes",
+    ),
+    "decimal commas between spaces": (
+        "kind size\n" + "".join(f"{KINDS[i % 3]} {i},5\n" for i in range(30)), {},
+        "kind: text of 3 values .* target size: numbers from 0.5 to 29.5",
+    ),
+    "a comma between a word's number and another": (
+        "".join(f"Room {i % 4},{100 + i}\n" for i in range(30)), {},
+        "column 1: text of 4 values .* target column 2: numbers from 100 to 129",
+    ),
+    "a comma between a time and a number, below a title": (
+        "Sensor log\n" + "".join(f"2020-01-{1 + i:02} 10:00:00,{100 + i}\n" for i in range(30)), {},
+        "column 1: dates .* target column 2: numbers from 100 to 129",
+    ),
     "another column tells": (
         "price;size;kind\n" + rows(price, lambda i: f"0,{i}", separator=";"), {}, "price: numbers from 1.6 to 1.977"
     ),
