@@ -24,23 +24,25 @@ def matchings_of(n: int, edges: Iterable[Edge]) -> tuple[Matching, ...]:
     bipartite = components(n, edges)[1]
     palette = max(Counter(itertools.chain.from_iterable(edges)).values(), default=0) + 1
     mate: list[dict[int, int]] = [{} for _ in range(n)]  # mate[v][colour]: the neighbour of v over that colour
-
-    def free(v: int) -> int:
-        return next(colour for colour in range(palette) if colour not in mate[v])
+    # The colours that are free at each worker, as a bit mask: a fan then finds its next edge without a search.
+    free = [2**palette - 1] * n
 
     for u, v in edges:
-        fan = [v] if bipartite else _maximal_fan(mate, u, v)
-        c, d = free(u), free(fan[-1])
+        fan = [v] if bipartite else _maximal_fan(mate[u], free, u, v)
+        c, d = _lowest_bit(free[u]), _lowest_bit(free[fan[-1]])
         if d in mate[u]:
-            _swap_path(mate, u, c, d)
+            _swap_path(mate, free, u, c, d)
         # After the swap d is free at u, and a prefix of the fan still is one whose last member has d free.
         colour_at_u = {w: colour for colour, w in mate[u].items()}
         end = next(place for place, w in enumerate(fan) if d not in mate[w])
         shifted = [colour_at_u[w] for w in fan[1 : end + 1]] + [d]
         for w in fan[1 : end + 1]:
-            del mate[u][colour_at_u[w]], mate[w][colour_at_u[w]]
+            del mate[w][colour_at_u[w]]
+            free[w] ^= 1 << colour_at_u[w]
         for w, colour in zip(fan, shifted, strict=False):
             mate[u][colour], mate[w][colour] = w, u
+            free[w] ^= 1 << colour
+        free[u] ^= 1 << d
 
     groups: list[list[Edge]] = [[] for _ in range(palette)]
     for i, colours in enumerate(mate):
@@ -71,15 +73,22 @@ def components(n: int, edges: Iterable[Edge]) -> tuple[list[list[int]], bool]:
     return found, bipartite
 
 
-def _maximal_fan(mate: list[dict[int, int]], u: int, v: int) -> list[int]:
+def _lowest_bit(mask: int) -> int:
+    """Return the position of the lowest bit that is set."""
+    return (mask & -mask).bit_length() - 1
+
+
+def _maximal_fan(mate_of_u: dict[int, int], free: list[int], u: int, v: int) -> list[int]:
     """Neighbours of u, first v: the colour between u and each next one is free at the one before."""
-    fan, rest = [v], dict(sorted(mate[u].items()))
-    while (colour := next((colour for colour in rest if colour not in mate[fan[-1]]), None)) is not None:
-        fan.append(rest.pop(colour))
+    fan, rest = [v], ~free[u]
+    while candidates := rest & free[fan[-1]]:
+        colour = _lowest_bit(candidates)
+        rest ^= 1 << colour
+        fan.append(mate_of_u[colour])
     return fan
 
 
-def _swap_path(mate: list[dict[int, int]], u: int, c: int, d: int) -> None:
+def _swap_path(mate: list[dict[int, int]], free: list[int], u: int, c: int, d: int) -> None:
     """Exchange colours c and d along the path of these two colours that begins at u, where c is free."""
     path, colour, other = [u], d, {c: d, d: c}
     while colour in mate[path[-1]]:
@@ -87,6 +96,8 @@ def _swap_path(mate: list[dict[int, int]], u: int, c: int, d: int) -> None:
         colour = other[colour]
     for v in path:
         mate[v] |= {other[colour]: mate[v].pop(colour) for colour in other if colour in mate[v]}
+    for v in (path[0], path[-1]):  # the workers between them keep both colours
+        free[v] ^= 1 << c | 1 << d
 
 
 def worker_count(n: int) -> int:

@@ -1,5 +1,7 @@
 """Graphs: matchings, the papers' edge lists and the facts stated about them, sets, rotations."""
 
+import hashlib
+
 import networkx as nx
 import numpy as np
 import pytest
@@ -89,6 +91,22 @@ def test_bipartite_graphs_need_no_extra_matching(seed):
     graph = Topology.from_networkx(nx.bipartite.random_graph(12, 14, 0.5, seed=seed))
     assert_matchings(graph.matchings, graph.edges)
     assert len(graph.matchings) == graph.degrees.max()
+
+
+@pytest.mark.parametrize(
+    "n, bipartite, digest",
+    [
+        (12, False, "18acd7d414c22cc9"),
+        (41, False, "1037e0cfcefebaf9"),
+        (80, False, "aaeb7d0fc1a87fa8"),
+        (80, True, "6b0e77c47c2e1d0e"),
+    ],
+)
+def test_matchings_are_those_of_the_released_versions(n, bipartite, digest):
+    # MATCHA samples the matchings and checkpoints store their hash. The digests come from commit e85b3fcf.
+    edges = [(i, j) for i in range(n) for j in range(i) if (i * i + 3 * j * j + i * j) % 7]
+    edges = [(i, j) for i, j in edges if not bipartite or (i + j) % 2]
+    assert hashlib.sha256(repr(matchings_of(n, edges)).encode()).hexdigest()[:16] == digest
 
 
 def test_petersen_graph_needs_a_fourth_matching():
