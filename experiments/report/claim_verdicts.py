@@ -166,38 +166,47 @@ def _communication(measures: Measures) -> tuple[str, str]:
     to_target, at_equal_bytes = THREE, f"{THREE}, minus MATCHA"
     verdict = f"against D-PSGD, {measures.verdict(to_target)}; against MATCHA, {measures.verdict(at_equal_bytes)}."
     evidence = (
-        "We count the bytes needed to reach 95 % of D-PSGD's final accuracy. AL-DSGD on three graphs differs from "
-        f"D-PSGD by {measures.value(to_target)} percent. After the same number of bytes, the mean worker's "
-        f"accuracy differs from MATCHA's by {measures.value(at_equal_bytes)} points for AL-DSGD and by "
-        f"{measures.value('D-PSGD, minus MATCHA')} points for D-PSGD."
+        "Both verdicts are for AL-DSGD on D-PSGD with three graphs. We count the bytes needed to reach 95 % of the "
+        "accuracy at which D-PSGD's curve ends, on the test images that are evaluated during training. AL-DSGD differs "
+        f"from D-PSGD by {measures.value(to_target)} percent. MATCHA can train for twice the epochs with the same "
+        f"bytes. The mean worker's accuracy then differs from MATCHA's by {measures.value(at_equal_bytes)} points for "
+        f"AL-DSGD and by {measures.value('D-PSGD, minus MATCHA')} points for D-PSGD. AL-DSGD on MATCHA sends as many "
+        "models per step as MATCHA, so it saves bytes over MATCHA only where it learns faster (see C7)."
     )
     return verdict, evidence
 
 
 def _speed(measures: Measures) -> tuple[str, str]:
     dpsgd, matcha = f"{THREE}, minus D-PSGD", f"{THREE}, minus MATCHA"
-    verdict = f"against D-PSGD, {measures.verdict(dpsgd)}; against MATCHA, {measures.verdict(matcha)}."
+    against_dpsgd = measures.verdict(dpsgd)
     evidence = (
-        "Speed is measured as the mean worker's accuracy, averaged over all epochs. "
+        "Speed is measured as the mean worker's accuracy, averaged over all epochs except the last. "
         f"AL-DSGD on three graphs gains {measures.value(dpsgd)} "
         f"over D-PSGD and {measures.value(matcha)} over MATCHA, but D-PSGD without leaders gains "
         f"{measures.value('D-PSGD, minus MATCHA')} over MATCHA."
     )
     if measures.find(tuned := f"{dpsgd}, each at its own rate"):
+        against_dpsgd = (
+            f"{measures.verdict(tuned)} at the tuned learning rates (the pre-registered comparison) and "
+            f"{against_dpsgd} at a shared one"
+        )
+        on_matcha = f"{ON_MATCHA}, minus MATCHA"
         evidence += (
             " These runs share one learning rate. With each method's learning rate tuned for its final accuracy, the "
-            f"gain over D-PSGD is {measures.value(tuned)}. This tuned comparison is the pre-registered one "
-            "(table `primary`)."
+            f"gain over D-PSGD is {measures.value(tuned)} (table `primary`). AL-DSGD on MATCHA gains "
+            f"{measures.value(on_matcha)} over MATCHA at the shared learning rate, and "
+            f"{measures.value(f'{on_matcha}, each at its own rate')} at the tuned ones. A larger learning rate gives a "
+            "lower accuracy until the schedule reduces it, which affects both tuned comparisons."
         )
-    return verdict, evidence
+    return f"against D-PSGD, {against_dpsgd}; against MATCHA, {measures.verdict(matcha)}.", evidence
 
 
 def _both_bases(measures: Measures) -> tuple[str, str]:
     verdict = f"on D-PSGD, {measures.verdict(ONE)}; on MATCHA, {measures.verdict(ON_MATCHA)}."
     evidence = (
         f"AL-DSGD runs on both. The leaders change the worst worker's accuracy by {measures.value(ONE)} on D-PSGD "
-        f"and by {measures.value(ON_MATCHA)} on MATCHA. The result on D-PSGD depends on the learning rates (table "
-        "`same_graphs`)."
+        f"and by {measures.value(ON_MATCHA)} on MATCHA. Whether these differences are significant depends on the "
+        "learning rates (tables `same_graphs` and `half_rates`)."
     )
     return verdict, evidence
 

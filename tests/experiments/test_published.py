@@ -403,6 +403,35 @@ def test_the_short_tables_of_the_readme_and_the_report_follow_from_the_logs():
         assert shown.mean == pytest.approx(ends.loc[PLAIN_1, column].mean())
 
 
+def network_rows(name):
+    """The rows of a packed log that describe all workers together."""
+    log = pd.read_csv(ROOT / "results" / "experiments" / f"{name}.csv", low_memory=False)
+    return log[log["worker"].isna()]
+
+
+def test_the_gain_of_the_averaged_model_follows_from_the_logs():
+    ends = 100 * network_rows("published.mid").query("epoch == 20").set_index(["label", "seed"])["averaged_accuracy"]
+    gains = ends["AL-DSGD on released schedule, graphs A and B"] - ends["D-PSGD (released schedule), graph A"]
+    table = paper_tables.table("main_averaged", ROOT / "results")
+    shown = table.cell("small ResNet, 20 epochs, AL-DSGD", "averaged model").value
+    assert (shown.low, shown.high) == pytest.approx(tuple(stats.ttest_1samp(gains, 0).confidence_interval()))
+
+
+def test_the_speed_of_the_gentler_leaders_follows_from_the_logs():
+    speeds = 100 * network_rows("doubts.mid").query("epoch < 20").groupby(["label", "seed"])["mean_accuracy"].mean()
+    table = paper_tables.table("gentler_speed", ROOT / "results")
+    for name in ("weak leaders", "printed order"):
+        gains = speeds[f"AL-DSGD, three graphs, {name}"] - speeds["D-PSGD, three graphs"]
+        shown = table.cell(name, "gain").value
+        assert (shown.low, shown.high) == pytest.approx(tuple(stats.ttest_1samp(gains, 0).confidence_interval()))
+
+
+def test_the_verdict_on_speed_names_the_preregistered_comparison():
+    verdict = paper_tables.table("claim_verdicts", ROOT / "results").rows["Verdict"][6]
+    assert "against D-PSGD, worse at the tuned learning rates (the pre-registered comparison)" in verdict
+    assert "no difference found at a shared one" in verdict
+
+
 def test_the_pairs_of_the_search_have_the_same_graphs_learning_rate_and_length():
     runs = pd.DataFrame(
         {**entry.run.config, "worst": 100 * entry.run.final["worst_accuracy"]}

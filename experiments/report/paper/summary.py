@@ -1,6 +1,6 @@
 """The short tables of README.md and docs/report.md, which set the recorded presets of the main result side by side."""
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 from functools import partial
 from pathlib import Path
 from statistics import fmean
@@ -20,7 +20,7 @@ from experiments.report.paper.main_result import (
     preregistered_rows,
     third_party_accuracies,
 )
-from experiments.report.paper.results import MEASURES, Row, worst_worker
+from experiments.report.paper.results import MEASURES, Measure, Row, worst_worker
 from experiments.report.runs import experiment
 from experiments.shared.scales import OTHERWISE
 
@@ -43,16 +43,29 @@ def rows_by_setting(root: Path) -> Iterator[tuple[str, dict[str, Row]]]:
         yield f"{network}, {config.epochs} epochs", shown
 
 
-def gains_table(root: Path) -> Table:
-    """Return the gains of AL-DSGD and of the control over the baseline, below the announced ones."""
-    announced = {title: Cell(ANNOUNCED[name], "{:+.1f}".format) for name, title in GAIN_TITLES.items()}
-    lines: list[wording.Line] = [{"setting": "reported by the authors", "method": "AL-DSGD", "seeds": "", **announced}]
+def gain_lines(root: Path, measures: Mapping[str, Measure]) -> list[wording.Line]:
+    """Return the gains of AL-DSGD and of the control over the baseline. ``measures`` is keyed by column title."""
+    lines: list[wording.Line] = []
     for setting, rows in rows_by_setting(root):
         for label in (label for label in (AL_DSGD, CONTROL) if {label, BASELINE} <= rows.keys()):
-            gains = {name: rows[label].minus(rows[BASELINE], MEASURES[name]) for name in GAIN_TITLES}
+            gains = {title: rows[label].minus(rows[BASELINE], measure) for title, measure in measures.items()}
             seeds = len(rows[label].runs.keys() & rows[BASELINE].runs.keys())
-            cells = {GAIN_TITLES[name]: wording.difference(gain) for name, gain in gains.items()}
+            cells = {title: wording.difference(gain) for title, gain in gains.items()}
             lines.append({"setting": setting, "method": NAMES[label], "seeds": Cell(seeds), **cells})
+    return lines
+
+
+def gains_table(root: Path) -> Table:
+    """Return the gains of the worst and of the mean worker, below the announced ones."""
+    announced = {title: Cell(ANNOUNCED[name], "{:+.1f}".format) for name, title in GAIN_TITLES.items()}
+    lines: list[wording.Line] = [{"setting": "reported by the authors", "method": "AL-DSGD", "seeds": "", **announced}]
+    lines += gain_lines(root, {title: MEASURES[name] for name, title in GAIN_TITLES.items()})
+    return Table.of(f"Gain in test accuracy over the baseline, in percentage points. {STATISTICS}", lines)
+
+
+def averaged_gains_table(root: Path) -> Table:
+    """Return the gains of the averaged model, which is the other reading of the authors' "output model"."""
+    lines = gain_lines(root, {"averaged model": lambda run: run.final["averaged_accuracy"]})
     return Table.of(f"Gain in test accuracy over the baseline, in percentage points. {STATISTICS}", lines)
 
 
@@ -110,4 +123,24 @@ def search_pairs_table(root: Path) -> Table:
     return Table.of(caption, lines)
 
 
-TABLES = {"main_gains": gains_table, "main_accuracy": accuracy_table, "search_pairs": search_pairs_table}
+def gentler_speed_table(root: Path) -> Table:
+    """Return how much faster than D-PSGD the two gentler settings of AL-DSGD learn, by the measure of claim C7."""
+    runs = experiment(root, "doubts.mid")
+    lines: list[wording.Line] = []
+    for name in OTHERWISE:
+        gain = runs.of(f"AL-DSGD, three graphs, {name}").less(runs.of("D-PSGD, three graphs"), "area")
+        lines.append({"AL-DSGD": name, "seeds": Cell(gain.n if gain else 0), "gain": wording.difference(gain)})
+    caption = (
+        "AL-DSGD minus D-PSGD on the same three graphs at the same learning rate, in percentage points of the mean "
+        f"worker's test accuracy, averaged over all epochs except the last. {STATISTICS}"
+    )
+    return Table.of(caption, lines)
+
+
+TABLES = {
+    "main_gains": gains_table,
+    "main_averaged": averaged_gains_table,
+    "main_accuracy": accuracy_table,
+    "search_pairs": search_pairs_table,
+    "gentler_speed": gentler_speed_table,
+}

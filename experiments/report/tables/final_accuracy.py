@@ -165,7 +165,7 @@ PAPER_CLAIMS = (
         "C1",
         "The output model gains 2.1 points of test accuracy over the baseline, with ResNet-50 on CIFAR-10.",
         "The first author's CV. We read 'output model' as the mean worker, because the authors' code never evaluates "
-        "an averaged model.",
+        "an averaged model. Our rules for the small network read it as the averaged model; the report gives both.",
         "final_accuracy",
         final((2.1, 2.1), "averaged", "mean"),
         "the final test accuracy of AL-DSGD minus that of D-PSGD, for the averaged model and for the mean worker",
@@ -185,9 +185,9 @@ PAPER_CLAIMS = (
         " per epoch is our choice.",
         "final_accuracy",
         sooner,
-        "the mean worker's accuracy, averaged over all evaluated epochs except the last. The verdict uses one "
-        "learning rate for all methods, because a tuned rate was chosen for the final accuracy, and a larger rate "
-        "gives a lower accuracy until the schedule reduces it",
+        "the mean worker's accuracy, averaged over all evaluated epochs except the last. The pre-registered "
+        "comparison uses tuned learning rates. We added one with a shared learning rate, because a tuned rate was "
+        "chosen for the final accuracy, and a larger rate gives a lower accuracy until the schedule reduces it",
     ),
 )
 
