@@ -134,7 +134,7 @@ def separator_of(lines: Sequence[str]) -> str:
 def are_commas_within_numbers(lines: Sequence[str]) -> bool:
     """Return whether the lines are a table with spaces between its cells and commas only in numbers, such as 1,600.
 
-    This takes a header without commas. Without one, ``Room 1,600`` is more likely to be a room and a number.
+    The table must have a header without commas. Otherwise, ``Room 1,600`` is more likely to be two CSV cells.
     """
     rows = [row for row in split([" ".join(line.split()) for line in lines], " ") if row]
     width = Counter(map(len, rows)).most_common(1)[0][0]
