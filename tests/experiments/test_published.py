@@ -432,15 +432,36 @@ def test_the_verdict_on_speed_names_the_preregistered_comparison():
     assert "no difference found at a shared one" in verdict
 
 
-def test_the_pairs_of_the_search_have_the_same_graphs_learning_rate_and_length():
+def gains_in_the_search():
+    """The worst worker's gain over D-PSGD for each of the gentler variants, by learning rate and number of epochs."""
     runs = pd.DataFrame(
         {**entry.run.config, "worst": 100 * entry.run.final["worst_accuracy"]}
         for entry in experiment(ROOT / "results", "own_rates.mid")
     ).query("model == 'resnet_small' and graphs == 3")
     runs = runs[runs["momentum"].isna()]
     baseline = runs.query("method == 'dpsgd'").set_index(["lr", "epochs"])["worst"]
+    return {
+        name: (runs.query(chosen).set_index(["lr", "epochs"])["worst"] - baseline).dropna()
+        for name, chosen in (("weak leaders", "period == 40"), ("printed order", "order == 'printed'"))
+    }
+
+
+def test_the_pairs_of_the_search_have_the_same_graphs_learning_rate_and_length():
     table = paper_tables.table("search_pairs", ROOT / "results")
-    for name, chosen in (("weak leaders", "period == 40"), ("printed order", "order == 'printed'")):
-        gains = (runs.query(chosen).set_index(["lr", "epochs"])["worst"] - baseline).dropna()
+    for name, gains in gains_in_the_search().items():
         assert table.cell(name, "pairs").value == len(gains) >= 8
         assert table.cell(name, "worst worker").value.mean == pytest.approx(gains.mean(), abs=1e-9)
+
+
+def test_the_search_has_the_signs_that_the_report_states():
+    for gains in gains_in_the_search().values():
+        assert gains.loc[0.8].between(0, 1, inclusive="neither").all()
+        assert (gains.loc[[1.6, 3.2]] < 0).all()
+
+
+@pytest.mark.parametrize("method", ["AL-DSGD on D-PSGD", "AL-DSGD, three graphs"])
+@pytest.mark.parametrize("lr", [0.8, 1.6])
+def test_aldsgd_loses_less_than_dpsgd_at_a_learning_rate_that_is_too_high_for_both(method, lr):
+    ends = 100 * network_rows("sensitivity.cpu").query("epoch == 8").groupby("label")["worst_accuracy"].mean()
+    aldsgd_loss, dpsgd_loss = (ends[f"{name}, lr 0.2"] - ends[f"{name}, lr {lr}"] for name in (method, "D-PSGD"))
+    assert 10 < aldsgd_loss < dpsgd_loss - 10
