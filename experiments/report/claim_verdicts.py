@@ -8,10 +8,10 @@ from typing import NamedTuple
 from aldsgd.graphs.paper import PAPER
 from aldsgd.support.commands import call, registry
 from aldsgd.support.errors import amount
-from aldsgd.support.statistics import Interval
+from aldsgd.support.statistics import MIN_PAIRS, Interval
 from experiments.report.claims import Measure, judge
 from experiments.report.discovery import studies
-from experiments.report.paper import main_result
+from experiments.report.paper import equal_rates, main_result
 from experiments.report.paper.results import MEASURES, Row
 from experiments.report.primary_comparisons import NO_GAIN, ON_MATCHA, ONE, THREE, points
 from experiments.report.runs import REFERENCE, Runs, experiment
@@ -173,6 +173,11 @@ def _communication(measures: Measures) -> tuple[str, str]:
         f"AL-DSGD and by {measures.value('D-PSGD, minus MATCHA')} points for D-PSGD. AL-DSGD on MATCHA sends as many "
         "models per step as MATCHA, so it saves bytes over MATCHA only where it learns faster (see C7)."
     )
+    if measures.preset == "mid":
+        evidence += (
+            " Each method has its tuned learning rate here, and D-PSGD uses one graph. Table `equal_rates` counts the "
+            "bytes with the same graphs and learning rate."
+        )
     return verdict, evidence
 
 
@@ -182,7 +187,7 @@ def _speed(measures: Measures) -> tuple[str, str]:
     evidence = (
         "Speed is measured as the mean worker's accuracy, averaged over all epochs except the last. "
         f"AL-DSGD on three graphs gains {measures.value(dpsgd)} "
-        f"over D-PSGD and {measures.value(matcha)} over MATCHA, but D-PSGD without leaders gains "
+        f"over D-PSGD and {measures.value(matcha)} over MATCHA, both on one graph, but D-PSGD without leaders gains "
         f"{measures.value('D-PSGD, minus MATCHA')} over MATCHA."
     )
     if measures.find(tuned := f"{dpsgd}, each at its own rate"):
@@ -199,6 +204,22 @@ def _speed(measures: Measures) -> tuple[str, str]:
             "lower accuracy until the schedule reduces it, which affects both tuned comparisons."
         )
     return f"against D-PSGD, {against_dpsgd}; against MATCHA, {measures.verdict(matcha)}.", evidence
+
+
+def with_same_graphs(finding: Finding, root: Path) -> Finding:
+    """Add to claim C7 how often AL-DSGD is slower than a D-PSGD with the same graphs and learning rate."""
+    gains = [
+        gain
+        for name, al_dsgd, dpsgd in equal_rates.pairs(root)
+        if name == equal_rates.RECOMMENDED and (gain := al_dsgd.less(dpsgd, "area")) and gain.n >= MIN_PAIRS
+    ]
+    if not gains:
+        return finding
+    slower, faster = sum(gain.high < 0 for gain in gains), sum(gain.low > 0 for gain in gains)
+    return finding._replace(
+        verdict=f"{finding.verdict} Against D-PSGD on the same three graphs, AL-DSGD is worse at {slower} and better "
+        f"at {faster} of {amount(len(gains), 'shared learning rate')} (table `equal_rates`)."
+    )
 
 
 def _both_bases(measures: Measures) -> tuple[str, str]:

@@ -116,6 +116,8 @@ def finding(claim: Claim, root: Path, runs: Mapping[str, Any]) -> claim_verdicts
     names = dict.fromkeys(measure.experiment or claim.experiment for measure in measures.taken) or [claim.experiment]
     command = ", ".join(f"`{call(name)} --details`" for name in names)
     result = claim_verdicts.from_measures(claim.name, measures, on(source), command)
+    if claim.name == "C7" and source.preset == "mid":
+        return claim_verdicts.with_same_graphs(result, root)
     return claim_verdicts.with_rotation(result, source) if claim.name == "C3" else result
 
 

@@ -21,6 +21,7 @@ from aldsgd.support.statistics import Interval
 from experiments import final_accuracy, main_result
 from experiments.report import claims_page
 from experiments.report.pages import ANSWERS
+from experiments.report.paper import equal_rates
 from experiments.report.runs import Experiment, experiment
 from experiments.report.tables import published
 from experiments.report.tables.final_accuracy import headline
@@ -417,19 +418,59 @@ def test_the_gain_of_the_averaged_model_follows_from_the_logs():
     assert (shown.low, shown.high) == pytest.approx(tuple(stats.ttest_1samp(gains, 0).confidence_interval()))
 
 
-def test_the_speed_of_the_gentler_leaders_follows_from_the_logs():
-    speeds = 100 * network_rows("doubts.mid").query("epoch < 20").groupby(["label", "seed"])["mean_accuracy"].mean()
-    table = paper_tables.table("gentler_speed", ROOT / "results")
-    for name in ("weak leaders", "printed order"):
-        gains = speeds[f"AL-DSGD, three graphs, {name}"] - speeds["D-PSGD, three graphs"]
-        shown = table.cell(name, "gain").value
-        assert (shown.low, shown.high) == pytest.approx(tuple(stats.ttest_1samp(gains, 0).confidence_interval()))
+#: The rows of the table `equal_rates`: the packed log, and the labels of AL-DSGD and of D-PSGD in it.
+EQUAL_RATES = [
+    ("final_accuracy.mid", "AL-DSGD, three graphs, D-PSGD's rate", "D-PSGD, three graphs, D-PSGD's rate"),
+    ("doubts.mid", "AL-DSGD, three graphs, rate 0.8", "D-PSGD, three graphs"),
+    ("doubts.mid", "AL-DSGD, three graphs", "D-PSGD, three graphs, rate 1.6"),
+    ("doubts.mid", "AL-DSGD, three graphs, printed order", "D-PSGD, three graphs"),
+    ("doubts.mid", "AL-DSGD, three graphs, weak leaders", "D-PSGD, three graphs"),
+]
+
+
+def speeds_in(log):
+    return 100 * network_rows(log).query("epoch < 20").groupby(["label", "seed"])["mean_accuracy"].mean()
+
+
+def test_the_comparisons_at_equal_learning_rates_follow_from_the_logs():
+    target = 0.95 * network_rows("communication.mid").query("label == 'D-PSGD' and epoch == 19")["mean_accuracy"].mean()
+    table = paper_tables.table("equal_rates", ROOT / "results")
+    epochs_to_target = []
+    for (log, al_dsgd, dpsgd), (_, row) in zip(EQUAL_RATES, table.rows.iterrows(), strict=True):
+        speeds = speeds_in(log)
+        interval = stats.ttest_1samp((speeds[al_dsgd] - speeds[dpsgd]).dropna(), 0).confidence_interval()
+        shown = row["gain in speed (points)"].value
+        assert (shown.low, shown.high) == pytest.approx(tuple(interval))
+
+        curves = network_rows(log).query("epoch < 20")
+        reached = curves[curves["mean_accuracy"] >= target].groupby(["label", "seed"]).first()
+        extra = 100 * (reached["logical_bytes"][al_dsgd] / reached["logical_bytes"][dpsgd] - 1)
+        assert row["extra bytes (%)"].value.mean == pytest.approx(extra.mean())
+        assert extra.mean() >= 0
+        epochs_to_target += [*reached["epoch"][al_dsgd], *reached["epoch"][dpsgd]]
+    # The report says that most runs reach the target just after the learning rate drops at epoch 10.
+    assert epochs_to_target.count(11) > len(epochs_to_target) / 2
+
+
+def test_the_pairs_at_equal_learning_rates_share_their_graphs_and_learning_rate():
+    for _, al_dsgd, dpsgd in equal_rates.pairs(ROOT / "results"):
+        for field in ("lr", "graph", "graphs", "epochs"):
+            assert len(al_dsgd.field(field)) == 1
+            assert al_dsgd.field(field) == dpsgd.field(field)
+
+
+@pytest.mark.parametrize("variant", ["printed order", "weak leaders"])
+def test_dpsgd_at_a_lower_learning_rate_is_faster_than_the_gentler_variants(variant):
+    dpsgd = speeds_in("final_accuracy.mid")["D-PSGD, three graphs, D-PSGD's rate"]
+    al_dsgd = speeds_in("doubts.mid")[f"AL-DSGD, three graphs, {variant}"]
+    assert stats.ttest_1samp(dpsgd - al_dsgd, 0).confidence_interval().low > 0
 
 
 def test_the_verdict_on_speed_names_the_preregistered_comparison():
     verdict = paper_tables.table("claim_verdicts", ROOT / "results").rows["Verdict"][6]
     assert "against D-PSGD, worse at the tuned learning rates (the pre-registered comparison)" in verdict
     assert "no difference found at a shared one" in verdict
+    assert "same three graphs, AL-DSGD is worse at 2 and better at 0 of 3 shared learning rates" in verdict
 
 
 def gains_in_the_search():
@@ -456,7 +497,8 @@ def test_the_pairs_of_the_search_have_the_same_graphs_learning_rate_and_length()
 def test_the_search_has_the_signs_that_the_report_states():
     for gains in gains_in_the_search().values():
         assert gains.loc[0.8].between(0, 1, inclusive="neither").all()
-        assert (gains.loc[[1.6, 3.2]] < 0).all()
+        assert (gains.loc[[0.05, 0.1]] > 0).all()
+        assert (gains.loc[[0.4, 1.6, 3.2]] < 0).all()
 
 
 @pytest.mark.parametrize("method", ["AL-DSGD on D-PSGD", "AL-DSGD, three graphs"])

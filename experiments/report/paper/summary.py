@@ -11,6 +11,7 @@ from experiments.report.captions import SPOKEN
 from experiments.report.cells import Cell, Table
 from experiments.report.discovery import studies
 from experiments.report.paper import wording
+from experiments.report.paper.equal_rates import equal_rates_table
 from experiments.report.paper.main_result import (
     AL_DSGD,
     ANNOUNCED,
@@ -123,24 +124,10 @@ def search_pairs_table(root: Path) -> Table:
     return Table.of(caption, lines)
 
 
-def gentler_speed_table(root: Path) -> Table:
-    """Return how much faster than D-PSGD the two gentler settings of AL-DSGD learn, by the measure of claim C7."""
-    runs = experiment(root, "doubts.mid")
-    lines: list[wording.Line] = []
-    for name in OTHERWISE:
-        gain = runs.of(f"AL-DSGD, three graphs, {name}").less(runs.of("D-PSGD, three graphs"), "area")
-        lines.append({"AL-DSGD": name, "seeds": Cell(gain.n if gain else 0), "gain": wording.difference(gain)})
-    caption = (
-        "AL-DSGD minus D-PSGD on the same three graphs at the same learning rate, in percentage points of the mean "
-        f"worker's test accuracy, averaged over all epochs except the last. {STATISTICS}"
-    )
-    return Table.of(caption, lines)
-
-
 TABLES = {
     "main_gains": gains_table,
     "main_averaged": averaged_gains_table,
     "main_accuracy": accuracy_table,
     "search_pairs": search_pairs_table,
-    "gentler_speed": gentler_speed_table,
+    "equal_rates": equal_rates_table,
 }

@@ -1,0 +1,73 @@
+"""The table `equal_rates`: whether leaders save epochs or bytes when the graphs and the learning rate are the same."""
+
+from collections.abc import Iterator
+from pathlib import Path
+
+from aldsgd.support.statistics import Interval, paired_by_seed
+from experiments.report.cells import Cell, Table
+from experiments.report.links import first_reached
+from experiments.report.paper import wording
+from experiments.report.primary_comparisons import THREE
+from experiments.report.runs import Runs, experiment
+from experiments.report.tables.communication import target_of
+from experiments.shared.rates import SHARED
+from experiments.shared.scales import OTHERWISE
+from experiments.shared.setups.paper import CONTROL
+
+RECOMMENDED = "as in the authors' README"
+
+
+def pairs(root: Path) -> Iterator[tuple[str, Runs, Runs]]:
+    """Yield the name of the leaders' setting, its runs, and the D-PSGD runs with the same graphs and learning rate."""
+    shared = experiment(root, "final_accuracy.mid").under(SHARED)
+    doubts = experiment(root, "doubts.mid")
+    yield RECOMMENDED, shared.select(variant=THREE), shared.select(variant=CONTROL)
+    yield RECOMMENDED, doubts.of(f"{THREE}, rate 0.8"), doubts.of(CONTROL)
+    yield RECOMMENDED, doubts.of(THREE), doubts.of(f"{CONTROL}, rate 1.6")
+    for name in OTHERWISE:
+        yield name, doubts.of(f"{THREE}, {name}"), doubts.of(CONTROL)
+
+
+def bytes_to_target(runs: Runs, target: float) -> dict[int, float] | None:
+    """Return the bytes that each seed sends until it reaches the target, or None if some seed never does."""
+    bytes_by_seed = {}
+    for seed, run in runs.by_seed.items():
+        row = first_reached(run, target)
+        if row is None:
+            return None
+        bytes_by_seed[seed] = float(run.network["logical_bytes"].iloc[row])
+    return bytes_by_seed
+
+
+def extra_bytes(al_dsgd: Runs, dpsgd: Runs, target: float) -> Interval | None:
+    """Return the fraction by which AL-DSGD's bytes to the target exceed D-PSGD's, paired by seed."""
+    al_dsgd_bytes, dpsgd_bytes = bytes_to_target(al_dsgd, target), bytes_to_target(dpsgd, target)
+    if al_dsgd_bytes is None or dpsgd_bytes is None:
+        return None
+    ratios = {seed: al_dsgd_bytes[seed] / dpsgd_bytes[seed] for seed in al_dsgd_bytes if seed in dpsgd_bytes}
+    return paired_by_seed(ratios, dict.fromkeys(ratios, 1.0))
+
+
+def equal_rates_table(root: Path) -> Table:
+    """Return the measures of claims C7 (speed) and C6 (bytes) for every recorded pair."""
+    communication = experiment(root, "communication.mid")
+    target = target_of(communication, THREE) if communication.of(THREE) else float("nan")
+    lines: list[wording.Line] = []
+    for name, al_dsgd, dpsgd in pairs(root):
+        if speed := al_dsgd.less(dpsgd, "area"):
+            lines.append(
+                {
+                    "leaders": name,
+                    "learning rate": Cell(al_dsgd.field("lr")[0], "{:g}".format),
+                    "seeds": Cell(speed.n),
+                    "gain in speed (points)": wording.difference(speed),
+                    "extra bytes (%)": wording.difference(extra_bytes(al_dsgd, dpsgd, target)),
+                }
+            )
+    caption = (
+        "AL-DSGD minus D-PSGD on the same three graphs at the same learning rate, with 95 % confidence intervals. "
+        "Speed is the mean worker's test accuracy, averaged over all epochs except the last. Bytes are counted until "
+        "the mean worker reaches 95 % of the accuracy at which the curve of D-PSGD on one graph ends. CIFAR-10, "
+        "small ResNet, 8 workers, 20 epochs."
+    )
+    return Table.of(caption, lines)
