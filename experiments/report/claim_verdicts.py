@@ -187,8 +187,8 @@ def _speed(measures: Measures) -> tuple[str, str]:
     evidence = (
         "Speed is measured as the mean worker's accuracy, averaged over all epochs except the last. "
         f"AL-DSGD on three graphs gains {measures.value(dpsgd)} "
-        f"over D-PSGD and {measures.value(matcha)} over MATCHA, both on one graph, but D-PSGD without leaders gains "
-        f"{measures.value('D-PSGD, minus MATCHA')} over MATCHA."
+        f"over D-PSGD and {measures.value(matcha)} over MATCHA, but D-PSGD without leaders gains "
+        f"{measures.value('D-PSGD, minus MATCHA')} over MATCHA. D-PSGD and MATCHA each use one graph here."
     )
     if measures.find(tuned := f"{dpsgd}, each at its own rate"):
         against_dpsgd = (

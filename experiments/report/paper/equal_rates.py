@@ -28,7 +28,7 @@ def pairs(root: Path) -> Iterator[tuple[str, Runs, Runs]]:
         yield name, doubts.of(f"{THREE}, {name}"), doubts.of(CONTROL)
 
 
-def bytes_to_target(runs: Runs, target: float) -> dict[int, float] | None:
+def bytes_per_seed(runs: Runs, target: float) -> dict[int, float] | None:
     """Return the bytes that each seed sends until it reaches the target, or None if some seed never does."""
     bytes_by_seed = {}
     for seed, run in runs.by_seed.items():
@@ -41,7 +41,7 @@ def bytes_to_target(runs: Runs, target: float) -> dict[int, float] | None:
 
 def extra_bytes(al_dsgd: Runs, dpsgd: Runs, target: float) -> Interval | None:
     """Return the fraction by which AL-DSGD's bytes to the target exceed D-PSGD's, paired by seed."""
-    al_dsgd_bytes, dpsgd_bytes = bytes_to_target(al_dsgd, target), bytes_to_target(dpsgd, target)
+    al_dsgd_bytes, dpsgd_bytes = bytes_per_seed(al_dsgd, target), bytes_per_seed(dpsgd, target)
     if al_dsgd_bytes is None or dpsgd_bytes is None:
         return None
     ratios = {seed: al_dsgd_bytes[seed] / dpsgd_bytes[seed] for seed in al_dsgd_bytes if seed in dpsgd_bytes}
