@@ -10,8 +10,9 @@ so we do not know whether it has such an ablation. The authors' code has a few o
     python -m experiments.ablation --lambda-n 0.1  try another coefficient; parts that are off stay off
 
 experiments/README.md has the running times. The further runs (--details, table `ablation`) add the
-update in the order printed in the paper, and leaders that act only at every 5th or 40th batch. At
-preset cpu they use Fashion-MNIST and an MLP; preset mid has no further runs.
+printed order (force first, then averaging, as summaries of the paper give it), and leaders that act
+only at every 5th or 40th batch. At preset cpu they use Fashion-MNIST and an MLP; preset mid has no
+further runs.
 """
 
 from collections.abc import Iterator

@@ -13,8 +13,8 @@ bytes only if it reaches an accuracy in fewer steps.
 experiments/README.md has the running times. The further runs (--details, table `communication`) add
 all-reduce and the modelled time on links of 1, 10 and 100 Gb/s. At preset mid they use tuned
 learning rates and add MATCHA trained for twice as many epochs. The other presets add runs on a ring
-and a run with the update order printed in the paper. As we read it, that order needs two exchanges
-per step.
+and a run with the printed order (force first, then averaging, as summaries of the paper give it).
+As we read it, that order needs two exchanges per step.
 """
 
 from collections.abc import Iterator

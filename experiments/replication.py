@@ -1,9 +1,10 @@
 """Do the small gains over D-PSGD replicate on fresh seeds? (our own finding, not a claim of the paper)
 
 With seeds 0 to 4, two variants of AL-DSGD ended slightly above D-PSGD on the same graphs: one with
-weak leaders, and one with the update in the order printed in the paper. This script trains both
-again with seeds 10 to 19, along with two methods that have no leaders: D-PSGD, and D-PSGD with
-Metropolis weights. All 40 runs use preset mid, three rotating graphs and learning rate 0.8.
+weak leaders, and one with the printed order (force first, then averaging, as summaries of the paper
+give it). This script trains both again with seeds 10 to 19, along with two methods that have no
+leaders: D-PSGD, and D-PSGD with Metropolis weights. All 40 runs use preset mid, three rotating
+graphs and learning rate 0.8.
 
 A gain in the worst worker's accuracy counts only if a two-sided t-test, paired by seed, gives p <
 0.05 after Holm's correction over the three comparisons (docs/preregistration.md).

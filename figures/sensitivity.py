@@ -61,7 +61,7 @@ def draw(runs: Experiment) -> Figure:
     weights.set_title("(a) accuracy (%), weights only")
     force.set_title("(b) accuracy (%), force only")
     rates.set_title("(c) learning rates")
-    note = "(a) and (b) show the mean worker under AL-DSGD; (b) uses the update order printed in the paper"
+    note = "(a) and (b) show the mean worker under AL-DSGD; (b) applies the force before the averaging"
     return finish(fig, runs, by_rate.variants, note=note)
 
 

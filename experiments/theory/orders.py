@@ -1,11 +1,12 @@
 """Test whether the results for the released order also hold for the printed order and for less frequent leaders.
 
-The released order, that of the authors' code, averages and then pulls toward the leaders. The order printed in the
-paper pulls first, and is tested with the pull unscaled and scaled by a learning rate of 0.1. Leaders act at every step,
-every second step or every fortieth step (the default of the authors' code). For the paper's graphs and every base
-algorithm, the script computes the exact contraction rate with random leaders, the drift of the mean model and the
-effective number of workers over which gradient noise is averaged. It measures the same in real runs on the digits data
-set, along with the distance to the leaders.
+The released order, that of the authors' code, averages and then pulls toward the leaders. The printed order, which we
+know from summaries of the paper, pulls first. It is tested with the pull unscaled and scaled by a learning rate of 0.1.
+
+Leaders act at every step, every second step or every fortieth step (the default of the authors' code). For the paper's
+graphs and every base algorithm, the script computes the exact contraction rate with random leaders, the drift of the
+mean model and the effective number of workers over which gradient noise is averaged. It measures the same in real runs
+on the digits data set, along with the distance to the leaders.
 
 On quadratics with additive noise and on non-convex logistic regression, it compares the convergence rate with the
 bound, with leaders chosen on the training mini-batch or on a second one. It also measures the floor (the limit of the

@@ -8,7 +8,8 @@ The checks are:
 - five more seeds for the main pair of ``final_accuracy``, each method at its own learning rate;
 - AL-DSGD on three graphs at learning rate 0.8, which lies between its two recorded values and is
   the best for D-PSGD on the same graphs;
-- the update in the order printed in the paper, with the force scaled by the learning rate;
+- the printed order (force first, then averaging, as summaries of the paper give it), with the force
+  scaled by the learning rate;
 - leaders as weak as the defaults of the authors' code (forces of 0.1, at every 40th batch).
 The last two use three graphs and the learning rates that ``own_rates`` selects for them.
 

@@ -8,8 +8,8 @@ There are three sweeps:
   where W is the gossip matrix, S_N and S_tau select the two leaders, and b = (1 - p1 - p2) c + p.
   This sweep therefore covers every choice of all four coefficients, which a test checks. The values
   in the authors' README correspond to b = (0.38, 0.26).
-- (b) The forces (p1, p2), with c = 0 and the order printed in the paper. There the force is applied
-  first and has a different effect.
+- (b) The forces (p1, p2), with c = 0 and the printed order, which we know from summaries of the
+  paper. There the force is applied first and has a different effect.
 - (c) Each method's learning rate, because the default was tuned only for D-PSGD.
 
 Preset cpu trains an MLP (101,770 parameters) on 10,000 training and 2,000 test images of
