@@ -10,7 +10,7 @@ worst worker and by 2.1 points for the output model. This script compares three 
 
 The paper's actual baseline is unknown, so this pairing is our conjecture. A second block compares
 the methods on equal terms: D-PSGD uses every edge, and all methods use the same graphs. The two
-verdicts need the three runs of preset paper, seed 0; their rules are in docs/preregistration.md.
+verdicts use the three runs of preset paper, seed 0; their rules are in docs/preregistration.md.
 
     python -m experiments.main_result                 table, figure and verdicts from results/
     python -m experiments.main_result --data DIR      first train what is missing
@@ -61,7 +61,6 @@ STUDY = Study(
     seeds=SEEDS,
     table=main_result_table,
     verdicts=verdicts,
-    min_share=3 / 5,  # the three runs that the verdicts need
     details=Details(name="published", configurations=configurations, table=table),
 )
 TABLES = {STUDY.output: STUDY.recorded_table, "reported": reported}

@@ -17,6 +17,7 @@ from aldsgd.support.commands import find, registry
 from aldsgd.support.errors import ConfigError
 from aldsgd.support.paths import user_path
 from aldsgd.theory import records
+from experiments.running.study import find_study
 from figures import judges, losses, style
 from figures.common import against_bytes, overview, script
 
@@ -105,6 +106,10 @@ def selected(results: Path, request: str) -> list[Draw]:
     if not functions or not presets:
         raise ConfigError(f"the figure of {name} has no choice of preset; write --only {name}")
     if preset not in presets:
+        # The paper's figures look their runs up by key, so they can draw a preset that has no list of runs.
+        study = find_study(name)
+        if study and preset in study.seeds and study.load(results, preset).recorded_share:
+            return [partial(import_module(f"figures.paper.{study.name}").draw, preset=preset)]
         raise ConfigError(f"{name} has no runs of preset {preset} in {results}; it has: {', '.join(presets)}")
     return [partial(function, preset=preset) for function in functions]
 

@@ -20,7 +20,7 @@ from experiments.report.tables.theory_floor import FLOOR_TESTS, floor_cases, flo
 from experiments.shared.rates import OWN_RATES
 
 NOT_MEASURED = "Not measured."
-PENDING = "No verdict yet: the three runs with the paper's network have not been recorded."
+PENDING = "No verdict yet: it needs runs of the baseline and of AL-DSGD with the paper's network."
 REPRODUCED = {"yes": "Reproduced", "partly": "Partly reproduced", "no": "Not reproduced"}
 
 
@@ -37,14 +37,13 @@ def accuracy_gain(root: Path, worker: str) -> Finding:
     study = studies()[registry()["main_result"].listed_as].STUDY
     rows = {preset: main_result.preregistered_rows(study.load(root, preset)) for preset in ("paper", "mid", "long")}
     verdict, evidence = PENDING, [f"Gain of the {worker} worker over the authors' D-PSGD on graph A."]
-    if all(0 in row.runs for row in rows["paper"].values()):
-        gains = main_result.Gains.of(*(row.runs[0] for row in rows["paper"].values()))
+    if gains := main_result.preregistered_gains(rows["paper"]):
         source = main_result.source_verdict(gains)
         verdict = f"{REPRODUCED[main_result.reproduction_verdict(gains)]} (C1 and C2 are judged together)."
-        if source is not None:
-            verdict += (
-                " The source of the gain is undecided." if source == "undecided" else f" The gain comes {source}."
-            )
+        if source in ("undecided", main_result.NEEDS_CONTROL):
+            verdict += f" The source of the gain is {source}."
+        elif source is not None:
+            verdict += f" The gain comes {source}."
     for preset, network in (("paper", "Paper's network"), ("mid", "Small network"), ("long", "Small network")):
         if gains_text := _gains_over_baseline(rows[preset], worker):
             evidence.append(f"{network}, {rows[preset][main_result.BASELINE].config.epochs} epochs: {gains_text}.")

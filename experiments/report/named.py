@@ -27,6 +27,7 @@ from experiments.report.pages import ANSWERS
 from experiments.report.paper import summary
 from experiments.report.tables import cpu_engines, published
 from experiments.report.tables import tuning_debt as tuning_debt_tables
+from experiments.running.study import find_study
 
 #: A number in a text: its name, and what stands there.
 NUMBER = re.compile(r"<!-- = ((?:(?!-->).)+?) -->((?:(?!<!--).)*)<!-- / -->", re.DOTALL)
@@ -56,6 +57,8 @@ def table(name: str, root: Path | str = "results") -> Table:
         return excerpt(EXCERPTS[name], user_path(root), lambda source: table(source, root))
     if made := others().get(name):
         return made(user_path(root))
+    if (study := find_study(experiment)) and study.output == experiment:
+        return study.recorded_table(user_path(root), name.partition(".")[2])
     script = find(experiment)
     if script is None and experiment not in listed:
         known = dict.fromkeys((*others(), *EXCERPTS, *listed))

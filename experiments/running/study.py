@@ -7,6 +7,7 @@ from pathlib import Path
 
 from aldsgd.records.listings import lists, read_experiment
 from aldsgd.support.commands import registry
+from aldsgd.support.errors import ConfigError
 from experiments.report.cells import Table
 from experiments.report.columns import Maker
 from experiments.report.paper.results import Results, load_rows
@@ -17,6 +18,8 @@ from experiments.shared.trials import Trial
 
 #: The presets that are shown by default, the one closest to the paper's setting first.
 DEFAULT_PRESETS = ("paper", "mid", "cpu", "smoke")
+#: A preset is shown by default once this fraction of its rows has a run.
+MIN_SHARE = 1 / 3
 NO_OVERRIDES = Overrides()
 
 
@@ -50,7 +53,6 @@ class Study:
         seeds: The seeds of each preset. Its keys are the supported presets.
         table: Builds the table from the recorded runs.
         verdicts: Returns the sentences of a pre-registered rule from the results of preset paper.
-        min_share: A preset is shown by default once this fraction of its rows has a run.
         details: Further runs that the script trains after the trials.
     """
 
@@ -60,7 +62,6 @@ class Study:
     seeds: Mapping[str, Sequence[int]]
     table: Callable[[Results], Table]
     verdicts: Callable[[Results], list[str]] | None = None
-    min_share: float = 1 / 3
     details: Details | None = None
 
     def plan(
@@ -87,21 +88,32 @@ class Study:
     def load(self, folder: Path | str, preset: str | None = None) -> Results:
         """Return what a results folder has of a preset, by default of the largest preset with enough runs."""
         if preset is not None:
+            if preset not in self.seeds:
+                raise ConfigError(f"{self.name} has no preset {preset!r}; it has: {', '.join(self.seeds)}")
             return Results(preset, load_rows(self.plan(preset), [folder], self.extra_seeds(folder, preset)))
         candidates = []
         for name in DEFAULT_PRESETS:
             if name in self.seeds:
                 candidates.append(self.load(folder, name))
-                if candidates[-1].recorded_share >= self.min_share:
+                if candidates[-1].recorded_share >= MIN_SHARE:
                     return candidates[-1]
         return max(candidates, key=lambda results: (results.recorded_share, results.preset == "mid"))
 
-    def recorded_table(self, folder: Path) -> Table:
+    def recorded_table(self, folder: Path, preset: str | None = None) -> Table:
         """Return the table of a results folder, for ``paper_tables.py``."""
-        return self.table(self.load(folder))
+        return self.table(self.load(folder, preset))
 
 
 def load_study(name: str) -> Study:
     """Return the study that the registered script of this name declares."""
     study: Study = import_module(registry()[name].module).STUDY
     return study
+
+
+def find_study(name: str) -> Study | None:
+    """Return the study that has this name, or whose table has it. Return None for any other name."""
+    for script_name, script in registry().items():
+        if f"figures.paper.{script_name}" in script.figures and name in (script_name, *script.tables):
+            study = load_study(script_name)
+            return study if name in (study.name, study.output) else None
+    return None

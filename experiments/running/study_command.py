@@ -9,7 +9,7 @@ from dataclasses import dataclass, replace
 from functools import partial
 from pathlib import Path
 
-from aldsgd.records.listings import shown, write_experiment
+from aldsgd.records.listings import lists, shown, write_experiment
 from aldsgd.support.commands import call
 from aldsgd.support.errors import ConfigError, amount
 from experiments.report.paper.effect import effect_table
@@ -21,7 +21,7 @@ from experiments.running.command import Session, command
 from experiments.running.options import OWN, RECORDED, Execution, Parser, add_wide, execution, parser, positive
 from experiments.running.overrides import Overrides, add_override_options, read_overrides
 from experiments.running.script import NO_RECORDED_RUNS, print_recorded, print_table
-from experiments.running.study import Details, Study
+from experiments.running.study import DEFAULT_PRESETS, Details, Study
 from experiments.shared.scales import conditions_of, entries_of, resized
 
 COMMITTED = "results"
@@ -144,6 +144,11 @@ def choose_preset(study: Study, options: Namespace, overrides: Overrides) -> str
         return "cpu"
     if data_is_named(options):
         return "cpu" if options.results else "mid"
+    if options.details and study.details and not options.results:
+        # The main table may already have runs of a larger preset than the further runs have.
+        listed = lists(COMMITTED, study.details.name)
+        if largest := next((preset for preset in DEFAULT_PRESETS if preset in listed), None):
+            return largest
     recorded = study.load(options.results or COMMITTED)
     return "cpu" if options.results and not recorded.recorded_share else recorded.preset
 

@@ -12,7 +12,7 @@ from matplotlib.lines import Line2D
 
 from aldsgd.records.listings import MissingRuns
 from aldsgd.support.commands import call
-from aldsgd.support.errors import ConfigError, amount
+from aldsgd.support.errors import amount
 from aldsgd.support.statistics import Interval, mean_interval
 from experiments.report.captions import span
 from experiments.report.paper import wording
@@ -44,8 +44,6 @@ class PaperFigure:
     def draw(self, results: Path, out: Path, width: float = style.PAGE_WIDTH, preset: str = "") -> list[Path]:
         """Draw from a results folder, and return the files written. Raises MissingRuns if it has no run."""
         study = load_study(self.study)
-        if preset and preset not in study.seeds:
-            raise ConfigError(f"{self.study} has no preset {preset}; it has: {', '.join(study.seeds)}")
         recorded = study.load(results, preset or None)
         if not recorded.recorded_share:
             command = call(self.study, "--data", "DIR", results=results)

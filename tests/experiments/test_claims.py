@@ -134,12 +134,16 @@ def test_numbers_by_hand(tmp_path):
     ],
 )
 def test_c1_and_c2_take_their_verdict_from_the_three_runs_at_the_papers_scale(tmp_path, al_dsgd, control, verdict):
+    earlier_verdicts = []
     for trial, worst, mean in zip(trials("paper"), (0.86, al_dsgd, control), (0.90, 0.92, 0.92), strict=False):
-        assert accuracy_gain(tmp_path, "worst").verdict == PENDING
+        earlier_verdicts.append(accuracy_gain(tmp_path, "worst").verdict)
         accuracies = {f"{name}_accuracy": mean for name in ("mean", "best", "averaged")} | {"worst_accuracy": worst}
         with RunStore(tmp_path).writer(trial.config.but(seed=0).record(), {}) as writer:
             writer.append([{"epoch": 200, "step": 78200, **accuracies}])
             writer.finish()
+    reproduced, has_source, _ = verdict.partition(" The ")
+    unknown_source = " The source of the gain is not known until the control is recorded." if has_source else ""
+    assert earlier_verdicts == [PENDING, PENDING, reproduced + unknown_source]
     page = page_rows(tmp_path)
     assert page["C1"]["verdict"] == page["C2"]["verdict"] == verdict
     assert "Paper's network, 200 epochs: AL-DSGD +2.00 (1 seed)" in page["C1"]["evidence"]

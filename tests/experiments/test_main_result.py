@@ -10,9 +10,11 @@ import pytest
 from scipy import stats
 
 import paper_tables
+from aldsgd.support.errors import ConfigError
 from experiments import main_result, replication
 from experiments.report.paper.main_result import DISCONNECTED
 from experiments.shared.setups.paper import islands
+from figures import all as all_figures
 from tests.helpers.made_up_runs import write_run
 from tests.helpers.studies import run_study
 
@@ -35,14 +37,17 @@ def verdicts_from_csvs(root):
     """The rules of docs/preregistration.md, from the workers' rows alone."""
     worst, mean = {}, {}
     for name, key in KEYS.items():
-        rows = pd.read_csv(next((root / "runs").glob(f"*-{key}.csv"))).query("epoch == 200 and worker >= 0")
-        points = [Fraction(round(10000 * accuracy), 100) for accuracy in rows["test_accuracy"]]
-        worst[name], mean[name] = min(points), sum(points) / 8
+        for path in (root / "runs").glob(f"*-{key}.csv"):
+            rows = pd.read_csv(path).query("epoch == 200 and worker >= 0")
+            points = [Fraction(round(10000 * accuracy), 100) for accuracy in rows["test_accuracy"]]
+            worst[name], mean[name] = min(points), sum(points) / 8
     gain, mean_gain = worst["al_dsgd"] - worst["baseline"], mean["al_dsgd"] - mean["baseline"]
     if gain < Fraction("2.4"):
         return "No", "Not asked", gain, mean_gain
     close = abs(gain - Fraction("5.8")) <= Fraction("1.5") and abs(mean_gain - Fraction("2.1")) <= 1
-    if worst["al_dsgd"] - worst["control"] > Fraction("1.5"):
+    if "control" not in worst:
+        source = "No verdict yet"
+    elif worst["al_dsgd"] - worst["control"] > Fraction("1.5"):
         source = "From the leaders"
     elif worst["control"] - worst["baseline"] >= Fraction("0.8") * gain:
         source = "From reconnecting the workers"
@@ -91,23 +96,32 @@ def test_both_verdicts_follow_the_preregistered_rules(
     assert check_printed_verdicts(tmp_path) == (reproduces, source)
 
 
-def test_the_committed_results_have_the_independent_verdicts_or_say_that_runs_are_missing():
-    results = ROOT / "results"
-    missing = [key for key in KEYS.values() if not list((results / "runs").glob(f"*-{key}.csv"))]
-    if missing:
-        (printed,) = main_result.STUDY.verdicts(main_result.STUDY.load(results, "paper"))
-        assert "not recorded yet" in printed and re.findall(r"\b[0-9a-f]{12}\b", printed) == missing
-    else:
-        check_printed_verdicts(results)
+@pytest.mark.parametrize(
+    ("worst_gain", "expected"),
+    [(580, ("Yes", "No verdict yet")), (300, ("Partly", "No verdict yet")), (100, ("No", "Not asked"))],
+)
+def test_the_first_verdict_does_not_need_the_control(tmp_path, worst_gain, expected):
+    record(tmp_path, worst_gain, 210, 0, names=("baseline", "al_dsgd"))
+    assert check_printed_verdicts(tmp_path) == expected
 
 
-def test_the_script_switches_to_the_paper_preset_when_the_third_run_is_copied_in(tmp_path, monkeypatch):
+def test_the_committed_results_have_the_independent_verdicts():
+    reproduces, _ = check_printed_verdicts(ROOT / "results")
+    assert f"**Does it reproduce? {reproduces}" in (ROOT / "README.md").read_text(encoding="utf-8")
+
+
+def test_the_script_gives_each_verdict_as_soon_as_its_runs_are_copied_in(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     for trial in list(main_result.trials("mid"))[:3]:
         write_run(Path("results"), trial.config, [0.7] * 8)
-    record(Path("results"), 580, 210, 600, names=("baseline", "al_dsgd"))
+    record(Path("results"), 580, 210, 600, names=("baseline",))
     before = run_study(main_result).out
-    assert "No verdict yet" in before and KEYS["control"] in before and "small ResNet" in before
+    assert before.startswith("No verdict yet") and KEYS["al_dsgd"] in before and "small ResNet" in before
+
+    record(Path("results"), 580, 210, 600, names=("al_dsgd",))
+    between = run_study(main_result).out
+    assert between.startswith("Does the result reproduce? Yes.") and "narrow ResNet-50" in between
+    assert "come from? No verdict yet" in between and KEYS["control"] in between
 
     record(Path("results"), 580, 210, 600, names=("control",))
     after = run_study(main_result).out
@@ -176,3 +190,32 @@ def test_the_replication_agrees_with_scipy_and_holm(tmp_path, t_values, expected
 def test_both_names_of_the_main_result_give_their_own_table():
     assert "announced gain" in paper_tables.render("main_result", ROOT / "results")
     assert "what rotation adds, without leaders" in paper_tables.render("published", ROOT / "results")
+
+
+def test_a_preset_can_be_appended_to_the_name_of_the_table():
+    results = ROOT / "results"
+    small = paper_tables.render("main_result.mid", results)
+    assert "announced gain" in small and "small ResNet" in small
+    assert paper_tables.render("main_result.paper", results) == paper_tables.render("main_result", results) != small
+    with pytest.raises(ConfigError, match="sparsity has no preset 'huge'"):
+        paper_tables.render("paper_sparsity.huge", results)
+
+
+def test_the_figure_of_the_paper_preset_needs_no_list_of_runs(tmp_path):
+    all_figures.draw(ROOT / "results", tmp_path, only=["main_result.paper"])
+    assert "narrow ResNet-50" in (tmp_path / "main_result.paper.caption.txt").read_text(encoding="utf-8")
+
+
+def test_details_shows_the_largest_preset_that_has_further_runs(tmp_path, monkeypatch):
+    monkeypatch.chdir(ROOT)
+    ended = run_study(main_result, "--details", "--out", str(tmp_path))
+    assert ended.code == 0 and "what rotation adds, without leaders" in ended.out
+
+
+def test_each_recorded_run_has_the_stored_model_of_its_worst_worker():
+    expected = set()
+    for key in KEYS.values():
+        for path in (ROOT / "results" / "runs").glob(f"*-{key}.csv"):
+            accuracies = pd.read_csv(path).query("epoch == 200 and worker >= 0").set_index("worker")["test_accuracy"]
+            expected.add(f"{path.stem}.worker-{int(accuracies.idxmin())}.safetensors")
+    assert expected and expected == {path.name for path in (ROOT / "results" / "models").iterdir()}

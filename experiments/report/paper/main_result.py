@@ -5,7 +5,6 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from pathlib import Path
 
-from aldsgd.records.runs import Run
 from experiments.report.cells import Cell, Table
 from experiments.report.paper import wording
 from experiments.report.paper.results import MEASURES, Results, Row, mean_worker, worst_worker
@@ -24,22 +23,16 @@ SMALLEST_GAIN = 2.4
 LEADER_MARGIN = 1.5
 CONTROL_SHARE = 0.8
 
+NEEDS_CONTROL = "not known until the control is recorded"
+
 
 @dataclass(frozen=True)
 class Gains:
-    """The differences that the rules use, in percentage points."""
+    """The differences that the rules use, in percentage points. ``control_worst`` is None without the control."""
 
     worst: float
     mean: float
-    control_worst: float
-
-    @classmethod
-    def of(cls, baseline: Run, al_dsgd: Run, control: Run) -> "Gains":
-        return cls(
-            worst=100 * (worst_worker(al_dsgd) - worst_worker(baseline)),
-            mean=100 * (mean_worker(al_dsgd) - mean_worker(baseline)),
-            control_worst=100 * (worst_worker(control) - worst_worker(baseline)),
-        )
+    control_worst: float | None
 
 
 def exceeds(value: float, threshold: float) -> bool:
@@ -59,6 +52,8 @@ def source_verdict(gains: Gains) -> str | None:
     """Return where the gain comes from, or None if it is too small for the question to be asked."""
     if exceeds(SMALLEST_GAIN, gains.worst):
         return None
+    if gains.control_worst is None:
+        return NEEDS_CONTROL
     if exceeds(gains.worst - gains.control_worst, LEADER_MARGIN):
         return "from the leaders"
     if not exceeds(CONTROL_SHARE * gains.worst, gains.control_worst):
@@ -72,18 +67,33 @@ def preregistered_rows(results: Results) -> dict[str, Row]:
     return {label: row for label, row in rows.items() if row is not None}
 
 
+def preregistered_gains(rows: Mapping[str, Row]) -> Gains | None:
+    """Return the gains of seed 0 over the baseline, or None if the baseline or AL-DSGD is not recorded."""
+    baseline, al_dsgd, control = (rows[label].runs.get(0) for label in (BASELINE, AL_DSGD, CONTROL))
+    if baseline is None or al_dsgd is None:
+        return None
+    return Gains(
+        worst=100 * (worst_worker(al_dsgd) - worst_worker(baseline)),
+        mean=100 * (mean_worker(al_dsgd) - mean_worker(baseline)),
+        control_worst=None if control is None else 100 * (worst_worker(control) - worst_worker(baseline)),
+    )
+
+
 def verdicts(results: Results) -> list[str]:
     """Return the two verdicts from the results of preset paper, or say which runs they still need."""
     rows = preregistered_rows(results)
-    if missing := [f"{label} {row.config.but(seed=0).key}" for label, row in rows.items() if 0 not in row.runs]:
+    missing = ", ".join(f"{label} {row.config.but(seed=0).key}" for label, row in rows.items() if 0 not in row.runs)
+    gains = preregistered_gains(rows)
+    if gains is None:
         return [
             "No verdict yet: the pre-registered rules need three runs with the paper's network, and these are not "
-            f"recorded yet: {', '.join(missing)}."
+            f"recorded yet: {missing}."
         ]
-    gains = Gains.of(*(rows[label].runs[0] for label in (BASELINE, AL_DSGD, CONTROL)))
     source = source_verdict(gains)
     if source is None:
         explanation = f"Not asked, because the worst worker gains less than {SMALLEST_GAIN} points."
+    elif gains.control_worst is None:
+        explanation = f"No verdict yet, because this run is not recorded: {missing}."
     else:
         explanation = (
             f"{wording.capitalized(source)}. AL-DSGD minus the control is {gains.worst - gains.control_worst:+z.2f} "
