@@ -39,7 +39,8 @@ def accuracy_gain(root: Path, worker: str) -> Finding:
     verdict, evidence = PENDING, [f"Gain of the {worker} worker over the authors' D-PSGD on graph A."]
     if gains := main_result.preregistered_gains(rows["paper"]):
         source = main_result.source_verdict(gains)
-        verdict = f"{REPRODUCED[main_result.reproduction_verdict(gains)]} (C1 and C2 are judged together)."
+        outcome = REPRODUCED[main_result.reproduction_verdict(gains)]
+        verdict = f"{outcome} against our conjectured baseline (C1 and C2 are judged together)."
         if source in ("undecided", main_result.NEEDS_CONTROL):
             verdict += f" The source of the gain is {source}."
         elif source is not None:

@@ -150,11 +150,11 @@ def evidence_table(root: Path) -> Table:
             for measure in claim.measure(runs)
         ]
     caption = (
-        "Every measurement for the paper's claims, paired by seed, with 95 % intervals and no correction for multiple "
+        "Measurements for the paper's claims, paired by seed, with 95 % intervals and no correction for multiple "
         "comparisons. D-PSGD means standard D-PSGD; the last column compares with the schedule of the authors' code, "
         f"which alternates between two matchings and disconnects some workers. Better and worse need {MIN_PAIRS} seeds "
         "and an interval that excludes zero. Confirmed and refuted are used only in the paper's setting, for counts, "
-        "and for one named problem."
+        "and for one named problem. The runs that decide C1 and C2 are not included here; see table main_result."
     )
     return Table.of(" ".join([caption, *methods]), rows)
 

@@ -24,6 +24,7 @@ from tests.helpers.second import records
 CLAIMS = claims()
 ROOT = Path(__file__).parents[2]
 UP, DOWN, OPEN = Interval(0.03, 0.01, 5), Interval(-0.03, 0.01, 5), Interval(0.01, 0.02, 5)
+SCOPE = "against our conjectured baseline (C1 and C2 are judged together)"
 FEW = Interval(0.03, 0.001, 4)
 
 
@@ -127,10 +128,10 @@ def test_numbers_by_hand(tmp_path):
 @pytest.mark.parametrize(
     "al_dsgd, control, verdict",
     [
-        (0.918, 0.918, "Reproduced (C1 and C2 are judged together). The gain comes from reconnecting the workers."),
-        (0.918, 0.870, "Reproduced (C1 and C2 are judged together). The gain comes from the leaders."),
-        (0.890, 0.878, "Partly reproduced (C1 and C2 are judged together). The source of the gain is undecided."),
-        (0.865, 0.865, "Not reproduced (C1 and C2 are judged together)."),
+        (0.918, 0.918, f"Reproduced {SCOPE}. The gain comes from reconnecting the workers."),
+        (0.918, 0.870, f"Reproduced {SCOPE}. The gain comes from the leaders."),
+        (0.890, 0.878, f"Partly reproduced {SCOPE}. The source of the gain is undecided."),
+        (0.865, 0.865, f"Not reproduced {SCOPE}."),
     ],
 )
 def test_c1_and_c2_take_their_verdict_from_the_three_runs_at_the_papers_scale(tmp_path, al_dsgd, control, verdict):

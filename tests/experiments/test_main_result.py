@@ -210,6 +210,12 @@ def test_details_shows_the_largest_preset_that_has_further_runs(tmp_path, monkey
     monkeypatch.chdir(ROOT)
     ended = run_study(main_result, "--details", "--out", str(tmp_path))
     assert ended.code == 0 and "what rotation adds, without leaders" in ended.out
+    assert "The text above is about preset paper. Preset mid follows." in ended.out
+
+
+def test_a_preset_without_further_runs_names_the_command_that_trains_them():
+    printed = paper_tables.render("published.paper", ROOT / "results")
+    assert "`python -m experiments.main_result --preset paper --data DIR`" in printed
 
 
 def test_each_recorded_run_has_the_stored_model_of_its_worst_worker():

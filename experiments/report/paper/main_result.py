@@ -105,8 +105,8 @@ def verdicts(results: Results) -> list[str]:
         f"{gains.worst:+z.2f} points for the worst worker (announced: +{ANNOUNCED['worst']}) and {gains.mean:+z.2f} "
         f"for the mean worker (announced: +{ANNOUNCED['mean']}).",
         f"Where does the gain come from? {explanation}",
-        "The verdicts use one run of each method (seed 0). The paper's actual baseline is unknown, so this pairing of "
-        "runs is our conjecture.",
+        "The verdicts use one run of each method (seed 0) with the paper's network and 200 epochs. The paper's actual "
+        "baseline is unknown, so this pairing of runs is our conjecture.",
     ]
 
 

@@ -147,7 +147,9 @@ def table(root: Path, name: str) -> Table:
     """One row a label, then what rotation and leaders add; before there are runs, the command that makes them."""
     runs = experiment(root, name)
     if not runs:
-        return Table.of(f"{name}: not measured; `{call(name)} --preset mid --data DIR` does it.", [])
+        script, _, preset = name.partition(".")
+        command = call(script, "--preset", preset or "mid", "--data", "DIR")
+        return Table.of(f"{name}: not measured; `{command}` trains these runs.", [])
     unit, apart, rows = Unit.of(runs), cut_off(runs), []
     for label, own in runs.by_label.items():
         accuracies = {column: unit.show(mean_interval([*found.values()])) for column, found in ends(own, apart).items()}
