@@ -53,21 +53,21 @@ def worker_curve(worker: int) -> Curve:
 
 def plot_workers(axes: Axes, row: Row) -> None:
     graphs = "graph A" if row.config.graphs == 1 else f"graphs {wording.graphs_of(row.config)}"
-    axes.set(title=f"{style.verbatim(row.label)}\n{graphs}", ylabel="test accuracy (%)")
+    # The final accuracies go into the title, because the curves can reach any part of the panel.
+    final = [f"final {name}: {wording.estimate(row.interval(measure))} %" for name, measure in MEASURES.items()]
+    title = [style.verbatim(row.label), graphs, *(final if row.runs else ["not recorded yet"])]
+    axes.set(title="\n".join(title), ylabel="test accuracy (%)")
     style.epoch_axis(axes)
     epochs = common_epochs(list(row.runs.values()), worst_accuracy)
     for worker in sorted(range(row.config.workers), key=lambda worker: worker in DISCONNECTED):
         mean, _ = mean_curve(row, worker_curve(worker), epochs, scale=100)
         axes.plot(epochs, mean, marker="o" * (len(epochs) == 1), **(MARKED if worker in DISCONNECTED else OTHERS))
-    final = [f"{name} {wording.estimate(row.interval(measure))} %" for name, measure in MEASURES.items()]
-    text = "\n".join(["final accuracy:", *final]) if row.runs else "not recorded yet"
-    axes.text(0.97, 0.04, text, transform=axes.transAxes, ha="right", va="bottom", fontsize=7, linespacing=1.4)
 
 
 def plot(results: Results) -> Figure:
     rows = list(preregistered_rows(results).values()) or list(results.rows)
     figure, ((graph, *panels),) = style.grid(
-        1, 1 + len(rows), 2.7, 1.8, across=2, width_ratios=[0.75] + [1] * len(rows)
+        1, 1 + len(rows), 3.0, 2.1, across=2, width_ratios=[0.75] + [1] * len(rows)
     )
     plot_graph(graph)
     for axes, row in zip(panels, rows, strict=True):
