@@ -111,8 +111,9 @@ def load_study(name: str) -> Study:
 
 
 def find_study(name: str) -> Study | None:
-    """Return the study that has this name, or whose table has it. Return None for any other name."""
+    """Return the study for a script name ("sparsity") or the name of its main table ("paper_sparsity"), or None."""
     for script_name, script in registry().items():
+        # Only scripts with a figure in figures/paper declare a Study. This check avoids importing the others.
         if f"figures.paper.{script_name}" in script.figures and name in (script_name, *script.tables):
             study = load_study(script_name)
             return study if name in (study.name, study.output) else None

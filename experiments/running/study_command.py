@@ -310,7 +310,8 @@ def run_study(study: Study, description: str, session: Session) -> None:
     if study.verdicts and not request.overrides:
         study_output.print_paragraphs(study.verdicts(study.load(request.folders[0], "paper")))
         if request.preset != "paper":
-            study_output.print_paragraphs([f"The text above is about preset paper. Preset {request.preset} follows."])
+            notice = f"The verdicts use only preset paper. The table below shows preset {request.preset}."
+            study_output.print_paragraphs([notice])
     study_output.show(study, results, wide=options.wide, out=options.out or options.results, strict=bool(options.out))
     if request.overrides.coefficients:
         print_effect(request, results)

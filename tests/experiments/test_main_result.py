@@ -210,7 +210,7 @@ def test_details_shows_the_largest_preset_that_has_further_runs(tmp_path, monkey
     monkeypatch.chdir(ROOT)
     ended = run_study(main_result, "--details", "--out", str(tmp_path))
     assert ended.code == 0 and "what rotation adds, without leaders" in ended.out
-    assert "The text above is about preset paper. Preset mid follows." in ended.out
+    assert "The verdicts use only preset paper. The table below shows preset mid." in ended.out
 
 
 def test_a_preset_without_further_runs_names_the_command_that_trains_them():
