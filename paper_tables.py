@@ -117,7 +117,8 @@ def renew(text: str, root: Path | str = "results") -> str:
 def check_out(out: Path) -> None:
     """Raise OSError or ConfigError unless ``out`` can be written, before the work for it."""
     if out.exists() and not out.is_file():
-        raise ConfigError(f"{out} is no file: give --out another name")
+        kind = "a folder" if out.is_dir() else "not a regular file"
+        raise ConfigError(f"{out} is {kind}: give the name of a file, such as tables.md")
     replace_file(out.with_name(f".{out.name}.probe"), lambda path: path.touch())
     out.with_name(f".{out.name}.probe").unlink()
 

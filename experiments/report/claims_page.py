@@ -101,7 +101,7 @@ def overview(root: Path) -> Table:
     caption = (
         "The paper's claims. Differences in percentage points of test accuracy where no unit is named, paired by seed, "
         "mean ± half-width of the 95 % Student-t interval. Each verdict is for the measure shown. CLAIMS.md has the "
-        "verdict on each claim, and the table claim_evidence has every measure."
+        "verdict on each claim, and the table claim_evidence has further measurements."
     )
     return Table.of(caption, rows)
 

@@ -101,7 +101,8 @@ def commands(root: Path) -> Table:
             rows.append({"question": about, "command": command, "time": taken(root, registry()[name].listed_as)})
     caption = (
         "The time column gives the total time of the recorded runs at preset cpu, followed by the total at preset mid. "
-        "Each run had one CPU core, shared with other work. For a theory script, the column gives processor time. "
+        "Each run had one CPU core, shared with other work. Most runs did not use `--engine fused`, so these times "
+        "differ from the README's estimates for retraining. For a theory script, the column gives processor time. "
         "`python paper_tables.py --table cost` gives the time of single runs."
     )
     return Table.of(caption, rows)

@@ -117,7 +117,8 @@ def add_caption(figure: Figure, results: Results, subject: str, *notes: str, row
     drawn = replace(results, rows=rows or results.rows)
     counts = [len(row.runs) for row in drawn.rows if row.runs]
     seeds = "Each method was run once." if max(counts, default=1) == 1 else f"Means over {span(counts)} seeds."
-    absent = f"Not recorded yet: {amount(len(drawn.missing()), 'run')}." if drawn.missing() else ""
+    missing = len(drawn.missing())
+    absent = f"Not recorded yet for this figure, over all planned seeds: {amount(missing, 'run')}." if missing else ""
     recorded = replace(results, rows=[row for row in drawn.rows if row.runs] or drawn.rows)
     parts = (subject, wording.setting(recorded), seeds, *notes, *wording.comparison_notes(drawn), absent)
     style.caption(figure, " ".join(filter(None, parts)).replace("`", ""))
