@@ -425,6 +425,8 @@ EQUAL_RATES = [
     ("doubts.mid", "AL-DSGD, three graphs", "D-PSGD, three graphs, rate 1.6"),
     ("doubts.mid", "AL-DSGD, three graphs, printed order", "D-PSGD, three graphs"),
     ("doubts.mid", "AL-DSGD, three graphs, weak leaders", "D-PSGD, three graphs"),
+    ("replication.mid", "AL-DSGD, printed order (On equal terms)", "D-PSGD (On equal terms)"),
+    ("replication.mid", "AL-DSGD, weak leaders (On equal terms)", "D-PSGD (On equal terms)"),
 ]
 
 

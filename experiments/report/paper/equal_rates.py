@@ -13,6 +13,7 @@ from experiments.report.tables.communication import target_of
 from experiments.shared.rates import SHARED
 from experiments.shared.scales import OTHERWISE
 from experiments.shared.setups.paper import CONTROL
+from experiments.shared.trials import EQUAL_TERMS
 
 RECOMMENDED = "as in the authors' README"
 
@@ -26,6 +27,11 @@ def pairs(root: Path) -> Iterator[tuple[str, Runs, Runs]]:
     yield RECOMMENDED, doubts.of(THREE), doubts.of(f"{CONTROL}, rate 1.6")
     for name in OTHERWISE:
         yield name, doubts.of(f"{THREE}, {name}"), doubts.of(CONTROL)
+    replication = experiment(root, "replication.mid")
+    group = EQUAL_TERMS.capitalize()
+    dpsgd = replication.of(f"D-PSGD ({group})")
+    for name in OTHERWISE:
+        yield f"{name}, fresh seeds", replication.of(f"AL-DSGD, {name} ({group})"), dpsgd
 
 
 def bytes_per_seed(runs: Runs, target: float) -> dict[int, float] | None:
