@@ -45,6 +45,8 @@ def plot_gains(results: Results) -> Figure:
             if row is None:
                 label.set_fontweight("bold")
                 axes.axhline(position, color="0.8", linewidth=0.6)
-    subject = "The worst worker's test accuracy after the last epoch, and its gain over D-PSGD in the same block."
-    add_caption(figure, results, subject, "Bars are 95 % intervals; gains are paired by seed.")
+    baseline = "D-PSGD in the same block" if len(results.groups) > 1 else "D-PSGD"
+    subject = f"The worst worker's test accuracy after the last epoch, and its gain over {baseline}."
+    bars = "Bars are 95 % intervals, not corrected for multiple comparisons; gains are paired by seed."
+    add_caption(figure, results, subject, bars)
     return figure

@@ -60,3 +60,9 @@ def test_the_earlier_fused_engine_is_not_more_accurate_than_plain_torch(label):
     by_engine = runs.groupby("engine")["worst"]
     assert by_engine.count().to_dict() == {"fused": 5, "loop": 5}
     assert by_engine.mean()["fused"] <= by_engine.mean()["loop"]
+
+
+def test_dpsgd_learns_faster_with_metropolis_weights_for_every_seed():
+    log = pd.read_csv(RESULTS / "experiments" / "replication.mid.csv")
+    speeds = log[log["worker"].isna() & (log["epoch"] < 20)].pivot_table("mean_accuracy", "seed", "label")
+    assert (speeds[f"{METROPOLIS} (On equal terms)"] > speeds["D-PSGD (On equal terms)"]).sum() == 10
