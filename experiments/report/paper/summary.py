@@ -11,6 +11,7 @@ from experiments.report.captions import SPOKEN
 from experiments.report.cells import Cell, Table
 from experiments.report.discovery import studies
 from experiments.report.paper import wording
+from experiments.report.paper.engine_accuracy import engine_accuracy_table
 from experiments.report.paper.equal_rates import equal_rates_table
 from experiments.report.paper.main_result import (
     AL_DSGD,
@@ -130,4 +131,5 @@ TABLES = {
     "main_accuracy": accuracy_table,
     "search_pairs": search_pairs_table,
     "equal_rates": equal_rates_table,
+    "engine_accuracy": engine_accuracy_table,
 }

@@ -1,0 +1,76 @@
+"""The comparison of the fused engine with plain PyTorch, computed a second time from the committed logs."""
+
+import json
+import shutil
+from pathlib import Path
+
+import pandas as pd
+import pytest
+from scipy import stats
+
+import paper_tables
+from experiments.report.paper.engine_accuracy import find_pairs
+
+RESULTS = Path(__file__).parents[2] / "results"
+RETRAINED = RESULTS / "retrained" / "runs"
+
+
+def final_rows(path):
+    log = pd.read_csv(path, dtype={"key": str})
+    return log[log["worker"].isna() & (log["epoch"] == 20)]
+
+
+@pytest.fixture(scope="module")
+def pairs():
+    """The worst worker's final accuracy in percent with each engine, indexed by learning rate and seed."""
+    originals = final_rows(RESULTS / "experiments" / "final_accuracy.mid.csv").groupby("key")["worst_accuracy"].first()
+    rows = []
+    for path in RETRAINED.glob("*.json"):
+        config = json.loads(path.read_text(encoding="utf-8"))["config"]
+        key = path.stem.rpartition("-")[2]
+        fused = final_rows(path.with_suffix(".csv"))["worst_accuracy"].item()
+        rows.append({"lr": config["lr"], "seed": config["seed"], "plain": 100 * originals[key], "fused": 100 * fused})
+    return pd.DataFrame(rows).set_index(["lr", "seed"]).sort_index()
+
+
+def test_the_pairs_are_the_preregistered_ones(pairs):
+    assert pairs.index.tolist() == [(learning_rate, seed) for learning_rate in (0.4, 0.8) for seed in range(5)]
+    records = find_pairs(RESULTS)
+    assert len(records) == 10
+    assert {(pair.fused.config["method"], pair.fused.config["graphs"]) for pair in records} == {("dpsgd", 3)}
+    assert {pair.fused.meta["environment"]["commit"][:8] for pair in records} == {"081bf4e5"}
+    assert all(pair.fused.meta["environment"]["clean"] for pair in records)
+
+
+@pytest.mark.parametrize("row", ["0.4", "0.8", "all"])
+def test_the_table_shows_the_paired_difference_and_its_interval_includes_zero(pairs, row):
+    selected = pairs if row == "all" else pairs.loc[float(row)]
+    low, high = stats.ttest_rel(selected["fused"], selected["plain"]).confidence_interval()
+    assert low < 0 < high
+    shown = paper_tables.table("engine_accuracy", RESULTS).cell(row, "difference").value
+    assert (shown.mean - shown.half_width, shown.mean + shown.half_width) == pytest.approx((low, high))
+
+
+def test_a_single_pair_can_differ_by_more_than_one_point(pairs):
+    assert (pairs["fused"] - pairs["plain"]).abs().max() > 1
+
+
+def test_the_retrained_runs_end_about_halfway_between_the_first_runs_and_the_replication(pairs):
+    first, retrained = pairs.loc[0.8, ["plain", "fused"]].mean()
+    replication = final_rows(RESULTS / "experiments" / "replication.mid.csv")
+    fresh = 100 * replication.loc[replication["label"] == "D-PSGD (On equal terms)", "worst_accuracy"].mean()
+    assert 1 / 3 < (retrained - first) / (fresh - first) < 2 / 3
+
+
+@pytest.mark.parametrize("variant", ["weak leaders", "printed order"])
+def test_the_first_gains_are_not_significant_against_the_retrained_runs(pairs, variant):
+    runs = final_rows(RESULTS / "experiments" / "doubts.mid.csv")
+    accuracies = 100 * runs[runs["label"] == f"AL-DSGD, three graphs, {variant}"].set_index("seed")["worst_accuracy"]
+    retrained = pairs.loc[0.8, "fused"]
+    assert stats.ttest_rel(accuracies[retrained.index], retrained).pvalue > 0.05
+
+
+def test_two_runs_of_the_same_engine_are_not_a_pair(tmp_path):
+    shutil.copytree(RETRAINED, tmp_path / "runs")
+    shutil.copytree(RETRAINED, tmp_path / "retrained" / "runs")
+    assert find_pairs(tmp_path) == []
