@@ -51,8 +51,8 @@ def test_the_table_shows_the_paired_difference_and_its_interval_includes_zero(pa
     assert (shown.mean - shown.half_width, shown.mean + shown.half_width) == pytest.approx((low, high))
 
 
-def test_a_single_pair_can_differ_by_more_than_one_point(pairs):
-    assert (pairs["fused"] - pairs["plain"]).abs().max() > 1
+def test_half_of_the_pairs_differ_by_more_than_one_point(pairs):
+    assert ((pairs["fused"] - pairs["plain"]).abs() > 1).sum() == 5
 
 
 def test_the_retrained_runs_end_about_halfway_between_the_first_runs_and_the_replication(pairs):
@@ -62,12 +62,50 @@ def test_the_retrained_runs_end_about_halfway_between_the_first_runs_and_the_rep
     assert 1 / 3 < (retrained - first) / (fresh - first) < 2 / 3
 
 
-@pytest.mark.parametrize("variant", ["weak leaders", "printed order"])
-def test_the_first_gains_are_not_significant_against_the_retrained_runs(pairs, variant):
-    runs = final_rows(RESULTS / "experiments" / "doubts.mid.csv")
-    accuracies = 100 * runs[runs["label"] == f"AL-DSGD, three graphs, {variant}"].set_index("seed")["worst_accuracy"]
-    retrained = pairs.loc[0.8, "fused"]
-    assert stats.ttest_rel(accuracies[retrained.index], retrained).pvalue > 0.05
+def measure(log):
+    """Return the final accuracies and the speed (the mean accuracy before the last epoch) of one run, in percent."""
+    summary = log[log["worker"].isna()].set_index("epoch")
+    return 100 * pd.Series(
+        {
+            "worst": summary.loc[20, "worst_accuracy"],
+            "averaged": summary.loc[20, "averaged_accuracy"],
+            "speed": summary.loc[:19, "mean_accuracy"].mean(),
+        }
+    )
+
+
+def measure_retrained_runs(learning_rate):
+    runs = {}
+    for path in RETRAINED.glob("*.json"):
+        config = json.loads(path.read_text(encoding="utf-8"))["config"]
+        if config["lr"] == learning_rate:
+            runs[config["seed"]] = measure(pd.read_csv(path.with_suffix(".csv")))
+    return pd.DataFrame(runs).T
+
+
+@pytest.mark.parametrize(
+    ("experiment", "label", "learning_rate", "quantity", "sign", "significant"),
+    [
+        ("doubts", "AL-DSGD, three graphs, weak leaders", 0.8, "worst", +1, False),
+        ("doubts", "AL-DSGD, three graphs, printed order", 0.8, "worst", +1, False),
+        ("doubts", "AL-DSGD, three graphs", 0.8, "worst", -1, False),
+        ("doubts", "AL-DSGD, three graphs", 0.8, "averaged", -1, False),
+        ("doubts", "AL-DSGD, three graphs, rate 0.8", 0.8, "worst", -1, True),
+        ("final_accuracy", "AL-DSGD, three graphs, D-PSGD's rate", 0.4, "worst", -1, True),
+        ("doubts", "AL-DSGD, three graphs, rate 0.8", 0.8, "speed", -1, False),
+        ("final_accuracy", "AL-DSGD, three graphs, D-PSGD's rate", 0.4, "speed", -1, False),
+        ("doubts", "AL-DSGD, three graphs, weak leaders", 0.8, "speed", +1, False),
+        ("doubts", "AL-DSGD, three graphs, printed order", 0.8, "speed", +1, True),
+    ],
+)
+def test_the_reports_comparisons_with_the_retrained_runs(experiment, label, learning_rate, quantity, sign, significant):
+    log = pd.read_csv(RESULTS / "experiments" / f"{experiment}.mid.csv")
+    log = log[log["label"] == label]
+    retrained = measure_retrained_runs(learning_rate)[quantity]
+    al_dsgd = [measure(log[log["seed"] == seed])[quantity] for seed in retrained.index]
+    test = stats.ttest_rel(al_dsgd, retrained)
+    assert sign * test.statistic > 0
+    assert (test.pvalue < 0.05) == significant
 
 
 def test_two_runs_of_the_same_engine_are_not_a_pair(tmp_path):
