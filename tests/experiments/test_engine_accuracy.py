@@ -20,17 +20,37 @@ def final_rows(path):
     return log[log["worker"].isna() & (log["epoch"] == 20)]
 
 
+def measure(log):
+    """Return the final accuracies and the speed (the mean accuracy before the last epoch) of one run, in percent."""
+    summary = log[log["worker"].isna()].set_index("epoch")
+    return 100 * pd.Series(
+        {
+            "worst": summary.loc[20, "worst_accuracy"],
+            "averaged": summary.loc[20, "averaged_accuracy"],
+            "speed": summary.loc[:19, "mean_accuracy"].mean(),
+        }
+    )
+
+
 @pytest.fixture(scope="module")
-def pairs():
-    """The worst worker's final accuracy in percent with each engine, indexed by learning rate and seed."""
-    originals = final_rows(RESULTS / "experiments" / "final_accuracy.mid.csv").groupby("key")["worst_accuracy"].first()
+def retrained_runs():
+    """The key and the measures of each run with the fused engine, indexed by learning rate and seed."""
     rows = []
     for path in RETRAINED.glob("*.json"):
         config = json.loads(path.read_text(encoding="utf-8"))["config"]
         key = path.stem.rpartition("-")[2]
-        fused = final_rows(path.with_suffix(".csv"))["worst_accuracy"].item()
-        rows.append({"lr": config["lr"], "seed": config["seed"], "plain": 100 * originals[key], "fused": 100 * fused})
+        measures = measure(pd.read_csv(path.with_suffix(".csv")))
+        rows.append({"lr": config["lr"], "seed": config["seed"], "key": key, **measures})
     return pd.DataFrame(rows).set_index(["lr", "seed"]).sort_index()
+
+
+@pytest.fixture(scope="module")
+def pairs(retrained_runs):
+    """The worst worker's final accuracy in percent with each engine, indexed by learning rate and seed."""
+    originals = final_rows(RESULTS / "experiments" / "final_accuracy.mid.csv").groupby("key")["worst_accuracy"].first()
+    plain = 100 * retrained_runs["key"].map(originals)
+    assert plain.notna().all()
+    return pd.DataFrame({"plain": plain, "fused": retrained_runs["worst"]})
 
 
 def test_the_pairs_are_the_preregistered_ones(pairs):
@@ -62,27 +82,6 @@ def test_the_retrained_runs_end_about_halfway_between_the_first_runs_and_the_rep
     assert 1 / 3 < (retrained - first) / (fresh - first) < 2 / 3
 
 
-def measure(log):
-    """Return the final accuracies and the speed (the mean accuracy before the last epoch) of one run, in percent."""
-    summary = log[log["worker"].isna()].set_index("epoch")
-    return 100 * pd.Series(
-        {
-            "worst": summary.loc[20, "worst_accuracy"],
-            "averaged": summary.loc[20, "averaged_accuracy"],
-            "speed": summary.loc[:19, "mean_accuracy"].mean(),
-        }
-    )
-
-
-def measure_retrained_runs(learning_rate):
-    runs = {}
-    for path in RETRAINED.glob("*.json"):
-        config = json.loads(path.read_text(encoding="utf-8"))["config"]
-        if config["lr"] == learning_rate:
-            runs[config["seed"]] = measure(pd.read_csv(path.with_suffix(".csv")))
-    return pd.DataFrame(runs).T
-
-
 @pytest.mark.parametrize(
     ("experiment", "label", "learning_rate", "quantity", "sign", "significant"),
     [
@@ -98,10 +97,12 @@ def measure_retrained_runs(learning_rate):
         ("doubts", "AL-DSGD, three graphs, printed order", 0.8, "speed", +1, True),
     ],
 )
-def test_the_reports_comparisons_with_the_retrained_runs(experiment, label, learning_rate, quantity, sign, significant):
+def test_the_reports_comparisons_with_the_retrained_runs(
+    retrained_runs, experiment, label, learning_rate, quantity, sign, significant
+):
     log = pd.read_csv(RESULTS / "experiments" / f"{experiment}.mid.csv")
     log = log[log["label"] == label]
-    retrained = measure_retrained_runs(learning_rate)[quantity]
+    retrained = retrained_runs.loc[learning_rate, quantity]
     al_dsgd = [measure(log[log["seed"] == seed])[quantity] for seed in retrained.index]
     test = stats.ttest_rel(al_dsgd, retrained)
     assert sign * test.statistic > 0
