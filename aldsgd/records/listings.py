@@ -5,7 +5,7 @@ import glob
 import json
 import os
 import warnings
-from collections.abc import Iterable, Mapping
+from collections.abc import Collection, Iterable, Mapping
 from pathlib import Path
 
 from aldsgd.records.keys import canonical, key
@@ -210,8 +210,8 @@ def write_list(root: Path, name: str, preset: str, runs: list[dict]) -> Path:
 def joined(root: Path, other: Path) -> dict[tuple[str, str], list[dict]]:
     """(experiment, preset) of all that another folder lists -> the runs listed here or there, as for ``write_list``.
 
-    Raises ConfigError where the other folder lacks one of its runs, or if runs that would share a table differ in their
-    data, or in their settings under one label.
+    Raises ConfigError if a run of the other folder is damaged, if it lacks a run that only it lists, or if runs that
+    would share a table differ in their data, or in their settings under one label.
     """
     found = {}
     for name, preset in [(one, preset) for one in names(other) for preset in lists(other, one)]:
@@ -231,9 +231,21 @@ def joined(root: Path, other: Path) -> dict[tuple[str, str], list[dict]]:
     return found
 
 
+def _planned_keys(root: Path, other: Path, name: str, preset: str) -> set[str]:
+    """Return the keys that ``root`` lists for an experiment and that were never trained in ``other``.
+
+    A copy of a results folder inherits the lists of its unfinished experiments, so the absence of these runs is no
+    sign of damage. A packed list is different: all its runs were complete when it was packed.
+    """
+    if preset not in lists(root, name) or lists(other, name)[preset].suffix == ".jsonl":
+        return set()
+    listed_keys = {entry["key"] for entry in read_experiment(root, f"{name}.{preset}")["runs"]}
+    return listed_keys - RunStore(other).stored_keys()
+
+
 def _check_fit(root: Path, other: Path, name: str, preset: str) -> None:
     """Raise ConfigError unless the runs that two folders list for an experiment can share a table."""
-    theirs = load_experiment(other, f"{name}.{preset}")
+    theirs = load_experiment(other, f"{name}.{preset}", skip=_planned_keys(root, other, name, preset))
     ours = [(entry["label"], entry["seed"], run) for entry, run in listed_runs(root, name, preset)]
     configs = {label: run.config for label, _, run in ours}
     for label, seed, run in theirs:
@@ -291,16 +303,17 @@ def _repeated(runs: list[dict]) -> bool:
     return len({(run["label"], run["seed"]) for run in runs}) < len(runs)
 
 
-def load_experiment(root, name: str, partial: bool = False) -> list[Listed]:
+def load_experiment(root, name: str, partial: bool = False, *, skip: Collection[str] = ()) -> list[Listed]:
     """(label, seed, run) of every run of an experiment, in the order in which it was listed.
 
     Raises ConfigError, naming the command that makes them, when a listed run is missing or incomplete; where
     ``partial``, such runs are left out, and only a list without any complete run raises. Also raises if the runs
-    were trained on different copies of their data.
+    were trained on different copies of their data. Runs whose keys are in ``skip`` are treated as not listed.
     """
     listing, store = read_experiment(root, name), RunStore(root)
-    runs = store.found([entry["key"] for entry in listing["runs"]])
-    found = [(entry["label"], entry["seed"], runs.get(entry["key"])) for entry in listing["runs"]]
+    entries = [entry for entry in listing["runs"] if entry["key"] not in skip]
+    runs = store.found([entry["key"] for entry in entries])
+    found = [(entry["label"], entry["seed"], runs.get(entry["key"])) for entry in entries]
     complete = [entry for entry in found if entry[2] is not None]
     check_same_data((run for *_, run in complete), "remove those of one copy, and train them again")
     if len(complete) == len(found) or (partial and complete):

@@ -120,6 +120,10 @@ class RunStore:
             )
         return found
 
+    def stored_keys(self) -> set[str]:
+        """Return the keys of all runs that were finished here, including those whose files are now damaged."""
+        return self._paths().keys() | self._logs().keys()
+
     def writer(
         self, config: Mapping, environment: Mapping, metrics=("accuracy",), also: Sequence[str] = (), virtual=False
     ) -> "RunWriter":

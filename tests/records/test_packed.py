@@ -241,6 +241,45 @@ def test_runs_of_two_machines_become_one_experiment(tmp_path, packed):
     assert snapshot(ours / "experiments") == before
 
 
+def unfinished_folder_and_its_copy(tmp_path, finished=(CONFIG,)):
+    """Return a results folder that lists three runs but has only the ``finished`` ones, and a copy of it."""
+    ours = tmp_path / "ours"
+    for config in finished:
+        record(RunStore(ours), config)
+    write_experiment(ours, "first", "cpu", [("D-PSGD", config["seed"], config) for config in (CONFIG, OTHER, SHARED)])
+    return ours, shutil.copytree(ours, tmp_path / "theirs")
+
+
+@pytest.mark.parametrize("finished", [(CONFIG,), ()])
+def test_a_copy_of_a_folder_with_an_unfinished_experiment_can_be_added_back(tmp_path, finished):
+    """Every clone of the repository is such a copy while the committed results list runs that are only planned."""
+    ours, theirs = unfinished_folder_and_its_copy(tmp_path, finished)
+    record(RunStore(ours), OTHER)
+    record(RunStore(theirs), TASK)
+    write_experiment(theirs, "second", "cpu", [("D-PSGD", 3, TASK)])
+    assert call(pack, "--results", ours, "--add", theirs).out.startswith("1 of the ")
+    assert [run.key for *_, run in load_experiment(ours, "second")] == [key(TASK)]
+    assert [entry["key"] for entry in read_experiment(ours, "first")["runs"]] == [key(CONFIG), key(OTHER), key(SHARED)]
+
+
+@pytest.mark.filterwarnings("ignore::UserWarning")
+@pytest.mark.parametrize("fault", ["altered", "without its JSON file", "listed only there"])
+def test_an_unfinished_experiment_does_not_hide_a_damaged_or_lost_run(tmp_path, fault):
+    ours, theirs = unfinished_folder_and_its_copy(tmp_path)
+    record(RunStore(theirs), OTHER)
+    log = RunStore(theirs).load(OTHER).csv
+    if fault == "altered":
+        log.write_text(log.read_text() + "1\n")
+    elif fault == "without its JSON file":
+        log.with_suffix(".json").unlink()
+    else:
+        write_experiment(theirs, "first", "cpu", [("D-PSGD", 3, TASK)])
+    before = snapshot(ours / "experiments"), snapshot(ours / "runs")
+    ended = call(pack, "--results", ours, "--add", theirs)
+    assert ended.refused and "missing or altered" in ended.err
+    assert (snapshot(ours / "experiments"), snapshot(ours / "runs")) == before
+
+
 @pytest.mark.parametrize("again", [False, True])
 def test_whenever_packing_stops_every_run_is_whole(root, tmp_path, again):
     """Whichever access fails, of a first packing, and of one after which another log has the shared run."""
