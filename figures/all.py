@@ -42,6 +42,8 @@ ALIKE = {
 }
 #: Learning-rate searches are drawn only on request, since their tables say what they chose.
 SEARCHES = tuple(name for name, entry in registry().items() if entry.module.startswith("experiments.searches."))
+#: The grid is also drawn only on request, since the figures of the paper's scripts show all its runs.
+ON_REQUEST = (*SEARCHES, "paper_grid")
 
 
 def recorded(results: Path) -> list[str]:
@@ -66,7 +68,7 @@ def recorded(results: Path) -> list[str]:
 def usual(results: Path) -> list[str]:
     """Return what is drawn without --only."""
     available = recorded(results)
-    return [name for name in available if name not in SEARCHES] or available
+    return [name for name in available if name not in ON_REQUEST] or available
 
 
 def figures_of(name: str) -> list[Draw]:

@@ -9,15 +9,18 @@ from aldsgd.graphs.paper import PAPER
 from aldsgd.support.commands import call, registry
 from aldsgd.support.errors import amount
 from aldsgd.support.statistics import MIN_PAIRS, Interval
+from aldsgd.support.statistics import verdict as verdict_of
+from experiments.report.captions import span
 from experiments.report.claims import Measure, judge
 from experiments.report.discovery import studies
-from experiments.report.paper import equal_rates, main_result
+from experiments.report.paper import base_gains, equal_rates, main_result, wording
 from experiments.report.paper.results import MEASURES, Row
 from experiments.report.primary_comparisons import NO_GAIN, ON_MATCHA, ONE, THREE, points
 from experiments.report.runs import REFERENCE, Runs, experiment
 from experiments.report.statements import REFUTED, UNTESTED
 from experiments.report.tables.theory_floor import FLOOR_TESTS, floor_cases, floor_summary, recorded_floors
 from experiments.shared.rates import OWN_RATES
+from experiments.shared.trials import AUTHORS, EQUAL_TERMS
 
 NOT_MEASURED = "Not measured."
 PENDING = "No verdict yet: it needs runs of the baseline and of AL-DSGD with the paper's network."
@@ -157,6 +160,36 @@ def with_rotation(finding: Finding, runs: Runs) -> Finding:
     return finding._replace(verdict=verdict, evidence=f"{evidence} {finding.evidence}")
 
 
+def with_all_levels(finding: Finding, root: Path) -> Finding:
+    """Add to claim C3 the small ResNet's gains, which cover every level of sparsity at one learning rate."""
+    results = base_gains.load(root, "sparsity")
+    authors, equal_terms = (
+        {
+            wording.level_of(row.config): gain
+            for row, gain in base_gains.worst_worker_gains(results, base_gains.ON_DPSGD, comparison)
+        }
+        for comparison in (AUTHORS, EQUAL_TERMS)
+    )
+    if min(len(authors), len(equal_terms)) < len(PAPER):
+        return finding
+    smallest, *_, largest = sorted(authors, key=lambda level: authors[level].mean)
+    losses = sum(gain.mean < 0 for gain in equal_terms.values())
+    seeds = span(gain.n for gain in (*authors.values(), *equal_terms.values()))
+    verdict = (
+        "These verdicts are for the small CNN. With the small ResNet, the gain over the authors' D-PSGD is smallest at "
+        f"{smallest}, and AL-DSGD is on average behind standard D-PSGD on the same graphs at {losses} of {len(PAPER)} "
+        "levels."
+    )
+    evidence = (
+        f"With the small ResNet and one shared learning rate ({seeds} seeds), the worst worker gains "
+        f"{points(authors[largest])} at {largest} and {points(authors[smallest])} at {smallest} over the authors' "
+        "D-PSGD on graph A. Table `sparsity_gains` has every level."
+    )
+    return Finding(
+        f"{finding.verdict} {verdict}", f"{finding.evidence} {evidence}", f"{finding.command}, `{call('sparsity')}`"
+    )
+
+
 def _neighbours(measures: Measures) -> tuple[str, str]:
     verdicts = dict.fromkeys(measures.verdict(measure.what) for measure in measures.taken)
     return " or ".join(verdicts) + ".", " ".join(f"{measure.what}: {measure.shown}." for measure in measures.taken)
@@ -230,6 +263,28 @@ def _both_bases(measures: Measures) -> tuple[str, str]:
         "learning rates (tables `same_graphs` and `half_rates`)."
     )
     return verdict, evidence
+
+
+def with_rotating_matcha(finding: Finding, root: Path) -> Finding:
+    """Add to claim C8 what the leaders change when both AL-DSGD and MATCHA rotate their graphs."""
+    results = base_gains.load(root, "final_accuracy")
+    gains = base_gains.worst_worker_gains(results, base_gains.ON_MATCHA, EQUAL_TERMS)
+    if not gains:
+        return finding
+    verdicts = [
+        f"{verdict_of(gain) or 'no difference found'} on {wording.dataset_of(row.config)}"
+        for row, gain in gains
+        if gain.n >= MIN_PAIRS
+    ]
+    verdict = f" On MATCHA with three rotating graphs, {' and '.join(verdicts)}." if verdicts else ""
+    changes = " and ".join(f"{_with_seeds(gain)} on {wording.dataset_of(row.config)}" for row, gain in gains)
+    evidence = (
+        " When MATCHA and AL-DSGD on it both rotate three graphs and share one learning rate, the leaders change the "
+        f"worst worker's accuracy by {changes} (table `dataset_gains`)."
+    )
+    return Finding(
+        finding.verdict + verdict, finding.evidence + evidence, f"{finding.command}, `{call('final_accuracy')}`"
+    )
 
 
 #: The claims that training runs decide -> (verdict, evidence) from their measures.

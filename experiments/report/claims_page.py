@@ -118,7 +118,9 @@ def finding(claim: Claim, root: Path, runs: Mapping[str, Any]) -> claim_verdicts
     result = claim_verdicts.from_measures(claim.name, measures, on(source), command)
     if claim.name == "C7" and source.preset == "mid":
         return claim_verdicts.with_same_graphs(result, root)
-    return claim_verdicts.with_rotation(result, source) if claim.name == "C3" else result
+    if claim.name == "C3":
+        return claim_verdicts.with_all_levels(claim_verdicts.with_rotation(result, source), root)
+    return claim_verdicts.with_rotating_matcha(result, root) if claim.name == "C8" else result
 
 
 def verdict_table(root: Path) -> Table:

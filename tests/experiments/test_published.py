@@ -27,7 +27,7 @@ from experiments.report.tables import published
 from experiments.report.tables.final_accuracy import headline
 from experiments.shared.rates import OWN_RATES
 from experiments.shared.scales import entries_of
-from tests.helpers.second import listing, read
+from tests.helpers.second import listing, read, records
 
 ROOT = Path(__file__).parents[2]
 #: Method and number of graphs of each cell, in the order of the table.
@@ -210,11 +210,11 @@ def test_the_rule_on_a_second_graph_at_that_length(tmp_path, second, words):
 def test_what_is_said_of_the_recorded_second_graph_follows_from_the_last_rows():
     """docs/report.md says in words: above the rule's bar, but not with the cost of leaders; all workers gain."""
     ends = {}
-    for path in (ROOT / "results" / "runs").glob("cifar10-*.json"):
-        config, rows = json.loads(path.read_text())["config"], pd.read_csv(path.with_suffix(".csv"))
-        if config["epochs"] == 200 and config["graph"] == "paper:100":
-            last = rows.query("epoch == 200 and worker >= 0").set_index("worker")
-            ends[config["method"] == "aldsgd", config["graphs"]] = 100 * last["test_accuracy"]
+    configs = records(ROOT / "results")
+    log = pd.read_csv(ROOT / "results" / "experiments" / "published.long.csv")
+    for key, last in log.query("epoch == 200 and worker >= 0").groupby("key"):
+        config = configs[key]["config"]
+        ends[config["method"] == "aldsgd", config["graphs"]] = 100 * last.set_index("worker")["test_accuracy"]
     gain, cost = ends[False, 2].min() - ends[False, 1].min(), ends[False, 1].min() - ends[True, 1].min()
     assert gain - cost < 2.4 < gain and (ends[False, 2] > ends[False, 1]).all()
     assert f"adds {gain:+.2f} points (one run, without leaders)" in published.reason(ROOT / "results")
@@ -302,8 +302,7 @@ def test_preset_long_is_printed_without_data_and_trained_only_when_asked(tmp_pat
     monkeypatch.chdir(tmp_path)
     (runs := tmp_path / "results" / "runs").mkdir(parents=True)
     for key in ("75452e44d18c", "1a2b3d44b9f7"):  # the first two that were recorded, which keep their keys
-        for path in (ROOT / "results" / "runs").glob(f"*-{key}.*"):
-            shutil.copy(path, runs)
+        RunStore(ROOT / "results").find(key).lay_out(runs)
     for name in ("main_result", "final_accuracy"):
         monkeypatch.setattr(sys, "argv", [name, "--preset", "long"])
         runpy.run_path(str(ROOT / "experiments" / f"{name}.py"), run_name="__main__")

@@ -11,6 +11,7 @@ from experiments.report.captions import SPOKEN
 from experiments.report.cells import Cell, Table
 from experiments.report.discovery import studies
 from experiments.report.paper import wording
+from experiments.report.paper.base_gains import STATISTICS, dataset_gains_table, sparsity_gains_table
 from experiments.report.paper.engine_accuracy import engine_accuracy_table
 from experiments.report.paper.equal_rates import equal_rates_table
 from experiments.report.paper.main_result import (
@@ -29,7 +30,12 @@ from experiments.shared.scales import OTHERWISE
 PRESETS = ("paper", "mid", "long")
 NAMES = {BASELINE: "baseline", AL_DSGD: "AL-DSGD", CONTROL: "control (no leaders)"}
 GAIN_TITLES = {"worst": "worst worker", "mean": "mean over workers"}
-STATISTICS = "Values are means over seeds, with 95 % confidence intervals. A dash means no results yet."
+
+
+def statistics_note(root: Path) -> str:
+    """Return how the values are computed, and what a dash means if a pre-registered run is not recorded."""
+    complete = all(row.runs for _, rows in rows_by_setting(root) for row in rows.values())
+    return STATISTICS if complete else f"{STATISTICS} A dash means no results yet."
 
 
 def rows_by_setting(root: Path) -> Iterator[tuple[str, dict[str, Row]]]:
@@ -62,13 +68,13 @@ def gains_table(root: Path) -> Table:
     announced = {title: Cell(ANNOUNCED[name], "{:+.1f}".format) for name, title in GAIN_TITLES.items()}
     lines: list[wording.Line] = [{"setting": "reported by the authors", "method": "AL-DSGD", "seeds": "", **announced}]
     lines += gain_lines(root, {title: MEASURES[name] for name, title in GAIN_TITLES.items()})
-    return Table.of(f"Gain in test accuracy over the baseline, in percentage points. {STATISTICS}", lines)
+    return Table.of(f"Gain in test accuracy over the baseline, in percentage points. {statistics_note(root)}", lines)
 
 
 def averaged_gains_table(root: Path) -> Table:
     """Return the gains of the averaged model, which is the other reading of the authors' "output model"."""
     lines = gain_lines(root, {"averaged model": lambda run: run.final["averaged_accuracy"]})
-    return Table.of(f"Gain in test accuracy over the baseline, in percentage points. {STATISTICS}", lines)
+    return Table.of(f"Gain in test accuracy over the baseline, in percentage points. {statistics_note(root)}", lines)
 
 
 def group_accuracy(run: Run, *, disconnected: bool) -> float:
@@ -93,7 +99,7 @@ def accuracy_table(root: Path) -> Table:
     logged = {title: Cell(log[worker], "{:.1f}".format) for title, worker in zip(groups, (0, 1), strict=True)}
     head = {"setting": str(lines[0]["setting"]), "method": "third party's AL-DSGD", "graphs": "A"}
     lines.insert(len(NAMES), {**head, "seeds": Cell(1), **logged})
-    return Table.of(f"Final CIFAR-10 test accuracy (%). {STATISTICS}", lines)
+    return Table.of(f"Final CIFAR-10 test accuracy (%). {statistics_note(root)}", lines)
 
 
 def search_pairs_table(root: Path) -> Table:
@@ -129,6 +135,8 @@ TABLES = {
     "main_gains": gains_table,
     "main_averaged": averaged_gains_table,
     "main_accuracy": accuracy_table,
+    "dataset_gains": dataset_gains_table,
+    "sparsity_gains": sparsity_gains_table,
     "search_pairs": search_pairs_table,
     "equal_rates": equal_rates_table,
     "engine_accuracy": engine_accuracy_table,

@@ -1,0 +1,80 @@
+"""The tables `dataset_gains` and `sparsity_gains`, and what the pages say about them, computed again from the log."""
+
+from pathlib import Path
+
+import networkx as nx
+import pandas as pd
+import pytest
+from scipy import stats
+
+import paper_tables
+from aldsgd.graphs.paper import PAPER, matchings_from_text
+from experiments.report import claim_verdicts
+from experiments.report.paper import base_gains
+
+RESULTS = Path(__file__).parents[2] / "results"
+AUTHORS, EQUAL_TERMS = "as the authors compare", "on equal terms"
+
+
+@pytest.fixture(scope="module")
+def worst_accuracy():
+    """The worst worker's final accuracy (%) by seed. The labels omit the name of the script."""
+    log = pd.read_csv(RESULTS / "experiments" / "paper_grid.mid.csv", low_memory=False)
+    ends = log[log["worker"].isna() & (log["epoch"] == 20)]
+    ends = ends.assign(label=ends["label"].str.partition(": ")[2].str.replace(" (baseline)", ""))
+    return 100 * ends.pivot_table("worst_accuracy", "seed", "label")
+
+
+def paired_interval(method, baseline):
+    return tuple(stats.ttest_1samp((method - baseline).dropna(), 0).confidence_interval())
+
+
+def shown_interval(cell):
+    return cell.value.low, cell.value.high
+
+
+@pytest.mark.parametrize("level", PAPER)
+@pytest.mark.parametrize("comparison", [AUTHORS, EQUAL_TERMS])
+def test_the_gain_at_each_level_follows_from_the_log(worst_accuracy, level, comparison):
+    setting = f"cifar10, {level} %, {comparison}"
+    expected = paired_interval(worst_accuracy[f"AL-DSGD on D-PSGD, {setting}"], worst_accuracy[f"D-PSGD, {setting}"])
+    table = paper_tables.table("sparsity_gains", RESULTS)
+    assert shown_interval(table.cell(f"{level} %", comparison)) == pytest.approx(expected)
+
+
+@pytest.mark.parametrize(("dataset", "name"), [("cifar10", "CIFAR-10"), ("cifar100", "CIFAR-100")])
+@pytest.mark.parametrize("comparison", [AUTHORS, EQUAL_TERMS])
+def test_the_gains_on_each_dataset_follow_from_the_log(worst_accuracy, dataset, name, comparison):
+    table = paper_tables.table("dataset_gains", RESULTS)
+    # AL-DSGD on MATCHA is the same run in both comparisons, and the log has it once.
+    for base, listed_under in (("D-PSGD", comparison), ("MATCHA", AUTHORS)):
+        expected = paired_interval(
+            worst_accuracy[f"AL-DSGD on {base}, {dataset}, 53.8 %, {listed_under}"],
+            worst_accuracy[f"{base}, {dataset}, 53.8 %, {comparison}"],
+        )
+        assert shown_interval(table.cell(f"{name}, {comparison}", f"AL-DSGD on {base}")) == pytest.approx(expected)
+
+
+def used_edges(level, graphs):
+    """The graph of the edges that the authors' schedule uses: the first two matchings of each of the given graphs."""
+    used = nx.empty_graph(8)
+    for name in graphs:
+        for matching in matchings_from_text(PAPER[level][name])[:2]:
+            used.add_edges_from(matching)
+    return used
+
+
+def test_rotation_reconnects_the_workers_except_at_the_sparsest_level():
+    for level in ("69.2", "53.8"):
+        assert list(nx.isolates(used_edges(level, "A")))
+        assert nx.is_connected(used_edges(level, "ABC"))
+    assert list(nx.isolates(used_edges("38.5", "ABC"))) == [4]
+
+
+def test_without_runs_the_tables_have_dashes_and_the_claims_gain_no_sentence(tmp_path):
+    assert str(base_gains.sparsity_gains_table(tmp_path).cell("100 %", AUTHORS)) == "\N{EN DASH}"
+    datasets = base_gains.dataset_gains_table(tmp_path)
+    assert str(datasets.cell(f"CIFAR-100, {AUTHORS}", base_gains.ON_MATCHA)) == "\N{EN DASH}"
+    finding = claim_verdicts.Finding("verdict", "evidence", "command")
+    assert claim_verdicts.with_all_levels(finding, tmp_path) == finding
+    assert claim_verdicts.with_rotating_matcha(finding, tmp_path) == finding
