@@ -163,27 +163,25 @@ def with_rotation(finding: Finding, runs: Runs) -> Finding:
 def with_all_levels(finding: Finding, root: Path) -> Finding:
     """Add to claim C3 the small ResNet's gains, which cover every level of sparsity at one learning rate."""
     results = base_gains.load(root, "sparsity")
-    authors, equal_terms = (
-        {
-            wording.level_of(row.config): gain
-            for row, gain in base_gains.worst_worker_gains(results, base_gains.ON_DPSGD, comparison)
-        }
-        for comparison in (AUTHORS, EQUAL_TERMS)
-    )
+    authors = base_gains.gains_by_level(results, AUTHORS, "worst")
+    equal_terms = base_gains.gains_by_level(results, EQUAL_TERMS, "worst")
     if min(len(authors), len(equal_terms)) < len(PAPER):
         return finding
     smallest, *_, largest = sorted(authors, key=lambda level: authors[level].mean)
+    mean_gains = base_gains.gains_by_level(results, AUTHORS, "mean")
+    smallest_for_mean = min(mean_gains, key=lambda level: mean_gains[level].mean)
     losses = sum(gain.mean < 0 for gain in equal_terms.values())
     seeds = span(gain.n for gain in (*authors.values(), *equal_terms.values()))
     verdict = (
         "These verdicts are for the small CNN. With the small ResNet, the gain over the authors' D-PSGD is smallest at "
-        f"{smallest}, and AL-DSGD is on average behind standard D-PSGD on the same graphs at {losses} of {len(PAPER)} "
-        "levels."
+        f"{smallest} for the worst worker and at {smallest_for_mean} for the mean worker. AL-DSGD is on average behind "
+        f"standard D-PSGD on the same graphs at {losses} of {len(PAPER)} levels."
     )
     evidence = (
         f"With the small ResNet and one shared learning rate ({seeds} seeds), the worst worker gains "
         f"{points(authors[largest])} at {largest} and {points(authors[smallest])} at {smallest} over the authors' "
-        "D-PSGD on graph A. Table `sparsity_gains` has every level."
+        "D-PSGD on graph A. At 38.5 %, the authors' schedule leaves one worker isolated even with rotation. Table "
+        "`sparsity_gains` has every level."
     )
     return Finding(
         f"{finding.verdict} {verdict}", f"{finding.evidence} {evidence}", f"{finding.command}, `{call('sparsity')}`"
@@ -268,7 +266,7 @@ def _both_bases(measures: Measures) -> tuple[str, str]:
 def with_rotating_matcha(finding: Finding, root: Path) -> Finding:
     """Add to claim C8 what the leaders change when both AL-DSGD and MATCHA rotate their graphs."""
     results = base_gains.load(root, "final_accuracy")
-    gains = base_gains.worst_worker_gains(results, base_gains.ON_MATCHA, EQUAL_TERMS)
+    gains = base_gains.recorded_gains(results, base_gains.ON_MATCHA, EQUAL_TERMS, "worst")
     if not gains:
         return finding
     verdicts = [
@@ -276,7 +274,12 @@ def with_rotating_matcha(finding: Finding, root: Path) -> Finding:
         for row, gain in gains
         if gain.n >= MIN_PAIRS
     ]
-    verdict = f" On MATCHA with three rotating graphs, {' and '.join(verdicts)}." if verdicts else ""
+    verdict = ""
+    if verdicts:
+        verdict = (
+            " In a comparison that we did not pre-register, on MATCHA with three graphs and a shared learning rate: "
+            f"{' and '.join(verdicts)}."
+        )
     changes = " and ".join(f"{_with_seeds(gain)} on {wording.dataset_of(row.config)}" for row, gain in gains)
     evidence = (
         " When MATCHA and AL-DSGD on it both rotate three graphs and share one learning rate, the leaders change the "

@@ -68,6 +68,7 @@ def test_rotation_reconnects_the_workers_except_at_the_sparsest_level():
     for level in ("69.2", "53.8"):
         assert list(nx.isolates(used_edges(level, "A")))
         assert nx.is_connected(used_edges(level, "ABC"))
+    assert not nx.is_connected(used_edges("53.8", "AB"))
     assert list(nx.isolates(used_edges("38.5", "ABC"))) == [4]
 
 

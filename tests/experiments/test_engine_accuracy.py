@@ -109,6 +109,22 @@ def test_the_reports_comparisons_with_the_retrained_runs(
     assert (test.pvalue < 0.05) == significant
 
 
+@pytest.mark.parametrize(
+    "label",
+    [
+        "ablation: weights only, cifar10, 53.8 %, on equal terms",
+        "ablation: force only, cifar10, 53.8 %, on equal terms",
+        "ablation: best worker only, cifar10, 53.8 %, on equal terms",
+        "final_accuracy: D-PSGD, cifar10, 53.8 %, on equal terms, without rotation",
+    ],
+)
+def test_the_small_effects_of_the_ablation_are_significant_only_against_the_first_runs(pairs, label):
+    ends = final_rows(RESULTS / "experiments" / "paper_grid.mid.csv")
+    accuracies = 100 * ends[ends["label"] == label].sort_values("seed")["worst_accuracy"]
+    assert stats.ttest_rel(accuracies, pairs.loc[0.4, "plain"]).pvalue < 0.05
+    assert stats.ttest_rel(accuracies, pairs.loc[0.4, "fused"]).pvalue > 0.05
+
+
 def test_two_runs_of_the_same_engine_are_not_a_pair(tmp_path):
     shutil.copytree(RETRAINED, tmp_path / "runs")
     shutil.copytree(RETRAINED, tmp_path / "retrained" / "runs")

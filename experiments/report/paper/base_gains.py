@@ -9,7 +9,7 @@ from aldsgd.support.statistics import Interval
 from experiments.report.cells import Cell, Table
 from experiments.report.discovery import studies
 from experiments.report.paper import wording
-from experiments.report.paper.results import Results, Row, worst_worker
+from experiments.report.paper.results import MEASURES, Results, Row, worst_worker
 from experiments.shared.trials import AUTHORS, EQUAL_TERMS
 
 ON_DPSGD, ON_MATCHA = "AL-DSGD on D-PSGD", "AL-DSGD on MATCHA"
@@ -21,10 +21,15 @@ def load(root: Path, script: str) -> Results:
     return studies()[script].STUDY.load(root, "mid")
 
 
-def worst_worker_gains(results: Results, label: str, comparison: str) -> list[tuple[Row, Interval]]:
-    """Return each recorded row of a method in a comparison, with its gain over its base algorithm."""
+def recorded_gains(results: Results, label: str, comparison: str, worker: str) -> list[tuple[Row, Interval]]:
+    """Return each recorded row of a method in a comparison, with the gain of its "worst" or "mean" worker."""
     rows = [row for row in results.rows if (row.label, row.trial.comparison) == (label, comparison)]
-    return [(row, gain) for row in rows if (gain := results.gain(row, worst_worker))]
+    return [(row, gain) for row in rows if (gain := results.gain(row, MEASURES[worker]))]
+
+
+def gains_by_level(results: Results, comparison: str, worker: str) -> dict[str, Interval]:
+    """Return the gain over D-PSGD at each recorded level of sparsity, such as "53.8 %"."""
+    return {wording.level_of(row.config): gain for row, gain in recorded_gains(results, ON_DPSGD, comparison, worker)}
 
 
 def dataset_gains_table(root: Path) -> Table:
@@ -40,7 +45,10 @@ def dataset_gains_table(root: Path) -> Table:
                 **{label: wording.difference(gains[label]) for label in (ON_DPSGD, ON_MATCHA)},
             }
         )
-    subject = "Gain of the worst worker over the base algorithm, in percentage points."
+    subject = (
+        "Gain of the worst worker over the base algorithm, in percentage points. AL-DSGD rotates three graphs, except "
+        "in the row without rotation."
+    )
     return Table.of(f"{subject} {STATISTICS} {wording.setting(results)}", lines)
 
 
