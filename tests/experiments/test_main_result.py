@@ -106,8 +106,19 @@ def test_the_first_verdict_does_not_need_the_control(tmp_path, worst_gain, expec
 
 
 def test_the_committed_results_have_the_independent_verdicts():
-    reproduces, _ = check_printed_verdicts(ROOT / "results")
-    assert f"**Does it reproduce? {reproduces}" in (ROOT / "README.md").read_text(encoding="utf-8")
+    reproduces, source = check_printed_verdicts(ROOT / "results")
+    readme = (ROOT / "README.md").read_text(encoding="utf-8")
+    assert f"**Does it reproduce? {reproduces}" in readme
+    assert f"**Where does the gain come from? {source}" in readme
+    assert f"so the verdict is **{source.lower()}**" in (ROOT / "docs" / "report.md").read_text(encoding="utf-8")
+
+
+def test_the_control_is_ahead_of_al_dsgd_before_the_last_drop_of_the_learning_rate():
+    averages = {}
+    for name in ("control", "al_dsgd"):
+        (path,) = (ROOT / "results" / "runs").glob(f"*-{KEYS[name]}.csv")
+        averages[name] = pd.read_csv(path).query("epoch <= 150")[["worst_accuracy", "mean_accuracy"]].mean()
+    assert (averages["control"] > averages["al_dsgd"]).all()
 
 
 def test_the_script_gives_each_verdict_as_soon_as_its_runs_are_copied_in(tmp_path, monkeypatch):
