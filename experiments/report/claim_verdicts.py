@@ -290,6 +290,25 @@ def with_rotating_matcha(finding: Finding, root: Path) -> Finding:
     )
 
 
+def with_short_matcha_runs(finding: Finding, root: Path) -> Finding:
+    """Add to claim C8 how often the leaders change MATCHA significantly in the short runs of `sparsity`."""
+    runs = experiment(root, "sparsity.cpu")
+    gains = [
+        runs.of(label).less(runs.of(label.removeprefix("AL-DSGD on ")), "worst")
+        for label in runs.labels
+        if label.startswith(base_gains.ON_MATCHA)
+    ]
+    verdicts = [verdict_of(gain) for gain in gains if gain and gain.n >= MIN_PAIRS]
+    if not verdicts:
+        return finding
+    evidence = (
+        " In much shorter runs with the small CNN, the leaders make MATCHA's worst worker significantly better in "
+        f"{verdicts.count('better')} and worse in {verdicts.count('worse')} of {amount(len(verdicts), 'setting')}, "
+        "without a correction for multiple comparisons (table `sparsity.cpu`)."
+    )
+    return finding._replace(evidence=finding.evidence + evidence)
+
+
 #: The claims that training runs decide -> (verdict, evidence) from their measures.
 WORDING: dict[str, Callable[[Measures], tuple[str, str]]] = {
     "C3": _sparsity,

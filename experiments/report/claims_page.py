@@ -120,7 +120,9 @@ def finding(claim: Claim, root: Path, runs: Mapping[str, Any]) -> claim_verdicts
         return claim_verdicts.with_same_graphs(result, root)
     if claim.name == "C3":
         return claim_verdicts.with_all_levels(claim_verdicts.with_rotation(result, source), root)
-    return claim_verdicts.with_rotating_matcha(result, root) if claim.name == "C8" else result
+    if claim.name == "C8":
+        return claim_verdicts.with_short_matcha_runs(claim_verdicts.with_rotating_matcha(result, root), root)
+    return result
 
 
 def verdict_table(root: Path) -> Table:

@@ -118,7 +118,9 @@ def add_caption(figure: Figure, results: Results, subject: str, *notes: str, row
     counts = [len(row.runs) for row in drawn.rows if row.runs]
     seeds = "Each method was run once." if max(counts, default=1) == 1 else f"Means over {span(counts)} seeds."
     missing = len(drawn.missing())
-    absent = f"Not recorded yet for this figure, over all planned seeds: {amount(missing, 'run')}." if missing else ""
+    absent = ""
+    if missing:
+        absent = f"The script defines {amount(missing, 'more run')} for this figure that the results do not contain."
     recorded = replace(results, rows=[row for row in drawn.rows if row.runs] or drawn.rows)
     parts = (subject, wording.setting(recorded), seeds, *notes, *wording.comparison_notes(drawn), absent)
     style.caption(figure, " ".join(filter(None, parts)).replace("`", ""))

@@ -79,3 +79,20 @@ def test_without_runs_the_tables_have_dashes_and_the_claims_gain_no_sentence(tmp
     finding = claim_verdicts.Finding("verdict", "evidence", "command")
     assert claim_verdicts.with_all_levels(finding, tmp_path) == finding
     assert claim_verdicts.with_rotating_matcha(finding, tmp_path) == finding
+    assert claim_verdicts.with_short_matcha_runs(finding, tmp_path) == finding
+
+
+def test_the_significant_gains_on_matcha_in_the_short_runs_are_reported():
+    log = pd.read_csv(RESULTS / "experiments" / "sparsity.cpu.csv")
+    ends = log[log["worker"].isna() & (log["epoch"] == 8)].pivot_table("worst_accuracy", "seed", "label")
+    settings = [label.removeprefix("MATCHA, ") for label in ends if label.startswith("MATCHA, ")]
+    gains = {setting: ends[f"AL-DSGD on MATCHA, {setting}"] - ends[f"MATCHA, {setting}"] for setting in settings}
+    p_values = {setting: stats.ttest_1samp(gain, 0).pvalue for setting, gain in gains.items() if gain.any()}
+    significant = {setting for setting, p_value in p_values.items() if p_value < 0.05}
+    assert len(settings) == 15
+    assert significant == {"2 graphs, 69.2 %", "2 graphs, 53.8 %"}
+    assert all(gains[setting].mean() > 0 for setting in significant)
+    # Holm's correction multiplies the smallest p-value by 15 and the next by 14.
+    assert 15 * p_values["2 graphs, 69.2 %"] < 0.05 < 14 * p_values["2 graphs, 53.8 %"]
+    finding = claim_verdicts.with_short_matcha_runs(claim_verdicts.Finding("", "", ""), RESULTS)
+    assert "better in 2 and worse in 0 of 15 settings" in finding.evidence

@@ -121,6 +121,18 @@ def test_the_control_is_ahead_of_al_dsgd_before_the_last_drop_of_the_learning_ra
     assert (averages["control"] > averages["al_dsgd"]).all()
 
 
+def test_al_dsgd_and_the_control_are_level_over_the_last_ten_evaluations():
+    curves = {}
+    for name in ("control", "al_dsgd"):
+        (path,) = (ROOT / "results" / "runs").glob(f"*-{KEYS[name]}.csv")
+        log = pd.read_csv(path)
+        curves[name] = 100 * log[log["worker"].isna()].set_index("epoch")[["worst_accuracy", "mean_accuracy"]]
+    difference = (curves["al_dsgd"] - curves["control"]).tail(10)
+    assert (difference.min() < 0).all()
+    assert (difference.mean().abs() < 0.05).all()
+    assert (difference.idxmax() == 200).all()
+
+
 def test_the_script_gives_each_verdict_as_soon_as_its_runs_are_copied_in(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     for trial in list(main_result.trials("mid"))[:3]:

@@ -17,7 +17,7 @@ SCALES = {
     "cpu": "This setting is far smaller than the paper's and says nothing about the paper's numbers.",
     "mid": "The authors train a larger network for 200 epochs.",
     "long": "The authors train a larger network.",
-    "paper": "This is the paper's setting.",
+    "paper": "This is the setting of the authors' code.",
 }
 EQUAL_TERMS_MEANS = "On equal terms: D-PSGD uses every edge, and all methods have the same graphs."
 COMPARISONS = {
