@@ -96,3 +96,15 @@ def test_the_significant_gains_on_matcha_in_the_short_runs_are_reported():
     assert 15 * p_values["2 graphs, 69.2 %"] < 0.05 < 14 * p_values["2 graphs, 53.8 %"]
     finding = claim_verdicts.with_short_matcha_runs(claim_verdicts.Finding("", "", ""), RESULTS)
     assert "better in 2 and worse in 0 of 15 settings" in finding.evidence
+
+
+def test_in_the_short_runs_the_leaders_are_faster_on_the_sparsest_graphs_before_holms_correction():
+    log = pd.read_csv(RESULTS / "experiments" / "sparsity.cpu.csv")
+    speed = 100 * log[log["worker"].isna() & (log["epoch"] < 8)].pivot_table("mean_accuracy", "seed", "label")
+    with_leaders = [label for label in speed if label.startswith("AL-DSGD on ")]
+    gains = pd.DataFrame({label: speed[label] - speed[label.removeprefix("AL-DSGD on ")] for label in with_leaders})
+    sparsest = gains.filter(like="38.5 %")
+    assert (gains.shape[1], sparsest.shape[1]) == (30, 6)
+    assert sparsest.mean().between(0, 1.1).all()
+    assert sum(stats.ttest_1samp(sparsest, 0).pvalue < 0.05) == 4
+    assert 30 * min(stats.ttest_1samp(gains, 0).pvalue) > 0.05
