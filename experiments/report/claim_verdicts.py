@@ -135,8 +135,9 @@ def _sparsity(measures: Measures) -> tuple[str, str]:
     verdict = measures.verdict("")
     if verdict == NO_GAIN:
         verdict = (
-            "the leaders cost less accuracy on sparse graphs, but they gain nothing there. The pre-registered rule "
-            "counts this smaller cost as 'better', but we changed the rule after the runs so that it no longer does"
+            "the leaders cost less accuracy on sparse graphs, but we find no gain for the worst worker there. The "
+            "pre-registered rule counts this smaller cost as 'better', but we changed the rule after the runs so that "
+            "it no longer does"
         )
     evidence = f"On the same three graphs, the leaders change the worst worker's accuracy by {gains}."
     return f"{verdict}.", f"{evidence} The difference, sparse minus dense, is {measures.value('')}."

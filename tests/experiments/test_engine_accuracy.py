@@ -87,6 +87,8 @@ def test_the_retrained_runs_end_about_halfway_between_the_first_runs_and_the_rep
     [
         ("doubts", "AL-DSGD, three graphs, weak leaders", 0.8, "worst", +1, False),
         ("doubts", "AL-DSGD, three graphs, printed order", 0.8, "worst", +1, False),
+        ("doubts", "AL-DSGD, three graphs, weak leaders", 0.4, "worst", +1, True),
+        ("doubts", "AL-DSGD, three graphs, printed order", 0.4, "worst", +1, True),
         ("doubts", "AL-DSGD, three graphs", 0.8, "worst", -1, False),
         ("doubts", "AL-DSGD, three graphs", 0.8, "averaged", -1, False),
         ("doubts", "AL-DSGD, three graphs, rate 0.8", 0.8, "worst", -1, True),
@@ -129,3 +131,13 @@ def test_two_runs_of_the_same_engine_are_not_a_pair(tmp_path):
     shutil.copytree(RETRAINED, tmp_path / "runs")
     shutil.copytree(RETRAINED, tmp_path / "retrained" / "runs")
     assert find_pairs(tmp_path) == []
+
+
+@pytest.mark.parametrize("variant", ["weak leaders", "printed order"])
+def test_the_gentler_variants_beat_the_first_runs_of_dpsgd_at_the_lower_learning_rate(pairs, variant):
+    log = pd.read_csv(RESULTS / "experiments" / "doubts.mid.csv")
+    log = log[log["label"] == f"AL-DSGD, three graphs, {variant}"]
+    dpsgd = pairs.loc[0.4, "plain"]
+    test = stats.ttest_rel([measure(log[log["seed"] == seed])["worst"] for seed in dpsgd.index], dpsgd)
+    assert test.statistic > 0
+    assert test.pvalue < 0.05
