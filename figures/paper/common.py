@@ -120,7 +120,7 @@ def add_caption(figure: Figure, results: Results, subject: str, *notes: str, row
     missing = len(drawn.missing())
     absent = ""
     if missing:
-        absent = f"The script defines {amount(missing, 'more run')} for this figure that the results do not contain."
+        absent = f"The script can train {amount(missing, 'more run')} for this figure."
     recorded = replace(results, rows=[row for row in drawn.rows if row.runs] or drawn.rows)
     parts = (subject, wording.setting(recorded), seeds, *notes, *wording.comparison_notes(drawn), absent)
     style.caption(figure, " ".join(filter(None, parts)).replace("`", ""))

@@ -9,6 +9,7 @@ from scipy import stats
 
 import paper_tables
 from aldsgd.graphs.paper import PAPER, matchings_from_text
+from aldsgd.support.statistics import holm
 from experiments.report import claim_verdicts
 from experiments.report.paper import base_gains
 
@@ -87,13 +88,14 @@ def test_the_significant_gains_on_matcha_in_the_short_runs_are_reported():
     ends = log[log["worker"].isna() & (log["epoch"] == 8)].pivot_table("worst_accuracy", "seed", "label")
     settings = [label.removeprefix("MATCHA, ") for label in ends if label.startswith("MATCHA, ")]
     gains = {setting: ends[f"AL-DSGD on MATCHA, {setting}"] - ends[f"MATCHA, {setting}"] for setting in settings}
+    # On one 38.5 % graph, the worst worker is isolated. Its gain is exactly zero, which gives no p-value.
     p_values = {setting: stats.ttest_1samp(gain, 0).pvalue for setting, gain in gains.items() if gain.any()}
     significant = {setting for setting, p_value in p_values.items() if p_value < 0.05}
     assert len(settings) == 15
     assert significant == {"2 graphs, 69.2 %", "2 graphs, 53.8 %"}
     assert all(gains[setting].mean() > 0 for setting in significant)
-    # Holm's correction multiplies the smallest p-value by 15 and the next by 14.
-    assert 15 * p_values["2 graphs, 69.2 %"] < 0.05 < 14 * p_values["2 graphs, 53.8 %"]
+    corrected = holm(p_values, tests=len(settings))
+    assert corrected["2 graphs, 69.2 %"] < 0.05 < corrected["2 graphs, 53.8 %"]
     finding = claim_verdicts.with_short_matcha_runs(claim_verdicts.Finding("", "", ""), RESULTS)
     assert "better in 2 and worse in 0 of 15 settings" in finding.evidence
 
@@ -107,4 +109,5 @@ def test_in_the_short_runs_the_leaders_are_faster_on_the_sparsest_graphs_before_
     assert (gains.shape[1], sparsest.shape[1]) == (30, 6)
     assert sparsest.mean().between(0, 1.1).all()
     assert sum(stats.ttest_1samp(sparsest, 0).pvalue < 0.05) == 4
-    assert 30 * min(stats.ttest_1samp(gains, 0).pvalue) > 0.05
+    p_values = {label: stats.ttest_1samp(gains[label], 0).pvalue for label in gains}
+    assert min(holm(p_values).values()) > 0.05

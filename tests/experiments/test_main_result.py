@@ -113,21 +113,23 @@ def test_the_committed_results_have_the_independent_verdicts():
     assert f"so the verdict is **{source.lower()}**" in (ROOT / "docs" / "report.md").read_text(encoding="utf-8")
 
 
-def test_the_control_is_ahead_of_al_dsgd_before_the_last_drop_of_the_learning_rate():
-    averages = {}
-    for name in ("control", "al_dsgd"):
-        (path,) = (ROOT / "results" / "runs").glob(f"*-{KEYS[name]}.csv")
-        averages[name] = pd.read_csv(path).query("epoch <= 150")[["worst_accuracy", "mean_accuracy"]].mean()
-    assert (averages["control"] > averages["al_dsgd"]).all()
-
-
-def test_al_dsgd_and_the_control_are_level_over_the_last_ten_evaluations():
+@pytest.fixture(scope="module")
+def al_dsgd_minus_control():
+    """The difference in points at each evaluated epoch, for the worst worker and for the mean over workers."""
     curves = {}
     for name in ("control", "al_dsgd"):
         (path,) = (ROOT / "results" / "runs").glob(f"*-{KEYS[name]}.csv")
         log = pd.read_csv(path)
         curves[name] = 100 * log[log["worker"].isna()].set_index("epoch")[["worst_accuracy", "mean_accuracy"]]
-    difference = (curves["al_dsgd"] - curves["control"]).tail(10)
+    return curves["al_dsgd"] - curves["control"]
+
+
+def test_the_control_is_ahead_of_al_dsgd_before_the_last_drop_of_the_learning_rate(al_dsgd_minus_control):
+    assert (al_dsgd_minus_control.loc[:150].mean() < 0).all()
+
+
+def test_al_dsgd_minus_the_control_averages_almost_zero_over_the_last_ten_evaluations(al_dsgd_minus_control):
+    difference = al_dsgd_minus_control.tail(10)
     assert (difference.min() < 0).all()
     assert (difference.mean().abs() < 0.05).all()
     assert (difference.idxmax() == 200).all()
