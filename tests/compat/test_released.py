@@ -4,7 +4,8 @@
 ``CONTINUED``, with the checkpoint that each had after three of five epochs. ``own``: the rows, checkpoint and saved
 models of a program that trains ``own_model`` with the library. 3b9a5476 has all methods of the quickstart, packed, and
 ``hooked.py``, the program of a user's method with every hook of that version, with what it left.
-e85b3fcf has the same, with ``updated.py`` as its program.
+e85b3fcf has the same, with ``updated.py`` as its program. e499cb71 has the quickstart and two programs,
+``interrupted.py`` and ``own_study.py``.
 """
 
 import argparse
@@ -43,13 +44,14 @@ from aldsgd.training.checkpoint import Checkpoints
 from baselines.gradient_tracking import GradientTracking
 from experiments import quickstart, run
 from experiments.running.configuration import RunConfig
+from experiments.tools import pack
 from tests.helpers import launched
 from tests.helpers.calling import call
 
 RELEASED = Path(__file__).parents[1] / "released"
 RESULTS = RELEASED.parents[1] / "results"
 #: Commit: runs that its store holds, and those of the quickstart.
-STORED = {"0a09309": (4, 2), "4e433972": (4, 2), "3b9a5476": (10, 8), "e85b3fcf": (10, 8)}
+STORED = {"0a09309": (4, 2), "4e433972": (4, 2), "3b9a5476": (10, 8), "e85b3fcf": (10, 8), "e499cb71": (8, 8)}
 COMMITS = (*STORED,)
 DATA = load("digits").subset(128, 32)
 LINE = (
@@ -193,6 +195,23 @@ def test_a_method_with_an_update_resumes_from_its_checkpoint_with_its_pickled_se
     same(pd.DataFrame(rows), pd.DataFrame(json.loads((kept / "rows.json").read_text())))
 
 
+def test_a_run_resumes_from_a_checkpoint_in_the_middle_of_an_epoch(tmp_path):
+    kept = RELEASED / "e499cb71" / "interrupted"
+    trainer = program("e499cb71", "interrupted")["trainer"]()
+    rows = trainer.run(checkpoints=shutil.copytree(kept / "checkpoints", tmp_path / "kept")).rows
+    assert trainer.resumed == "after step 2 of epoch 4 of 5"
+    same(pd.DataFrame(rows), pd.DataFrame(json.loads((kept / "rows.json").read_text())))
+
+
+def test_a_study_with_further_runs_prints_the_same_tables_from_its_archive(tmp_path, monkeypatch, capsys):
+    released = RELEASED / "e499cb71"
+    assert call(pack, "--results", tmp_path, "--add", released / "study" / "runs.zip").code == 0
+    monkeypatch.setattr(sys, "argv", ["own_study", "--preset", "smoke", "--details", "--results", str(tmp_path)])
+    runpy.run_path(str(released / "own_study.py"), run_name="__main__")
+    printed = [line for line in capsys.readouterr().out.splitlines() if line.startswith("|")]
+    assert printed == (released / "study" / "tables.md").read_text(encoding="utf-8").splitlines()
+
+
 def test_functions_that_a_checkpoint_knew_by_their_code_are_those_of_today(tmp_path):
     own, resume = RELEASED / "3b9a5476" / "functions", program("3b9a5476", "functions")["run"]
     folder = Path(shutil.copytree(own / "checkpoints", tmp_path / "kept"))
@@ -261,6 +280,7 @@ def test_a_checkpoint_opens_in_a_later_version_under_another_python_and_torch(tm
         ("4e433972/models/digits-aldsgd-54d4c9173368", None),
         ("4e433972/own/models", own_model),
         ("3b9a5476/hooked/models", own_model),
+        ("e499cb71/interrupted/models", lambda: nn.Sequential(nn.Flatten(), nn.Linear(64, 10))),
         ("e85b3fcf/updated/models", lambda: nn.Sequential(nn.Flatten(), nn.Linear(64, 10))),
     ],
 )
