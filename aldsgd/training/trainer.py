@@ -8,13 +8,13 @@ from contextlib import AbstractContextManager, contextmanager, nullcontext
 from copy import copy
 from dataclasses import replace
 from functools import partial
-from itertools import product
 from pathlib import Path
+from typing import Any
 
 import torch
 from torch import Tensor, nn
 
-from aldsgd.compat.identity import came_later, compared_then, completed, recount
+from aldsgd.compat.identity import compared_then
 from aldsgd.compat.training import Earlier, kept_by_place, set_rate
 from aldsgd.data.datasets import Data
 from aldsgd.data.shards import Batches
@@ -23,14 +23,14 @@ from aldsgd.method.algorithm import Algorithm, checked, warn_of_two_momenta
 from aldsgd.network.cluster import independence_hint
 from aldsgd.network.nonfinite import name_unsound
 from aldsgd.network.one_process import LocalNetwork
-from aldsgd.support.errors import ConfigError, brief, checked_numbers, whole
-from aldsgd.training.checkpoint import Checkpoints, Snapshot, layout
+from aldsgd.training.checkpoint import Checkpoints, Snapshot
+from aldsgd.training.checkpointer import Checkpointer, CheckpointPolicy
 from aldsgd.training.file_order import data_for_checkpoint
 from aldsgd.training.gradients import Passes, batch_of
 from aldsgd.training.identity import beginning, common_of, identity_of
 from aldsgd.training.mid_epoch import MidEpoch
-from aldsgd.training.repeatable import attributes, warn_of_changed
 from aldsgd.training.result import Result
+from aldsgd.training.resuming import check_snapshot, restore_counters, restore_tensors
 from aldsgd.training.samples import Samples
 from aldsgd.training.settings import Settings
 from aldsgd.training.signals import TimeUp as TimeUp
@@ -41,6 +41,12 @@ from aldsgd.training.watching import bar, metric_of, summary
 from aldsgd.workers.evaluation import Evaluator, mean_statistics
 from aldsgd.workers.saved_models import describe, in_units, out_of_units
 from aldsgd.workers.virtual_workers import Workers, forked
+
+
+def report_step(progress_bar: Any, on_step: OnStep | None, step: int, losses: Tensor | None) -> None:
+    progress_bar.update()
+    if on_step is not None:
+        on_step(step, losses)
 
 
 class Trainer(Earlier):
@@ -82,9 +88,7 @@ class Trainer(Earlier):
         self.algorithm, self.settings, self.build = checked(algorithm), settings, build
         warn_of_two_momenta(self.algorithm, settings.momentum if settings.optimizer == "sgd" else 0.0)
         self._given = data, loss, stepper
-        self.samples = Samples(algorithm, data, settings, loss)
-        self.data, self.task = self.samples.data, self.samples.task
-        self.steps = self.samples.steps
+        self._load_samples(data)
         self.network = network or hosting or LocalNetwork(algorithm.n, settings.device, algorithm.centres)
         self.workers = Workers(
             build,
@@ -98,6 +102,28 @@ class Trainer(Earlier):
             settings.engine,
             centres=len(self.network.hosted) - len(self.network.workers),
         )
+        self._prepare_steps()
+        self.seconds_compute = self.seconds_evaluation = 0.0
+        self.unsound: dict[int, int] = {}
+        self.begun, self.spent = 0, 0.0
+        #: The unfinished epoch of the checkpoint that ``resume`` has read; the next ``train_epoch`` completes it.
+        self.unfinished: MidEpoch | None = None
+        #: Steps that were done when ``run`` was called, and the same in words; empty if it began at the first.
+        self.begun_steps, self.resumed = 0, ""
+        self._control: StopControl | None = None
+        self._timed_since = 0.0, 0.0
+
+    def _load_samples(self, data: Data) -> None:
+        """Divide the data among the workers."""
+        _, loss, _ = self._given
+        self.samples = Samples(self.algorithm, data, self.settings, loss)
+        self.data, self.task = self.samples.data, self.samples.task
+        self.steps = self.samples.steps
+
+    def _prepare_steps(self) -> None:
+        """Create the stepper and the evaluators, which apply the workers' models to the samples."""
+        algorithm, settings = self.algorithm, self.settings
+        _, _, stepper = self._given
         self.beginning = self._probe()
         self.passes = Passes(self.workers, self.samples)
         self.stepper = stepper(algorithm, settings, self.network, self.passes)
@@ -110,15 +136,6 @@ class Trainer(Earlier):
             for prefix, policy in {"": settings.batchnorm, **{f"{name}_": name for name in settings.also}}.items()
         }
         self.interim = replace(self.evaluators[""], data=self.samples.interim)
-        self.seconds_compute = self.seconds_evaluation = 0.0
-        self.unsound: dict[int, int] = {}
-        self.begun, self.spent = 0, 0.0
-        #: The unfinished epoch of the checkpoint that ``resume`` has read; the next ``train_epoch`` completes it.
-        self.unfinished: MidEpoch | None = None
-        #: Steps that were done when ``run`` was called, and the same in words; empty if it began at the first.
-        self.begun_steps, self.resumed = 0, ""
-        self._control: StopControl | None = None
-        self._timed_since = 0.0, 0.0
 
     def _probe(self) -> dict:
         """Try model and loss on the first batch of the first hosted worker, so that what cannot train is said first.
@@ -165,6 +182,13 @@ class Trainer(Earlier):
     def _count_compute_seconds(self) -> None:
         started, mixing = self._timed_since
         self.seconds_compute += time.perf_counter() - started - (self.network.seconds - mixing)
+
+    @contextmanager
+    def untimed(self) -> Iterator[None]:
+        """Exclude a block between two steps from the run's compute time."""
+        self._count_compute_seconds()
+        yield
+        self._timed_since = time.perf_counter(), self.network.seconds
 
     def record(self, epoch: int, train_loss: Tensor) -> list[dict]:
         """Evaluate after an epoch (counted from 1) and return its log rows.
@@ -271,16 +295,55 @@ class Trainer(Earlier):
             ConfigError: a negative interval, or a deadline without checkpoints.
         """
         place, checkpoints, checkpoint_every, deadline = kept_by_place(place, checkpoints, checkpoint_every, deadline)
-        settings, first = self.settings, 0
-        rows: list[dict] = []
-        if (checkpoint_every := whole(checkpoint_every, "checkpoint_every")) < 0:
-            raise ConfigError(f"checkpoint_every = {checkpoint_every} must be a number of epochs, or 0 for never")
-        checked_numbers({"checkpoint_seconds": checkpoint_seconds})
-        never = checkpoints is None or checkpoint_every == 0
-        if never and deadline is not None:
-            raise ConfigError("a deadline needs checkpoints; name a folder for them, or leave it out")
-        self._follow_file_order(None if never else getattr(checkpoints, "folder", checkpoints))
-        common = {"checkpoint_every": None if never else checkpoint_every, "a deadline": deadline is not None}
+        policy = CheckpointPolicy.checked(
+            checkpoints, epochs=checkpoint_every, seconds=checkpoint_seconds, deadline=deadline
+        )
+        store, rows = self._start_or_resume(policy)
+        if rows:
+            on_record(rows)
+        with (
+            self._watching_for_stops(policy) as control,
+            forked(),
+            bar(self.settings.epochs * self.steps, "step", progress, place, self.begun_steps) as progress_bar,
+        ):
+            checkpointer = Checkpointer(self, store, control, rows=rows, every=policy.epochs)
+            after_step = partial(report_step, progress_bar, on_step)
+            checkpointer.stop_if_requested()
+            for epoch in range(self.begun, self.settings.epochs):
+                train_loss = self._train_with_checkpoints(epoch, after_step, checkpointer)
+                if new_rows := self._evaluate_if_due(epoch, train_loss, checkpointer):
+                    rows += new_rows
+                    on_record(new_rows)
+                    progress_bar.set_postfix_str(summary(new_rows[-1], metric_of(new_rows[-1])))
+                checkpointer.after_epoch(epoch)
+            return self._finish(rows)
+
+    def _start_or_resume(self, policy: CheckpointPolicy) -> tuple[Checkpoints | None, list[dict]]:
+        """Restore the newest checkpoint, if there is one. Return the run's checkpoints and its log rows so far."""
+        self._follow_file_order(policy.folder)
+        self._check_processes_agree(policy)
+        store = None if policy.folder is None else Checkpoints(policy.folder, self.identity())
+        self.workers.join()  # undoes ``_finish``, in case this trainer has run before
+        for module in self.workers.modules:
+            out_of_units(module)
+        if store is not None and self.workers.forgotten:
+            warnings.warn(
+                f"checkpoints do not hold {', '.join(self.workers.forgotten)}, which the model or the loss changes "
+                "by itself, so it is reset when this run resumes; register it as a buffer of the model to keep it",
+                stacklevel=3,
+            )
+        self.begun, rows = (0, []) if store is None else self.resume(store)
+        position = 0 if self.unfinished is None else min(self.unfinished.position, self.steps)
+        self.begun_steps = self.begun * self.steps + position
+        self.resumed = self.describe_position(self.begun, self.unfinished) if self.begun_steps else ""
+        return store, rows
+
+    def _check_processes_agree(self, policy: CheckpointPolicy) -> None:
+        """Raise ConfigError unless all processes have the same data, settings and model."""
+        common = {
+            "checkpoint_every": None if policy.folder is None else policy.epochs,
+            "a deadline": policy.deadline is not None,
+        }
         self.network.compare(
             lambda: common | common_of(self),
             "this process does not hold what the first does: {}; give all the same files, settings and seeds"
@@ -290,92 +353,50 @@ class Trainer(Earlier):
             lambda: self.workers.fingerprint,
             "build gives another model in this process than in the first; fix what else it draws from or reads",
         )
-        # Once ``Checkpoints`` were given themselves, which know their folder.
-        kept = None if never else Checkpoints(getattr(checkpoints, "folder", checkpoints), self.identity())
-        self.workers.join()  # whom a run before this one has parted
-        for module in self.workers.modules:
-            out_of_units(module)
-        if kept is not None:
-            if self.workers.forgotten:
-                warnings.warn(
-                    f"checkpoints do not hold {', '.join(self.workers.forgotten)}, which the model or the loss changes "
-                    "by itself, so it is reset when this run resumes; register it as a buffer of the model to keep it",
-                    stacklevel=2,
-                )
-            first, rows = self.resume(kept)
-        position = 0 if self.unfinished is None else min(self.unfinished.position, self.steps)
-        self.begun, self.begun_steps = first, first * self.steps + position
-        self.resumed = self.describe_position(first, self.unfinished) if self.begun_steps else ""
-        if rows:
-            on_record(rows)
-        with (
-            nullcontext() if kept is None else self._controlled(deadline, checkpoint_seconds) as control,
-            forked(),
-            bar(settings.epochs * self.steps, "step", progress, place, self.begun_steps) as steps,
-        ):
-            held, warned = attributes(self.algorithm), False
-
-            def warn_once_of_changes() -> None:
-                nonlocal warned
-                if self.network.rank == 0 and not warned:
-                    warned = warn_of_changed(self.algorithm, held, self.state)
-
-            def checkpoint(epoch: int, mid_epoch: MidEpoch | None = None) -> None:
-                warn_once_of_changes()
-                save = partial(self.save, kept, epoch, rows)
-                save = save if mid_epoch is None else partial(save, mid_epoch)
-                control.checkpoint(save, self.describe_position(epoch, mid_epoch))
-
-            def after_step(t: int, losses: Tensor | None) -> None:
-                steps.update()
-                if on_step is not None:
-                    on_step(t, losses)
-
-            def between_steps(epoch: int, position: int) -> None:
-                if control.vote_after_step():
-                    self._count_compute_seconds()
-                    checkpoint(epoch, MidEpoch.between_steps(position, self.passes, self.network))
-                    self._timed_since = time.perf_counter(), self.network.seconds
-
-            if control is not None and control.vote() and control.stopping:
-                control.stop()
-            for epoch in range(first, settings.epochs):
-                trains = self.unfinished is None or self.unfinished.train_loss is None
-                if control is not None:
-                    self.stepper.between_steps, control.trained = partial(between_steps, epoch), trains
-                self.workers.reseed("method", self.network.rank, epoch)
-                train_loss = self.train_epoch(epoch, after_step)
-                if epoch == first and trains and self.network.rank == 0:
-                    warn_once_of_changes()
-                    self.stepper.warn_of_unused()
-                if (epoch + 1) % settings.eval_every == 0 or epoch + 1 == settings.epochs:
-                    try:
-                        new = self.record(epoch + 1, train_loss)
-                    except Abandoned:
-                        checkpoint(epoch, MidEpoch.before_evaluation(self.steps, train_loss, self.network))
-                        raise  # not reached: the checkpoint stops the run
-                    rows += new
-                    if new:
-                        on_record(new)
-                        steps.set_postfix_str(summary(new[-1], metric_of(new[-1])))
-                unfinished = control is not None and epoch + 1 < settings.epochs
-                if unfinished and (control.vote() or (epoch + 1) % checkpoint_every == 0):
-                    checkpoint(epoch + 1)
-            average, about = self.averaged_state(), describe(self.data, None)
-        self.workers.part()
-        for module in self.workers.modules:
-            in_units(module, about)
-        return Result(rows, self.workers, self.build, average, about)
 
     @contextmanager
-    def _controlled(self, deadline: float | None, checkpoint_seconds: float) -> Iterator[StopControl]:
-        """Within the block, signals and clocks are watched between steps and during evaluations."""
+    def _watching_for_stops(self, policy: CheckpointPolicy) -> Iterator[StopControl | None]:
+        """Watch signals and clocks between steps and during evaluations, if the run has checkpoints."""
+        if policy.folder is None:
+            yield None
+            return
         with deferred_signals() as request:
-            self._control = StopControl(self.network, request, deadline=deadline, checkpoint_seconds=checkpoint_seconds)
+            self._control = StopControl(
+                self.network, request, deadline=policy.deadline, checkpoint_seconds=policy.seconds
+            )
             try:
                 yield self._control
             finally:
                 self._control = self.stepper.between_steps = None
+
+    def _train_with_checkpoints(self, epoch: int, on_step: OnStep, checkpointer: Checkpointer) -> Tensor:
+        """Train what remains of an epoch, and return the workers' mean losses."""
+        has_steps = self.unfinished is None or self.unfinished.train_loss is None
+        checkpointer.before_epoch(epoch, has_steps=has_steps)
+        self.workers.reseed("method", self.network.rank, epoch)
+        train_loss = self.train_epoch(epoch, on_step)
+        if epoch == self.begun and has_steps and self.network.rank == 0:
+            checkpointer.warn_of_unsaved_state()
+            self.stepper.warn_of_unused()
+        return train_loss
+
+    def _evaluate_if_due(self, epoch: int, train_loss: Tensor, checkpointer: Checkpointer) -> list[dict]:
+        """Return the log rows of an epoch (counted from 0), or none if it is not evaluated."""
+        if (epoch + 1) % self.settings.eval_every and epoch + 1 < self.settings.epochs:
+            return []
+        try:
+            return self.record(epoch + 1, train_loss)
+        except Abandoned:
+            checkpointer.save(epoch, MidEpoch.before_evaluation(self.steps, train_loss, self.network))
+            raise  # not reached: the checkpoint stops the run
+
+    def _finish(self, rows: list[dict]) -> Result:
+        """Turn the workers into independent models that predict in the units of the data."""
+        average, about = self.averaged_state(), describe(self.data, None)
+        self.workers.part()
+        for module in self.workers.modules:
+            in_units(module, about)
+        return Result(rows, self.workers, self.build, average, about)
 
     def describe_position(self, epoch: int, mid_epoch: MidEpoch | None = None) -> str:
         """Return in words how far a run is that has completed ``epoch`` epochs and maybe a part of the next."""
@@ -432,29 +453,14 @@ class Trainer(Earlier):
         if epoch == 0 and self.unfinished is None:
             return 0, []
         if snapshot:
-            recount(progress, self.stepper)
-            self.stepper.meter.restore(progress["meters"])
-            self.seconds_compute, self.network.seconds, self.seconds_evaluation = progress["seconds"]
-            self.spent = sum(progress["seconds"])
-            self.network.wire_bytes, self.stepper.diverged = progress["wire_bytes"], progress["diverged"]
-            self.unsound = {int(worker): first for worker, first in progress.get("unsound", {}).items()}
-            self.stepper.restore(progress)
-        optimizers = []
-        for i in range(self.stepper.files):
-            tensors = self.stepper.tensors(i)
-            saved = completed(snapshot, i, self) if snapshot else tensors
-            kept = dict(zip(tensors, self.network.hand_out(i, [saved[name] for name in tensors]), strict=True))
-            if i in self.stepper.hosted:
-                own = {name: kept.pop(name).clone() for name in tensors if name.startswith("optimizer.")}
-                optimizers.append({name.removeprefix("optimizer."): value for name, value in own.items()})
-                for name, value in kept.items():
-                    tensors[name].copy_(value)
+            restore_counters(self, progress)
+        optimizers = restore_tensors(self, snapshot)
         step = epoch * self.steps + (0 if self.unfinished is None else self.unfinished.position)
         self.stepper.restore_rules(progress | {"step": step}, optimizers)
         return epoch, progress.get("rows", [])
 
     def _follow_file_order(self, folder: str | Path | None) -> bool:
-        """Rebuild the run on the samples in the order of their files, if its checkpoint was trained in that order."""
+        """Switch to the samples in the order of their files, if the checkpoint was trained in that order."""
         data, loss, stepper = self._given
         if (data := data_for_checkpoint(self, data, folder)) is None:
             return False
@@ -462,48 +468,16 @@ class Trainer(Earlier):
             warnings.warn(
                 f"the checkpoint in {folder} was trained on {data.name} in the order of the files, so this run resumes "
                 "in that order",
-                stacklevel=3,
+                stacklevel=4,
             )
-        Trainer.__init__(self, self.algorithm, self.build, data, self.settings, loss, self.network, stepper)
+        self._given = data, loss, stepper
+        self._load_samples(data)
+        self._prepare_steps()
         return True
 
     def newest(self, checkpoints: Checkpoints) -> Snapshot | None:
         """The newest whole checkpoint of this run, of whatever format."""
-        return checkpoints.of(self.identity).newest(self._check, partial(compared_then, trainer=self))
-
-    def _check(self, snapshot: Snapshot) -> None:
-        """Raise ValueError, KeyError or TypeError unless it can be a state of this run."""
-        state, every, epochs = snapshot.state, self.settings.eval_every, self.settings.epochs
-        if mid_epoch := state.get("mid_epoch"):
-            MidEpoch(**mid_epoch).check(self.algorithm.n)
-            if self.settings.clock is None and mid_epoch["position"] + (mid_epoch["train_loss"] is None) > self.steps:
-                raise ValueError(f"step {brief(mid_epoch['position'])} is not within an epoch of {self.steps} steps")
-        if type(epoch := state["epoch"]) is not int or not (0 if mid_epoch else 1) <= epoch < epochs:
-            raise ValueError(f"epoch {brief(epoch)} is not between two of {epochs} epochs")
-        tested = product(range(every, epoch + 1, every), [*range(self.algorithm.n + self.algorithm.centres), None])
-        if [(row["epoch"], row["worker"]) for row in state["rows"]] != [*tested]:
-            raise ValueError(f"its rows are not those of {epoch} epochs")
-        if not all(value is None or type(value) in (int, float) for row in state["rows"] for value in row.values()):
-            raise ValueError("its rows hold values that are not numbers")
-        numbers = [*(state["meters"][name] for name in self.stepper.meter.state()), *state["seconds"]]
-        if not all(type(x) in (int, float) and 0 <= x < float("inf") for x in (*numbers, state["wire_bytes"])):
-            raise ValueError("its counters of time and traffic are invalid")
-        if len(state["seconds"]) != 3 or not isinstance(state["diverged"], int | None):
-            raise ValueError("its clocks or its note of divergence are missing")
-        for name, clock in self.stepper.progress().items():
-            if not set(state[name]) >= set(clock):
-                raise ValueError("its virtual clock is missing")
-        wanted = self.stepper.layouts(state)
-        if snapshot.tensors == wanted:
-            return
-        if {i: layout(completed(snapshot, i, self)) for i in snapshot.tensors} != wanted:
-            raise ValueError("its tensors are not those of this run's workers")
-        if came_later(0, self).keys() - snapshot.tensors[0].keys():
-            warnings.warn(
-                f"the checkpoint {snapshot.path} lacks the parameters that the model updates by itself, such as those "
-                "of a teacher, so they are reset",
-                stacklevel=2,
-            )
+        return checkpoints.of(self.identity).newest(partial(check_snapshot, self), partial(compared_then, trainer=self))
 
     def identity(self) -> dict:
         """What tells this run from others (``aldsgd.training.identity``)."""
