@@ -22,6 +22,7 @@ from aldsgd.support.errors import ConfigError, checked_choice
 from aldsgd.support.paths import user_path
 from aldsgd.training.options import TrainingOptions
 from baselines import discovery as registry
+from experiments.running.model_builders import bind_builder
 
 ROTATIONS = ("uniform", "released")
 #: What every record holds, since the keys of the first runs need it; whatever is not here is recorded where it differs
@@ -287,7 +288,7 @@ class RunConfig(TrainingOptions):
         from aldsgd.workers import saved_models as saving
 
         if ":" in self.model:
-            build = partial(registry.imported(self.model), data)
+            build = bind_builder(registry.imported(self.model), data, name=self.model)
         else:
             build = models.for_data(self.model, data)
         if self.init is not None:
