@@ -12,12 +12,19 @@ OUT    ?= $(if $(filter results,$(RESULTS)),figures/generated,$(RESULTS))
 
 THEORY := $(filter-out __init__,$(basename $(notdir $(wildcard experiments/theory/*.py))))
 
-.PHONY: quickstart experiments theory figures tables api test test-all lint format clean
+.PHONY: quickstart paper experiments theory figures tables api test test-all lint format clean
 
 # Runs of your own, beside the committed ones in results/, which are complete and would not be trained again.
 quickstart: $(VENV)/installed
-	$(BIN)/python -m experiments.quickstart --results my_results
-	$(BIN)/python -m figures.quickstart --results my_results --out my_results
+	@$(BIN)/python -m experiments.quickstart --preset cpu --results my_results --out my_results
+	@echo "      (after: source $(BIN)/activate)"
+
+# The paper's six tables and figures, from the CSV logs.
+paper: OUT = my_figures/paper
+paper: $(VENV)/installed
+	$(BIN)/python -m figures.all --paper --results "$(RESULTS)" --out "$(OUT)"
+	$(BIN)/python paper_tables.py --paper --results "$(RESULTS)" --out "$(OUT)/tables.md"
+	$(BIN)/python paper_tables.py --paper --results "$(RESULTS)" --out "$(OUT)/tables.tex"
 
 # Goes on where it was stopped; `make experiments ONLY="sparsity ablation"` for some of them.
 experiments: $(VENV)/installed

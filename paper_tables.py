@@ -1,14 +1,17 @@
 """Print or write tables from the recorded runs. Nothing is trained, and no data set is needed.
 
 examples:
-  python paper_tables.py --table sparsity                      one table, as Markdown
-  python paper_tables.py --table sparsity.cpu                  from preset cpu instead of the largest recorded preset
-  python paper_tables.py --table sparsity --out sparsity.tex   as LaTeX (needs booktabs), or as numbers with .csv
+  python paper_tables.py --paper                               the paper's six tables, as Markdown
+  python paper_tables.py --table paper_sparsity                one table
+  python paper_tables.py --table main_result.mid               from preset mid instead of the largest recorded preset
+  python paper_tables.py --table main_result --out main.tex    as LaTeX (needs booktabs), or as numbers with .csv
   python paper_tables.py --results my_results                  the table of every experiment that you have run
   python paper_tables.py --into README.md                      update the tables and numbers between a page's markers
   python paper_tables.py --claims                              write CLAIMS.md
 
-An experiment's table has the name of its script. `python -m aldsgd` lists the scripts.
+The paper's tables are main_result, paper_final_accuracy, paper_convergence, paper_sparsity, paper_communication and
+paper_ablation. Without "paper_", the last five names give the tables of our extended studies. Any other experiment's
+table has the name of its script; `python -m aldsgd` lists the scripts.
 """
 
 import contextlib
@@ -21,7 +24,6 @@ from functools import partial
 from pathlib import Path
 
 from aldsgd.compat.names import lost
-from aldsgd.records.listings import names
 from aldsgd.support.cache import replace_file
 from aldsgd.support.errors import ConfigError
 from experiments.report import claims_page
@@ -30,11 +32,13 @@ from experiments.report.layouts import FORMATS, LAYOUTS, layout
 from experiments.report.named import NUMBER, Numbers, table
 from experiments.running.command import plain_warnings
 from experiments.running.options import Parser, add_wide
+from experiments.study.catalogue import folder_for, recorded_studies, studies_of
 
 __getattr__ = lost(__name__)
 
 #: Option -> those that it leaves nothing to do.
 WITHOUT = {
+    "paper": ("table", "claims", "into"),
     "into": ("out", "claims", "table", "format", "wide", "page_width"),
     "claims": ("table", "format", "wide", "page_width"),
     "out": ("wide",), "format": ("wide",),
@@ -69,7 +73,22 @@ def render(name: str, root: Path | str = "results", layout: str = "markdown", pa
 
     Raises ConfigError, naming the command to run, when runs are missing.
     """
-    found = names(root) if name == "all" else [name]
+    return render_tables(table_names(name, root), root, layout, page_width)
+
+
+def table_names(name: str, root: Path | str, *, paper: bool = False) -> list[str]:
+    """Return the name itself or, for "all", the tables of which the folder has runs, with the paper's first."""
+    return [study.output for study in recorded_studies(root, paper_only=paper)] if name == "all" else [name]
+
+
+def point_to_paper_table(name: str) -> None:
+    """Print a note if this is the name of an extended study, which is easily mistaken for the paper's table."""
+    studies = studies_of(name.partition(".")[0])
+    if len(studies) > 1 and studies[0].output != name.partition(".")[0]:
+        print(f"note: this is the extended study; for the main table, use --table {studies[0].output}", file=sys.stderr)
+
+
+def render_tables(found: list[str], root: Path | str, layout: str, page_width: float) -> str:
     if layout == "latex":
         return "\n\n".join(to_latex(table(each, root), each, page_width) for each in found)
     return "\n\n".join(LAYOUTS[layout](table(each, root)) for each in found)
@@ -125,11 +144,12 @@ def check_out(out: Path) -> None:
 
 def main(arguments: list[str] | None = None) -> int:
     parser = Parser(description=__doc__)
-    parser.add_argument("--results", type=Path, default=Path("results"), help="folder of the runs (default: results)")
+    parser.add_argument("--results", type=Path, help="folder of the runs (default: results)")
+    parser.add_argument("--paper", action="store_true", default=None, help="only the paper's six tables")
     parser.add_argument(
         "--table",
         help="name of an experiment, or of another table such as primary; an unknown name prints the list of tables "
-        "(default: all experiments that have runs)",
+        "(default: all experiments that have runs, the paper's first)",
     )
     parser.add_argument(
         "--format",
@@ -158,6 +178,7 @@ def main(arguments: list[str] | None = None) -> int:
             for other in others:
                 if None not in (getattr(options, name), getattr(options, other)):
                     raise ConfigError(f"--{other.replace('_', '-')} has no effect with --{name}; leave one of them out")
+        options.results = options.results or folder_for([options.table] if options.table else [], paper=options.paper)
         out = options.into or options.out or (Path("CLAIMS.md") if options.claims else None)
         if out is not None:
             check_out(out)
@@ -169,7 +190,7 @@ def main(arguments: list[str] | None = None) -> int:
             text = renew(old.replace("\r\n", "\n"), options.results)
             text = text.replace("\n", "\r\n") if "\r\n" in old else text
         elif options.claims:
-            names(options.results)  # refuses a mistyped folder, of which nothing would be measured
+            recorded_studies(options.results)  # refuses a mistyped folder, of which nothing would be measured
             text = claims_page.render(options.results)
         else:
             named = "all" if options.table is None else options.table
@@ -180,14 +201,17 @@ def main(arguments: list[str] | None = None) -> int:
             chosen = options.format or (KINDS.get(out.suffix.lower(), "markdown") if out else layout(options.wide))
             if options.page_width is not None and (chosen != "latex" or not 3 <= options.page_width <= 30):
                 raise ConfigError("--page-width is for LaTeX tables, and must be between 3 and 30 inches")
-            text = render(named, options.results, chosen, options.page_width or PAGE_WIDTH) + "\n"
-            if (chosen, named) == ("csv", "all") and len(names(options.results)) > 1:
+            found = table_names(named, options.results, paper=options.paper)
+            text = render_tables(found, options.results, chosen, options.page_width or PAGE_WIDTH) + "\n"
+            if chosen == "csv" and len(found) > 1:
                 print("several tables follow one another: --table NAME gives one to read with pandas", file=sys.stderr)
         if out is None:
             sys.stdout.write(text)
             sys.stdout.flush()
         else:
             replace_file(out.resolve(), partial(write_like, out, text))
+        if options.table:
+            point_to_paper_table(options.table)
     except ConfigError as error:
         print(f"paper_tables.py: {error}", file=sys.stderr)
         return 2

@@ -26,14 +26,14 @@ from aldsgd.support.statistics import Interval
 from aldsgd.theory import records
 from experiments.report import theory_page
 from experiments.report.cells import markdown
-from experiments.report.discovery import studies
 from experiments.report.pages import FOLDER, filled, template
 from experiments.report.statements import Statement
 from experiments.running.command import command
 from experiments.running.options import Parser
+from experiments.study.catalogue import script_modules
 
 #: Scripts of the theory, whose ``statements`` say what their tables do.
-SCRIPTS = {name: study for name, study in studies().items() if "statements" in vars(study)}
+SCRIPTS = {name: study for name, study in script_modules().items() if "statements" in vars(study)}
 
 
 def pages() -> dict[str, str]:

@@ -9,22 +9,24 @@ so we do not know whether it has such an ablation. The authors' code has a few o
     python -m experiments.ablation --data DIR      first train what is missing
     python -m experiments.ablation --lambda-n 0.1  try another coefficient; parts that are off stay off
 
-experiments/README.md has the running times. The further runs (--details, table `ablation`) add the
-printed order (force first, then averaging, as summaries of the paper give it), and leaders that act
-only at every 5th or 40th batch. At preset cpu they use Fashion-MNIST and an MLP; preset mid has no
-further runs.
+experiments/README.md has the running times. The script also trains the extended study in
+experiments/studies/extended/ablation.py, whose table --details prints.
 """
 
+import sys
 from collections.abc import Iterator
+from pathlib import Path
 
-from experiments.report.columns import beside_dpsgd
+if not __package__:  # started by its path instead of with python -m
+    sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
+
+from aldsgd.compat.names import lost
+from experiments.cli.study_command import main
 from experiments.report.paper.ablation import ablation_table
-from experiments.running.study import Details, Study
-from experiments.running.study_command import main
 from experiments.shared.comparisons import ROTATING
-from experiments.shared.scales import CIFAR10, MID_SEEDS, SMALL, Entry, method
-from experiments.shared.setups.paper import PARTS
+from experiments.shared.scales import CIFAR10, MID_SEEDS
 from experiments.shared.trials import AUTHORS, EQUAL_TERMS, EQUAL_TERMS_ONE_GRAPH, Trial
+from experiments.study.definition import Study
 
 #: Label -> the coefficients that are switched off. c1 and c2 are the weights, p1 and p2 the forces; c1 and p1 belong
 #: to the best worker, c2 and p2 to the maximum-degree worker.
@@ -56,27 +58,15 @@ def trials(preset: str) -> Iterator[Trial]:
     yield Trial("AL-DSGD", al_dsgd, EQUAL_TERMS_ONE_GRAPH, baseline="D-PSGD")
 
 
-def configurations(preset: str, seed: int) -> list[Entry]:
-    """Return the further runs: D-PSGD with and without rotation, then AL-DSGD part by part."""
-    base = SMALL[preset].but(seed=seed)
-    dpsgd, al_dsgd = method(base, "D-PSGD"), method(base, "AL-DSGD on D-PSGD")
-    return [
-        ("D-PSGD", dpsgd),
-        ("dynamic graphs only", dpsgd.but(graphs=3)),
-        *((label, al_dsgd.but(**changes)) for label, changes in PARTS.items()),
-    ]
-
-
-table = beside_dpsgd(graphs=1)
 STUDY = Study(
     name="ablation",
     output="paper_ablation",
     trials=trials,
     seeds=MID_SEEDS,
     table=ablation_table,
-    details=Details(name="ablation", configurations=configurations, table=table, presets=("smoke", "cpu", "paper")),
+    figures=["figures.paper.ablation"],
 )
-TABLES = {STUDY.output: STUDY.recorded_table}
+__getattr__ = lost(__name__)  # names of earlier versions; a new script does not need this
 
 if __name__ == "__main__":
     main(STUDY, __doc__)

@@ -1,9 +1,10 @@
-"""Train the missing runs of one preset, for all experiments or for selected ones.
+"""Train the missing runs of one preset, for all experiments or for selected ones. The paper's six come first.
 
 A run that several experiments share is trained once. After Ctrl-C, --time-limit or a crash, the same command
 resumes from the checkpoints. A run that fails is reported at the end and does not stop the others.
 
 examples:
+  python -m experiments.all --paper --preset mid --data DIR --results my_results    the paper's six tables
   python -m experiments.all --preset cpu --list        show the complete and missing runs, and the time needed
   python -m experiments.all --preset cpu --data DIR --results my_results --jobs 2
   python -m experiments.all --preset cpu --data DIR --results my_results --only sparsity ablation
@@ -13,95 +14,77 @@ paper would take years on a GPU, so choose experiments with --only. Afterwards, 
 figures.all draws the figures.
 """
 
-import argparse
-from collections.abc import Iterable
-from dataclasses import replace
-from types import ModuleType
+import sys
+from argparse import Namespace
+from collections.abc import Mapping, Sequence
+from pathlib import Path
 
-import numpy as np
+if not __package__:  # started by its path instead of with python -m
+    sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
 
-from aldsgd.records.listings import write_experiment
+from aldsgd.compat.names import lost
 from aldsgd.records.store import RunStore
-from aldsgd.support.commands import find
+from aldsgd.support.commands import registry
 from aldsgd.support.errors import ConfigError
-from aldsgd.training.watching import duration
-from experiments.report.discovery import studies
+from experiments.cli import training
+from experiments.cli.heading import print_heading
 from experiments.running.command import Session, command
-from experiments.running.configuration import RunConfig
-from experiments.running.estimate import roughly, run_seconds
-from experiments.running.forecast import Forecast
-from experiments.running.options import Execution, execution, launched, parser
+from experiments.running.estimate import roughly
+from experiments.running.forecast import Forecast, missing_runs
+from experiments.running.options import execution, launched, parser
+from experiments.running.recorded_times import Clock
 from experiments.shared.rates import NoRate
-from experiments.shared.scales import SEEDS, conditions_of, entries_of
+from experiments.study.catalogue import paper_studies, studies_of
+from experiments.study.definition import Study
+from experiments.study.lookup import Planned
 
-#: (label, seed, configuration) of a run.
-Runs = list[tuple[str, int, RunConfig]]
+__getattr__ = lost(__name__)
 
-
-def experiments() -> dict[str, ModuleType]:
-    """Name -> module of each study with runs of its own, by topic, in the order in which they are run."""
-    return {
-        name: study
-        for name, study in studies().items()
-        if "configurations" in vars(study) and "APART" not in vars(study)
-    }
+Runs = Sequence[Planned]
 
 
-def plan(names: Iterable[str], options: argparse.Namespace) -> dict[str, Runs]:
-    """Every run of each experiment that has the preset, seeds outermost; one whose rates are not chosen is left out."""
-    found = {}
-    for name in names:
-        module = studies()[name]
-        known = getattr(module, "SEEDS", SEEDS)
-        if options.preset not in known:
-            print(f"{name} is left out: it has no preset {options.preset}")
+def select_commands(only: Sequence[str] | None = None, *, paper: bool = False) -> dict[str, list[Study]]:
+    """Return the studies to train, by command. Raises ConfigError if ``only`` has an unknown name."""
+    studies = paper_studies() if paper else [study for name in registry() for study in studies_of(name) if study.in_all]
+    wanted: set[str] = set()
+    for name in only or ():
+        outputs = {study.output for study in studies_of(name)}
+        if outputs.isdisjoint(study.output for study in studies):
+            known = ", ".join(dict.fromkeys(study.name for study in studies))
+            raise ConfigError(f"--only: invalid choice: {name!r}; choose from {known}")
+        wanted |= outputs
+    commands: dict[str, list[Study]] = {}
+    for study in studies:
+        if not only or study.output in wanted:
+            commands.setdefault(study.name, []).append(study)
+    return commands
+
+
+def plan_commands(
+    commands: Mapping[str, Sequence[Study]], options: Namespace, folder: str
+) -> tuple[dict[str, list[training.RunList]], list[str]]:
+    """Return the runs of each command, and a note for each command that cannot be trained at this preset."""
+    plans, notes = {}, []
+    for name, studies in commands.items():
+        if not (studies := [study for study in studies if options.preset in study.seeds]):
+            notes.append(f"{name} is left out: it has no preset {options.preset}")
             continue
-        seeds = options.seeds or known[options.preset]
         try:
-            found[name] = entries_of(module.configurations, options.preset, seeds, options.link)
+            plans[name] = training.plan_command(studies, options.preset, folder, seeds=options.seeds, link=options.link)
         except NoRate as error:
-            print(f"{name} is left out: {error}")
-    return found
+            notes.append(f"{name} is left out: {error}")
+    return plans, notes
 
 
-def missing(entries: dict[str, Runs], store: RunStore) -> Runs:
-    """Every run that the store lacks, once, under the first experiment that wants it."""
-    tasks = {}
-    for name, runs in entries.items():
-        for label, seed, config in runs:
-            config.hold()
-            record = config.record()
-            if (stem := store.stem(record)) not in tasks and store.load(record) is None:
-                tasks[stem] = f"{name}: {label}", seed, config
-    return list(tasks.values())
+def labelled(entries: Mapping[str, Runs]) -> list[Planned]:
+    """Return every run once, with the name of the first study that needs it before its label."""
+    runs = [(f"{name}: {label}", seed, config) for name, own in entries.items() for label, seed, config in own]
+    for _, _, config in runs:
+        config.hold()
+    return training.distinct(runs)
 
 
-class Clock:
-    """Seconds that a run will take: the median of complete runs of its kind, or an estimate if there is none."""
-
-    def __init__(self, store: RunStore, how: Execution | None = None):
-        self.known: dict[tuple, list[float]] = {}
-        self.how = how or Execution()
-        # The recorded times say nothing about another device or engine.
-        for run in store.runs() if (self.how.device, self.how.engine) == ("cpu", "auto") else ():
-            if seconds := run.meta.get("extra", {}).get("seconds_total"):
-                self.add(run.config, seconds)
-
-    @staticmethod
-    def kind(config: dict) -> tuple:
-        names = ("dataset", "model", "train_images", "test_images", "epochs", "eval_every", "workers", "batch")
-        return tuple(config.get(name) for name in names)
-
-    def add(self, config: dict, seconds: float) -> None:
-        self.known.setdefault(self.kind(config), []).append(seconds)
-
-    def __call__(self, config: RunConfig) -> float:
-        if known := self.known.get(self.kind(config.record())):
-            return float(np.median(known))
-        return run_seconds(config, self.how)
-
-
-def summary(entries: dict[str, Runs], tasks: Runs, store: RunStore, clock: Clock, jobs: int) -> str:
+def summary(entries: Mapping[str, Runs], tasks: Runs, store: RunStore, clock: Clock, jobs: int) -> str:
     """A line per experiment, runs complete and left, and the time that its ``tasks`` will take."""
     lines = []
     for name, runs in entries.items():
@@ -109,76 +92,42 @@ def summary(entries: dict[str, Runs], tasks: Runs, store: RunStore, clock: Clock
         seconds = sum(clock(config) for label, _, config in tasks if label.startswith(f"{name}: "))
         share = f"{len(runs) - left} of {len(runs)} runs"
         needed = f"about {roughly(seconds / jobs)} to go" if seconds else "  trained with those above"
-        lines.append(f"  {name:16s} {share:>20s}   " + (needed if left else ""))
+        lines.append(f"  {name:20s} {share:>18s}   " + (needed if left else ""))
     return "\n".join(line.rstrip() for line in lines)
 
 
-def listed_name(name: str) -> str:
-    """Return the name under which an experiment's runs are listed, given either of its names."""
-    script = find(name)
-    return script.listed_as if script else name
-
-
 def main(session: Session) -> None:
-    p = parser(__doc__, None, jobs=True)
-    known = list(experiments())
-    p.add_argument("--only", nargs="+", type=listed_name, choices=known, default=known, metavar="EXPERIMENT",
-                   help=f"train only these (default: all): {', '.join(known)}")  # fmt: skip
-    p.add_argument("--list", action="store_true", help="show the complete and missing runs, and train nothing")
-    options = p.parse_args()
+    arguments = parser(__doc__, None, jobs=True)
+    arguments.add_argument(
+        "--paper", action="store_true", help="train only the runs of the paper's six tables; --preset gives their size"
+    )
+    arguments.add_argument(
+        "--only", nargs="+", metavar="EXPERIMENT", help=f"train only these of: {', '.join(select_commands())}"
+    )
+    arguments.add_argument("--list", action="store_true", help="show the complete and missing runs, and train nothing")
+    options = arguments.parse_args()
     if launched() > 1:
         raise ConfigError(
             "under a launcher, every process would train all runs: start this command without one, and use --jobs"
         )
     how = execution(options)
     store = RunStore(how.results)
-    print(f"preset {options.preset}, results in {how.results}", flush=True)
-    entries = plan([name for name in known if name in options.only], options)
-    tasks, clock = missing(entries, store), Clock(store, how)
-    print(summary(entries, tasks, store, clock, how.jobs))
-    forecast = Forecast(tasks, how, prior=clock)
-    forecast.announce()
-    if options.list:
+    plans, notes = plan_commands(select_commands(options.only, paper=options.paper), options, str(how.results))
+    paper = {study.output for study in paper_studies()}
+    run_lists = sorted((each for own in plans.values() for each in own), key=lambda each: each.name not in paper)
+    runs = labelled({each.name: each.runs for each in run_lists})
+    print_heading(options.preset, [config for _, _, config in runs], plans)
+
+    missing, clock = missing_runs(store, runs), Clock(store, how)
+    entries = {each.name: training.distinct(each.runs) for each in run_lists}
+    print(*notes, f"Results in {how.results}:", summary(entries, missing, store, clock, how.jobs), sep="\n")
+    if options.list or not missing:
+        Forecast(missing, how, prior=clock).announce()
+    if options.list or not runs:
         return
-    from aldsgd.network.world import join
-    from experiments.running.one_run import check
-    from experiments.running.runner import absent, prepare_process
-    from experiments.running.samples import started_in_file_order
-
-    with join(how.device, how.timeout) as world:
-        prepare_process(how, world)
-    planned = [entry for runs in entries.values() for entry in runs]
-    if started_in_file_order(store, planned, how):
-        how = replace(how, file_order=True)
-    absent(store, planned, how)
-    for config in {config.dataset: config for _, _, config in tasks}.values():
-        check(config, how)
-    try:
-        train(tasks, clock, how, started=session.started, forecast=forecast)
-    finally:
-        write_lists(entries, store, options.preset)
-
-
-def write_lists(entries: dict[str, Runs], store: RunStore, preset: str) -> None:
-    """List the runs of every experiment that has a complete one, so that its table and figure can be made."""
-    for name, runs in entries.items():
-        if any(store.load(config.record()) is not None for _, _, config in runs):
-            conditions = conditions_of(studies()[name].configurations, preset)
-            listed = [(label, seed, config.record()) for label, seed, config in runs]
-            write_experiment(store.root, name, preset, listed, conditions)
-
-
-def train(
-    tasks: Runs, clock: Clock, how: Execution, *, started: float | None = None, forecast: Forecast | None = None
-) -> None:
-    """Train ``tasks`` in worker processes, saying what is left. Raises ConfigError at the end where some failed."""
-    from experiments.running.runner import pooled, refuse_failed
-
-    ended, forecast = [], forecast or Forecast(tasks, how, prior=clock)
-    for task, _, error in pooled(tasks, how, started=started, forecast=forecast):
-        ended.append((task, error))
-        print(f"[{len(ended)}/{len(tasks)}] about {duration(forecast.seconds())} left", flush=True)
-    refuse_failed(ended)
+    # The paper's tables find their runs without a list, so a command that trains nothing does not add one.
+    lists = [own[-1] for own in plans.values() if missing or own[-1].name not in paper]
+    training.train(session, "all", runs, how, lists=lists, list_if_interrupted=True, isolate=True, prior=clock)
 
 
 if __name__ == "__main__":

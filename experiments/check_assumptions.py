@@ -16,6 +16,9 @@ import shutil
 import sys
 from pathlib import Path
 
+if not __package__:  # started by its path instead of with python -m
+    sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
+
 from aldsgd.files.matrix_file import read_matrix
 from aldsgd.graphs import KNOWN
 from aldsgd.support.errors import ConfigError

@@ -10,46 +10,30 @@ bytes only if it reaches an accuracy in fewer steps.
     python -m experiments.communication --data DIR      first train what is missing
     python -m experiments.communication --lambda-n 0.1  try another coefficient
 
-experiments/README.md has the running times. The further runs (--details, table `communication`) add
-all-reduce and the modelled time on links of 1, 10 and 100 Gb/s. At preset mid they use tuned
-learning rates and add MATCHA trained for twice as many epochs. The other presets add runs on a ring
-and a run with the printed order (force first, then averaging, as summaries of the paper give it).
-As we read it, that order needs two exchanges per step.
+experiments/README.md has the running times. The script also trains the extended study in
+experiments/studies/extended/communication.py, whose table --details prints.
 """
 
+import sys
 from collections.abc import Iterator
+from pathlib import Path
+
+if not __package__:  # started by its path instead of with python -m
+    sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
 
 from aldsgd.compat.names import lost
+from experiments.cli.study_command import main
 from experiments.report.paper.communication import communication_table
-from experiments.report.tables import communication as details
-from experiments.running.study import Details, Study
-from experiments.running.study_command import main
 from experiments.shared.comparisons import four_methods
-from experiments.shared.rates import at_own_rates
-from experiments.shared.scales import CIFAR10, EVERY, MAIN, MID, MID_SEEDS, TWICE, Entry, method, twice
+from experiments.shared.scales import CIFAR10, MID_SEEDS
 from experiments.shared.trials import Trial
+from experiments.study.definition import Study
 
 SEEDS = MID_SEEDS
-COMPARED = [label for label in EVERY if label not in ("no exchange", "AL-DSGD on released schedule")]
 
 
 def trials(preset: str) -> Iterator[Trial]:
     yield from four_methods(CIFAR10[preset])
-
-
-def configurations(preset: str, seed: int) -> list[Entry]:
-    """Return the further runs. MATCHA sends half the bytes, so preset mid also trains it for twice the epochs."""
-    if preset == "mid":
-        labels = [label for label in MAIN if label != "no exchange"]
-        entries = at_own_rates("resnet_small", MID.but(seed=seed), labels)
-        matcha = entries[labels.index("MATCHA")][1]
-        return [*entries, (f"MATCHA, {TWICE}", twice(matcha), TWICE)]
-    base = CIFAR10[preset].but(seed=seed)
-    return [
-        *((label, method(base, label)) for label in COMPARED),
-        ("AL-DSGD, printed order", method(base, "AL-DSGD, printed order")),
-        *((f"{label}, ring", method(base, label).but(graph="ring")) for label in ("D-PSGD", "AL-DSGD on D-PSGD")),
-    ]
 
 
 STUDY = Study(
@@ -58,11 +42,9 @@ STUDY = Study(
     trials=trials,
     seeds=SEEDS,
     table=communication_table,
-    details=Details(name="communication", configurations=configurations, table=details.table),
+    figures=["figures.paper.communication"],
 )
-table, PAPER_CLAIMS = details.table, details.PAPER_CLAIMS
-TABLES = {STUDY.output: STUDY.recorded_table}
-__getattr__ = lost(__name__)
+__getattr__ = lost(__name__)  # names of earlier versions; a new script does not need this
 
 if __name__ == "__main__":
     main(STUDY, __doc__)

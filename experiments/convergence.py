@@ -10,21 +10,24 @@ of its base algorithm, and its accuracy above.
     python -m experiments.convergence --data DIR      first train what is missing
     python -m experiments.convergence --lambda-n 0.1  try another coefficient
 
-experiments/README.md has the running times. The further runs (--details, table `convergence`) add
-all-reduce and training without communication; at preset mid each method has a tuned learning rate.
+experiments/README.md has the running times. The script also trains the extended study in
+experiments/studies/extended/convergence.py, whose table --details prints.
 """
 
+import sys
 from collections.abc import Iterator
+from pathlib import Path
+
+if not __package__:  # started by its path instead of with python -m
+    sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
 
 from aldsgd.compat.names import lost
+from experiments.cli.study_command import main
 from experiments.report.paper.convergence import convergence_table
-from experiments.report.tables import convergence as details
-from experiments.running.study import Details, Study
-from experiments.running.study_command import main
 from experiments.shared.comparisons import four_methods
-from experiments.shared.rates import at_own_rates
-from experiments.shared.scales import CIFAR10, MAIN, MID, MID_SEEDS, Entry, every_method
+from experiments.shared.scales import CIFAR10, MID_SEEDS
 from experiments.shared.trials import Trial
+from experiments.study.definition import Study
 
 SEEDS = MID_SEEDS
 
@@ -33,24 +36,15 @@ def trials(preset: str) -> Iterator[Trial]:
     yield from four_methods(CIFAR10[preset])
 
 
-def configurations(preset: str, seed: int) -> list[Entry]:
-    """Return the further runs: every standard method, at preset mid each at its tuned learning rate."""
-    if preset == "mid":
-        return at_own_rates("resnet_small", MID.but(seed=seed), MAIN)
-    return every_method(CIFAR10[preset].but(seed=seed))
-
-
 STUDY = Study(
     name="convergence",
     output="paper_convergence",
     trials=trials,
     seeds=SEEDS,
     table=convergence_table,
-    details=Details(name="convergence", configurations=configurations, table=details.table),
+    figures=["figures.paper.convergence"],
 )
-table, PAPER_CLAIMS = details.table, details.PAPER_CLAIMS
-TABLES = {STUDY.output: STUDY.recorded_table}
-__getattr__ = lost(__name__)
+__getattr__ = lost(__name__)  # names of earlier versions; a new script does not need this
 
 if __name__ == "__main__":
     main(STUDY, __doc__)

@@ -11,23 +11,25 @@ gains on both base algorithms.
     python -m experiments.final_accuracy --data DIR      first train what is missing
     python -m experiments.final_accuracy --lambda-n 0.1  try another coefficient
 
-experiments/README.md has the running times. The further runs (--details, table `final_accuracy`)
-add all-reduce, training without communication, and a tuned learning rate for each method. Preset
-long trains the small ResNet for 200 epochs; its rule is in docs/preregistration.md.
+experiments/README.md has the running times. The script also trains the extended study in
+experiments/studies/extended/final_accuracy.py, whose table --details prints.
+Preset long trains the small ResNet for 200 epochs; its rule is in docs/preregistration.md.
 """
 
+import sys
 from collections.abc import Iterator
+from pathlib import Path
+
+if not __package__:  # started by its path instead of with python -m
+    sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
 
 from aldsgd.compat.names import lost
+from experiments.cli.study_command import main
 from experiments.report.paper.workers import workers_table
-from experiments.report.tables import final_accuracy as details
-from experiments.running.study import Details, Study
-from experiments.running.study_command import main
 from experiments.shared.comparisons import FEW_SEEDS, as_the_authors_compare, four_methods, on_equal_terms
-from experiments.shared.rates import OWN_RATES, at_own_rates, at_shared_rate
-from experiments.shared.scales import CIFAR10, CIFAR100, LONG, MAIN, MID, MID_SEEDS, Entry, every_method, method
-from experiments.shared.setups.paper import CONTROL, HEADLINE
+from experiments.shared.scales import CIFAR10, CIFAR100, LONG, MID, MID_SEEDS
 from experiments.shared.trials import Trial
+from experiments.study.definition import Study
 
 SEEDS = MID_SEEDS | {"long": (0, 1, 2)}
 
@@ -45,33 +47,15 @@ def trials(preset: str) -> Iterator[Trial]:
     yield from on_equal_terms(cifar100, max_seeds=max_seeds)
 
 
-def configurations(preset: str, seed: int) -> list[Entry]:
-    """Return the further runs: every standard method, on both datasets or, at preset mid, at two learning rates."""
-    if preset == "long":
-        return [(label, method(LONG.but(seed=seed), label)) for label in (*HEADLINE, CONTROL)]
-    if preset == "mid":
-        base = MID.but(seed=seed)
-        tuned = at_own_rates("resnet_small", base, MAIN)
-        return [*at_shared_rate(base, MAIN), *((f"{entry[0]}, own rate", entry[1], OWN_RATES) for entry in tuned)]
-    bases = {"CIFAR-10": CIFAR10[preset], "CIFAR-100": CIFAR100[preset]}
-    if preset == "smoke":
-        bases = {f"{base.dataset}, {base.model}": base for base in bases.values()}
-    return [
-        (f"{entry[0]}, {name}", entry[1]) for name, base in bases.items() for entry in every_method(base.but(seed=seed))
-    ]
-
-
 STUDY = Study(
     name="final_accuracy",
     output="paper_final_accuracy",
     trials=trials,
     seeds=SEEDS,
     table=workers_table,
-    details=Details(name="final_accuracy", configurations=configurations, table=details.table, last=(CONTROL,)),
+    figures=["figures.paper.final_accuracy"],
 )
-table, PAPER_CLAIMS = details.table, details.PAPER_CLAIMS
-TABLES = {STUDY.output: STUDY.recorded_table, **details.TABLES}
-__getattr__ = lost(__name__)
+__getattr__ = lost(__name__)  # names of earlier versions; a new script does not need this
 
 if __name__ == "__main__":
     main(STUDY, __doc__)

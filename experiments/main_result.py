@@ -16,20 +16,24 @@ verdicts use the three runs of preset paper, seed 0; their rules are in docs/pre
     python -m experiments.main_result --data DIR      first train what is missing
     python -m experiments.main_result --lambda-n 0.1  try another coefficient
 
-experiments/README.md has the running times. The further runs (--details, table `published`) add
-AL-DSGD on graph A alone.
+experiments/README.md has the running times. The script also trains the extended study in
+experiments/studies/extended/main_result.py, whose table --details prints.
 """
 
+import sys
 from collections.abc import Iterator
+from pathlib import Path
+
+if not __package__:  # started by its path instead of with python -m
+    sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
 
 from aldsgd.compat.names import lost
+from experiments.cli.study_command import main
 from experiments.report.paper.main_result import AL_DSGD, BASELINE, CONTROL, main_result_table, verdicts
-from experiments.report.tables.published import reported, table
-from experiments.running.study import Details, Study
-from experiments.running.study_command import main
 from experiments.shared.comparisons import on_equal_terms
-from experiments.shared.scales import CIFAR10, IN_TURN, MID_SEEDS, SCHEDULED, Entry, method
+from experiments.shared.scales import CIFAR10, MID_SEEDS
 from experiments.shared.trials import AUTHORS, Trial
+from experiments.study.definition import Study
 
 SEEDS = MID_SEEDS | {"long": (0,)}
 
@@ -43,28 +47,15 @@ def trials(preset: str) -> Iterator[Trial]:
         yield from on_equal_terms(base, matcha=False)
 
 
-def configurations(preset: str, seed: int) -> list[Entry]:
-    """Return the further runs: both methods on graph A, and on graphs A and B. Preset long omits the last one."""
-    base = CIFAR10[preset].but(seed=seed, graph="paper:100")
-    entries: list[Entry] = [
-        (f"{label}, {graph_names}", method(base, label).but(graphs=num_graphs))
-        for num_graphs, graph_names in IN_TURN.items()
-        for label in SCHEDULED
-    ]
-    return entries[:-1] if preset == "long" else entries
-
-
 STUDY = Study(
     name="main_result",
-    output="main_result",
     trials=trials,
     seeds=SEEDS,
     table=main_result_table,
     verdicts=verdicts,
-    details=Details(name="published", configurations=configurations, table=table),
+    figures=["figures.paper.main_result"],
 )
-TABLES = {STUDY.output: STUDY.recorded_table, "reported": reported}
-__getattr__ = lost("experiments.published")
+__getattr__ = lost("experiments.published")  # names of earlier versions; a new script does not need this
 
 if __name__ == "__main__":
     main(STUDY, __doc__)

@@ -20,17 +20,21 @@ unless you have computed its weights with --prepare and copied the cache folder 
 
 import argparse
 import sys
+from pathlib import Path
+
+if not __package__:  # started by its path instead of with python -m
+    sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
 
 from aldsgd.compat.names import lost
-from aldsgd.records.listings import write_experiment
 from aldsgd.records.store import RunStore
 from aldsgd.support.errors import ConfigError
+from experiments.cli import training
+from experiments.cli.heading import print_heading
+from experiments.cli.paper_plan import PRESETS, SCRIPT_STAGES, SCRIPTS, STAGES, Line, grid, prepare_weights
 from experiments.report.paper.grid import comparison, listing
-from experiments.report.paper.results import as_stored, find_runs
-from experiments.running.absent_data import without_absent_datasets
 from experiments.running.command import Session, command
 from experiments.running.options import Execution, Parser, execution, parser
-from experiments.running.paper_plan import PRESETS, SCRIPT_STAGES, STAGES, Line, grid, prepare_weights
+from experiments.study.lookup import Planned, as_stored
 
 __getattr__ = lost(__name__)
 
@@ -87,28 +91,19 @@ def prepare(lines: list[Line], how: Execution) -> None:
     print(prepare_weights(lines))
 
 
-def list_complete_runs(options: argparse.Namespace, folder: str) -> None:
-    """Write the list from which the table `paper_grid` is made, and by which ``pack`` finds these runs."""
-    lines = grid(options.preset, link=options.link)
-    runs = find_runs([config for _, _, config in lines], [folder])
-    complete = [(label, config.seed, run.config) for (_, label, config), run in zip(lines, runs, strict=True) if run]
-    if complete:
-        write_experiment(folder, "paper_grid", options.preset, complete)
+def grid_runs(lines: list[Line], folder: str) -> list[Planned]:
+    return as_stored([(label, config.seed, config) for _, label, config in lines], folder)
+
+
+def grid_list(options: argparse.Namespace, folder: str) -> training.RunList:
+    """Return the list from which the table `paper_grid` is made, and by which ``pack`` finds these runs."""
+    runs = grid_runs(grid(options.preset, link=options.link), folder)
+    return training.RunList("paper_grid", options.preset, runs, only_complete=True)
 
 
 def train(session: Session, lines: list[Line], options: argparse.Namespace, how: Execution) -> None:
-    from experiments.running.runner import train_missing  # only here, so that --list does not load torch
-
-    folder, configs = str(how.results), [config for _, _, config in lines]
-    missing_before = find_runs(configs, [folder]).count(None)
-    entries = as_stored([(label, config.seed, config) for _, label, config in lines], folder)
-    try:
-        train_missing(session, "paper_grid", entries, how, select=without_absent_datasets)
-    finally:
-        # Also after a time limit or an error, unless nothing was trained before it.
-        missing = find_runs(configs, [folder]).count(None)
-        if (missing < missing_before or not missing) and (session.world is None or session.world.rank == 0):
-            list_complete_runs(options, folder)
+    runs, lists = grid_runs(lines, str(how.results)), [grid_list(options, str(how.results))]
+    training.train(session, "paper_grid", runs, how, lists=lists, list_if_interrupted=True, skip_absent_data=True)
 
 
 def main(session: Session) -> None:
@@ -124,6 +119,7 @@ def main(session: Session) -> None:
         return prepare(lines, how)
     if options.compare:
         return print(comparison(lines, options.compare, RunStore(folder)))
+    print_heading(options.preset, [config for _, _, config in lines], SCRIPTS)
     if not options.list:
         train(session, lines, options, how)
     print(listing(lines, RunStore(folder), options))

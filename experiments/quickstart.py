@@ -8,12 +8,27 @@ trains 8 workers on the paper's 53.8 % graph (7 edges), with five seeds.
 
 You should see that the workers reach consensus under D-PSGD but not under the authors' schedule,
 and that MATCHA sends about half the bytes. The task is too easy to rank the methods by accuracy:
-their confidence intervals overlap.
+their confidence intervals overlap. The script ends with the recorded result of the paper's main experiment.
 """
 
+import sys
+from importlib.util import find_spec
+from pathlib import Path
+
+if not __package__:  # started by its path instead of with python -m
+    sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
+
+from aldsgd.support.commands import call
+from experiments.cli.decision import Action
+from experiments.cli.study_command import run_studies
+from experiments.report.columns import methods
+from experiments.report.paper.main_result import headline_table
+from experiments.report.terminal import to_terminal
+from experiments.running.command import Session, command
 from experiments.running.configuration import RunConfig
-from experiments.running.script import script
 from experiments.shared.scales import GRAPH, PLAIN, SEEDS, Entry, method
+from experiments.study.catalogue import BUNDLED, load_study
+from experiments.study.definition import Study
 
 #: Not one of ``experiments.all``.
 APART = True
@@ -30,6 +45,35 @@ def configurations(preset: str, seed: int) -> list[Entry]:
     return [(label, method(base, label)) for label in COMPARED]
 
 
-if __name__ == "__main__":
+STUDY = Study.from_configurations(
+    configurations,
+    name="quickstart",
+    seeds=SEEDS | {"smoke": SEEDS["cpu"]},
+    table=methods,
+    figures=["figures.quickstart"],
+    in_all=not APART,
+)
+
+
+def run_quickstart(session: Session) -> None:
     # So small a network is faster on one thread, and gives the same digits on every machine of a kind.
-    script(__file__, __doc__, configurations, SEEDS | {"smoke": SEEDS["cpu"]}, threads="1")
+    request = run_studies([STUDY], __doc__, session, threads="1")
+    if request.action is not Action.LIST:
+        print_headline()
+
+
+def print_headline() -> None:
+    """Print the recorded main result and the command that shows all of it."""
+    results = load_study("main_result").load(BUNDLED, "paper")
+    if results.has_runs and find_spec("pandas"):
+        print("\nThe paper's main result, from our recorded runs (not trained by this command):")
+        print(f"\n{to_terminal(headline_table(results))}\n")
+        print(f"Next: {call('main_result', '--preset', 'paper', '--show')}")
+
+
+def main() -> None:
+    command(run_quickstart)
+
+
+if __name__ == "__main__":
+    main()

@@ -15,14 +15,20 @@ A gain in the worst worker's accuracy counts only if a two-sided t-test, paired 
 The second command takes about 3.5 hours on one core. It resumes if it is interrupted.
 """
 
+import sys
 from collections.abc import Iterator
+from pathlib import Path
 
+if not __package__:  # started by its path instead of with python -m
+    sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
+
+from aldsgd.compat.names import lost
+from experiments.cli.study_command import main
 from experiments.report.paper.replication import PREREGISTERED_SEEDS, replication_table
-from experiments.running.study import Study
-from experiments.running.study_command import main
 from experiments.shared.comparisons import ROTATING
 from experiments.shared.scales import CIFAR10, OTHERWISE
 from experiments.shared.trials import EQUAL_TERMS, Trial
+from experiments.study.definition import Study
 
 SEEDS = {"mid": PREREGISTERED_SEEDS, "cpu": PREREGISTERED_SEEDS, "smoke": PREREGISTERED_SEEDS[:2]}
 
@@ -38,8 +44,14 @@ def trials(preset: str) -> Iterator[Trial]:
         yield Trial(f"AL-DSGD, {variant}", al_dsgd.but(**OTHERWISE[variant]), EQUAL_TERMS, baseline="D-PSGD")
 
 
-STUDY = Study(name="replication", output="replication", trials=trials, seeds=SEEDS, table=replication_table)
-TABLES = {STUDY.output: STUDY.recorded_table}
+STUDY = Study(
+    name="replication",
+    trials=trials,
+    seeds=SEEDS,
+    table=replication_table,
+    figures=["figures.paper.replication"],
+)
+__getattr__ = lost(__name__)
 
 if __name__ == "__main__":
     main(STUDY, __doc__)

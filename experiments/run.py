@@ -11,9 +11,16 @@ To use your own code from the working directory, give --method my.module:Class, 
 --data my.module:data.
 """
 
+import sys
+from pathlib import Path
+
+if not __package__:  # started by its path instead of with python -m
+    sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
+
 from aldsgd.compat.names import lost
 from aldsgd.records.store import Run, RunStore
 from aldsgd.support.commands import call
+from experiments.cli.heading import describe_runs
 from experiments.running.command import Session, command
 from experiments.running.configuration import linked
 from experiments.running.options import OWN, execution
@@ -30,6 +37,7 @@ def main(session: Session) -> None:
     from experiments.running.runner import train_missing
 
     configs = [linked(config, options.link).but(seed=seed) for seed in options.seeds]
+    print(f"Setting: {describe_runs(configs)}", flush=True)
     store = train_missing(session, "run", [(config.method, each.seed, each) for each in configs], how)
     runs = [store.load(each.record()) for each in configs]
     for run in runs:

@@ -1,45 +1,32 @@
 """Draw every figure that the recorded results allow: those of the experiments, the theory and the benchmarks.
 
 python -m figures.all                                     all figures, into figures/generated
+python -m figures.all --paper                             the paper's six figures
 python -m figures.all --only sparsity theory_floor        the figures of some scripts
 python -m figures.all --only sparsity.cpu                 from preset cpu instead of the largest recorded one
 """
 
 import sys
-from collections.abc import Callable, Collection, Mapping
-from functools import partial
+from collections.abc import Collection
 from importlib import import_module
-from inspect import signature
 from pathlib import Path
 
-from aldsgd.records.listings import MissingRuns, lists, names
+if not __package__:  # started by its path instead of with python -m
+    sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
+
+from aldsgd.compat.names import lost
+from aldsgd.records.listings import MissingRuns, lists
 from aldsgd.support.commands import find, registry
 from aldsgd.support.errors import ConfigError
 from aldsgd.support.paths import user_path
 from aldsgd.theory import records
-from experiments.running.study import find_study
-from figures import judges, losses, style
-from figures.common import against_bytes, overview, script
+from experiments.study.catalogue import recorded_studies, studies_of, study_named
+from figures import style
+from figures.catalogue import Draw, draw_functions
+from figures.common import script
 
-#: Takes the folder of results, the output folder and the width in inches, and returns the files written.
-Draw = Callable[..., list[Path]]
+__getattr__ = lost(__name__)
 
-
-def delay(config: Mapping) -> str:
-    """How long a message is under way, in gradients."""
-    return f"{config['latency'] / config['compute_seconds']:g}"
-
-
-#: Experiments that use a general plot or another experiment's. All others without a figure get ``overview``.
-ALIKE = {
-    "ablation": overview,
-    **dict.fromkeys(("compression", "local_steps"), against_bytes),
-    **dict.fromkeys(
-        ("leaders", "leaders_cifar10", "equal_time", "proposal", "who_leads"), partial(judges.draw, lowest=-10)
-    ),
-    "heterogeneous": partial(judges.draw, lowest=-3),
-    "staleness": partial(losses.draw, value=delay, label="message delay (gradient steps)"),
-}
 #: Learning-rate searches are drawn only on request, since their tables say what they chose.
 SEARCHES = tuple(name for name, entry in registry().items() if entry.module.startswith("experiments.searches."))
 #: The grid is also drawn only on request, since the figures of the paper's scripts show all its runs.
@@ -55,7 +42,7 @@ def recorded(results: Path) -> list[str]:
         if entry.figures and (records.described(results, name) or (results / "bench" / f"{name}.csv").is_file())
     ]
     try:
-        listed = names(results)
+        listed = [study.output for study in recorded_studies(results)]
     except ConfigError:
         if not unlisted:
             raise
@@ -71,14 +58,16 @@ def usual(results: Path) -> list[str]:
     return [name for name in available if name not in ON_REQUEST] or available
 
 
+def figures_named(name: str) -> list[Draw]:
+    """Return the functions that draw one study, or the one figure in the module ``figures.NAME``."""
+    if not find(name) and script_drawn_by(name):
+        return [import_module(f"figures.{name}").draw]
+    return draw_functions(study_named(name))
+
+
 def figures_of(name: str) -> list[Draw]:
-    """Return the functions that draw the figures of a script, or the one figure in the module ``figures.NAME``."""
-    entry = find(name)
-    modules = entry.figures if entry else [f"figures.{name}"] * bool(script_drawn_by(name))
-    functions = [import_module(module).draw for module in modules]
-    if name in ALIKE or not functions:
-        functions.append(partial(ALIKE.get(name, overview), name=entry.listed_as if entry else name))
-    return functions
+    """Return the functions that draw all studies of a script."""
+    return [function for study in studies_of(name) for function in draw_functions(study)] or figures_named(name)
 
 
 def figure_of(name: str) -> Draw:
@@ -97,27 +86,31 @@ def script_drawn_by(module_name: str) -> str | None:
 def selected(results: Path, request: str) -> list[Draw]:
     """Return the functions that draw NAME or NAME.PRESET. Raises ConfigError if that is not recorded."""
     name, _, preset = request.partition(".")
-    entry, available = find(name), recorded(results)
-    stored_as = entry.listed_as if entry else name if name in available else script_drawn_by(name) or name
-    if stored_as not in available:
-        raise ConfigError(f"there is no experiment {name} in {results}; choose one of: {', '.join(available)}")
+    studies = [study for study in studies_of(name) or [study_named(name)] if study.load(results).has_runs]
+    if not studies:  # theory scripts, benchmarks and derived figures have no runs of their own
+        available = recorded(results)
+        if name not in available and script_drawn_by(name) not in available:
+            raise ConfigError(f"there is no experiment {name} in {results}; choose one of: {', '.join(available)}")
     if not preset:
-        return figures_of(name)
-    functions = [one for one in figures_of(name) if "preset" in signature(one, follow_wrapped=False).parameters]
-    presets = lists(results, stored_as)
-    if not functions or not presets:
+        return [function for study in studies for function in draw_functions(study)] or figures_named(name)
+    if not any(draw_functions(study, preset) for study in studies):
         raise ConfigError(f"the figure of {name} has no choice of preset; write --only {name}")
-    if preset not in presets:
-        # The paper's figures look their runs up by key, so they can draw a preset that has no list of runs.
-        study = find_study(name)
-        if study and preset in study.seeds and study.load(results, preset).recorded_share:
-            return [partial(import_module(f"figures.paper.{study.name}").draw, preset=preset)]
-        raise ConfigError(f"{name} has no runs of preset {preset} in {results}; it has: {', '.join(presets)}")
-    return [partial(function, preset=preset) for function in functions]
+    presets = {study.output: study.recorded_presets(results) for study in studies}
+    if not (studies := [study for study in studies if preset in presets[study.output]]):
+        known = ", ".join(dict.fromkeys(each for own in presets.values() for each in own))
+        raise ConfigError(f"{name} has no runs of preset {preset} in {results}; it has: {known}")
+    return [function for study in studies for function in draw_functions(study, preset)]
 
 
-def draw(results: Path, out: Path, width: float = style.PAGE_WIDTH, only: Collection[str] | None = None) -> list[Path]:
-    """Draw all figures, or ``only`` those named, and return the files written.
+def draw(
+    results: Path,
+    out: Path,
+    width: float = style.PAGE_WIDTH,
+    only: Collection[str] | None = None,
+    *,
+    paper: bool = False,
+) -> list[Path]:
+    """Draw all figures, the ``paper``'s six, or ``only`` those named, and return the files written.
 
     Raises ConfigError if a name is not recorded, or if no figure has complete runs.
     """
@@ -125,7 +118,8 @@ def draw(results: Path, out: Path, width: float = style.PAGE_WIDTH, only: Collec
     if only:
         functions = [function for request in only for function in selected(results, request)]
     else:
-        functions = [function for name in usual(results) for function in figures_of(name)]
+        wanted = [study.output for study in recorded_studies(results, paper_only=True)] if paper else usual(results)
+        functions = [function for name in wanted for function in figures_named(name)]
     written, missing = [], []
     for function in functions:
         try:

@@ -20,8 +20,9 @@ from experiments.report.cells import Unit
 from experiments.report.runs import Experiment, Runs
 from experiments.report.tables.searches import chosen
 from experiments.running.command import plain_warnings
+from experiments.study.catalogue import folder_for
 from figures import style
-from figures.options import GENERATED, parser
+from figures.options import GENERATED, OWN_FIGURES, parser
 
 __getattr__ = lost(__name__)
 
@@ -314,9 +315,16 @@ def script(name: str, draw: Callable[[Path, Path, float], list[Path]], arguments
     """The command line of a figure; an error is one line and exit code 2."""
     plain_warnings()
     try:
-        options = parser(name).parse_args(arguments)
-        draw = partial(draw, only=options.only) if name == "all" else draw
-        out = options.out or (GENERATED / "column" if options.width < style.PAGE_WIDTH else GENERATED)
+        command_line = parser(name)
+        command_line.set_defaults(results=None)
+        options = command_line.parse_args(arguments)
+        if name == "all":
+            draw = partial(draw, only=options.only, paper=options.paper)
+            options.results = options.results or folder_for(options.only or [], paper=options.paper)
+        options.results = options.results or folder_for([name.removeprefix("paper.")])
+        # Only the runs of results/ may replace the committed figures.
+        folder = GENERATED if options.results.resolve() == Path("results").resolve() else OWN_FIGURES
+        out = options.out or (folder / "column" if options.width < style.PAGE_WIDTH else folder)
         style.check_out(out)
         written = draw(options.results, out, options.width)
         for path in written:

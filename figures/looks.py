@@ -6,6 +6,7 @@ No two methods have both the same marker and the same line style, so figures can
 from collections.abc import Collection, Mapping
 from typing import Any
 
+from aldsgd.compat.training import formerly
 from aldsgd.method.catalogue import Look
 from baselines import discovery
 from baselines.discovery import MARKERS, SPARE, VARIANTS, variant_of
@@ -33,6 +34,7 @@ def assigned_look(index: int) -> Look:
 ASSIGNED = {variant: assigned_look(index) for index, variant in enumerate(UNSTYLED)}
 
 
+@formerly({"label": "variant"})
 def look(variant: str) -> Look:
     """Return the look of a method, given by the name that ``variant_of`` derives from a run's configuration."""
     return ASSIGNED.get(variant) or discovery.look(variant)

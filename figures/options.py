@@ -10,13 +10,15 @@ COLUMN_WIDTH = 3.5  # one of them
 WIDTHS = (PAGE_WIDTH, COLUMN_WIDTH)
 WIDTHS_HELP = "width in inches: 7 for a whole page (default), 3.5 for one of two columns"
 GENERATED = Path("figures", "generated")
+OWN_FIGURES = Path("my_figures")
 DESCRIPTION_OF_ALL = """Draw the figures of all experiments and theory scripts from their recorded results.
 
 Nothing is trained, and no data set is needed. Each figure is written as NAME.pdf for print and NAME.png for the screen.
 Its caption, which gives the setting and says if runs are missing, is written to NAME.caption.txt.
 
 examples:
-  python -m figures.all                                         every figure
+  python -m figures.all                                         every figure, the paper's first
+  python -m figures.all --paper                                 the paper's six figures
   python -m figures.all --only sparsity theory_floor            the figures of two scripts
   python -m figures.all --only sparsity.cpu                     from preset cpu instead of the largest recorded preset
   python -m figures.all --results my_results --out my_results   from your own runs"""
@@ -31,10 +33,13 @@ def parser(name: str) -> Parser:
     p.add_argument(
         "--out",
         type=Path,
-        help="output folder (default: figures/generated, or figures/generated/column with --width 3.5)",
+        help="output folder (default: figures/generated for the recorded runs, and my_figures for any others; with "
+        "--width 3.5, its subfolder column)",
     )
     if name == "all":
-        p.add_argument(
+        selection = p.add_mutually_exclusive_group()
+        selection.add_argument("--paper", action="store_true", help="draw only the paper's six figures")
+        selection.add_argument(
             "--only",
             nargs="+",
             metavar="NAME",

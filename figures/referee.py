@@ -11,7 +11,8 @@ from experiments.report.primary_comparisons import NO_DIFFERENCE
 from experiments.shared.claimed import MARGIN, claims_of, looks, repeated
 from experiments.shared.verdicts import CONFIRMED, REFUTED, verdicts
 from figures import style
-from figures.common import Figure, beyond, ends, script
+from figures.common import Figure, beyond, ends, figure, script
+from figures.options import GENERATED
 
 COLORS = {CONFIRMED: "#0072B2", NO_DIFFERENCE: "0.55", REFUTED: style.ALERT}
 MARKERS = {CONFIRMED: "^", NO_DIFFERENCE: "o", REFUTED: "v"}
@@ -19,10 +20,12 @@ MARKERS = {CONFIRMED: "^", NO_DIFFERENCE: "o", REFUTED: "v"}
 LOWEST = -8
 
 
-def draw(results: Path, out: Path, width: float = style.PAGE_WIDTH) -> list[Path]:
-    """Draw the figure, which combines all recorded presets, and return the files written."""
-    with style.sheet(width):
-        return style.save(sorted_gains(results), out / "referee")
+def draw(results: Path, out: Path = GENERATED, width: float = style.PAGE_WIDTH, **naming: str) -> list[Path]:
+    """Draw the figure, and return the files written.
+
+    It combines all recorded presets, so the ``name`` and ``preset`` of other figures only change its file name.
+    """
+    return figure("referee", lambda folder, _: folder)(sorted_gains)(results, out, width, **naming)
 
 
 def sorted_gains(results: Path) -> Figure:

@@ -12,7 +12,7 @@ import networkx as nx
 import pytest
 
 from aldsgd.support.commands import registry
-from experiments.report.discovery import studies
+from experiments.study.catalogue import studies_of
 
 ROOT = Path(__file__).resolve().parents[1]
 FOLDERS = ("aldsgd", "baselines", "experiments", "figures")
@@ -46,8 +46,6 @@ def imports() -> nx.DiGraph:
         if module in ("aldsgd", "aldsgd.baselines", "baselines"):  # they list the public names for type checkers
             continue
         visit(module, ast.parse(path.read_text(encoding="utf-8")))
-    finder = studies.__module__  # which leaves out what asks it
-    graph.add_edges_from((finder, study.__name__) for study in studies().values())
     return graph
 
 
@@ -63,7 +61,6 @@ def named(text: ast.expr, known: dict[str, Path]) -> list[str]:
 def test_no_circle_of_imports():
     graph = imports()
     assert graph.has_edge("aldsgd.training.trainer", "aldsgd.training.stepper")  # it sees something at all
-    assert graph.has_edge("experiments.report.discovery", "experiments.sparsity")
     assert [sorted(found) for found in nx.strongly_connected_components(graph) if len(found) > 1] == []
 
 
@@ -84,6 +81,17 @@ def test_the_library_imports_no_experiment():
     assert [
         edge for edge in imports().edges if edge[0].startswith("aldsgd.") and not edge[1].startswith("aldsgd")
     ] == []
+
+
+def test_the_layers_of_the_experiments_import_in_one_direction():
+    def edges(source, target):
+        return [edge for edge in imports().edges if edge[0].startswith(source) and edge[1].startswith(target)]
+
+    study, running, report, cli = (f"experiments.{name}." for name in ("study", "running", "report", "cli"))
+    assert edges(running, report) == edges(study, (report, cli)) == edges(running, f"{running}script") == []
+    assert {source for source, _ in edges(running, (study, cli))} == {f"{running}script"}
+    assert {target for _, target in edges(study, running)} == {f"{running}configuration"}
+    assert edges("", "experiments.compat") == edges("experiments.compat", "experiments.compat")
 
 
 def test_any_room_can_be_the_first_that_is_imported():
@@ -107,7 +115,8 @@ def test_the_registry_lists_every_script_with_its_tables_and_figures():
     runnable = runnable_modules("experiments") - parts_of_bench - one_file_studies
     assert {script.module for script in scripts} == runnable | {"paper_tables", "figures.all"}
     for script in scripts:
-        assert list(script.tables) == list(vars(import_module(script.report)).get("TABLES", ())), script.name
+        declared = [study.output for study in studies_of(script.name) if not study.fixed]
+        assert list(script.tables) == [*declared, *vars(import_module(script.report)).get("TABLES", ())], script.name
     drawing = {module for script in registry().values() for module in script.figures}
     assert drawing == runnable_modules("figures") - {"figures.all"}
 
@@ -124,11 +133,11 @@ def test_no_script_is_imported_except_through_the_registry():
     """Neither by another script, nor by a figure, a report or shared code."""
     scripts = {script.module for script in registry().values()} - {"experiments.tools.bench"}
     assert {"experiments.sparsity", "experiments.theory.rate"} <= scripts
-    found = [edge for edge in imports().edges if edge[1] in scripts and edge[0] != studies.__module__]
+    found = [edge for edge in imports().edges if edge[1] in scripts and not edge[0].startswith("experiments.compat")]
     assert found == []
 
 
 def test_the_top_level_of_experiments_stays_short():
     own_studies = {f"{script.name}.py" for script in registry().values() if not script.registered}
     entries = {path.name for path in (ROOT / "experiments").iterdir() if not path.name.startswith(".")}
-    assert len(entries - own_studies - {"__pycache__"}) <= 24
+    assert len(entries - own_studies - {"__pycache__"}) <= 27

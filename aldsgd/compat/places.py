@@ -42,6 +42,9 @@ RELOCATED: dict[str, str] = {
     "experiments.real_links": "experiments.tools.real_links",
     "experiments.referee": "experiments.studies.other_methods.referee",
     "experiments.reference": "experiments.shared.reference",
+    "experiments.running.absent_data": "experiments.cli.absent_data",
+    "experiments.running.notebook": "experiments.cli.notebook",
+    "experiments.running.paper_plan": "experiments.cli.paper_plan",
     "experiments.schedules": "experiments.studies.other_methods.schedules",
     "experiments.sensitivity": "experiments.studies.robustness.sensitivity",
     "experiments.sixteen_workers": "experiments.studies.robustness.sixteen_workers",
@@ -145,6 +148,14 @@ MOVED |= FIGURES | {
     "aldsgd.theory_training_statements": "experiments.theory_rate experiments.report.statements",
     "aldsgd.theory_verdicts": "experiments.report.statements",
     "experiments.common": "experiments.shared.compat experiments.running.script experiments.shared.scales",
+    "experiments.report.discovery": "experiments.study.catalogue experiments.compat.study experiments.report.named",
+    "experiments.report.paper.results": "experiments.study.results experiments.study.lookup",
+    "experiments.report.paper.terminal": "experiments.report.terminal experiments.compat.commands",
+    "experiments.running.overrides": "experiments.study.overrides experiments.cli.override_options",
+    "experiments.running.study": "experiments.compat.study experiments.study.definition experiments.study.catalogue",
+    "experiments.running.study_command": "experiments.compat.study_command experiments.cli.study_command "
+    "experiments.cli.request",
+    "experiments.running.study_output": "experiments.cli.output experiments.compat.commands",
     "experiments.scales": "experiments.shared.scales experiments.running.script experiments.shared.compat",
 }
 #: Module -> others that hold names which it gave away before it went, or still stands without.
@@ -153,7 +164,7 @@ GIVEN = {
     "aldsgd.al_dsgd_variants": "aldsgd.al_dsgd",
     "aldsgd.algorithm": "aldsgd.method.iteration aldsgd.graphs aldsgd.method.catalogue",
     "aldsgd.clocks": "aldsgd.support.streams",
-    "aldsgd.data": "aldsgd.data.shards aldsgd.data.datasets",
+    "aldsgd.data": "aldsgd.data.shards aldsgd.data.datasets aldsgd.data.torchvision_sets aldsgd.files.images",
     "aldsgd.data.images": "aldsgd.files.pixels aldsgd.data.torchvision_sets",
     "aldsgd.network": "aldsgd.network.one_process",
     "aldsgd.records": "aldsgd.records.store aldsgd.records.writer aldsgd.records.listings aldsgd.records.provenance",
@@ -169,7 +180,7 @@ GIVEN = {
     "experiments.communication": "experiments.report.tables.communication experiments.shared.setups.paper",
     "experiments.convergence": "experiments.report.tables.convergence",
     "experiments.final_accuracy": "experiments.report.tables.final_accuracy",
-    "experiments.paper_grid": "experiments.running.paper_plan experiments.report.paper.grid experiments.shared.scales",
+    "experiments.paper_grid": "experiments.cli.paper_plan experiments.report.paper.grid experiments.shared.scales",
     "experiments.published": "experiments.report.tables.published",
     "experiments.sparsity": "experiments.report.tables.sparsity experiments.shared.setups.paper",
     "experiments.compression": "experiments.shared.setups.compression",
@@ -190,7 +201,7 @@ GIVEN = {
     "experiments.schedules": "experiments.shared.setups.schedules",
     "experiments.skew": "experiments.shared.setups.skew",
     "experiments.stragglers": "experiments.shared.setups.asynchronous experiments.report.tables.stragglers",
-    "experiments.theory_floor": "experiments.report.tables.theory_floor",
+    "experiments.theory_floor": "experiments.report.tables.theory_floor experiments.compat.removed",
     "experiments.theory_leader_mixing": "experiments.shared.theory.schedules",
     "experiments.theory_rate": "experiments.shared.theory.problems",
     "experiments.theory_selection": "experiments.shared.theory.selection",
@@ -207,6 +218,23 @@ GIVEN = {
     "figures.common": "experiments.report.captions figures.style",
     "figures.style": "figures.options aldsgd.method.catalogue",
     "paper_tables": "experiments.report.layouts",
+    "aldsgd.console": "aldsgd.compat.commands",
+    "aldsgd.support.commands": "aldsgd.compat.commands",
+    "experiments.all": "experiments.compat.commands experiments.compat.removed aldsgd.training.watching",
+    "experiments.report.claims_page": "experiments.compat.removed",
+    "experiments.report.layouts": "experiments.report.latex_tables experiments.compat.removed",
+    "experiments.report.statements": "experiments.compat.removed",
+    "experiments.running.script": "experiments.compat.commands experiments.cli.study_command experiments.shared.scales",
+    "figures.all": "figures.catalogue",
+    "figures.theory_floor": "experiments.compat.removed",
+}
+#: The paper's scripts that also held their extended study: the name under which each asks for old names -> its own.
+EXTENDED = {"published": "main_result"} | {
+    name: name for name in ("final_accuracy", "convergence", "sparsity", "communication", "ablation", "baseline_audit")
+}
+GIVEN |= {
+    f"experiments.{old}": f"experiments.studies.extended.{name} {GIVEN.get(f'experiments.{old}', '')}"
+    for old, name in EXTENDED.items()
 }
 #: What has another name now, by both names.
 RENAMED = {
@@ -224,6 +252,13 @@ RENAMED = {
     "baselines.annealed.AnnealedConsensus": "baselines.dsgd_ac.AdaptiveConsensus",
     "baselines.dsgd_ac.AnnealedConsensus": "baselines.dsgd_ac.AdaptiveConsensus",
     "baselines.quasi_global.Momentum": "baselines.decentlam.METHOD.options",
+    "experiments.paper_grid.CIFAR10": "experiments.compat.removed.CIFAR10",
+    "experiments.paper_grid.list_complete_runs": "experiments.compat.commands.list_complete_runs",
+    "experiments.running.study_output.FOLDER": "experiments.cli.arguments.FIGURE_FOLDER",
+    **{
+        f"experiments.{old}.TABLES": f"experiments.compat.commands:SCRIPT_TABLES.{name}"
+        for old, name in (EXTENDED | {"replication": "replication"}).items()
+    },
     "figures.common.worst_and_averaged": "figures.common.under_conditions",
     "tables.base.table": "experiments.report.cells.Table.of",
     "aldsgd.theory_mixing_statements.leader_statements": "experiments.theory_leader_mixing.statements",

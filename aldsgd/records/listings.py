@@ -23,6 +23,10 @@ class MissingRuns(ConfigError):
     """An experiment was not run, or not all of it."""
 
 
+class NoExperiments(ConfigError):
+    """A results folder has no list of runs."""
+
+
 #: (label of the curve or row, seed, run)
 Listed = tuple[str, int, Run]
 
@@ -56,11 +60,11 @@ def names(root: Path | str) -> list[str]:
         match[1] for path in (user_path(root) / "experiments").glob("*.json*") if (match := LISTED.fullmatch(path.name))
     }
     if not found and any((user_path(root) / "runs").glob("*.json")):
-        raise ConfigError(
+        raise NoExperiments(
             f"{root} holds runs, but no finished experiment: compare them with {call('compare', results=root)}"
         )
     if not found:
-        raise ConfigError(f"no experiment has been run in {root}: start with {call('quickstart', results=root)}")
+        raise NoExperiments(f"no experiment has been run in {root}: start with {call('quickstart', results=root)}")
     return sorted(found)
 
 

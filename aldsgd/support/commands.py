@@ -12,7 +12,10 @@ from functools import cache
 from pathlib import Path
 from textwrap import shorten
 
+from aldsgd.compat.names import lost
 from aldsgd.support.installation import INSTALLED, folder
+
+__getattr__ = lost(__name__)
 
 #: The optional line in the docstring of a user's one-file study: "Topic:    Learning rates: is a larger one better?"
 TOPIC_LINE = re.compile(r"^Topic: +(.+?): (.+)$", re.MULTILINE)
@@ -32,6 +35,8 @@ class Script:
     figures: Sequence[str] = ()
     #: False for a user's one-file study, which has no entry in the file.
     registered: bool = True
+    extended: str = ""
+    readme_preset: str = ""
 
 
 @cache
@@ -39,7 +44,9 @@ def registry() -> dict[str, Script]:
     """Return every script by name: the registered ones, then the user's one-file studies."""
     entries_by_topic = tomllib.loads((folder() / "experiments" / "registry.toml").read_text(encoding="utf-8"))
     scripts = {
-        name: Script(name=name, topic=topic, **{"report": entry["module"], "listed_as": name, **entry})
+        name: Script(
+            name=name, topic=topic, **{"report": entry.get("extended", entry["module"]), "listed_as": name, **entry}
+        )
         for topic, entries in entries_by_topic.items()
         for name, entry in entries.items()
     }

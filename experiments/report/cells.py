@@ -34,6 +34,7 @@ class Table(NamedTuple):
         titles: Mapping[str, str] | None = None,
         *,
         shown: Mapping[str, str] | None = None,
+        concise: bool = False,
     ) -> "Table":
         """Make a table from one dictionary per row, title -> cell.
 
@@ -44,12 +45,18 @@ class Table(NamedTuple):
 
         frame = pd.DataFrame(rows or [{"": UNKNOWN}], dtype=object)
         frame.attrs["shown"] = dict(shown or {})
+        frame.attrs["concise"] = concise
         return cls(caption, frame, titles or {})
 
     @property
     def shown(self) -> Mapping[str, str]:
         """Title of a column or name of a row -> what a reader sees instead."""
         return self.rows.attrs.get("shown", {})
+
+    @property
+    def concise(self) -> bool:
+        """Whether a terminal shows all columns and the whole caption, instead of a summary."""
+        return self.rows.attrs.get("concise", False)
 
     def heading(self, title: str) -> str:
         """Return what a reader sees above a column."""

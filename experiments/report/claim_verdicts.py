@@ -6,21 +6,21 @@ from pathlib import Path
 from typing import NamedTuple
 
 from aldsgd.graphs.paper import PAPER
-from aldsgd.support.commands import call, registry
+from aldsgd.support.commands import call
 from aldsgd.support.errors import amount
 from aldsgd.support.statistics import MIN_PAIRS, Interval
 from aldsgd.support.statistics import verdict as verdict_of
 from experiments.report.captions import span
 from experiments.report.claims import Measure, judge
-from experiments.report.discovery import studies
 from experiments.report.paper import base_gains, equal_rates, main_result, wording
-from experiments.report.paper.results import MEASURES, Row
 from experiments.report.primary_comparisons import NO_GAIN, ON_MATCHA, ONE, THREE, points
 from experiments.report.runs import REFERENCE, Runs, experiment
 from experiments.report.statements import REFUTED, UNTESTED
 from experiments.report.tables.theory_floor import FLOOR_TESTS, floor_cases, floor_summary, recorded_floors
 from experiments.shared.rates import OWN_RATES
 from experiments.shared.trials import AUTHORS, EQUAL_TERMS
+from experiments.study.catalogue import load_study
+from experiments.study.results import MEASURES, Row
 
 NOT_MEASURED = "Not measured."
 PENDING = "No verdict yet: it needs runs of the baseline and of AL-DSGD with the paper's network."
@@ -37,7 +37,7 @@ class Finding(NamedTuple):
 
 def accuracy_gain(root: Path, worker: str) -> Finding:
     """Claims C1 (worker "mean") and C2 (worker "worst"), by the rules of docs/preregistration.md."""
-    study = studies()[registry()["main_result"].listed_as].STUDY
+    study = load_study("main_result")
     rows = {preset: main_result.preregistered_rows(study.load(root, preset)) for preset in ("paper", "mid", "long")}
     verdict, evidence = PENDING, [f"Gain of the {worker} worker over the authors' D-PSGD on graph A."]
     if gains := main_result.preregistered_gains(rows["paper"]):

@@ -8,6 +8,7 @@ from functools import cache
 from pathlib import Path
 from typing import Any
 
+from aldsgd.compat.names import lost
 from aldsgd.support.commands import call
 from aldsgd.support.paths import user_path
 from aldsgd.support.statistics import MIN_PAIRS, Interval, verdict
@@ -15,7 +16,6 @@ from experiments.report import claim_verdicts
 from experiments.report.captions import brief, trained_on
 from experiments.report.cells import Cell, Estimate, Table, Unit, markdown, plus_minus, scaled
 from experiments.report.claims import Claim, Measure, judge
-from experiments.report.discovery import report_modules
 from experiments.report.pages import ANSWERS, filled, template
 from experiments.report.paper_numbers import from_tables
 from experiments.report.primary_comparisons import THREE, points
@@ -26,6 +26,9 @@ from experiments.report.tables.theory_floor import Theory
 from experiments.shared.rates import OWN_RATES
 from experiments.shared.scales import OTHERWISE
 from experiments.shared.setups.paper import CONTROL
+from experiments.study.catalogue import report_modules
+
+__getattr__ = lost(__name__)
 
 
 def on(runs: Any) -> str:

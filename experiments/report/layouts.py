@@ -3,13 +3,18 @@
 import csv
 import math
 import sys
+from collections.abc import Callable
+from pathlib import Path
 from typing import Any
 
+from aldsgd.compat.names import lost
 from aldsgd.support.statistics import Interval
 from experiments.report.cells import Cell, Estimate, Table, escaped
 from experiments.report.latex_tables import latex as latex
 from experiments.report.latex_tables import to_latex
 from experiments.report.terminal import to_terminal
+
+__getattr__ = lost(__name__)
 
 
 def holds_sentences(cells: list[str]) -> bool:
@@ -67,3 +72,11 @@ LAYOUTS = FORMATS | {"terminal": to_terminal}
 def layout(wide: bool | None = None) -> str:
     """What the standard output gets: on a terminal what fits its width, unless ``wide``; everything elsewhere."""
     return "terminal" if sys.stdout.isatty() and not wide else "markdown"
+
+
+def print_table(table: Callable[[Path, str], Table], name: str, results: str, wide: bool | None) -> None:
+    """A table of a folder of results, as it fits the terminal."""
+    try:
+        print(LAYOUTS[layout(wide)](table(Path(results), name)))
+    except ImportError as error:
+        print(f"every run is complete; their table needs {error.name}, which is not installed here")

@@ -8,11 +8,12 @@ number begins a line: to Markdown that ends the paragraph.
 import re
 from collections.abc import Callable
 from functools import cached_property, lru_cache, partial
+from importlib import import_module
 from pathlib import Path
 from typing import Any
 
-from aldsgd.records.listings import names
-from aldsgd.support.commands import find
+from aldsgd.records.listings import NoExperiments, names
+from aldsgd.support.commands import Script, registry
 from aldsgd.support.errors import ConfigError
 from aldsgd.support.paths import user_path
 from experiments.report import claims_page, gains, inventory
@@ -20,14 +21,12 @@ from experiments.report import paper_numbers as typed
 from experiments.report import primary_comparisons as primary
 from experiments.report.cells import UNKNOWN, Table
 from experiments.report.claims import Measure
-from experiments.report.columns import methods
-from experiments.report.discovery import additional_tables, table_maker
 from experiments.report.excerpts import EXCERPTS, excerpt
 from experiments.report.pages import ANSWERS
 from experiments.report.paper import summary
 from experiments.report.tables import cpu_engines, published
 from experiments.report.tables import tuning_debt as tuning_debt_tables
-from experiments.running.study import find_study
+from experiments.study.catalogue import paper_studies, recorded_studies, studies_of, study_named
 
 #: A number in a text: its name, and what stands there.
 NUMBER = re.compile(r"<!-- = ((?:(?!-->).)+?) -->((?:(?!<!--).)*)<!-- / -->", re.DOTALL)
@@ -41,6 +40,21 @@ NUMBERS: dict[str, Callable[[Path], str]] = {
 }
 
 
+def additional_tables() -> dict[str, Callable[[Path], Table]]:
+    """Return the scripts' additional tables by name. A registered script is imported only when its table is made."""
+    makers: dict[str, Callable[[Path], Table]] = {}
+    for script in registry().values():
+        names = script.tables if script.registered else vars(import_module(script.report)).get("TABLES", ())
+        makers |= {name: partial(make_additional_table, script, name) for name in names}
+    return makers
+
+
+def make_additional_table(script: Script, name: str, root: Path) -> Table:
+    """Make one of a script's tables from the results in ``root``."""
+    tables = vars(import_module(script.report)).get("TABLES", {})
+    return tables[name](root) if name in tables else study_named(name).recorded_table(root)
+
+
 def others() -> dict[str, Callable[[Path], Table]]:
     """The tables that are not of the runs of one experiment."""
     found: dict[str, Callable[[Path], Table]] = {"found": found_all, "findings": partial(found_all, readme=True)}
@@ -52,20 +66,19 @@ def others() -> dict[str, Callable[[Path], Table]]:
 def table(name: str, root: Path | str = "results") -> Table:
     """The table of an experiment, also as "NAME.PRESET", or another. Raises ConfigError for an unknown one, or without
     its runs."""
-    experiment, listed = name.partition(".")[0], names(root)
+    experiment, _, preset = name.partition(".")
+    try:
+        listed = names(root)
+    except NoExperiments:  # the paper's tables need no list, so this is an error only if they have no runs either
+        listed = [study.output for study in recorded_studies(root)]
     if name in EXCERPTS:
         return excerpt(EXCERPTS[name], user_path(root), lambda source: table(source, root))
     if made := others().get(name):
         return made(user_path(root))
-    if (study := find_study(experiment)) and study.output == experiment:
-        return study.recorded_table(user_path(root), name.partition(".")[2])
-    script = find(experiment)
-    if script is None and experiment not in listed:
-        known = dict.fromkeys((*others(), *EXCERPTS, *listed))
+    if not studies_of(experiment) and experiment not in listed:
+        known = dict.fromkeys((*(study.output for study in paper_studies()), *others(), *EXCERPTS, *listed))
         raise ConfigError(f"unknown table '{name}'; choose one of: {', '.join(known)}")
-    if script is None:
-        return methods(user_path(root), name)
-    return (table_maker(script) or methods)(user_path(root), script.listed_as + name.removeprefix(experiment))
+    return study_named(experiment).recorded_table(root, preset)
 
 
 def found_all(root: Path, readme: bool = False) -> Table:

@@ -1,9 +1,10 @@
-"""A table as a terminal shows it: the columns that answer first, within its width, below one line of caption."""
+"""A table on a terminal. Columns that do not fit the width continue in a further panel, so none is lost."""
 
 import re
 import shutil
 from collections.abc import Sequence
-from textwrap import shorten, wrap
+from itertools import zip_longest
+from textwrap import fill, shorten, wrap
 
 from experiments.report.cells import Table
 
@@ -16,23 +17,62 @@ NOTE = "± marks the 95 % interval; --wide prints and explains every column"
 
 
 def to_terminal(table: Table, width: int | None = None) -> str:
-    """``table`` in lines of at most ``width`` characters (default: those of the terminal, or ``$COLUMNS``)."""
+    """Return ``table`` in lines of at most ``width`` characters (default: those of the terminal, or ``$COLUMNS``).
+
+    Unless the table is concise already, only its main columns and the first sentence of its caption are shown.
+    """
     width = width or shutil.get_terminal_size().columns
-    titled = summary([list(column) for column in zip(table.rows.columns, *table.text[1:], strict=True)])
-    columns = [[table.heading(title), *cells] for title, *cells in titled]
-    widths = fitted(columns, width)
-    shown = [[wrap(cell, w) or [""] for cell in column] for column, w in zip(columns, widths, strict=False)]
+    columns = [list(column) for column in zip(table.rows.columns, *table.text[1:], strict=True)]
+    caption, notes = fill(table.caption, min(width, 120), break_on_hyphens=False), []
+    if not table.concise:
+        columns, notes = summary(columns), [fill(NOTE, width)]
+        caption = shorten(table.caption.partition(". ")[0], width, placeholder=" ...")
+    columns = [[table.heading(title), *cells] for title, *cells in columns]
+    return "\n\n".join([caption, *panels(columns, width), *notes])
+
+
+def panels(columns: Sequence[Sequence[str]], width: int) -> list[str]:
+    """Return the text of each panel. Every panel repeats the first column."""
+    first, *rest = columns
+    labels = ["" if is_heading(row) else row[0] for row in zip(*columns, strict=True)]
+    groups = [rest]
+    if len(fitted([labels, *rest], width)) < len(columns):
+        # The columns of single workers go last, so that the means and gains are in the first panel.
+        workers = [column for column in rest if column[0].isdecimal()]
+        groups = [[column for column in rest if column not in workers], workers]
+    texts: list[str] = []
+    for remaining in groups:
+        while remaining:
+            widths = fitted([labels, *remaining], width)
+            if len(widths) == 1:  # on a very narrow terminal, two columns share the width
+                widths = [max(1, (width - len(GAP)) // 2)] * 2
+            shown, remaining = remaining[: len(widths) - 1], remaining[len(widths) - 1 :]
+            rows = [
+                row
+                for row, label in zip(zip(first, *shown, strict=True), labels, strict=True)
+                if any(row[1:]) or not (label and texts)  # a later panel omits the rows that are blank in it
+            ]
+            texts.append(panel(rows, widths, width))
+    return texts or [panel(list(zip(first, strict=True)), fitted([labels], width), width)]
+
+
+def is_heading(line: Sequence[str]) -> bool:
+    """Return whether a row only names the block below it."""
+    return line[0].startswith("**") and not any(line[1:])
+
+
+def panel(rows: Sequence[Sequence[str]], widths: Sequence[int], width: int) -> str:
     lines = []
-    for cells in zip(*shown, strict=True):
-        height = max(map(len, cells))
-        for i in range(height):
-            parts = [cell[i] if i < len(cell) else "" for cell in cells]
-            padded = [parts[0].ljust(widths[0]), *map(str.rjust, parts[1:], widths[1:])]
-            lines.append(GAP.join(padded).rstrip())
-        if cells[0] is shown[0][0]:
-            lines.append(GAP.join("-" * w for w in widths))
-    caption = shorten(table.caption.partition(". ")[0], width, placeholder=" ...")
-    return "\n".join([caption, "", *lines, "", *wrap(NOTE, width)])
+    for number, row in enumerate(rows):
+        if is_heading(row):
+            lines.append(fill(f"[{row[0].strip('*')}]", width))
+            continue
+        cells = [wrap(cell, max(1, column_width)) for cell, column_width in zip(row, widths, strict=True)]
+        for label, *values in zip_longest(*cells, fillvalue=""):
+            lines.append(GAP.join([label.ljust(widths[0]), *map(str.rjust, values, widths[1:])]).rstrip())
+        if number == 0:
+            lines.append(GAP.join("-" * column_width for column_width in widths))
+    return "\n".join(lines)
 
 
 def summary(columns: list[list[str]]) -> list[list[str]]:

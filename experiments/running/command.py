@@ -60,7 +60,7 @@ def plain_warnings() -> None:
     warnings.showwarning = lambda message, *_args, **_kwargs: print(f"warning: {message}", file=sys.stderr, flush=True)
 
 
-def command(main: Callable[[Session], None]) -> None:
+def command(main: Callable[[Session], object]) -> None:
     """Run a script's ``main``; what the user got wrong is one line on stderr and exit code 2.
 
     Under a launcher rank 0 alone prints, except that on each machine one process says what the user got wrong, and that

@@ -244,7 +244,13 @@ class Forecast:
         ]
 
 
-def announce(name: str, entries: Sequence[Planned], execution: Execution, presets: Presets) -> Forecast:
+def announce(
+    name: str,
+    entries: Sequence[Planned],
+    execution: Execution,
+    presets: Presets,
+    prior: Callable[[RunConfig], float] | None = None,
+) -> Forecast:
     """Print how many runs of an experiment are missing and how long they will take.
 
     Prints nothing if a configuration cannot be read. The caller's own checks report that, in all processes together.
@@ -255,7 +261,7 @@ def announce(name: str, entries: Sequence[Planned], execution: Execution, preset
         for *_, config in entries:
             config.hold()
         missing = missing_runs(RunStore(execution.results), entries)
-        forecast = Forecast(missing, execution, presets=presets)
+        forecast = Forecast(missing, execution, presets=presets, prior=prior)
     except ConfigError:
         return Forecast([], execution)
     complete = len(entries) - len(missing)

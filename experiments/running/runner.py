@@ -9,7 +9,7 @@ import signal
 import sys
 import time
 import warnings
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import AbstractContextManager, nullcontext, suppress
 from dataclasses import replace
 from functools import partial
@@ -26,14 +26,18 @@ from aldsgd.records.writer import Busy
 from aldsgd.support.choices import BY_COLUMN
 from aldsgd.support.errors import ConfigError, package
 from aldsgd.training.signals import Stopped, StopRequest, TimeUp, deferred_signals, raise_stop, signals_as_exceptions
-from aldsgd.training.watching import bar
+from aldsgd.training.watching import bar, duration
 from experiments.running.command import Session, plain_warnings
+from experiments.running.configuration import RunConfig
 from experiments.running.forecast import Forecast, Planned, announce
 from experiments.running.options import Execution
 from experiments.running.pool import Pool
+from experiments.running.wrapping import wrapped
 
 if TYPE_CHECKING:
     from aldsgd.network.world import World
+
+NOTHING_TO_TRAIN = "nothing is trained: all runs are recorded; use a new --results DIR to retrain"
 
 
 def run_experiment(
@@ -63,20 +67,27 @@ def train_missing(
     preset: str | None = None,
     *,
     select: Callable[[list[Planned], Execution], list[Planned]] | None = None,
+    listed: Sequence[tuple[str, str]] = (),
+    isolate: bool = False,
+    prior: Callable[[RunConfig], float] | None = None,
 ) -> RunStore:
     """Train every entry that the store lacks; returns the store, which then has all. See ``run_experiment``.
 
     preset: of the list that will be written of them, None where none will.
     select: returns the entries to keep. It is called after the time has been announced, so it may load torch.
+    listed: the name and the preset of each further list that will be written.
+    isolate: use a worker process even for one job, so that a failed run does not stop the others.
+    prior: returns the expected seconds of a run.
     """
-    store, forecast = RunStore(execution.results), announce(name, entries, execution, session.presets)
+    listed = [*listed, (name, preset)] if preset is not None else listed
+    store, forecast = RunStore(execution.results), announce(name, entries, execution, session.presets, prior)
     if select is not None and len(selected := select(entries, execution)) < len(entries):
         entries = selected
-        forecast = announce(name, entries, execution, session.presets)
+        forecast = announce(name, entries, execution, session.presets, prior)
 
     def lacking() -> str:
-        if preset is not None:
-            check_experiment(execution.results, name, preset)
+        for each in listed:
+            check_experiment(execution.results, *each)
         return json.dumps(absent(store, entries, execution))
 
     with signals_as_exceptions():
@@ -90,15 +101,17 @@ def train_missing(
             world.together(lambda: [config.hold() for _, _, config in entries])  # on every rank
             different = "the processes were started with different options: {}; give all the same command"
             world.compare(digest(entries), different + independence_hint())
-            if world.first(lambda: "files" if started_in_file_order(store, entries, execution, name, preset) else ""):
+            own_list = listed[0] if len(listed) == 1 else ()
+            if world.first(lambda: "files" if started_in_file_order(store, entries, execution, *own_list) else ""):
                 execution = replace(execution, file_order=True)
             todo = {*json.loads(world.first(lacking))}
             missing = [entry for i, entry in enumerate(entries) if i in todo]
-            world.together(lambda: [check(config, execution) for _, _, config in missing])
+            # An isolated run reports its own error, so one check per dataset is enough.
+            checked = {entry[2].dataset: entry for entry in missing}.values() if isolate else missing
+            world.together(lambda: [check(config, execution) for _, _, config in checked])
             describe_work(store, missing, [entry for i, entry in enumerate(entries) if i not in todo], execution)
-            if execution.jobs > 1 and world.size == 1:
-                ended = pooled(missing, execution, started=session.started, forecast=forecast)
-                refuse_failed([(entry, error) for entry, _, error in ended])
+            if (isolate or execution.jobs > 1) and world.size == 1:
+                train_in_pool(missing, execution, forecast, started=session.started)
             else:
                 with stop_requests(execution):
                     shared = world.size == 1 and len(entries) > 1
@@ -114,14 +127,12 @@ def describe_work(store: RunStore, missing: list[Planned], complete: list[Planne
     from experiments.running.samples import samples_of
 
     if not missing:
-        print(
-            "nothing is trained: the results below are the recorded ones; use --results DIR to retrain in a new folder"
-        )
+        print(NOTHING_TO_TRAIN)
     for what, folder in (("saved models", execution.save_models), ("TensorBoard curves", execution.tensorboard)):
         if folder and (without := sum(not Path(folder, store.stem(c.record())).exists() for *_, c in complete)):
             print(f"{without} of the complete runs have no {what}; use --results DIR to retrain them in a new folder")
     for config in {config.dataset: config for _, _, config in reversed(missing)}.values():
-        print(samples_of(config, execution))
+        print(wrapped(str(samples_of(config, execution))))
     graphs = dict.fromkeys((config.graph, config.workers) for _, _, config in missing if config.uses_graph)
     for graph, workers in graphs:
         if graph.startswith("file:"):
@@ -137,6 +148,15 @@ def describe_work(store: RunStore, missing: list[Planned], complete: list[Planne
 def stop_requests(execution: Execution) -> AbstractContextManager[StopRequest]:
     """Defer signals until a checkpoint is written. Without checkpoints there is nothing to wait for."""
     return deferred_signals() if execution.checkpoint_every else nullcontext(StopRequest())
+
+
+def train_in_pool(entries: list[Planned], execution: Execution, forecast: Forecast, *, started: float | None) -> None:
+    """Train ``entries`` in worker processes. Raises ConfigError at the end if any of them failed."""
+    ended = []
+    for entry, _, error in pooled(entries, execution, started=started, forecast=forecast):
+        ended.append((entry, error))
+        print(f"[{len(ended)}/{len(entries)}] about {duration(forecast.seconds())} left", flush=True)
+    refuse_failed(ended)
 
 
 def train_in_turn(

@@ -15,7 +15,7 @@ from pathlib import Path
 
 from aldsgd.support.cache import cache_dir
 from aldsgd.support.errors import ConfigError, one_line
-from experiments.running.paper_plan import grid, prepare_weights
+from experiments.cli.paper_plan import grid, prepare_weights
 
 LOADS = Path("loads")
 #: Bytes of one load, beside the checkout itself.

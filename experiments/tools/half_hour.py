@@ -19,9 +19,9 @@ from importlib.util import find_spec
 from pathlib import Path
 
 from aldsgd.support.errors import ConfigError
+from experiments.cli.paper_plan import cifar10_stages
 from experiments.running.command import Session, command
 from experiments.running.options import Parser
-from experiments.running.paper_plan import cifar10_stages
 from experiments.shared.offline_machines import LOADS, prepare, unpack
 
 TESTS = ("tests/workers/test_stacked.py", "tests/training/test_replayed.py", "tests/experiments/test_paper_grid.py")

@@ -17,8 +17,8 @@ from aldsgd.support.statistics import Interval, mean_interval
 from experiments.report.captions import span
 from experiments.report.paper import wording
 from experiments.report.paper.convergence import Curve, common_epochs
-from experiments.report.paper.results import Results, Row
-from experiments.running.study import load_study
+from experiments.study.catalogue import load_study
+from experiments.study.results import Results, Row
 from figures import style
 from figures.common import ends, script
 

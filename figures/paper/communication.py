@@ -6,7 +6,7 @@ from aldsgd.records.runs import Run
 from experiments.report.paper import wording
 from experiments.report.paper.communication import byte_unit
 from experiments.report.paper.convergence import curve_note, mean_accuracy, network_curve, worst_accuracy
-from experiments.report.paper.results import Results
+from experiments.study.results import Results
 from figures import style
 from figures.paper.common import PaperFigure, add_caption, add_legend, plot_curves, recorded_groups
 

@@ -4,7 +4,7 @@ from matplotlib.figure import Figure
 
 from experiments.report.paper import wording
 from experiments.report.paper.convergence import curve_note, worst_accuracy, worst_loss
-from experiments.report.paper.results import Results
+from experiments.study.results import Results
 from figures import style
 from figures.paper.common import PaperFigure, add_caption, add_legend, plot_curves, recorded_groups
 

@@ -5,7 +5,7 @@ from matplotlib.figure import Figure
 
 from aldsgd.support.statistics import Interval
 from experiments.report.paper import wording
-from experiments.report.paper.results import Results, Row, worst_worker
+from experiments.study.results import Results, Row, worst_worker
 from figures import style
 from figures.paper.common import add_caption, line_style, means_and_errors
 

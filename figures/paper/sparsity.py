@@ -5,8 +5,8 @@ from matplotlib.axes import Axes
 from matplotlib.figure import Figure
 
 from experiments.report.paper import wording
-from experiments.report.paper.results import MEASURES, Measure, Results, Row
 from experiments.report.paper.sparsity import DEGREE_NOTE, num_edges, series, total_degree
+from experiments.study.results import MEASURES, Measure, Results, Row
 from figures import style
 from figures.paper.common import PaperFigure, add_caption, add_legend, legend_name, line_style, means_and_errors
 

@@ -7,8 +7,8 @@ from matplotlib.axes import Axes
 from matplotlib.figure import Figure
 
 from experiments.report.paper import wording
-from experiments.report.paper.results import Results, Row
 from experiments.report.paper.workers import one_worker
+from experiments.study.results import Results, Row
 from figures import style
 from figures.paper.common import add_caption, add_legend, line_style, means_and_errors, recorded_groups
 

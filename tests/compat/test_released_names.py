@@ -2,7 +2,9 @@
 
 ``released/names.txt`` has a line for each method, graph, and function that the pages of 0a09309, 4e433972, c09ce9dd
 and 3b9a5476 name: its module, its own name, and those of its arguments. What has gone since then is listed in
-docs/upgrading.md. ``released/e85b3fcf/names.txt`` is the same list for that release.
+docs/upgrading.md. ``released/e85b3fcf/names.txt`` is the same list for that release. ``released/COMMIT/defined.txt``
+has a line for each module, with all the names that it defined and the parameters of its functions. It omits
+``aldsgd.compat`` and the modules that need optional packages.
 """
 
 import os
@@ -51,6 +53,39 @@ def test_every_name_of_a_released_version_takes_its_arguments(names):
         lines = [line.split() for line in names.read_text(encoding="utf-8").splitlines()]
         assert len(lines) > 200
         assert [why for module, name, *arguments in lines if (why := missing(module, name, arguments))] == []
+
+
+@pytest.mark.filterwarnings("ignore::DeprecationWarning")
+@pytest.mark.parametrize("commit", ["e85b3fcf", "e499cb71"])
+def test_everything_that_a_release_defined_is_still_there(commit):
+    problems = []
+    for module, *entries in map(str.split, (NAMES.parent / commit / "defined.txt").read_text().splitlines()):
+        for name, is_function, parameters in (entry.rstrip(")").partition("(") for entry in entries):
+            if is_function:
+                problems.append(missing(module, name, parameters.split(",") if parameters else []))
+            elif not hasattr(import_module(module), name):
+                problems.append(f"{module}.{name}")
+    assert len(problems) > 1000 and list(filter(None, problems)) == []
+
+
+@pytest.mark.filterwarnings("ignore::DeprecationWarning")
+def test_old_names_keep_their_meaning(tmp_path):
+    from experiments import paper_grid, sparsity
+    from experiments.running import study_command, study_output
+    from figures.style import look
+
+    assert (paper_grid.CIFAR10.model, paper_grid.CIFAR10.eval_every) == ("resnet50_narrow", 1)
+    assert look(label="D-PSGD") == look(variant="D-PSGD")
+    study = sparsity.STUDY
+    assert (study.details.name, study.details.configurations) == ("sparsity", sparsity.configurations)
+    assert list(sparsity.TABLES) == ["paper_sparsity"]
+
+    options = study_command.make_parser(study, "").parse_args(["--preset", "mid", "--results", str(tmp_path)])
+    request = study_command.read_request(study, options)
+    results, further = request.load(), study_command.detail_entries(request, request.details)
+    assert study_command.should_train(request, results) and len(further) == 40
+    assert len(study_command.trial_entries(results, str(tmp_path))) == 76
+    assert "76 runs, 76 missing" in study_output.run_list(results, further, str(tmp_path))
 
 
 @pytest.mark.parametrize("module", sorted({*places.MOVED, *places.GIVEN} - {"tables"}))

@@ -19,7 +19,6 @@ from aldsgd.records.store import RunStore
 from baselines.discovery import VARIANTS
 from experiments import communication as traffic_of
 from experiments.all import experiments, missing, plan
-from experiments.report.discovery import studies
 from experiments.report.links import seconds_on
 from experiments.report.runs import Entry, Experiment, Runs, rate_of
 from experiments.report.tables.communication import target_of
@@ -49,6 +48,7 @@ from experiments.shared.setups.paper import islands
 from experiments.studies.leader_choice import equal_time
 from experiments.studies.leader_choice.proposal import less_best
 from experiments.studies.robustness import half_rates
+from experiments.study.catalogue import script_modules
 from figures import all as figures
 from figures import baseline_audit as audit
 from figures import communication as traffic
@@ -71,7 +71,7 @@ def smoke(tmp_path_factory):
         for _, _, config in missing(entries, store):
             train_run(store, config, execution)
     for name, runs in entries.items():
-        conditions = conditions_of(studies()[name].configurations, "smoke")
+        conditions = conditions_of(script_modules()[name].configurations, "smoke")
         listed = [(label, seed, config.record()) for label, seed, config in runs]
         write_experiment(root, name, "smoke", listed, conditions)
     return root
@@ -103,9 +103,9 @@ def test_heads_count_the_runs_of_their_presets():
             counts.setdefault(name, []).append(len({json.dumps(config.record()) for _, _, config in runs}))
     assert counts
     for name, expected in counts.items():
-        if "STUDY" in vars(studies()[name]):  # experiments/README.md counts the runs of the paper's scripts
+        if "STUDY" in vars(script_modules()[name]):  # experiments/README.md counts the runs of the paper's scripts
             continue
-        head = " ".join(studies()[name].__doc__.split())
+        head = " ".join(script_modules()[name].__doc__.split())
         assert [int(n) for n in re.findall(r"(?:;|mid:) (\d+) runs", head)] == expected, name
 
 
@@ -117,8 +117,8 @@ def test_heads_on_all_of_cifar10_say_what_one_worker_alone_reaches():
     found = set()
     for name, runs in plan(EXPERIMENTS, SimpleNamespace(preset="mid", seeds=[0], link=None)).items():
         models = {c.model for _, _, c in runs if c.dataset == "cifar10" and not c.train_images} & set(reached)
-        head = " ".join(studies()[name].__doc__.split())
-        if "STUDY" in vars(studies()[name]):
+        head = " ".join(script_modules()[name].__doc__.split())
+        if "STUDY" in vars(script_modules()[name]):
             head = (ROOT / "experiments" / "README.md").read_text(encoding="utf-8")
         assert all(reached[model] in head for model in models), name
         found |= {name} if models else set()

@@ -24,7 +24,6 @@ from aldsgd.records.store import RunStore, key
 from aldsgd.support.errors import ConfigError
 from baselines.discovery import VARIANTS
 from experiments import all as runner
-from experiments.report.discovery import studies
 from experiments.running.configuration import RunConfig
 from experiments.running.estimate import run_seconds
 from experiments.running.one_run import check
@@ -33,6 +32,7 @@ from experiments.running.pool import Pool
 from experiments.running.runner import refuse_failed, work
 from experiments.shared.scales import CPU_CIFAR10, EVERY
 from experiments.shared.setups.heterogeneous import spread_rates
+from experiments.study.catalogue import script_modules
 from tests.helpers import warm
 
 ROOT = Path(__file__).parents[2]
@@ -156,7 +156,7 @@ def test_experiments_share_runs_and_labels_are_the_methods():
 
 def test_the_paper_preset_is_the_papers_setting():
     for name in ("convergence", "sparsity", "ablation", "baseline_audit", "non_iid", "heterogeneous"):
-        for label, config in studies()[name].configurations("paper", 3):
+        for label, config in script_modules()[name].configurations("paper", 3):
             assert (config.dataset, config.model, config.epochs) == ("cifar10", "resnet50_narrow", 200), label
             assert config.lr_drops == ((100, 0.1), (150, 0.1)) and config.batch == 16 and config.weight_decay == 5e-4
             assert config.train_images is None and config.test_images is None and config.augment and config.seed == 3

@@ -12,17 +12,20 @@ import pytest
 
 from aldsgd.records.store import RunStore
 from aldsgd.support.errors import ConfigError
+from experiments.cli import notebook
+from experiments.cli.study_command import run_studies
 from experiments.main_result import STUDY
 from experiments.report.paper.main_result import preregistered_rows
-from experiments.running import notebook
-from experiments.running.study_command import run_study
+from experiments.study.catalogue import studies_of
 from experiments.tools import pack
 from tests.helpers.calling import call
 from tests.records.test_shared_results import finish
 
 ROOT = Path(__file__).resolve().parents[2]
 NOTEBOOK = ROOT / "experiments" / "tools" / "free_gpu.ipynb"
-SCRIPT = SimpleNamespace(__name__="experiments.main_result", main=partial(run_study, STUDY, "The main result."))
+SCRIPT = SimpleNamespace(
+    __name__="experiments.main_result", main=partial(run_studies, studies_of("main_result"), "The main result.")
+)
 
 
 def execute(folder):
@@ -58,7 +61,7 @@ def test_the_notebook_installs_trains_resumes_and_contributes_its_seed(tmp_path,
     measured = next(line for line in shown.splitlines() if line.startswith("| AL-DSGD "))
     gain = float(measured.strip("| ").rpartition("|")[2].split()[0].replace("−", "-"))
     assert gain == pytest.approx(100 * (al_dsgd - baseline), abs=0.051)
-    assert "+5.8" in next(line for line in shown.splitlines() if line.startswith("| announced"))
+    assert "only try out the command" in shown and "| announced" not in shown
 
     # The session ends before the last run is finished. Only the drive survives.
     shutil.rmtree(session), session.mkdir()

@@ -108,8 +108,8 @@ def test_the_first_verdict_does_not_need_the_control(tmp_path, worst_gain, expec
 def test_the_committed_results_have_the_independent_verdicts():
     reproduces, source = check_printed_verdicts(ROOT / "results")
     readme = (ROOT / "README.md").read_text(encoding="utf-8")
-    assert f"**Does it reproduce? {reproduces}" in readme
-    assert f"**Where does the gain come from? {source}" in readme
+    assert ("**The announced gain reproduces" in readme) == (reproduces == "Yes")
+    assert ("comes from a baseline that disconnects" in readme) == (source == "From reconnecting the workers")
     assert f"so the verdict is **{source.lower()}**" in (ROOT / "docs" / "report.md").read_text(encoding="utf-8")
 
 
@@ -141,16 +141,16 @@ def test_the_script_gives_each_verdict_as_soon_as_its_runs_are_copied_in(tmp_pat
         write_run(Path("results"), trial.config, [0.7] * 8)
     record(Path("results"), 580, 210, 600, names=("baseline",))
     before = run_study(main_result).out
-    assert before.startswith("No verdict yet") and KEYS["al_dsgd"] in before and "small ResNet" in before
+    assert "\nNo verdict yet" in before and KEYS["al_dsgd"] in before and "small ResNet" in before
 
     record(Path("results"), 580, 210, 600, names=("al_dsgd",))
     between = run_study(main_result).out
-    assert between.startswith("Does the result reproduce? Yes.") and "narrow ResNet-50" in between
+    assert "\nDoes the result reproduce? Yes." in between and "narrow ResNet-50" in between
     assert "come from? No verdict yet" in between and KEYS["control"] in between
 
     record(Path("results"), 580, 210, 600, names=("control",))
     after = run_study(main_result).out
-    assert after.startswith("Does the result reproduce? Yes.") and "narrow ResNet-50" in after
+    assert "\nDoes the result reproduce? Yes." in after and "narrow ResNet-50" in after
     assert re.search(r"\| AL-DSGD +\|.* \+2\.10 \| +\+5\.80 \|", after)
     assert re.search(r"announced gain .* \+2\.1 \| +\+5\.8 \|", after)
     assert re.search(r"their code.* 86\.8 \| 91\.7 .* 90\.5 ", after)

@@ -19,10 +19,10 @@ from aldsgd.training.trainer import Trainer
 from aldsgd.workers import models
 from experiments import paper_grid
 from experiments.report.paper import grid as grid_report
-from experiments.report.paper.results import find_runs
 from experiments.running import paper_plan
 from experiments.running.command import Session
-from experiments.running.study import load_study
+from experiments.study.catalogue import load_study
+from experiments.study.lookup import find_runs
 from tests.helpers.calling import call
 from tests.helpers.made_up_runs import write_run
 from tests.helpers.pretended_gpu import GPU

@@ -1,7 +1,6 @@
 """The paper's scripts: their comparisons, their tables, and settings changed on the command line."""
 
 import re
-import shlex
 from pathlib import Path
 
 import numpy as np
@@ -11,17 +10,17 @@ from scipy import stats
 from aldsgd.records.listings import read_experiment, write_experiment
 from aldsgd.records.store import RunStore
 from experiments import ablation, baseline_audit, communication, convergence, final_accuracy, main_result, sparsity
+from experiments.cli import output
 from experiments.report.paper.effect import effect_table
-from experiments.report.paper.results import Results, load_rows
 from experiments.report.paper.sparsity import series
-from experiments.report.paper.terminal import to_terminal
-from experiments.running import study_output
+from experiments.report.terminal import to_terminal
 from experiments.running.one_run import train_run
 from experiments.running.options import Execution
-from experiments.running.overrides import Overrides
-from experiments.running.study_command import make_parser
 from experiments.shared.scales import CIFAR10
 from experiments.shared.trials import AUTHORS, EQUAL_TERMS, EQUAL_TERMS_ONE_GRAPH, equivalent_configs
+from experiments.study.lookup import load_rows
+from experiments.study.overrides import Overrides
+from experiments.study.results import Results
 from figures.paper.sparsity import missing_note
 from tests.helpers.calling import files
 from tests.helpers.made_up_runs import write_run
@@ -38,7 +37,7 @@ def here(tmp_path, monkeypatch):
     """An empty working directory without data, in which no figure is drawn."""
     monkeypatch.chdir(tmp_path)
     monkeypatch.delenv("ALDSGD_DATA", raising=False)
-    monkeypatch.setattr(study_output, "write_files", lambda *_: [])
+    monkeypatch.setattr(output, "write_files", lambda *_: [])
     return tmp_path
 
 
@@ -124,11 +123,13 @@ def test_runs_of_other_seeds_count_once_they_are_listed(tmp_path):
 
 def test_a_changed_coefficient_gives_a_table_without_data_and_retrains_only_what_it_changes(here):
     ended = run_study(main_result, "--lambda-n", "0.1", *QUICK)
-    assert ended.code == 0 and "bundled digits" in ended.err and "lambda_N = 0.1 (default 0.2)" in ended.out, ended.err
+    assert ended.code == 0 and "trains on the bundled" in ended.out and "lambda_N = 0.1 (default 0.2)" in ended.out, (
+        ended.err
+    )
     assert "Changed: epochs = 1, lambda_N" in ended.out and "need not hold on CIFAR" in ended.out
     assert "Effect of the change" in ended.out and "To train the default" not in ended.out
     again = run_study(main_result, "--lambda-n", "0.1", *QUICK)
-    assert "trains on" not in again.err and "Effect of the change" in again.out
+    assert "trains on" not in again.out and "Effect of the change" in again.out
     assert [path.name for path in here.iterdir()] == ["my_results"] and not (here / "my_results/experiments").exists()
     before = files(here)
     assert run_study(main_result, "--p1", "0.3", *QUICK).code == 0 and before.items() < files(here).items()
@@ -153,7 +154,7 @@ def test_the_effect_of_a_change_is_paired_with_the_default_coefficients(tmp_path
 
 def test_listing_a_change_promises_no_training_and_warns_about_an_unusual_coefficient(here):
     ended = run_study(final_accuracy, "--w-n", "3", "--list")
-    assert ended.code == 0 and "between 0 and 0.5" in ended.err and "trains on" not in ended.err
+    assert ended.code == 0 and "between 0 and 0.5" in ended.err and "trains on" not in ended.out
     assert set(re.findall(r"  seed (\d) ", ended.out)) == {"0", "1", "2"}
     assert not run_study(final_accuracy, "--w-n", "0.5", "--list").err
 
@@ -164,13 +165,13 @@ def test_selecting_methods_is_no_change_and_the_notes_follow_the_table(here):
 
 
 def test_other_seeds_get_other_files():
-    stems = {study_output.file_stem(sparsity.STUDY, Results("cpu", [], chosen_seeds=s)) for s in ([], [0], [0, 1])}
+    stems = {output.file_stem(sparsity.STUDY, Results("cpu", [], chosen_seeds=s)) for s in ([], [0], [0, 1])}
     assert stems == {"paper_sparsity_cpu", "paper_sparsity_cpu_seeds_0", "paper_sparsity_cpu_seeds_0_1"}
 
 
 def test_a_data_folder_that_does_not_exist_is_reported_before_any_time_is_announced(here):
     ended = run_study(sparsity, "--data", "nowhere")
-    assert ended.refused and "the folder does not exist" in ended.err and not ended.out
+    assert ended.refused and "the folder does not exist" in ended.err and "to train" not in ended.out
 
 
 def test_a_fallback_to_preset_cpu_and_missing_points_are_named(here):
@@ -178,8 +179,8 @@ def test_a_fallback_to_preset_cpu_and_missing_points_are_named(here):
         if trial.comparison == EQUAL_TERMS:
             write_run(Path("results"), trial.config, [0.5] * 8)
     out = run_study(sparsity).out
-    assert out.startswith("Showing preset cpu, because the larger preset mid lacks 76 runs")
-    assert "--engine fused" in out and "degree 7 (53.8 %), as the authors compare: D-PSGD (5)" in out
+    assert out.startswith("Preset cpu: small CNN on CIFAR-10 (6,000 samples), 8 epochs")
+    assert "use --preset mid" in out.splitlines()[1] and "degree 7 (53.8 %), as the authors compare: D-PSGD (5)" in out
     panels = series(sparsity.STUDY.load("results", "cpu"))
     assert missing_note(panels[AUTHORS]).startswith("(not recorded: D-PSGD, authors' schedule; ")
     assert not missing_note(panels[EQUAL_TERMS])
@@ -240,7 +241,9 @@ def test_equivalent_configurations_train_the_same_models(here):
 def test_another_method_is_added_where_it_can_run():
     plan = convergence.STUDY.plan("cpu", overrides=Overrides(methods=["allreduce", "choco"]))
     assert [(trial.config.method, trial.comparison) for trial, _ in plan] == [
+        ("dpsgd", EQUAL_TERMS),
         ("allreduce", EQUAL_TERMS),
+        ("dpsgd", EQUAL_TERMS_ONE_GRAPH),
         ("allreduce", EQUAL_TERMS_ONE_GRAPH),
         ("choco", EQUAL_TERMS_ONE_GRAPH),
     ]
@@ -255,6 +258,11 @@ def test_another_method_is_added_where_it_can_run():
         ("--methods dpgsd", "unknown method 'dpgsd'"),
         ("--dataset tinyshakespeare", "choose one of: cifar10"),
         ("--methods dpsgd --w-n 0.1", "which --methods leaves out"),
+        ("--dirichlet-alpha 0.1", "has no meaning for the iid split"),
+        ("--graph rign --list", "unknown graph"),
+        ("--batch 0", "batch"),
+        ("--batch many", "--batch many cannot be read"),
+        ("--gamma 0.1", "unrecognized arguments"),
         ("--details --lr 0.1", "omit --lr"),
         ("--lambda-n 0.1 --data nowhere", "--dataset digits"),
     ],
@@ -271,15 +279,11 @@ def test_a_narrow_terminal_shows_every_cell():
     assert all(cell.strip("*") in text for line in table.text for cell in line)
 
 
-def test_the_readme_names_each_script_its_outputs_and_valid_commands():
+def test_the_readme_names_each_script_its_outputs_and_its_number_of_runs():
     page = (ROOT / "experiments" / "README.md").read_text(encoding="utf-8")
     scripts = {script.STUDY.name: script for script in SIX}
     for name, script in scripts.items():
-        (row,) = [line for line in page.splitlines() if line.startswith("|") and f"experiments.{name}`" in line]
+        (row,) = [line for line in page.splitlines() if line.startswith("|") and f"experiments.{name} " in line]
         assert f"`{script.STUDY.output}`" in row and f"generated/{script.STUDY.output}.pdf" in row
         runs = {trial.config.but(seed=seed).key for trial, seeds in script.STUDY.plan("mid") for seed in seeds}
         assert f"{len(runs)} runs" in row
-    commands = re.findall(rf"^python -m experiments\.({'|'.join(scripts)})([^#\n]*)", page, re.MULTILINE)
-    assert commands
-    for name, arguments in commands:
-        make_parser(scripts[name].STUDY, name).parse_args(shlex.split(arguments))

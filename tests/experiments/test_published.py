@@ -300,6 +300,7 @@ def test_long_runs_never_take_the_place_of_those_that_the_pages_show(tmp_path):
 
 def test_preset_long_is_printed_without_data_and_trained_only_when_asked(tmp_path, monkeypatch, capsys):
     monkeypatch.chdir(tmp_path)
+    monkeypatch.setattr("experiments.study.catalogue.BUNDLED", tmp_path / "results")
     (runs := tmp_path / "results" / "runs").mkdir(parents=True)
     for key in ("75452e44d18c", "1a2b3d44b9f7"):  # the first two that were recorded, which keep their keys
         RunStore(ROOT / "results").find(key).lay_out(runs)

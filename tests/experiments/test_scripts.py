@@ -223,21 +223,20 @@ def test_a_smoke_preset_never_touches_the_results(monkeypatch, capsys, tmp_path,
     monkeypatch.chdir(tmp_path / "work")
     made = []
 
-    def stand_in(session, name, entries, how, preset, conditions):
-        made.append((name, preset, Path(how.results)))
-        listed = [(label, seed, c.record()) for label, seed, c in entries]
-        write_experiment(how.results, name, preset, listed, conditions)
+    def stand_in(session, name, entries, how, *, lists, **_):
+        (run_list,) = lists
+        made.append((name, run_list.preset, Path(how.results)))
+        listed = [(label, seed, c.record()) for label, seed, c in run_list.runs]
+        write_experiment(how.results, run_list.name, run_list.preset, listed, run_list.conditions)
 
-    monkeypatch.setattr("experiments.running.runner.run_experiment", stand_in)
-    monkeypatch.setattr(
-        "experiments.running.script.print_table", lambda table, name, results, wide: print(f"table of {name}")
-    )
+    monkeypatch.setattr("experiments.cli.study_command.train", stand_in)
+    monkeypatch.setattr("experiments.cli.output.show", lambda study, recorded, **_: print(f"table of {recorded.name}"))
     for options, folder in ((), tmp_path / "cache" / "smoke"), (("--results", "mine"), Path("mine")):
         monkeypatch.setattr(sys, "argv", [name, "--preset", "smoke", "--seeds", "0", *options])
         runpy.run_path(str(ROOT / name), run_name="__main__")
         assert made.pop() == (Path(name).stem, "smoke", folder)
         assert (folder / "experiments" / f"{Path(name).stem}.json").exists()
-    assert capsys.readouterr().out == f"table of {Path(name).stem}\n" * 2
+    assert capsys.readouterr().out.count(f"table of {Path(name).stem}\n") == 2
     assert [path.name for path in (tmp_path / "work").iterdir()] == ["mine"]
 
 
@@ -300,7 +299,7 @@ def test_every_committed_run_is_found_by_its_configuration():
 def test_a_reader_that_has_enough_ends_the_script_quietly():
     code = f"{sys.executable} -m experiments.quickstart --preset cpu | head -1"
     done = subprocess.run(["bash", "-o", "pipefail", "-c", code], cwd=ROOT, capture_output=True, text=True)
-    assert done.stdout.count("\n") == 1 and "40 already complete" in done.stdout and done.stderr == ""
+    assert done.stdout.count("\n") == 1 and "Preset cpu" in done.stdout and done.stderr == ""
 
 
 def test_a_run_has_no_presets(monkeypatch, tmp_path):
@@ -313,17 +312,17 @@ def test_a_run_has_no_presets(monkeypatch, tmp_path):
 
 def test_what_is_recorded_is_shown_and_what_is_not_is_trained_at_preset_cpu(monkeypatch, capsys, tmp_path):
     made = []
-    monkeypatch.setattr("experiments.running.runner.run_experiment", lambda *given: made.append(given[3:5]))
     monkeypatch.setattr(
-        "experiments.running.script.print_table", lambda table, name, results, wide: print(f"table of {name}")
+        "experiments.cli.study_command.train", lambda *given, lists, **_: made.append((given[3], lists[0].preset))
     )
+    monkeypatch.setattr("experiments.cli.output.show", lambda *_, **__: None)
     for folder, options in ((ROOT, ()), (ROOT, ("--results", "mine")), (ROOT, ("--seeds", "3")), (tmp_path, ())):
         monkeypatch.chdir(folder)
         monkeypatch.setattr(sys, "argv", ["who_leads", *options])
         runpy.run_path(str(ROOT / "experiments/studies/leader_choice/who_leads.py"), run_name="__main__")
     assert [(how.results, preset) for how, preset in made] == [("mine", "cpu"), ("results", "cpu"), ("results", "cpu")]
-    head, *_ = capsys.readouterr().out.splitlines()
-    assert head.startswith("who_leads: recorded results of preset cpu; to retrain, use --results DIR --preset smoke|")
+    head, note, *_ = capsys.readouterr().out.splitlines()
+    assert head.startswith("Preset cpu: MLP on Fashion-MNIST") and "To retrain, use --results DIR --preset cpu" in note
 
 
 def test_an_experiment_without_preset_cpu_asks_what_to_train(monkeypatch, capsys, tmp_path):

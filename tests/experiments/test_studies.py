@@ -1,5 +1,6 @@
 """A user's study is one file in experiments/, and needs no entry in the registry."""
 
+import sys
 from pathlib import Path
 
 import pytest
@@ -9,34 +10,49 @@ import paper_tables
 from aldsgd.records.listings import write_experiment
 from aldsgd.records.store import RunStore
 from aldsgd.support import commands, console
-from experiments.all import experiments as trained
-from experiments.report.discovery import studies
+from experiments.all import select_commands
+from experiments.study.catalogue import script_modules
+from figures import all as all_figures
+from tests.compat.test_released import LISTINGS
 from tests.experiments.test_tables import network_row
+from tests.helpers.studies import run_study
 from tests.test_readme import listing
 
 ROOT = Path(__file__).resolve().parents[2]
 
 
 @pytest.fixture
-def larger(tmp_path, monkeypatch):
-    """A checkout with the study that docs/custom_methods.md shows, and no other change."""
+def larger(request, tmp_path, monkeypatch):
+    """A checkout with the given source as experiments/larger.py, and no other change."""
     (tmp_path / "experiments").mkdir()
     for path in (ROOT / "experiments").iterdir():
         (tmp_path / "experiments" / path.name).symlink_to(path)
     for name in ("paper_tables.py", "figures"):
         (tmp_path / name).symlink_to(ROOT / name)
-    (tmp_path / "experiments" / "larger.py").write_text(listing("study"), encoding="utf-8")
+    (tmp_path / "experiments" / "larger.py").write_text(request.param, encoding="utf-8")
     monkeypatch.setattr(commands, "folder", lambda: tmp_path)
     monkeypatch.setattr(experiments, "__path__", [*experiments.__path__, str(tmp_path / "experiments")])
-    for found in (commands.registry, studies):
+    for found in (commands.registry, script_modules):
         found.cache_clear()
-    yield studies()["larger"]
-    for found in (commands.registry, studies):
+    yield script_modules()["larger"]
+    del sys.modules["experiments.larger"], experiments.larger
+    for found in (commands.registry, script_modules):
         found.cache_clear()
 
 
+@pytest.mark.parametrize("larger", [listing("study")], indirect=True, ids=["docs"])
 def test_a_new_study_needs_one_file(larger, tmp_path):
-    assert trained()["larger"] is larger
+    assert select_commands(["larger"]) == {"larger": [larger.STUDY]}
+    ended = run_study(larger, "--preset", "smoke", "--results", tmp_path / "mine", "--quiet")
+    rows = [line for line in ended.out.splitlines() if line.startswith("|")]
+    assert "learning rate 0.1 and 0.2" in ended.out and "twice the learning rate" in rows[-1], ended.err
+    assert "\n".join(rows) in paper_tables.render("all", tmp_path / "mine")
+    assert tmp_path / "out" / "larger.pdf" in all_figures.draw(tmp_path / "mine", tmp_path / "out")
+
+
+@pytest.mark.parametrize("larger", [LISTINGS["e499cb71", "study"]], indirect=True, ids=["e499cb71"])
+def test_a_study_of_configurations_needs_one_file(larger, tmp_path):
+    assert "larger" in select_commands()
     assert "  larger                is a larger one better?" in console.listed()
     store, entries = RunStore(tmp_path), []
     for seed in (0, 1):

@@ -385,7 +385,10 @@ def test_errors_take_one_line(small, tmp_path, capsys):
         (["--results", str(small), "--out", blocked], "cannot be written"),
         (["--results", str(small), "--out", str(small)], "is a folder: give the name of a file"),
         (["--results", str(small), "--out", "/dev/null"], "is not a regular file"),
-        (["--results", str(small), "--table", "../quickstart"], "unknown table '../quickstart'; choose one of: found"),
+        (
+            ["--results", str(small), "--table", "../quickstart"],
+            "unknown table '../quickstart'; choose one of: main_result, paper_final_accuracy",
+        ),
         (["--results", str(tmp_path / "typo"), "--table", "claims"], "no results folder"),
         (["--results", str(small), "--into", str(next((small / "runs").iterdir()))], "no table to renew"),
         (["--results", str(small), "--into", str(small / "absent")], "cannot be read or written"),

@@ -32,7 +32,7 @@ def test_tables_fit(name):
         assert max(map(len, (caption, *lines))) <= width and blank == ""
         assert whole.caption.startswith(caption.removesuffix(" ..."))
         rule = next(i for i, line in enumerate(lines) if set(line) == {"-", " "})
-        words = " ".join(lines[rule + 1 : -2]).split()
+        words = " ".join(line for line in lines[rule + 1 : -2] if set(line) != {"-", " "}).split()
         assert len(lines[rule].split()) > 2 and set(words) <= set(" ".join(sum(whole.text, [])).split())
 
 
@@ -79,12 +79,19 @@ def test_a_script_prints_what_fits(terminal, monkeypatch, capsys):
     from experiments import quickstart
     from experiments.running.script import script
 
-    monkeypatch.setattr("experiments.running.runner.run_experiment", lambda *_: None)
+    monkeypatch.setattr("experiments.running.runner.train_missing", lambda *_, **__: None)
     terminal(70)
     for options, layout in ([], "terminal"), (["--wide"], "markdown"):
         monkeypatch.setattr(sys, "argv", ["quickstart", "--results", str(RESULTS), *options])
         script(quickstart.__file__, quickstart.__doc__, quickstart.configurations)
-        assert capsys.readouterr().out == paper_tables.render("quickstart", RESULTS, layout) + "\n"
+        assert capsys.readouterr().out.endswith(paper_tables.render("quickstart", RESULTS, layout) + "\n")
     runs = ["dataset=digits,method=dpsgd,epochs=30", "dataset=digits,method=allreduce,epochs=30"]
     code, out, _ = call(compare, *runs, "--results", str(RESULTS))
     assert code == 0 and max(map(len, out.splitlines())) > 100
+
+
+@pytest.mark.parametrize("name", ["main_result", "paper_final_accuracy"])
+def test_the_gains_of_a_paper_table_come_before_the_single_workers(name):
+    _, *panels = to_terminal(named(name, RESULTS), 80).split("\n\n")
+    assert panels[0].count("gain,") == 2 and panels[1].split()[1:9] == list("01234567")
+    assert "**" not in "".join(panels)

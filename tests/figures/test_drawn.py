@@ -73,12 +73,10 @@ def test_figure_files(store, drawn, tmp_path, monkeypatch):
     assert b"Matplotlib v" not in pdf.read_bytes()
     assert b"CreationDate" not in pdf.read_bytes() and b"Software" not in png.read_bytes()
     assert matplotlib.image.imread(png).shape[1] == round(style.PAGE_WIDTH * 150)
-    # the other width goes elsewhere than the committed figures
+    # figures of other runs do not replace the committed ones
     monkeypatch.chdir(tmp_path)
     assert quickstart.main(["--results", str(store), "--width", "3.5"]) == 0
-    assert matplotlib.image.imread("figures/generated/column/quickstart.png").shape[1] == round(
-        style.COLUMN_WIDTH * 150
-    )
+    assert matplotlib.image.imread("my_figures/column/quickstart.png").shape[1] == round(style.COLUMN_WIDTH * 150)
 
 
 def test_figure_shows_the_means(store):

@@ -3,10 +3,11 @@
 from functools import partial
 from types import SimpleNamespace
 
-from experiments.running import study_command
+from experiments.cli import study_command
+from experiments.study.catalogue import extended_studies
 from tests.helpers.calling import Ended, call
 
 
 def run_study(script, *arguments) -> Ended:
-    main = partial(study_command.run_study, script.STUDY, script.__doc__)
+    main = partial(study_command.run_studies, [script.STUDY, *extended_studies(script.STUDY.name)], script.__doc__)
     return call(SimpleNamespace(__name__=script.__name__, main=main), *arguments)

@@ -22,7 +22,7 @@ def test_a_closed_pipe_ends_the_command_quietly(unbuffered):
 
 
 def test_outside_a_checkout_a_script_says_where_the_recorded_runs_are(tmp_path):
-    command = [sys.executable, "-m", "aldsgd", "sparsity"]
+    command = [sys.executable, "-m", "aldsgd", "non_iid"]
     environment = ENVIRONMENT | {"ALDSGD_DATA": str(tmp_path / "missing")}
     done = subprocess.run(command, cwd=tmp_path, env=environment, capture_output=True, text=True)
     assert done.stderr.startswith("note: the recorded runs are not here")

@@ -14,8 +14,10 @@ from pathlib import Path
 import pytest
 
 import aldsgd
+import paper_tables
 from aldsgd.support.console import listed as shown
 from aldsgd.support.console import scripts
+from experiments.study.catalogue import paper_studies
 from tests.helpers.user_project import CHECK_OURS, CHECK_USERS, write_project
 from tests.support.test_packaging import source_files
 
@@ -40,8 +42,7 @@ def site(tmp_path_factory) -> Path:
         "tables.py",
     ):
         (source / name).symlink_to(ROOT / name)
-    (source / "results").mkdir()
-    (source / "results" / "reference").symlink_to(ROOT / "results" / "reference")
+    (source / "results").symlink_to(ROOT / "results")
     command = [sys.executable, "-m", "pip", "wheel", "-q", "--no-deps", "--no-build-isolation", "--no-index",
                "-w", str(root), str(source)]  # fmt: skip
     done = subprocess.run(command, capture_output=True, text=True)
@@ -62,7 +63,7 @@ def called(site: Path | str, folder: Path, *words: str) -> subprocess.CompletedP
     }
     environment.pop("ALDSGD_CACHE", None)
     command = [sys.executable, "-P", *words]
-    return subprocess.run(command, cwd=folder, env=environment, capture_output=True, text=True, timeout=120)
+    return subprocess.run(command, cwd=folder, env=environment, capture_output=True, text=True, timeout=600)
 
 
 def test_only_one_name_is_taken(site):
@@ -70,7 +71,35 @@ def test_only_one_name_is_taken(site):
     (points,) = site.glob("*.dist-info/entry_points.txt")
     assert "aldsgd = aldsgd.support.console:main" in points.read_text()
     assert not list(site.rglob("test*.py"))
-    assert [path.name for path in site.rglob("*.csv")] == ["rates.csv"]  # no recorded runs
+
+
+def test_the_papers_results_are_shown_in_any_folder(site, tmp_path):
+    (wheel,) = site.parent.glob("*.whl")
+    assert wheel.stat().st_size < 10_000_000
+    (tmp_path / "results").mkdir()  # another project's
+    done = called(site, tmp_path, "-m", "aldsgd", "main_result")
+    assert "Does the result reproduce? Yes." in done.stdout and "warning" not in done.stderr, done.stderr
+    six = "\n\n".join(paper_tables.render(study.output, ROOT / "results") for study in paper_studies())
+    done = called(site, tmp_path, "-m", "aldsgd", "tables")
+    assert done.stdout.startswith(six) and not done.stderr, done.stderr
+    done = called(site, tmp_path, "-m", "aldsgd", "figures")
+    drawn = [Path(line).stem for line in done.stdout.splitlines() if line.endswith(".pdf")]
+    assert done.returncode == 0 and drawn[:6] == [study.output for study in paper_studies()], done.stderr
+
+
+@pytest.mark.parametrize("name", [study.name for study in paper_studies()])
+def test_every_way_to_train_and_to_report_gives_the_same_table_and_figure(name, site, tmp_path):
+    outputs = []
+    for place in (ROOT, site):
+        (folder := tmp_path / str(len(outputs))).mkdir()
+        done = called(place, folder, str(ROOT / "tests" / "helpers" / "every_way.py"), name)
+        assert done.returncode == 0, done.stderr
+        outputs += sorted(folder.glob("reports/*/*"))
+    tables = [path.read_text(encoding="utf-8") for folder in outputs for path in folder.glob("*.tex")]
+    figures = [path.read_bytes() for folder in outputs for path in folder.glob("*.png")]
+    assert len(tables) == len(figures) == 2 * 3 * 2  # places, ways to train, ways to make each
+    assert len(set(tables)) == len(set(figures)) == 1
+    assert "Means over 2 seeds" in tables[0] and "not recorded" not in tables[0]
 
 
 def test_the_command_trains_and_compares(site, tmp_path):

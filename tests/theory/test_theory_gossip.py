@@ -17,9 +17,9 @@ from aldsgd.theory.gossip import Unlike, left, moved, products, rest
 from aldsgd.theory.many_workers import one_run
 from baselines.dpsgd import DPSGD
 from baselines.exact_diffusion import ExactDiffusion
-from experiments.report.discovery import studies
 from experiments.report.statements import CONFIRMED, REFUTED, UNTESTED
 from experiments.shared import theory_common
+from experiments.study.catalogue import script_modules
 from experiments.theory import gossip as theory_gossip
 from experiments.theory.gossip import statements as gossip_statements
 
@@ -114,5 +114,5 @@ def test_many_workers_minimise_the_stated_objective_and_no_weight_decay():
 @pytest.mark.parametrize("record", sorted((ROOT / "results" / "theory").glob("*.json")), ids=lambda path: path.stem)
 def test_the_bare_command_of_a_script_makes_its_committed_tables_again(record):
     """With other default options than the recorded ones it would refuse to replace them."""
-    p = theory_common.parser(vars(studies()[record.stem]))
+    p = theory_common.parser(vars(script_modules()[record.stem]))
     assert theory_common.unlike(ROOT / "results", record.stem, p.parse_args([]), p) == ""

@@ -22,7 +22,6 @@ from aldsgd.support.errors import ConfigError
 from aldsgd.support.statistics import Interval
 from aldsgd.theory import records
 from aldsgd.theory.spectra import fastest_rho, spectrum
-from experiments.report.discovery import studies
 from experiments.report.statements import (
     CONFIRMED,
     OPEN,
@@ -47,6 +46,7 @@ from experiments.report.tables.theory_floor import floor_cases
 from experiments.running.command import command
 from experiments.shared import theory_common
 from experiments.shared.theory import graphs
+from experiments.study.catalogue import script_modules
 from experiments.theory import gossip as theory_gossip
 from experiments.theory.rate import statements as rate_statements
 from experiments.theory.scaling import sooner
@@ -61,7 +61,7 @@ OWN = "torus:3x3"
 
 
 def main_of(script):
-    module = studies()[script]
+    module = script_modules()[script]
     return vars(module).get("main", lambda _: theory_common.main(vars(module)))
 
 
@@ -72,7 +72,7 @@ def call(monkeypatch, script, *arguments, preset="smoke"):
 
 def no_work(monkeypatch, script):
     """The script, with a table of one cell in place of its work; each call is counted in the list returned."""
-    module, calls = studies()[script], []
+    module, calls = script_modules()[script], []
     monkeypatch.setattr(module, "tables", lambda options: calls.append(options) or {"one": pd.DataFrame({"x": [1]})})
     return calls
 

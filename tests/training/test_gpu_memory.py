@@ -28,8 +28,8 @@ from aldsgd.workers.engines import StackedGroups
 from aldsgd.workers.evaluation import Evaluator, mean_statistics
 from aldsgd.workers.virtual_workers import Workers
 from baselines.discovery import METHODS
-from experiments.report.discovery import studies
-from experiments.running.paper_plan import grid
+from experiments.cli.paper_plan import grid
+from experiments.study.catalogue import script_modules
 from tests.helpers.meta_gpu import counting
 
 pytestmark = [pytest.mark.long, pytest.mark.filterwarnings("ignore")]
@@ -59,7 +59,7 @@ def skip_checks_of_values():
 
 def paper_runs():
     runs = [config for _, _, config in grid("paper")]
-    for study in studies().values():
+    for study in script_modules().values():
         if hasattr(study, "configurations"):
             with suppress(KeyError, ConfigError):  # it has no such preset
                 runs += [entry[1] for entry in study.configurations("paper", 0)]

@@ -39,7 +39,7 @@ from baselines.sgp import PushSum
 from baselines.single import Single
 from baselines.sparseloco import SparseLoCo
 from baselines.streaming_diloco import StreamingDiLoCo
-from experiments.running.paper_plan import SMOKE
+from experiments.cli.paper_plan import SMOKE
 from tests.helpers.pretended_gpu import GPU, aside
 
 ALGORITHMS = {

@@ -2,9 +2,9 @@
 
 from experiments.report.cells import Table
 from experiments.report.paper import wording
-from experiments.report.paper.results import MEASURES, Results, Row
 from experiments.report.paper.workers import gain_cells
 from experiments.shared.trials import EQUAL_TERMS, EQUAL_TERMS_ONE_GRAPH
+from experiments.study.results import MEASURES, Results, Row
 
 #: Column title -> the coefficients for the best worker and for the maximum-degree worker.
 COEFFICIENT_COLUMNS = {"weights": ("c1", "c2"), "forces": ("p1", "p2")}

@@ -7,10 +7,10 @@ from pathlib import Path
 
 from aldsgd.support.statistics import Interval
 from experiments.report.cells import Cell, Table
-from experiments.report.discovery import studies
 from experiments.report.paper import wording
-from experiments.report.paper.results import MEASURES, Results, Row, worst_worker
 from experiments.shared.trials import AUTHORS, EQUAL_TERMS
+from experiments.study.catalogue import load_study
+from experiments.study.results import MEASURES, Results, Row, worst_worker
 
 ON_DPSGD, ON_MATCHA = "AL-DSGD on D-PSGD", "AL-DSGD on MATCHA"
 STATISTICS = "Values are means over seeds, with 95 % confidence intervals."
@@ -18,7 +18,7 @@ STATISTICS = "Values are means over seeds, with 95 % confidence intervals."
 
 def load(root: Path, script: str) -> Results:
     """Return the recorded runs of one of the paper's scripts at preset mid."""
-    return studies()[script].STUDY.load(root, "mid")
+    return load_study(script).load(root, "mid")
 
 
 def recorded_gains(results: Results, label: str, comparison: str, worker: str) -> list[tuple[Row, Interval]]:

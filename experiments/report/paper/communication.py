@@ -8,8 +8,8 @@ from experiments.report.cells import Cell, Table
 from experiments.report.links import first_reached
 from experiments.report.paper import wording
 from experiments.report.paper.convergence import curve_note
-from experiments.report.paper.results import MEASURES, Results, Row
 from experiments.shared.trials import EQUAL_TERMS
+from experiments.study.results import MEASURES, Results, Row
 
 TARGET_SHARE = 0.95
 

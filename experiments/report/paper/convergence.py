@@ -8,7 +8,7 @@ import numpy as np
 from aldsgd.records.runs import Run
 from experiments.report.cells import Table
 from experiments.report.paper import wording
-from experiments.report.paper.results import Results, Row
+from experiments.study.results import Results, Row
 
 #: Reads epoch -> value from a run.
 Curve = Callable[[Run], dict[int, float]]

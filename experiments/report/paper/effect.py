@@ -2,7 +2,7 @@
 
 from experiments.report.cells import Table
 from experiments.report.paper import wording
-from experiments.report.paper.results import MEASURES, Results, Row
+from experiments.study.results import MEASURES, Results, Row
 
 CAPTION = (
     "Effect of the change: final test accuracy (%) with the default and the changed coefficients, and changed minus "

@@ -13,7 +13,7 @@ from aldsgd.records.store import RunStore
 from aldsgd.support.statistics import mean_interval
 from experiments.report.cells import Cell, Table
 from experiments.report.paper import wording
-from experiments.report.paper.results import worst_worker
+from experiments.study.results import worst_worker
 
 
 class Pair(NamedTuple):

@@ -8,8 +8,8 @@ from aldsgd.records.store import RunStore
 from aldsgd.records.writer import CLOCK_COLUMNS
 from aldsgd.support.commands import call
 from aldsgd.support.statistics import paired_interval
-from experiments.report.paper.results import find_runs
-from experiments.running.paper_plan import SCRIPT_STAGES, Line
+from experiments.cli.paper_plan import SCRIPT_STAGES, Line
+from experiments.study.lookup import find_runs
 
 COMPARED = ("worst_accuracy", "mean_accuracy", "averaged_accuracy")
 MIN_PAIRS = 3

@@ -7,9 +7,9 @@ from pathlib import Path
 
 from experiments.report.cells import Cell, Table
 from experiments.report.paper import wording
-from experiments.report.paper.results import MEASURES, Results, Row, mean_worker, worst_worker
 from experiments.report.paper.workers import SUBJECT, worker_line
 from experiments.shared.trials import AUTHORS
+from experiments.study.results import MEASURES, Results, Row, mean_worker, worst_worker
 
 BASELINE, AL_DSGD, CONTROL = "D-PSGD (baseline)", "AL-DSGD", "D-PSGD (control)"
 #: The workers that the authors' schedule disconnects from the others on graph A of the 100 % level.
@@ -127,6 +127,17 @@ def third_party_line() -> wording.Line:
     return {"method": "AL-DSGD, their code", "graphs": "A", **cells}
 
 
+def has_papers_task(results: Results) -> bool:
+    """Return whether the runs have the data and the graph to which the announced gains and the outside check refer."""
+    configs = [row.config for row in results.rows]
+    return all((each.dataset, each.split, each.graph) == ("cifar10", "iid", "paper:100") for each in configs)
+
+
+def announced_line() -> wording.Line:
+    cells = {f"gain, {name}": Cell(points, "{:+.1f}".format) for name, points in ANNOUNCED.items()}
+    return {"method": "announced gain", **cells}
+
+
 def comparison_lines(results: Results) -> list[wording.Line]:
     """Return what the leaders add to the control, and the announced gains."""
     rows = preregistered_rows(results)
@@ -135,8 +146,7 @@ def comparison_lines(results: Results) -> list[wording.Line]:
         leaders = {name: rows[AL_DSGD].minus(rows[CONTROL], measure) for name, measure in MEASURES.items()}
         cells = {f"gain, {name}": wording.difference(gain) for name, gain in leaders.items()}
         lines.append({"method": "AL-DSGD minus control", **cells})
-    announced = {f"gain, {name}": Cell(points, "{:+.1f}".format) for name, points in ANNOUNCED.items()}
-    return [*lines, {"method": "announced gain", **announced}]
+    return [*lines, announced_line()] if has_papers_task(results) else lines
 
 
 def main_result_table(results: Results) -> Table:
@@ -146,10 +156,13 @@ def main_result_table(results: Results) -> Table:
         lines += wording.block(results, rows, [*(worker_line(results, row) for row in rows), *below])
     notes = [
         "The control is AL-DSGD without its leaders. A gain is a row minus the first row of its block, in percentage "
-        "points, paired by seed. The announced gains are for the paper's setting, and we take their output model "
-        "to be the mean worker."
+        "points, paired by seed."
     ]
-    if THIRD_PARTY_LOG.exists():
+    if has_papers_task(results):
+        notes.append(
+            "The announced gains are for the paper's setting, and we take their output model to be the mean worker."
+        )
+    if has_papers_task(results) and THIRD_PARTY_LOG.exists():
         lines += [
             wording.heading("Outside check: a third party's run in the paper's setting (1 seed)"),
             third_party_line(),
@@ -159,3 +172,18 @@ def main_result_table(results: Results) -> Table:
             "mean of the other six."
         )
     return wording.make_table(wording.caption(results, SUBJECT, *notes), lines)
+
+
+def headline_table(results: Results) -> Table:
+    """Return the three pre-registered rows without the columns of single workers, for the README and quickstart."""
+    rows = list(preregistered_rows(results).values())
+    lines: list[wording.Line] = [
+        {title: cell for title, cell in worker_line(results, row).items() if not title.isdecimal()} for row in rows
+    ]
+    config = rows[0].config
+    caption = (
+        f"Test accuracy (%) with the {wording.model_of(config)} on {wording.dataset_of(config)} after {config.epochs} "
+        "epochs: the mean over workers, the worst worker, and their gains over the baseline in percentage points. The "
+        "control is AL-DSGD without its leaders."
+    )
+    return wording.make_table(caption, [*lines, announced_line()])

@@ -6,7 +6,7 @@ from dataclasses import dataclass
 from aldsgd.support.statistics import LEVEL, Interval, holm, p_value
 from experiments.report.cells import Cell, Table
 from experiments.report.paper import wording
-from experiments.report.paper.results import Results, worst_worker
+from experiments.study.results import Results, worst_worker
 
 PREREGISTERED_SEEDS = tuple(range(10, 20))
 NUM_COMPARISONS = 3

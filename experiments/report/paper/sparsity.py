@@ -3,8 +3,8 @@
 from aldsgd.graphs import parse
 from experiments.report.cells import Table
 from experiments.report.paper import wording
-from experiments.report.paper.results import MEASURES, Results, Row
 from experiments.running.configuration import RunConfig
+from experiments.study.results import MEASURES, Results, Row
 
 #: The authors name a level by its total degree as a percentage of this one.
 FULL_DEGREE = 13
@@ -33,6 +33,8 @@ def series(results: Results) -> dict[str, dict[str, list[Row]]]:
 
 def degree_name(config: RunConfig) -> str:
     """Return both names of a sparsity level, such as "degree 7 (53.8 %)"."""
+    if not config.graph.startswith("paper:"):
+        return config.graph
     return f"degree {total_degree(config)} ({wording.level_of(config)})"
 
 

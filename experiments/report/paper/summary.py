@@ -9,7 +9,6 @@ from aldsgd.records.runs import Run
 from aldsgd.support.statistics import mean_interval
 from experiments.report.captions import SPOKEN
 from experiments.report.cells import Cell, Table
-from experiments.report.discovery import studies
 from experiments.report.paper import wording
 from experiments.report.paper.base_gains import STATISTICS, dataset_gains_table, sparsity_gains_table
 from experiments.report.paper.engine_accuracy import engine_accuracy_table
@@ -20,12 +19,14 @@ from experiments.report.paper.main_result import (
     BASELINE,
     CONTROL,
     DISCONNECTED,
+    headline_table,
     preregistered_rows,
     third_party_accuracies,
 )
-from experiments.report.paper.results import MEASURES, Measure, Row, worst_worker
 from experiments.report.runs import experiment
 from experiments.shared.scales import OTHERWISE
+from experiments.study.catalogue import load_study
+from experiments.study.results import MEASURES, Measure, Row, worst_worker
 
 PRESETS = ("paper", "mid", "long")
 NAMES = {BASELINE: "baseline", AL_DSGD: "AL-DSGD", CONTROL: "control (no leaders)"}
@@ -44,7 +45,7 @@ def rows_by_setting(root: Path) -> Iterator[tuple[str, dict[str, Row]]]:
     The pre-registered runs of preset paper are listed even before they are recorded.
     """
     for preset in PRESETS:
-        rows = preregistered_rows(studies()["published"].STUDY.load(root, preset))
+        rows = preregistered_rows(load_study("main_result").load(root, preset))
         config = rows[BASELINE].config
         network = "the paper's ResNet-50" if preset == "paper" else SPOKEN[config.model]
         shown = {label: row for label, row in rows.items() if row.runs or preset == "paper"}
@@ -132,6 +133,7 @@ def search_pairs_table(root: Path) -> Table:
 
 
 TABLES = {
+    "main_headline": lambda root: headline_table(load_study("main_result").load(root, "paper")),
     "main_gains": gains_table,
     "main_averaged": averaged_gains_table,
     "main_accuracy": accuracy_table,

@@ -5,9 +5,9 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from aldsgd.support.statistics import Interval
 from experiments.report.captions import SPOKEN, listed, span
 from experiments.report.cells import Cell, Estimate, Table, scaled
-from experiments.report.paper.results import Results, Row
 from experiments.running.configuration import RunConfig
 from experiments.shared.trials import AUTHORS, AUTHORS_SCHEDULE, EQUAL_TERMS, EQUAL_TERMS_ONE_GRAPH
+from experiments.study.results import Results, Row
 
 #: A line of a table: column title -> cell.
 Line = Mapping[str, Cell | str]
@@ -19,6 +19,10 @@ SCALES = {
     "long": "The authors train a larger network.",
     "paper": "This is the setting of the authors' code.",
 }
+DIGITS = (
+    "The digits only try out the command. They do not show the paper's effect, and rankings on them "
+    "need not hold on CIFAR."
+)
 EQUAL_TERMS_MEANS = "On equal terms: D-PSGD uses every edge, and all methods have the same graphs."
 COMPARISONS = {
     AUTHORS: "As the authors compare (our conjecture): the baselines stay on graph A, while AL-DSGD rotates its "
@@ -35,7 +39,9 @@ def capitalized(text: str) -> str:
 
 
 def level_of(config: RunConfig) -> str:
-    """Return the paper's name of a sparsity level, such as "53.8 %"."""
+    """Return the paper's name of a sparsity level, such as "53.8 %". Any other graph keeps its own name."""
+    if not config.graph.startswith("paper:"):
+        return config.graph
     return f"{config.graph.removeprefix('paper:')} %"
 
 
@@ -77,10 +83,13 @@ def setting(results: Results) -> str:
     levels = {level_of(config) for config in configs}
     graphs = f" on the {levels.pop()} graphs" if len(levels) == 1 else ""
     scale = "" if results.change_note and results.preset not in ("smoke", "cpu") else SCALES[results.preset]
+    if first.dataset == "digits":
+        scale = f"{scale} {DIGITS}" if results.preset == "smoke" else DIGITS
+    learning_rates = distinct(f"{config.lr:g}" for config in configs)
     sentences = [
         f"Setting: {distinct(map(dataset_of, configs))}{subset}, "
         f"{distinct(map(model_of, configs))}, {first.workers} workers{graphs}, "
-        f"{first.epochs} epoch{'s' * (first.epochs != 1)}, learning rate {first.lr:g}.",
+        f"{first.epochs} epoch{'s' * (first.epochs != 1)}, learning rate {learning_rates}.",
         results.change_note,
         scale,
     ]
@@ -159,4 +168,4 @@ def block(results: Results, rows: Sequence[Row], lines: Sequence[Line]) -> list[
 def make_table(text: str, lines: Sequence[Line]) -> Table:
     """Return a table whose columns are those of all lines, in the order of the longest. Absent cells are blank."""
     titles = dict.fromkeys(title for line in sorted(lines, key=len, reverse=True) for title in line)
-    return Table.of(text, [{title: line.get(title, "") for title in titles} for line in lines])
+    return Table.of(text, [{title: line.get(title, "") for title in titles} for line in lines], concise=True)

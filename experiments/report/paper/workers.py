@@ -3,7 +3,7 @@
 from aldsgd.records.runs import Run
 from experiments.report.cells import Cell, Table
 from experiments.report.paper import wording
-from experiments.report.paper.results import MEASURES, Measure, Results, Row
+from experiments.study.results import MEASURES, Measure, Results, Row
 
 SUBJECT = "Test accuracy (%) of workers 0 to 7 after the last epoch, their mean, and the worst worker of each run."
 

@@ -90,16 +90,17 @@ from functools import partial
 from pathlib import Path
 from typing import Any
 
-from aldsgd.records.listings import shown
+from aldsgd.records.listings import lists, shown
 from aldsgd.support.errors import ConfigError
 from aldsgd.support.installation import folder
 from baselines import discovery as registry
+from experiments.cli import training
 from experiments.report.gains import in_short, table
+from experiments.report.layouts import print_table
 from experiments.report.runs import Experiment, experiment
 from experiments.running.command import Session, command
 from experiments.running.configuration import RunConfig
 from experiments.running.options import OWN, RECORDED, Execution, add_wide, execution, launched, parser
-from experiments.running.script import print_table, recorded
 from experiments.shared.claimed import (
     AGAIN,
     BESIDE,
@@ -278,7 +279,8 @@ def main(session: Session) -> None:
         raise ConfigError(f"--search {options.search} repeats preset cpu: leave --preset {options.preset} out")
     # What is judged follows from what was searched, so that no list of runs can be compared.
     asked = options.method or options.preset or options.search > 1
-    if not asked and recorded(NAME, options, lambda *_: []):
+    other = options.results, options.seeds, options.link, options.save_models, options.tensorboard
+    if not asked and not any(other) and lists("results", NAME):
         print_table(table, NAME, "results", options.wide)
         return print_debt("results", options)
     options.preset = options.preset or "cpu"
@@ -304,8 +306,6 @@ def print_debt(results: str, options: Namespace) -> None:
 
 def train(session: Session, claims: Sequence[Claim], options: Namespace, how: Execution) -> None:
     """Search, choose, and judge; one list has the runs of both."""
-    from experiments.running.runner import run_experiment  # with torch only now, so that --help is quick
-
     preset, later = options.preset, 10 * (options.search - 1)
     choosing, judging = ([seed + later for seed in seeds[preset]] for seeds in (CHOOSING, JUDGING))
     every = places(claims, preset)
@@ -316,11 +316,12 @@ def train(session: Session, claims: Sequence[Claim], options: Namespace, how: Ex
         wanted = tried_again(claims, Path(how.results), 1) if preset == "mid" else every
         tried = partial(searches, wanted)
         entries, names = entries_of(tried, preset, choosing, options.link), conditions_of(tried, preset)
-        run_experiment(session, NAME, entries, how, preset, names)
+        training.train(session, NAME, entries, how, lists=[training.RunList(NAME, preset, entries, names)])
         runs = Experiment(Path(how.results), shown(how.results, NAME, preset))
         trial = partial(judged, wanted, {place: best(runs, *place) for place in wanted})
         entries += entries_of(trial, preset, options.seeds or judging, options.link)
-        run_experiment(session, NAME, entries, how, preset, names | conditions_of(trial, preset))
+        names |= conditions_of(trial, preset)
+        training.train(session, NAME, entries, how, lists=[training.RunList(NAME, preset, entries, names)])
 
 
 if __name__ == "__main__":

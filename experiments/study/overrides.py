@@ -1,15 +1,15 @@
 """Settings of the paper's scripts that can be changed on the command line."""
 
-import argparse
 import warnings
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
+from typing import Any
 
-from aldsgd.support import choices
+from aldsgd.graphs import parse
 from aldsgd.support.errors import ConfigError
 from baselines import discovery
 from experiments.running.configuration import RunConfig
-from experiments.running.options import finite
+from experiments.shared.comparisons import on_graphs
 from experiments.shared.trials import Trial
 
 #: Option of AL-DSGD -> (its flag under the paper's name, what it is).
@@ -24,10 +24,6 @@ PAPER_METHODS = ("dpsgd", "matcha", "aldsgd", "aldsgd_matcha")
 #: The presets crop and flip these datasets, and take subsets of a fixed size from them.
 CIFAR = ("cifar10", "cifar100")
 LARGE_IMAGE_SETS = (*CIFAR, "fashionmnist", "mnist", "svhn")
-#: The tables show accuracy, so the text dataset and its models are left out.
-DATASETS = (*LARGE_IMAGE_SETS, "digits")
-MODELS = tuple(name for name in choices.MODELS if name not in ("gru", "gpt"))
-MAX_EPOCHS = 100_000
 USUAL_RANGE = "coefficients are usually between 0 and 0.5, and each pair should add up to at most 1"
 
 
@@ -41,6 +37,10 @@ class Overrides:
     epochs: int | None = None
     lr: float | None = None
     coefficients: Mapping[str, float] = field(default_factory=dict)
+    #: Other fields of every run, such as ``graph`` and ``batch``.
+    settings: Mapping[str, Any] = field(default_factory=dict)
+    #: Options of the methods that are not the paper's.
+    method_options: Mapping[str, Any] = field(default_factory=dict)
 
     def __bool__(self) -> bool:
         return bool(self.flags())
@@ -53,12 +53,15 @@ class Overrides:
         for flag, value in values.items():
             if value is not None:
                 words += [flag, str(value)]
+        for name, value in {**self.settings, **self.method_options}.items():
+            words += as_arguments(name, value)
         return words
 
     def describe(self) -> str:
         """Return the sentence that states the changes, such as "Changed: w_N = 0.5 (default 0.3)."."""
         defaults = discovery.METHODS["aldsgd"].defaults
         values = {"dataset": self.dataset, "model": self.model, "epochs": self.epochs, "learning rate": self.lr}
+        values |= {**self.settings, **self.method_options}
         changes = [f"{name} = {value}" for name, value in values.items() if value is not None]
         for name, value in self.coefficients.items():
             changes.append(f"{symbol(name)} = {value:g} (default {defaults[name]:g})")
@@ -75,16 +78,22 @@ class Overrides:
     def apply(self, trials: Iterable[Trial]) -> list[Trial]:
         """Return the trials with the changed settings. Raises ConfigError for a change that affects none of them."""
         selected = list(trials)
+        if not self:
+            return selected
+        if "graph" in self.settings and len({trial.config.graph for trial in selected}) > 1:
+            raise ConfigError("this experiment compares graphs, so it takes no --graph; use final_accuracy instead")
         if self.dataset:
             selected = trials_for_dataset(selected, self.dataset)
+        selected = [replace(trial, config=self.change(trial.config)) for trial in selected]
         if self.methods:
-            selected = select_methods(selected, self.methods)
-        if self.coefficients and not any(trial.config.method == "aldsgd" for trial in selected):
+            selected = select_methods(selected, self.methods, {**self.coefficients, **self.method_options})
+        if self.coefficients and not any(
+            self.coefficients.keys() & option_defaults(trial.config.method) for trial in selected
+        ):
             flag = COEFFICIENTS[next(iter(self.coefficients))][0]
             raise ConfigError(f"{flag} is a coefficient of AL-DSGD, which --methods leaves out; add aldsgd")
-        changed = (replace(trial, config=self.change(trial.config)) for trial in selected)
         # Two groups become one if they differed only in the model.
-        return list({(trial.group, trial.label): trial for trial in changed}.values())
+        return list({(trial.group, trial.label): trial for trial in selected}.values())
 
     def change(self, config: RunConfig) -> RunConfig:
         """Return one run with the changed settings."""
@@ -96,11 +105,29 @@ class Overrides:
             config = with_epochs(config, self.epochs)
         if self.lr:
             config = config.but(lr=self.lr)
+        if self.settings:
+            config = with_settings(config, self.settings)
         if config.method == "aldsgd":
             # A part that a row of the ablation switches off stays off.
             active = {name: value for name, value in self.coefficients.items() if config.options.get(name) != 0}
             config = config.but(**active)
         return config
+
+
+def flag_of(name: str) -> str:
+    return f"--{name.replace('_', '-')}"
+
+
+def as_arguments(name: str, value: Any) -> list[str]:
+    """Return the command-line arguments that give an option this value."""
+    if isinstance(value, bool):
+        return [flag_of(name if value else f"no_{name}")]
+    values = value if isinstance(value, tuple) else ["none" if value is None else value]
+    return [flag_of(name), *map(str, values)]
+
+
+def option_defaults(method: str) -> Mapping[str, Any]:
+    return discovery.method(method).defaults
 
 
 def symbol(name: str) -> str:
@@ -115,25 +142,39 @@ def method_name(config: RunConfig) -> str:
     return "dpsgd" if config.method == "dpsgd_released" else config.method
 
 
-def select_methods(trials: Sequence[Trial], names: Sequence[str]) -> list[Trial]:
-    """Keep the trials of the named methods. A method that the study lacks is added beside each D-PSGD row."""
+def select_methods(
+    trials: Sequence[Trial], names: Sequence[str], options: Mapping[str, Any] | None = None
+) -> list[Trial]:
+    """Keep the trials of the named methods. A method that the study lacks is added, with its ``options``.
+
+    It is compared with each D-PSGD that uses every edge, so those trials are kept too.
+    """
     declared = {method_name(trial.config) for trial in trials}
     references: dict[tuple[str, ...], Trial] = {}
     for trial in trials:
         if trial.config.method == "dpsgd":
             references.setdefault(trial.group, trial)
 
-    added = [trial for name in names if name not in declared for trial in add_method(name, list(references.values()))]
-    selected = [trial for trial in trials if method_name(trial.config) in names] + added
+    added = [
+        trial
+        for name in names
+        if name not in declared
+        for trial in add_method(name, list(references.values()), options)
+    ]
+    baselines = [references[trial.group] for trial in added]
+    selected = [trial for trial in trials if method_name(trial.config) in names or trial in baselines] + added
     groups = list(dict.fromkeys(trial.group for trial in trials))
     return sorted(selected, key=lambda trial: groups.index(trial.group))
 
 
-def add_method(name: str, references: Sequence[Trial]) -> list[Trial]:
+def add_method(name: str, references: Sequence[Trial], options: Mapping[str, Any] | None = None) -> list[Trial]:
     """Return a trial of a method beside each reference that it can run with. Some methods cannot rotate graphs."""
     trials, reason = [], "this table has no D-PSGD that uses every edge"
     for reference in references:
         trial = beside(reference, name)
+        known = option_defaults(trial.config.method)
+        own_options = {option: value for option, value in (options or {}).items() if option in known}
+        trial = replace(trial, config=trial.config.but(**own_options))
         try:
             with discovery.of_the_user(f"{name} cannot be made"):
                 algorithm = trial.config.algorithm(steps_per_epoch=1)
@@ -175,77 +216,31 @@ def with_dataset(config: RunConfig, dataset: str) -> RunConfig:
     return config.but(train_images=None, test_images=None, interim_images=None)
 
 
+def with_settings(config: RunConfig, settings: Mapping[str, Any]) -> RunConfig:
+    """Return the run with other fields. Raises ConfigError for one that is invalid or has no effect."""
+    config = config.but(**settings)
+    config.settings()  # rejects invalid values before anything is listed or estimated
+    for name, needed in config.unused.items():
+        if name in settings and name != "graph":
+            raise ConfigError(f"{flag_of(name)} has no effect without {needed}")
+    if "graph" not in settings:
+        return config
+    parse(config.graph, config.workers)
+    return on_graphs(config, config.graphs)
+
+
 def with_epochs(config: RunConfig, epochs: int) -> RunConfig:
     """Return the run with another length. The learning rate drops at the same fractions of the training."""
     scale = epochs / config.epochs
-    drops = {round(epoch * scale): factor for epoch, factor in config.lr_drops}
+    drops: dict[int, float] = {}
+    for original_epoch, factor in reversed(config.lr_drops):
+        epoch = round(original_epoch * scale)
+        if 0 < epoch < epochs:
+            # Rounding can give two drops the same epoch. The first then comes an epoch earlier, if there is one.
+            epoch = max(1, min(epoch, min(drops, default=epochs) - 1))
+            drops[epoch] = factor * drops.get(epoch, 1)
     return config.but(
         epochs=epochs,
-        lr_drops=tuple((epoch, factor) for epoch, factor in drops.items() if 0 < epoch < epochs),
+        lr_drops=tuple(sorted(drops.items())),
         eval_every=max(1, min(config.eval_every, round(config.eval_every * scale))),
     )
-
-
-def number(text: str) -> float:
-    """Parse a finite number. argparse shows this function's name in its error message."""
-    return float(finite(text))
-
-
-def add_override_options(parser: argparse.ArgumentParser) -> None:
-    """Add the options that ``read_overrides`` reads."""
-    group = parser.add_argument_group(
-        "changed settings",
-        "Changing a setting trains new runs. They are stored in my_results, the table and the figure\n"
-        "name the change, and the recorded results stay as they are. Without --data or --preset\n"
-        "they are trained on the bundled digits, with three seeds. AL-DSGD's\n"
-        f"{USUAL_RANGE}.",
-    )
-    group.add_argument(
-        "--methods",
-        nargs="+",
-        metavar="METHOD",
-        help=f"show only these of {', '.join(PAPER_METHODS)}. Any other method of docs/methods.md, or your own as "
-        "module:Class, is added beside D-PSGD on equal terms",
-    )
-    group.add_argument("--dataset", help=f"one of {', '.join(DATASETS)}, or your own (docs/data.md)")
-    group.add_argument("--model", help=f"one of {', '.join(MODELS)}, or your own as module:function")
-    group.add_argument("--epochs", type=int, help="number of epochs; the learning rate schedule is rescaled")
-    group.add_argument("--lr", type=number, help="learning rate of every method")
-    defaults = discovery.METHODS["aldsgd"].defaults
-    for name, (paper_flag, meaning) in COEFFICIENTS.items():
-        described = f"{meaning} (default: {defaults[name]})"
-        group.add_argument(paper_flag, f"--{name}", dest=name, type=number, metavar="X", help=described)
-
-
-def read_overrides(options: argparse.Namespace) -> Overrides:
-    """Return what the command line changes. Raises ConfigError for a value that no run can have."""
-    if options.epochs is not None and not 1 <= options.epochs <= MAX_EPOCHS:
-        raise ConfigError(f"--epochs {options.epochs} must be between 1 and {MAX_EPOCHS}")
-    if options.lr is not None and options.lr <= 0:
-        raise ConfigError(f"--lr {options.lr:g} must be above zero")
-    for flag, known in (("dataset", DATASETS), ("model", MODELS)):
-        value = getattr(options, flag)
-        if value is not None and value not in known and ":" not in value:
-            raise ConfigError(f"--{flag} {value!r} is not available here; choose one of: {', '.join(known)}")
-    methods = list(dict.fromkeys(map(read_method, options.methods))) if options.methods else None
-    return Overrides(
-        methods=methods,
-        dataset=options.dataset,
-        model=options.model,
-        epochs=options.epochs,
-        lr=options.lr,
-        coefficients={name: getattr(options, name) for name in COEFFICIENTS if getattr(options, name) is not None},
-    )
-
-
-def read_method(text: str) -> str:
-    """Return the name of a method, also for the paper's spellings such as "D-PSGD" and "AL-DSGD on MATCHA"."""
-    spelling = text.lower().replace(" on d-psgd", "").replace(" on ", "").replace("-", "").replace("_", "")
-    for name in PAPER_METHODS:
-        if spelling == name.replace("_", ""):
-            return name
-    if text not in discovery.METHODS and ":" not in text:
-        raise ConfigError(
-            f"unknown method {text!r} in --methods; choose from {', '.join(PAPER_METHODS)} and docs/methods.md"
-        )
-    return text

@@ -5,9 +5,9 @@ from collections.abc import Sequence
 from pathlib import Path
 
 from aldsgd.support.errors import ConfigError, amount
-from experiments.report.paper.results import Planned, find_runs
 from experiments.running.options import Execution, launched
-from experiments.running.overrides import LARGE_IMAGE_SETS
+from experiments.study.lookup import Planned, find_runs
+from experiments.study.overrides import LARGE_IMAGE_SETS
 
 
 def check_data_folder(entries: Sequence[Planned], execution: Execution) -> None:

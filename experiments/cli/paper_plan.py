@@ -10,10 +10,10 @@ from aldsgd.support.errors import ConfigError
 from baselines.discovery import VARIANTS
 from experiments.report.paper.wording import level_of
 from experiments.running.configuration import RunConfig, linked
-from experiments.running.study import load_study
 from experiments.shared.comparisons import on_graphs
 from experiments.shared.scales import PAPER_CIFAR10, SCHEDULED
 from experiments.shared.trials import AUTHORS, Trial
+from experiments.study.catalogue import load_study
 
 #: (number of the stage, label, configuration)
 Line = tuple[int, str, RunConfig]

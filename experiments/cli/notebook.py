@@ -11,9 +11,11 @@ from aldsgd.records.archive import write_archive
 from aldsgd.records.listings import add_to_list
 from aldsgd.records.runs import write
 from aldsgd.support.errors import ConfigError
-from experiments.report.paper.results import Results, find_runs, load_rows
-from experiments.running.study import Study
-from experiments.shared.scales import conditions_of, entries_of
+from experiments.cli.training import plan_command
+from experiments.study.catalogue import extended_studies
+from experiments.study.definition import Study
+from experiments.study.lookup import find_runs
+from experiments.study.results import Results
 
 #: Seeds below this are reserved for the recorded runs. Above it, two people almost never draw the same one.
 FIRST_SEED = 1_000
@@ -59,7 +61,7 @@ def _show_output(process: "subprocess.Popen[str]") -> None:
 
 def results_of_seed(study: Study, preset: str, seed: int, folder: Path) -> Results:
     """Return the finished runs of one seed, without training the others."""
-    return Results(preset, load_rows(study.plan(preset, seeds=[seed]), [folder]))
+    return study.load(folder, preset, seeds=[seed])
 
 
 def archive_seed(study: Study, preset: str, seed: int, folder: Path) -> Path | None:
@@ -67,10 +69,8 @@ def archive_seed(study: Study, preset: str, seed: int, folder: Path) -> Path | N
 
     A script lists its runs only when all have finished. Free sessions often end earlier, so they are listed here.
     """
-    if study.details is None:
-        raise ValueError(f"the table of {study.name} takes no further seeds")
-    entries = entries_of(study.details.configurations, preset, [seed], None)
-    conditions = conditions_of(study.details.configurations, preset) or {}
+    listed = plan_command([study, *extended_studies(study.name)], preset, str(folder), seeds=[seed])[-1]
+    entries, conditions = listed.runs, listed.conditions
     runs = find_runs([config for _, _, config in entries], [folder])
     finished = [
         {"label": label, "seed": seed, "key": run.key}
@@ -80,7 +80,7 @@ def archive_seed(study: Study, preset: str, seed: int, folder: Path) -> Path | N
     ]
     if not finished:
         return None
-    add_to_list(folder, study.details.name, preset, finished)
+    add_to_list(folder, listed.name, preset, finished)
     path = folder / f"{study.name}-{preset}-seed-{seed}.zip"
     write_archive(folder, path)
     return path

@@ -1,22 +1,16 @@
-"""The recorded runs of a study's trials. They are looked up by key, so no list of runs is needed."""
+"""The recorded runs of a study, from which its table and figure are made."""
 
 from collections.abc import Callable, Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import KW_ONLY, dataclass
 from pathlib import Path
 
 from aldsgd.records.runs import Run
-from aldsgd.records.same_data import check_same_data
-from aldsgd.records.store import RunStore
-from aldsgd.support.commands import call
-from aldsgd.support.errors import ConfigError
 from aldsgd.support.statistics import Interval, over_seeds, paired_by_seed
 from experiments.running.configuration import RunConfig
-from experiments.shared.trials import Trial, equivalent_configs
+from experiments.shared.trials import Trial
 
 #: Reads one number from a run.
 Measure = Callable[[Run], float]
-#: (label, seed, configuration) of a run, as the runner takes it.
-Planned = tuple[str, int, RunConfig]
 
 
 def worst_worker(run: Run) -> float:
@@ -65,22 +59,46 @@ class Row:
 
 
 @dataclass(frozen=True)
-class Results:
-    """Everything that a table or a figure is made from.
+class Recorded:
+    """What a results folder holds of one preset of a study.
 
     Attributes:
         preset: The scale of the runs.
+        folder: The results folder.
+        name: The name under which ``experiments.report.runs.Experiment`` reads the stored list of runs.
+        listed: Whether the folder has such a list, which shows that the study was trained there.
+    """
+
+    preset: str
+    _: KW_ONLY
+    folder: Path = Path("results")
+    name: str = ""
+    listed: bool = False
+
+    @property
+    def has_runs(self) -> bool:
+        return self.listed
+
+
+@dataclass(frozen=True)
+class Results(Recorded):
+    """The recorded runs of a study, arranged in the rows of its table.
+
+    Attributes:
         rows: One row per trial, including those without a recorded run.
         changes: The settings that the user changed, as command-line arguments. Empty for the study as declared.
         change_note: The sentences with which a caption states the changes. Selecting methods is not a change.
         chosen_seeds: The seeds that replace the preset's, if any.
     """
 
-    preset: str
     rows: Sequence[Row]
     changes: str = ""
     change_note: str = ""
     chosen_seeds: Sequence[int] = ()
+
+    @property
+    def has_runs(self) -> bool:
+        return any(row.runs for row in self.rows)
 
     @property
     def groups(self) -> list[list[Row]]:
@@ -114,45 +132,3 @@ class Results:
         for row, seed in pairs:
             distinct.setdefault(row.config.but(seed=seed).key, (row, seed))
         return list(distinct.values())
-
-
-def find_runs(configs: Sequence[RunConfig], folders: Sequence[Path | str]) -> list[Run | None]:
-    """Return the recorded run of each configuration from the first folder that has it, or None."""
-    keys = [[equivalent.key for equivalent in equivalent_configs(config)] for config in configs]
-    recorded: dict[str, Run] = {}
-    for folder in reversed(folders):
-        recorded |= RunStore(folder).found({key for candidates in keys for key in candidates})
-    return [next((recorded[key] for key in candidates if key in recorded), None) for candidates in keys]
-
-
-def as_stored(entries: Sequence[Planned], folder: str) -> list[Planned]:
-    """Replace each configuration by an equivalent one, if that is what the folder has a run of."""
-    resolved = []
-    for (label, seed, config), run in zip(entries, find_runs([entry[2] for entry in entries], [folder]), strict=True):
-        if run is not None:
-            config = next(equivalent for equivalent in equivalent_configs(config) if equivalent.key == run.key)
-        resolved.append((label, seed, config))
-    return resolved
-
-
-def load_rows(
-    planned: Sequence[tuple[Trial, Sequence[int]]], folders: Sequence[Path | str], extra_seeds: Sequence[int] = ()
-) -> list[Row]:
-    """Return a row for each (trial, seeds). Runs of ``extra_seeds`` are used if they exist, and never missed.
-
-    Raises ConfigError for a run that has no accuracy, and for runs on different copies of a dataset.
-    """
-    wanted = [(index, seed) for index, (_, seeds) in enumerate(planned) for seed in sorted({*seeds, *extra_seeds})]
-    runs = find_runs([planned[index][0].config.but(seed=seed) for index, seed in wanted], folders)
-    check_same_data(filter(None, runs), "remove those of one copy, and train them again")
-    runs_by_row: list[dict[int, Run]] = [{} for _ in planned]
-    for (index, seed), run in zip(wanted, runs, strict=True):
-        if run is None:
-            continue
-        if "accuracy" not in run.metrics:
-            raise ConfigError(
-                f"these tables show accuracy, but {run.config['dataset']} is measured by {run.metrics[0]}; "
-                f"the runs are stored, and {call('compare', results=folders[0])} shows them"
-            )
-        runs_by_row[index][seed] = run
-    return [Row(trial, seeds, row_runs) for (trial, seeds), row_runs in zip(planned, runs_by_row, strict=True)]

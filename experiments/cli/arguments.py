@@ -1,0 +1,41 @@
+"""The options of a study's script."""
+
+from collections.abc import Sequence
+
+from experiments.cli.override_options import add_override_options
+from experiments.running.options import OWN, RECORDED, Parser, add_wide, parser, positive
+from experiments.study.definition import Study
+
+#: Where the paper's scripts write their figures by default.
+FIGURE_FOLDER = "my_figures"
+DEFAULT_PRESET = "the largest one that has results; with --data, mid; to train with --results or changed settings, cpu"
+
+
+def make_parser(studies: Sequence[Study], description: str) -> Parser:
+    """Return the parser of a command that consists of these studies."""
+    study, *extended = studies
+    arguments = parser(description, None, preset=RECORDED, jobs=True, presets=study.seeds)
+    arguments.set_defaults(details=False, workers=None)
+    if not study.fixed:
+        preset = arguments._option_string_actions["--preset"]
+        preset.help = str(preset.help).replace(RECORDED, DEFAULT_PRESET)
+        add_override_options(arguments)
+    if studies[-1].fixed:
+        arguments.add_argument(
+            "--workers",
+            type=positive,
+            help=f"train {'the extended study ' if extended else ''}with this many workers; a ring replaces the "
+            f"paper's 8-worker graphs, and the runs are stored in {OWN}/workers_N",
+        )
+
+    output = arguments.add_argument_group("output")
+    output.add_argument("--show", action="store_true", help="show the recorded results; train nothing")
+    output.add_argument(
+        "--list", action="store_true", help="list the runs and whether they are recorded; train nothing"
+    )
+    default = "write neither" if study.fixed else f"that of --results, else {FIGURE_FOLDER}"
+    output.add_argument("--out", metavar="DIR", help=f"folder for the figure and the LaTeX table (default: {default})")
+    if extended:
+        output.add_argument("--details", action="store_true", help="also print the table of the extended study")
+    add_wide(arguments)
+    return arguments

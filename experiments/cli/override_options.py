@@ -1,0 +1,121 @@
+"""The options that change a study's settings."""
+
+import argparse
+from collections.abc import Sequence
+from dataclasses import fields
+from typing import Any, get_type_hints
+
+from aldsgd.support import choices
+from aldsgd.support.errors import ConfigError
+from baselines import discovery
+from experiments.running.configuration import NAMES, RunConfig
+from experiments.running.options import Parser, add_fields, add_option, finite, read_fields
+from experiments.study.overrides import COEFFICIENTS, LARGE_IMAGE_SETS, PAPER_METHODS, USUAL_RANGE, Overrides, flag_of
+
+#: The tables show accuracy, so the text dataset and its models are left out.
+DATASETS = (*LARGE_IMAGE_SETS, "digits")
+MODELS = tuple(name for name in choices.MODELS if name not in ("gru", "gpt"))
+MAX_EPOCHS = 100_000
+#: The fields of a run that are set as in ``experiments.run``.
+SETTINGS = ("graph", "split", "dirichlet_alpha", "min_shard", "momentum", "nesterov", "batch")
+
+
+def number(text: str) -> float:
+    """Parse a finite number. argparse shows this function's name in its error message."""
+    return float(finite(text))
+
+
+def add_override_options(parser: argparse.ArgumentParser) -> None:
+    """Add the options that ``read_overrides`` reads."""
+    group = parser.add_argument_group(
+        "changed settings",
+        "Changing a setting trains new runs. They are stored in my_results, the table and the figure\n"
+        "name the change, and the recorded results stay as they are. Without --data or --preset\n"
+        "they are trained on the bundled digits, with three seeds. AL-DSGD's\n"
+        f"{USUAL_RANGE}.",
+    )
+    group.add_argument(
+        "--methods",
+        nargs="+",
+        metavar="METHOD",
+        help=f"show only these of {', '.join(PAPER_METHODS)}. Any other method of docs/methods.md, or your own as "
+        "module:Class, is added beside D-PSGD on equal terms, and takes its options as in experiments.run",
+    )
+    group.add_argument("--dataset", help=f"one of {', '.join(DATASETS)}, or your own (docs/data.md)")
+    group.add_argument("--model", help=f"one of {', '.join(MODELS)}, or your own as module:function")
+    group.add_argument("--epochs", type=int, help="number of epochs; the learning rate schedule is rescaled")
+    group.add_argument("--lr", type=number, help="learning rate of every method")
+    add_fields(group, RunConfig, skip=[name for name in NAMES if name not in SETTINGS])
+    parser._option_string_actions["--batch-size"] = parser._option_string_actions["--batch"]
+    defaults = discovery.METHODS["aldsgd"].defaults
+    for name, (paper_flag, meaning) in COEFFICIENTS.items():
+        described = f"{meaning} (default: {defaults[name]})"
+        group.add_argument(paper_flag, f"--{name}", dest=name, type=number, metavar="X", help=described)
+
+
+def read_overrides(options: argparse.Namespace) -> Overrides:
+    """Return what the command line changes. Raises ConfigError for a value that no run can have."""
+    if options.epochs is not None and not 1 <= options.epochs <= MAX_EPOCHS:
+        raise ConfigError(f"--epochs {options.epochs} must be between 1 and {MAX_EPOCHS}")
+    if options.lr is not None and options.lr <= 0:
+        raise ConfigError(f"--lr {options.lr:g} must be above zero")
+    for flag, known in (("dataset", DATASETS), ("model", MODELS)):
+        value = getattr(options, flag)
+        if value is not None and value not in known and ":" not in value:
+            raise ConfigError(f"--{flag} {value!r} is not available here; choose one of: {', '.join(known)}")
+    methods = list(dict.fromkeys(map(read_method, options.methods))) if options.methods else None
+    settings = argparse.Namespace(**{name: getattr(options, name, None) for name in SETTINGS})
+    return Overrides(
+        methods=methods,
+        dataset=options.dataset,
+        model=options.model,
+        epochs=options.epochs,
+        lr=options.lr,
+        coefficients={name: getattr(options, name) for name in COEFFICIENTS if getattr(options, name) is not None},
+        settings=read_fields(settings, RunConfig),
+        method_options=read_method_options(options),
+    )
+
+
+def read_method(text: str) -> str:
+    """Return the name of a method, also for the paper's spellings such as "D-PSGD" and "AL-DSGD on MATCHA"."""
+    spelling = text.lower().replace(" on d-psgd", "").replace(" on ", "").replace("-", "").replace("_", "")
+    for name in PAPER_METHODS:
+        if spelling == name.replace("_", ""):
+            return name
+    if text not in discovery.METHODS and ":" not in text:
+        raise ConfigError(
+            f"unknown method {text!r} in --methods; choose from {', '.join(PAPER_METHODS)} and docs/methods.md"
+        )
+    return text
+
+
+def other_methods(names: Sequence[str] | None) -> list[str]:
+    """Return the methods of ``--methods`` that are not the paper's."""
+    return [name for name in map(read_method, names or ()) if name not in PAPER_METHODS]
+
+
+def add_method_options(parser: argparse.ArgumentParser, arguments: Sequence[str]) -> None:
+    """Add the options of the methods that ``--methods`` adds in these command-line arguments."""
+    scanner = Parser(add_help=False)
+    scanner.add_argument("--methods", nargs="*")
+    added = set(COEFFICIENTS)
+    for name in other_methods(scanner.parse_known_args(arguments)[0].methods):
+        group, described = parser.add_argument_group(f"options of {name}"), discovery.method(name).options
+        for field in fields(described):
+            if "help" not in field.metadata or field.name in added:
+                continue
+            try:
+                add_option(group, field, get_type_hints(described)[field.name])
+            except argparse.ArgumentError:
+                raise ConfigError(
+                    f"{name} has an option {flag_of(field.name)}, as this script has; rename it"
+                ) from None
+            added.add(field.name)
+
+
+def read_method_options(options: argparse.Namespace) -> dict[str, Any]:
+    values: dict[str, Any] = {}
+    for name in other_methods(options.methods):
+        values |= read_fields(options, discovery.method(name).options)
+    return {name: value for name, value in values.items() if name not in COEFFICIENTS}

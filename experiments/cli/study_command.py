@@ -1,0 +1,186 @@
+"""The command line of every study: list its runs, or train the missing ones and show the table and the figure."""
+
+import shlex
+import sys
+from collections.abc import Sequence
+from dataclasses import replace
+from functools import partial
+from pathlib import Path
+
+from aldsgd.support.commands import call
+from aldsgd.support.errors import ConfigError, amount
+from experiments.cli import output
+from experiments.cli.absent_data import check_data_folder
+from experiments.cli.arguments import make_parser
+from experiments.cli.decision import Action
+from experiments.cli.heading import print_heading
+from experiments.cli.override_options import add_method_options
+from experiments.cli.request import Request, data_is_named, read_request
+from experiments.cli.training import RunList, complete_runs, distinct, plan_command, train
+from experiments.report.paper.effect import effect_table
+from experiments.running.command import Session, command
+from experiments.running.options import launched
+from experiments.running.runner import NOTHING_TO_TRAIN
+from experiments.study.catalogue import RESULTS, default_folder, extended_studies
+from experiments.study.definition import Study
+from experiments.study.lookup import Planned, find_runs
+from experiments.study.results import Results
+
+NO_RECORDED_RUNS = (
+    "note: the recorded runs are not here. The package includes only those of the paper's experiments; run this "
+    "command in a clone of the repository to print its table without training."
+)
+
+
+def main(study: Study, description: str | None) -> None:
+    """Run a study's script. ``description`` is its help text."""
+    studies = [study, *extended_studies(study.name)]
+    command(partial(run_studies, studies, description or study.name))
+
+
+def run_studies(studies: Sequence[Study], description: str, session: Session, **defaults: object) -> Request:
+    """Carry out the command line of a script that consists of these studies, and return what it asked for.
+
+    ``defaults`` replaces the default values of its options.
+    """
+    parser = make_parser(studies, description)
+    parser.set_defaults(**defaults)
+    if not studies[0].fixed:
+        add_method_options(parser, sys.argv[1:])
+    request = read_request(studies, parser.parse_args())
+    run_lists = plan(request)
+    announce(request, run_lists[0])
+    if request.action is Action.LIST:
+        print_plan(request, run_lists)
+        return request
+    if request.action is Action.TRAIN:
+        train_request(session, request, run_lists)
+    for study, run_list in zip(request.shown, run_lists, strict=False):
+        print()
+        if study.fixed:
+            show_stored_list(request, study, run_list)
+        else:
+            show_rows(request)
+    return request
+
+
+def plan(request: Request) -> list[RunList]:
+    return plan_command(request.studies, request.preset, request.folders[0], **request.selection)
+
+
+def announce(request: Request, run_list: RunList) -> None:
+    study, options = request.study, request.options
+    changed = [word for word in replace(request.typed, methods=None).flags() if word.startswith("--")]
+    changed += ["--workers"] if options.workers else []
+    print_heading(request.preset, [config for _, _, config in run_list.runs], [study.name], changed=changed)
+    if not study.fixed or options.preset or options.results:
+        return
+    if request.action is Action.SHOW:
+        print(f"These are recorded results. To retrain, use --results DIR --preset {request.preset}.")
+    elif not (options.seeds or options.data or options.workers or Path(RESULTS, "experiments").is_dir()):
+        print(NO_RECORDED_RUNS, file=sys.stderr)
+
+
+def print_plan(request: Request, run_lists: Sequence[RunList]) -> None:
+    request.overrides.warn_if_unusual()  # in training, AL-DSGD itself warns
+    first, *others = run_lists
+    sections = {first.name: first.runs} if request.study.fixed else output.sections_of(request.load())
+    changes = f" with {shlex.join(request.overrides.flags())}" if request.overrides else ""
+    extended = [run for run_list in others for run in run_list.runs]
+    print(output.format_plan(f"Preset {request.preset}{changes}", sections, extended, request.folders))
+
+
+def runs_to_store(request: Request, run_lists: Sequence[RunList]) -> list[Planned]:
+    """Return the runs that the results folder needs: those of the lists, unless another folder provides them."""
+    if request.moved_to_digits and request.overrides.coefficients:
+        run_lists = [*run_lists, *plan(request.with_default_coefficients())]  # to show what the change did
+    runs = distinct(run for run_list in run_lists for run in run_list.runs)
+    elsewhere = find_runs([config for _, _, config in runs], request.folders[1:])
+    return [run for run, found in zip(runs, elsewhere, strict=True) if found is None]
+
+
+def entries_at(request: Request, preset: str) -> list[Planned]:
+    """Return the runs that the same request would have at another preset, for the runner's estimates of time."""
+    other = replace(request, preset=preset)
+    return runs_to_store(other, plan(other))
+
+
+def train_request(session: Session, request: Request, run_lists: Sequence[RunList]) -> None:
+    """Train the missing runs and store the list of the last study. Changed settings store no list."""
+    study, options = request.study, request.options
+    runs, lists = runs_to_store(request, run_lists), [] if request.overrides else run_lists[-1:]
+    complete = len(complete_runs(runs, request.folders[0])) == len(runs)
+    needs_list = lists and (options.results or request.shown[-1].fixed)
+    # Under a launcher, the processes may see different folders, so none of them can decide this alone.
+    if complete and not (needs_list or options.save_models or options.tensorboard or launched() > 1):
+        if data_is_named(options):
+            print(NOTHING_TO_TRAIN)
+        return
+    if request.moved_to_digits:
+        print_digits_notice(request)
+    session.presets = {preset: partial(entries_at, request, preset) for preset in study.seeds}
+    try:
+        check_data_folder(runs, request.execution)
+        own = len(distinct(run_lists[0].runs))
+        if len(run_lists) > 1 and len(runs) > own and not complete:
+            print(
+                f"The table's {amount(own, 'run')} come first. The extended study (--details) adds {len(runs) - own}."
+            )
+        train(session, study.name, runs, request.execution, lists=lists, skip_absent_data=not study.fixed)
+    except ConfigError as error:
+        if str(error).startswith("no cifar") and not study.fixed:
+            error.args = (f"{error}. {output.WITHOUT_DATA}",)
+        raise
+
+
+def print_digits_notice(request: Request) -> None:
+    seeds = amount(len(request.options.seeds), "seed")
+    print(
+        f"No --data was given, so this trains on the bundled digits, with {seeds} (--seeds chooses others).\n"
+        "For CIFAR-10, add --data DIR, and --download if DIR does not have it yet."
+    )
+
+
+def show_rows(request: Request) -> None:
+    """Print the verdicts and the table of the first study, and say which of its runs are missing."""
+    study, options, results = request.study, request.options, request.load()
+    if study.verdicts and not request.overrides and "paper" in study.seeds:
+        full_size = study.load(options.results or default_folder([study], "paper"), "paper")
+        if request.preset == "paper":
+            output.print_paragraphs(study.verdicts(full_size))
+        elif full_size.has_runs and request.preset != "smoke":
+            notice = f"The verdicts use only preset paper. The table below shows preset {request.preset}."
+            output.print_paragraphs([*study.verdicts(full_size), notice])
+    output.show(study, results, wide=options.wide, out=options.out or options.results, strict=bool(options.out))
+    if request.overrides.coefficients:
+        print_effect(request, results)
+    if results.missing():
+        print(f"\n{output.missing_runs(results, request.training_command())}")
+
+
+def print_effect(request: Request, results: Results) -> None:
+    """Compare the changed coefficients with the default ones, and say how to train the latter if they are missing."""
+    default_request = request.with_default_coefficients()
+    defaults = default_request.load()
+    if (table := effect_table(results, defaults)) is not None:
+        print()
+        output.print_table(table, request.options.wide)
+    if any(row.missing_seeds for row in defaults.rows if row.config.method == "aldsgd"):
+        print(f"\nTo train the default coefficients in the same setting: {default_request.training_command()}")
+
+
+def show_stored_list(request: Request, study: Study, run_list: RunList) -> None:
+    """Print the table of a fixed study. Preset long is shown as far as it is recorded."""
+    folder, options = request.folders[0], request.options
+    complete = complete_runs(run_list.runs, folder) if request.preset == "long" else run_list.runs
+    if request.preset == "long" and not study.load(folder, "long").listed:
+        run_list.write(folder)  # such runs are usually trained one by one, with experiments.run
+    if complete:
+        recorded = study.load(folder)
+        if recorded.preset != request.preset or request.preset == "long":
+            recorded = study.load(folder, request.preset)
+        output.show(study, recorded, wide=options.wide, out=options.out, strict=bool(options.out))
+    if len(complete) < len(run_list.runs):
+        print(output.missing_long_runs(study.name, [run for run in run_list.runs if run not in complete]))
+    if study is request.study and request.execution.results != RESULTS and not options.out:
+        print(f"figure: {call('figures', '--only', study.output, '--results', folder)}", file=sys.stderr)

@@ -1,0 +1,122 @@
+"""Train the missing runs of some studies, and store the lists of runs from which their tables are made."""
+
+from collections.abc import Callable, Iterable, Mapping, Sequence
+from dataclasses import dataclass, field
+from typing import Any
+
+from aldsgd.records.listings import write_experiment
+from aldsgd.records.store import RunStore
+from experiments.cli.absent_data import without_absent_datasets
+from experiments.report.paper.wording import group_name
+from experiments.running import runner
+from experiments.running.command import Session
+from experiments.running.configuration import RunConfig
+from experiments.running.options import Execution
+from experiments.study.definition import Study
+from experiments.study.lookup import Planned, as_stored
+from experiments.study.results import Results, Row
+
+
+@dataclass(frozen=True)
+class RunList:
+    """The labelled runs of one study at one preset, in the order in which they are trained.
+
+    Attributes:
+        conditions: Label -> the name of the condition under which that row is compared.
+        only_complete: Whether the stored list leaves out the missing runs.
+    """
+
+    name: str
+    preset: str
+    runs: Sequence[Planned]
+    conditions: Mapping[str, str] = field(default_factory=dict)
+    only_complete: bool = False
+
+    def write(self, folder: str) -> None:
+        """Store the list, if any of its runs is complete."""
+        if complete := complete_runs(self.runs, folder):
+            runs = complete if self.only_complete else self.runs
+            records = [(label, seed, config.record()) for label, seed, config in runs]
+            write_experiment(folder, self.name, self.preset, records, self.conditions)
+
+
+def plan_command(studies: Sequence[Study], preset: str, folder: str, **selection: Any) -> list[RunList]:
+    """Return the runs of each study of a command. The keyword arguments are those of ``Study.planned_runs``."""
+    run_lists = []
+    for study in studies:
+        planned = sorted(study.planned_runs(preset, **selection), key=lambda run: run.trial.label in study.last)
+        if study.fixed:
+            labels = [trial.label for trial, _ in planned]
+            conditions = {trial.label: trial.comparison for trial, _ in planned if trial.comparison}
+        else:  # a label is unique only within its group
+            table = Results(preset, [Row(trial, [seed], {}) for trial, seed in planned])
+            labels, conditions = [f"{row.label} ({group_name(table, row)})" for row in table.rows], {}
+        runs = [(label, run.seed, run.config) for label, run in zip(labels, planned, strict=True)]
+        if not studies[0].fixed:  # the paper's scripts reuse what earlier versions of paper_grid have stored
+            runs = as_stored(runs, folder)
+        run_lists.append(RunList(study.output, preset, runs, conditions))
+    return run_lists
+
+
+def distinct(entries: Iterable[Planned]) -> list[Planned]:
+    """Keep the first entry of each run."""
+    by_key: dict[str, Planned] = {}
+    for entry in entries:
+        by_key.setdefault(entry[2].key, entry)
+    return list(by_key.values())
+
+
+def complete_runs(runs: Sequence[Planned], folder: str) -> list[Planned]:
+    keys = [config.key for _, _, config in runs]
+    recorded = RunStore(folder).found(set(keys))
+    return [run for run, key in zip(runs, keys, strict=True) if key in recorded]
+
+
+def train(
+    session: Session,
+    name: str,
+    runs: Sequence[Planned],
+    execution: Execution,
+    *,
+    lists: Sequence[RunList] = (),
+    list_if_interrupted: bool = False,
+    skip_absent_data: bool = False,
+    isolate: bool = False,
+    prior: Callable[[RunConfig], float] | None = None,
+) -> None:
+    """Train the runs that the results folder lacks, each once, and then write the lists.
+
+    Args:
+        session: The call of the script.
+        name: What the progress messages call this work.
+        runs: The runs, in the order in which to train them.
+        execution: How to train them, and the results folder.
+        lists: The lists of runs to store.
+        list_if_interrupted: Also write the lists if the command ends early, provided that it completed a run.
+        skip_absent_data: If only some of the datasets can be loaded, skip the runs on the others.
+        isolate: Train in worker processes even with ``--jobs 1``, so that a failed run does not stop the others.
+        prior: Returns the expected seconds of a run.
+    """
+    folder = str(execution.results)
+    for run_list in lists:
+        for _, _, config in run_list.runs:
+            config.hold()  # its key must not change if the user edits a source file during training
+    complete_before = len(complete_runs(runs, folder)) if list_if_interrupted else 0
+    should_list = False
+    try:
+        runner.train_missing(
+            session,
+            name,
+            distinct(runs),
+            execution,
+            listed=[(run_list.name, run_list.preset) for run_list in lists],
+            select=without_absent_datasets if skip_absent_data else None,
+            isolate=isolate,
+            prior=prior,
+        )
+        should_list = True
+    finally:
+        if not should_list and list_if_interrupted and (session.world is None or session.world.rank == 0):
+            should_list = len(complete_runs(runs, folder)) > complete_before
+        for run_list in lists if should_list else ():
+            run_list.write(folder)

@@ -1,0 +1,36 @@
+"""Extends ``baseline_audit`` with a common initial model, and rotating graphs.
+
+docs/preregistration.md says what we expected.
+"""
+
+from itertools import product
+
+from aldsgd.support.errors import amount
+from experiments.report.tables import baseline_audit as report
+from experiments.shared.scales import CIFAR10, MID, MID_SEEDS, Entry, method
+
+SEEDS = MID_SEEDS
+ON_RELEASED = "AL-DSGD on released schedule"
+COMPARED = ("D-PSGD (released schedule)", "D-PSGD", ON_RELEASED, "AL-DSGD on D-PSGD")
+#: Preset mid trains AL-DSGD with three graphs, as the paper describes it, instead of one.
+CLAIMED = (*COMPARED[:3], "AL-DSGD, three graphs")
+#: (sparsity level, initial models)
+CASES = (("53.8", "different"), ("53.8", "same"), ("100", "different"))
+
+
+def configurations(preset: str, seed: int) -> list[Entry]:
+    """Return the runs, labelled like "D-PSGD, 53.8 %, different start, 1 graph"."""
+    if preset == "mid":
+        return [
+            (f"{label}, 53.8 %, {start} start", method(MID, label).but(seed=seed, start=start))
+            for start, label in product(("different", "same"), CLAIMED)
+            if (label, start) != (ON_RELEASED, "same")
+        ]
+    entries: list[Entry] = []
+    for (level, start), num_graphs, label in product(CASES, (1, 2), COMPARED):
+        config = method(CIFAR10[preset], label).but(seed=seed, graph=f"paper:{level}", start=start, graphs=num_graphs)
+        entries.append((f"{label}, {level} %, {start} start, {amount(num_graphs, 'graph')}", config))
+    return entries
+
+
+table = report.table

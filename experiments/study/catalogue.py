@@ -1,0 +1,146 @@
+"""Find studies by name, through the registry (``experiments/registry.toml``). Nothing else imports a script.
+
+A command is an ordered list of studies. Each of the paper's scripts has the study that it declares and an extended
+study; any other script has one. Importing a script loads neither torch nor pandas.
+"""
+
+from collections.abc import Sequence
+from functools import cache
+from importlib import import_module
+from pathlib import Path
+from pkgutil import resolve_name
+from types import ModuleType
+
+from aldsgd.records.listings import NoExperiments, names
+from aldsgd.support import installation
+from aldsgd.support.commands import Script, find, registry
+from aldsgd.support.errors import ConfigError
+from experiments.shared.scales import SEEDS
+from experiments.study.definition import MIN_SHARE, Study
+
+#: Commands that work on the studies, and so are none themselves.
+ENTRY_POINTS = ("experiments.all", "experiments.run", "figures.all", "paper_tables")
+#: The table of a script that defines none.
+DEFAULT_TABLE = "experiments.report.columns:methods"
+#: The default results folder, in the working directory.
+RESULTS = "results"
+#: The recorded runs that come with the project: all of them in a checkout, and the paper's in an installed package.
+BUNDLED = installation.folder() / RESULTS
+
+
+def is_study(script: Script) -> bool:
+    """Return whether a script is an experiment, a search or a theory check, and not a tool."""
+    return script.module not in ENTRY_POINTS and not script.module.startswith("experiments.tools.")
+
+
+@cache
+def script_modules() -> dict[str, ModuleType]:
+    """Import the script of every study, and return it by the name under which its results are stored."""
+    return {script.listed_as: import_module(script.module) for script in registry().values() if is_study(script)}
+
+
+def report_modules() -> list[ModuleType]:
+    """Import the modules that define the tables and claims of the studies."""
+    names = dict.fromkeys(script.report for script in registry().values() if is_study(script))
+    return [import_module(name) for name in names]
+
+
+def declared_study(script: Script) -> Study | None:
+    """Return the ``STUDY`` of a script, if it has one."""
+    return vars(import_module(script.module)).get("STUDY") if is_study(script) else None
+
+
+def listed_study(name: str) -> Study:
+    """Return the study behind a stored list of runs, from the module that defines its ``configurations``.
+
+    If there is no such module, as for ``referee`` or for a list that a user's program wrote, the study has no presets.
+    It can then be reported but not trained.
+    """
+    script = find(name)
+    module = vars(import_module(script.extended or script.module)) if script and is_study(script) else {}
+    report = vars(import_module(script.report)) if script and module else {}
+    return Study.from_configurations(
+        module.get("configurations", lambda preset, seed: []),
+        name=script.name if script else name,
+        output=script.listed_as if script else name,
+        seeds=module.get("SEEDS", SEEDS) if "configurations" in module else {},
+        table=report.get("table") or module.get("table") or resolve_name(DEFAULT_TABLE),
+        figures=[each for each in script.figures if not each.startswith("figures.paper.")] if script else (),
+        last=module.get("LAST_LABELS", ()),
+        in_all="configurations" in module and "APART" not in module,
+    )
+
+
+def extended_studies(name: str) -> list[Study]:
+    """Return the studies that a script trains after the one that it declares."""
+    script = find(name)
+    return [listed_study(name)] if script and script.extended else []
+
+
+def studies_of(name: str) -> list[Study]:
+    """Return the studies of a command, or the one study whose table has this name. An unknown name has none."""
+    script = find(name)
+    if script is None:
+        owners = [each for each in registry().values() if name in each.tables or not each.registered]
+        return [study for study in map(declared_study, owners) if study and study.output == name]
+    declared, listed = declared_study(script), listed_study(name)
+    if declared is None:
+        return [listed]
+    return [declared, listed] if listed.seeds and listed.output != declared.output else [declared]
+
+
+def load_study(name: str) -> Study:
+    """Return the first study of a command."""
+    return studies_of(name)[0]
+
+
+def study_named(table: str) -> Study:
+    """Return the study whose table has this name. "paper_sparsity" is the paper's, and "sparsity" the extended one."""
+    studies = studies_of(table) or [listed_study(table)]
+    return next((study for study in studies if study.output == table), studies[0])
+
+
+def paper_studies() -> list[Study]:
+    """Return the paper's six studies."""
+    return [load_study(name) for name, script in registry().items() if script.readme_preset]
+
+
+def recorded_studies(folder: Path | str, *, paper_only: bool = False) -> list[Study]:
+    """Return the studies of which a folder has runs, the paper's first. Raises ConfigError if it has none."""
+    # Planning every study would take many seconds, so the fixed ones are found by the names of their lists.
+    scripts = [script for script in registry().values() if script.extended or not script.registered]
+    declared = paper_studies() if paper_only else [study for study in map(declared_study, scripts) if study]
+    try:
+        listed, no_lists = names(folder), None
+    except NoExperiments as error:
+        listed, no_lists = [], error
+    loaded = [(study, study.load(folder)) for study in declared if not study.fixed]
+    begun = [(study, results) for study, results in loaded if results.has_runs]
+    # A few runs that a study shares with another one do not show that it was trained.
+    studies = [study for study, results in begun if results.listed or results.recorded_share >= MIN_SHARE]
+    studies += [] if paper_only else map(study_named, listed)
+    studies = studies or [study for study, _ in begun]
+    if not studies:
+        raise no_lists or ConfigError(f"{folder} has no runs of the paper's six experiments; leave out --paper")
+    return list({study.output: study for study in studies}.values())
+
+
+def default_folder(studies: Sequence[Study] = (), preset: str | None = None) -> str:
+    """Return the folder to read if a command names none.
+
+    That is ``results`` in the working directory, unless only the bundled folder has runs of these studies.
+    """
+
+    def has_runs(folder: Path) -> bool:
+        if not studies:
+            return any((folder / part).is_dir() for part in ("runs", "experiments", "theory", "bench"))
+        return any(study.load(folder, preset).has_runs for study in studies)
+
+    own = Path(RESULTS)
+    return RESULTS if own.resolve() == BUNDLED.resolve() or has_runs(own) or not has_runs(BUNDLED) else str(BUNDLED)
+
+
+def folder_for(requests: Sequence[str], *, paper: bool = False) -> Path:
+    """Return the default folder for some tables or figures, each given as NAME or NAME.PRESET."""
+    named = [study for request in requests for study in studies_of(request.partition(".")[0]) if study.seeds]
+    return Path(default_folder(paper_studies() if paper else named))

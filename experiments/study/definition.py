@@ -1,0 +1,200 @@
+"""The declaration of an experiment: its runs, its seeds, its table and its figures."""
+
+from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
+from dataclasses import dataclass, replace
+from functools import partial
+from inspect import signature
+from pathlib import Path
+from typing import Any, NamedTuple
+
+from aldsgd.compat.names import old_attribute
+from aldsgd.records.listings import lists
+from aldsgd.support.commands import find
+from aldsgd.support.errors import ConfigError
+from aldsgd.support.paths import user_path
+from experiments.running.configuration import RunConfig, linked
+from experiments.shared.scales import Entry, resized
+from experiments.shared.trials import Trial
+from experiments.study.lookup import list_entries, load_rows
+from experiments.study.overrides import Overrides
+from experiments.study.results import Recorded, Results
+
+#: The presets that are shown by default, the one closest to the paper's setting first.
+DEFAULT_PRESETS = ("paper", "mid", "cpu", "smoke")
+#: A preset is shown by default once this fraction of its rows has a run.
+MIN_SHARE = 1 / 3
+NO_OVERRIDES = Overrides()
+
+#: Returns the labelled runs for a preset and a seed.
+Configurations = Callable[[str, int], list[Entry]]
+
+
+class PlannedRun(NamedTuple):
+    """One seed of a trial."""
+
+    trial: Trial
+    seed: int
+
+    @property
+    def config(self) -> RunConfig:
+        return self.trial.config
+
+
+@dataclass(frozen=True, kw_only=True)
+class Study:
+    """An experiment, as the command line, the tables and the figures see it.
+
+    Attributes:
+        name: Name of the script that trains it.
+        output: Name of its table, its figure and its stored list of runs. The default is ``name``.
+        trials: Yields the rows of the table for a preset. If it has a parameter ``seed``, it is called for each seed,
+            and must put that seed into its configurations.
+        seeds: The seeds of each preset. Its keys are the supported presets.
+        table: Builds the table from what ``load`` returns.
+        figures: The modules that draw its figures. They are given by name so that matplotlib loads late. A study
+            that is not fixed has at most one, which defines a ``FIGURE`` as those in ``figures/paper`` do.
+        verdicts: Returns the sentences of a pre-registered rule from the results of preset paper.
+        last: Labels that are trained after all others.
+        fixed: Whether its table selects runs from the stored list by their labels and settings. The settings of such a
+            study cannot be changed on the command line.
+        in_all: Whether ``experiments.all`` trains it.
+    """
+
+    name: str
+    output: str = ""
+    trials: Callable[..., Iterable[Trial]]
+    seeds: Mapping[str, Sequence[int]]
+    table: Callable[[Any], Any]
+    figures: Sequence[str] = ("figures.paper.final_accuracy",)
+    verdicts: Callable[[Results], list[str]] | None = None
+    last: Collection[str] = ()
+    fixed: bool = False
+    in_all: bool = True
+
+    details = old_attribute("experiments.compat.study:details_of")
+
+    def __post_init__(self) -> None:
+        object.__setattr__(self, "output", self.output or self.name)
+        if len(self.figures) > 1 and not self.fixed:
+            raise ConfigError(f"{self.name} names several figures, which would share one file name; keep one")
+
+    @classmethod
+    def from_configurations(
+        cls,
+        configurations: Configurations,
+        *,
+        table: Callable[[Path, str], Any],
+        figures: Sequence[str] = (),
+        **fields: Any,
+    ) -> "Study":
+        """Return the study of a script that declares (label, configuration) pairs and a table of its stored list."""
+        return cls(
+            trials=partial(as_trials, configurations),
+            table=lambda recorded: table(recorded.folder, recorded.name),
+            figures=figures,
+            fixed=True,
+            **fields,
+        )
+
+    def trials_of_seed(self, preset: str, seed: int) -> list[Trial]:
+        if "seed" in signature(self.trials).parameters:
+            return list(self.trials(preset, seed=seed))
+        return [replace(trial, config=trial.config.but(seed=seed)) for trial in self.trials(preset)]
+
+    def with_workers(self, workers: int) -> "Study":
+        """Return the same study with another number of workers."""
+
+        def configurations(preset: str, seed: int) -> list[Entry]:
+            return [(trial.label, trial.config, trial.comparison) for trial in self.trials_of_seed(preset, seed)]
+
+        return replace(self, trials=partial(as_trials, resized(configurations, workers)))
+
+    def planned_runs(
+        self,
+        preset: str,
+        *,
+        overrides: Overrides = NO_OVERRIDES,
+        seeds: Sequence[int] | None = None,
+        link: str | None = None,
+    ) -> list[PlannedRun]:
+        """Return the runs of a preset, seed by seed. Raises ConfigError if the study has no such preset."""
+        if preset not in self.seeds:
+            raise ConfigError(f"{self.name} has no preset {preset!r}; it has: {', '.join(self.seeds)}")
+        runs = []
+        for seed in seeds or self.seeds[preset]:
+            for trial in overrides.apply(self.trials_of_seed(preset, seed)):
+                if seeds or seed in self.seeds[preset][: trial.max_seeds]:
+                    runs.append(PlannedRun(replace(trial, config=linked(trial.config, link)), seed))
+        return runs
+
+    def plan(self, preset: str, **selection: Any) -> list[tuple[Trial, Sequence[int]]]:
+        """Return each row of the table with its seeds. The keyword arguments are those of ``planned_runs``."""
+        rows: dict[tuple, list[PlannedRun]] = {}
+        for run in self.planned_runs(preset, **selection):
+            rows.setdefault((run.trial.group, run.trial.label), []).append(run)
+        return [
+            (replace(runs[0].trial, config=runs[0].config.but(seed=0)), tuple(run.seed for run in runs))
+            for runs in rows.values()
+        ]
+
+    @property
+    def list_names(self) -> set[str]:
+        """The names under which this study's script may have stored a list of runs."""
+        script = find(self.name)
+        return {self.output, script.listed_as if script else self.name}
+
+    def extra_seeds(self, folder: Path | str, preset: str) -> list[int]:
+        """Return the seeds beyond the declared ones for which the script was run in a folder, with ``--seeds``."""
+        listed = {entry["seed"] for entry in list_entries(folder, self.list_names, preset)}
+        return sorted(listed - set(self.seeds[preset]))
+
+    def load(
+        self, folder: Path | str, preset: str | None = None, *, also: Sequence[Path | str] = (), **selection: Any
+    ) -> Any:
+        """Return what a results folder holds of the study: ``Results``, or only ``Recorded`` for a fixed study.
+
+        Args:
+            folder: The results folder.
+            preset: By default, the largest preset that has enough runs.
+            also: Further folders for the runs that ``folder`` lacks.
+            **selection: The keyword arguments of ``planned_runs``.
+        """
+        name = f"{self.output}.{preset}" if preset else self.output
+        if self.fixed:
+            # Studies share runs, so a lookup by key would find parts of studies that nobody has trained.
+            stored = lists(folder, self.output)
+            preset = preset or next(reversed(stored), "cpu")
+            return Recorded(preset, folder=user_path(folder), name=name, listed=preset in stored)
+        if not preset:
+            presets = [each for each in dict.fromkeys((*DEFAULT_PRESETS, *self.seeds)) if each in self.seeds]
+            return first_with_enough_runs(self.load(folder, each, also=also, **selection) for each in presets)
+        plan = self.plan(preset, **selection)
+        rows = load_rows(plan, [folder, *also], [] if selection.get("seeds") else self.extra_seeds(folder, preset))
+        listed = any(preset in lists(folder, each) for each in self.list_names)
+        return Results(preset, rows, folder=user_path(folder), name=name, listed=listed)
+
+    def recorded_presets(self, folder: Path | str) -> list[str]:
+        """Return the presets of which a results folder has runs."""
+        candidates = lists(folder, self.output) if self.fixed else self.seeds
+        return [preset for preset in candidates if self.load(folder, preset).has_runs]
+
+    def recorded_table(self, folder: Path | str, preset: str | None = None) -> Any:
+        """Return the table of a results folder."""
+        return self.table(self.load(folder, preset))
+
+
+def as_trials(configurations: Configurations, preset: str, seed: int) -> list[Trial]:
+    return [
+        Trial(label, config, condition[0] if condition else "")
+        for label, config, *condition in configurations(preset, seed)
+    ]
+
+
+def first_with_enough_runs(candidates: Iterable[Results]) -> Results:
+    """Return the first results that reach ``MIN_SHARE``, or else the most complete ones."""
+    incomplete = []
+    for results in candidates:
+        if results.recorded_share >= MIN_SHARE:
+            return results
+        incomplete.append(results)
+    return max(incomplete, key=lambda results: (results.recorded_share, results.preset == "mid"))

@@ -1,0 +1,65 @@
+"""Find recorded runs by the keys of their configurations, so that it does not matter which command trained them."""
+
+from collections.abc import Iterable, Sequence
+from pathlib import Path
+
+from aldsgd.records.listings import lists, read_experiment
+from aldsgd.records.runs import Run
+from aldsgd.records.same_data import check_same_data
+from aldsgd.records.store import RunStore
+from aldsgd.support.commands import call
+from aldsgd.support.errors import ConfigError
+from experiments.running.configuration import RunConfig
+from experiments.shared.trials import Trial, equivalent_configs
+from experiments.study.results import Row
+
+#: (label, seed, configuration) of a run, as the runner takes it.
+Planned = tuple[str, int, RunConfig]
+
+
+def find_runs(configs: Sequence[RunConfig], folders: Sequence[Path | str]) -> list[Run | None]:
+    """Return the recorded run of each configuration from the first folder that has it, or None."""
+    keys = [[equivalent.key for equivalent in equivalent_configs(config)] for config in configs]
+    recorded: dict[str, Run] = {}
+    for folder in reversed(folders):
+        recorded |= RunStore(folder).found({key for candidates in keys for key in candidates})
+    return [next((recorded[key] for key in candidates if key in recorded), None) for candidates in keys]
+
+
+def as_stored(entries: Sequence[Planned], folder: str) -> list[Planned]:
+    """Replace each configuration by an equivalent one, if that is what the folder has a run of."""
+    resolved = []
+    for (label, seed, config), run in zip(entries, find_runs([entry[2] for entry in entries], [folder]), strict=True):
+        if run is not None:
+            config = next(equivalent for equivalent in equivalent_configs(config) if equivalent.key == run.key)
+        resolved.append((label, seed, config))
+    return resolved
+
+
+def load_rows(
+    planned: Sequence[tuple[Trial, Sequence[int]]], folders: Sequence[Path | str], extra_seeds: Sequence[int] = ()
+) -> list[Row]:
+    """Return a row for each (trial, seeds). Runs of ``extra_seeds`` are used if they exist, and never missed.
+
+    Raises ConfigError for a run that has no accuracy, and for runs on different copies of a dataset.
+    """
+    wanted = [(index, seed) for index, (_, seeds) in enumerate(planned) for seed in sorted({*seeds, *extra_seeds})]
+    runs = find_runs([planned[index][0].config.but(seed=seed) for index, seed in wanted], folders)
+    check_same_data(filter(None, runs), "remove those of one copy, and train them again")
+    runs_by_row: list[dict[int, Run]] = [{} for _ in planned]
+    for (index, seed), run in zip(wanted, runs, strict=True):
+        if run is None:
+            continue
+        if "accuracy" not in run.metrics:
+            raise ConfigError(
+                f"these tables show accuracy, but {run.config['dataset']} is measured by {run.metrics[0]}; "
+                f"the runs are stored, and {call('compare', results=folders[0])} shows them"
+            )
+        runs_by_row[index][seed] = run
+    return [Row(trial, seeds, row_runs) for (trial, seeds), row_runs in zip(planned, runs_by_row, strict=True)]
+
+
+def list_entries(folder: Path | str, names: Iterable[str], preset: str) -> list[dict]:
+    """Return the entries of those of the named lists of runs that a folder has for a preset."""
+    present = [name for name in names if preset in lists(folder, name)]
+    return [entry for name in present for entry in read_experiment(folder, f"{name}.{preset}")["runs"]]

@@ -1,0 +1,56 @@
+"""The functions that draw each study."""
+
+from collections.abc import Callable, Mapping
+from dataclasses import replace
+from functools import partial
+from importlib import import_module
+from inspect import signature
+from pathlib import Path
+
+from experiments.study.definition import Study
+from experiments.study.results import Recorded
+from figures import judges, losses, style
+from figures.common import against_bytes, overview
+
+#: Takes the folder of results, the output folder and the width in inches, and returns the files written.
+Draw = Callable[..., list[Path]]
+
+
+def delay(config: Mapping) -> str:
+    """How long a message is under way, in gradients."""
+    return f"{config['latency'] / config['compute_seconds']:g}"
+
+
+#: Experiments that use a general plot or another experiment's. All others without a figure get ``overview``.
+ALIKE = {
+    "ablation": overview,
+    **dict.fromkeys(("compression", "local_steps"), against_bytes),
+    **dict.fromkeys(
+        ("leaders", "leaders_cifar10", "equal_time", "proposal", "who_leads"), partial(judges.draw, lowest=-10)
+    ),
+    "heterogeneous": partial(judges.draw, lowest=-3),
+    "staleness": partial(losses.draw, value=delay, label="message delay (gradient steps)"),
+}
+
+
+def draw_functions(study: Study, preset: str = "") -> list[Draw]:
+    """Return the functions that draw a study. With a preset, return only those that can select one."""
+    modules = [import_module(module) for module in study.figures]
+    functions = [module.draw if study.fixed else replace(module.FIGURE, study=study.name).draw for module in modules]
+    if study.fixed and (study.output in ALIKE or not functions):
+        functions.append(partial(ALIKE.get(study.output, overview), name=study.output))
+    if not preset:
+        return functions
+    return [partial(draw, preset=preset) for draw in functions if selects_preset(draw)]
+
+
+def selects_preset(draw: Draw) -> bool:
+    return "preset" in signature(draw, follow_wrapped=False).parameters
+
+
+def save_figures(study: Study, recorded: Recorded, stem: Path) -> list[Path]:
+    """Draw the runs that a script has loaded, which may have changed settings, and return the files written."""
+    if study.fixed:
+        functions = draw_functions(study, recorded.name.partition(".")[2])
+        return [path for draw in functions for path in draw(recorded.folder, stem.parent, style.PAGE_WIDTH)]
+    return [path for module in study.figures for path in import_module(module).FIGURE.save(recorded, stem)]

@@ -1,0 +1,201 @@
+"""Every command plans, finds and shows the same runs, and starts only the training that it was asked for."""
+
+import math
+import os
+import runpy
+import subprocess
+import sys
+from pathlib import Path
+
+import pytest
+
+import paper_tables
+from aldsgd.records.listings import lists, names, read_experiment
+from aldsgd.records.store import RunStore
+from experiments import ablation, convergence, main_result, paper_grid, sparsity
+from experiments import all as all_command
+from experiments.cli import output
+from experiments.cli.arguments import make_parser
+from experiments.cli.decision import Action
+from experiments.cli.request import read_request
+from experiments.cli.training import plan_command
+from experiments.shared.scales import MID
+from experiments.study.catalogue import paper_studies, recorded_studies, studies_of, study_named
+from experiments.study.overrides import with_epochs
+from figures import all as all_figures
+from tests.helpers.calling import call
+from tests.helpers.made_up_runs import write_run
+from tests.helpers.studies import run_study
+
+ROOT = Path(__file__).parents[2]
+SIX = paper_studies()
+SMOKE = ("--preset", "smoke", "--seeds", "0", "--quiet", "--results", "mine")
+SHOW, TRAIN = Action.SHOW, Action.TRAIN
+OWN_METHOD = """
+from aldsgd import DPSGD
+
+class Damped(DPSGD):
+    def __init__(self, graphs, cautious: bool = False):
+        super().__init__(graphs, weights="metropolis" if cautious else "equal")
+"""
+
+
+@pytest.fixture(autouse=True)
+def here(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    monkeypatch.delenv("ALDSGD_DATA", raising=False)
+
+
+@pytest.mark.parametrize(
+    ("line", "preset", "without_data", "with_data"),
+    [
+        ("main_result", "paper", SHOW, SHOW),
+        ("main_result --details", "mid", SHOW, SHOW),
+        ("main_result --preset paper", "paper", SHOW, TRAIN),
+        ("main_result --preset paper --show", "paper", SHOW, SHOW),
+        ("main_result --preset long", "long", SHOW, SHOW),
+        ("main_result --preset smoke", "smoke", TRAIN, TRAIN),
+        ("main_result --data DIR", "mid", TRAIN, TRAIN),
+        ("main_result --data DIR --results new", "cpu", TRAIN, TRAIN),
+        ("main_result --results new", "cpu", TRAIN, TRAIN),
+        ("main_result --results new --preset mid", "mid", TRAIN, TRAIN),
+        ("main_result --results paper", "paper", SHOW, SHOW),
+        ("main_result --results long", "long", SHOW, SHOW),
+        ("main_result --results cpu", "cpu", SHOW, SHOW),
+        ("main_result --results interrupted", "cpu", TRAIN, TRAIN),
+        ("main_result --lambda-n 0.1", "cpu", TRAIN, TRAIN),
+        ("convergence --methods dpsgd", "mid", SHOW, SHOW),
+        ("convergence --workers 4", "cpu", TRAIN, TRAIN),
+        ("ablation --details", "cpu", SHOW, SHOW),
+        ("ablation --details --data DIR", "cpu", TRAIN, TRAIN),
+        ("momentum", "mid", SHOW, SHOW),
+        ("momentum --data DIR", "mid", SHOW, SHOW),
+        ("momentum --results results", "mid", SHOW, SHOW),
+        ("starts --seeds 7", "cpu", TRAIN, TRAIN),
+    ],
+)
+def test_the_action_and_the_preset_of_a_command_line(line, preset, without_data, with_data, monkeypatch):
+    Path("results").symlink_to(ROOT / "results")
+    for folder, stored in {"paper": "paper", "long": "long", "cpu": "cpu", "interrupted": "cpu"}.items():
+        first, second, *_ = main_result.trials(stored)
+        write_run(Path(folder), first.config, [0.5] * 8)
+    Path("interrupted/checkpoints", RunStore(".").stem(second.config.record()), "epoch-000001").mkdir(parents=True)
+    name, *words = line.split()
+    for action in (without_data, with_data):
+        request = read_request(studies_of(name), make_parser(studies_of(name), name).parse_args(words))
+        assert (request.action, request.preset) == (action, preset)
+        monkeypatch.setenv("ALDSGD_DATA", "somewhere")
+
+
+def test_showing_a_complete_preset_stores_nothing(monkeypatch):
+    monkeypatch.setenv("ALDSGD_DATA", "somewhere")
+    monkeypatch.setattr(output, "write_files", lambda *_: [])
+    for config in {
+        run.config.key: run.config for s in studies_of("main_result") for run in s.planned_runs("cpu")
+    }.values():
+        write_run(Path("results"), config, [0.5] * 8)
+    assert run_study(main_result, "--preset", "cpu").code == 0
+    assert os.listdir("results") == ["runs"]
+
+
+@pytest.mark.long
+def test_the_studies_declare_the_runs_of_the_stored_lists():
+    results, undeclared = ROOT / "results", set()
+    for name in names(results):
+        study = study_named(name)
+        undeclared |= set() if study.seeds else {name}
+        for preset in lists(results, name) if study.seeds else ():
+            stored = {tuple(entry.values()) for entry in read_experiment(results, f"{name}.{preset}")["runs"]}
+            (plan,) = plan_command([study], preset, str(results))
+            assert {(label, seed, c.key, plan.conditions.get(label)) for label, seed, c in plan.runs} == stored, name
+    assert undeclared == {"paper_grid", "referee"}
+
+
+def test_all_plans_the_six_tables_first():
+    def listed(*words):
+        out = call(all_command, "--preset", "mid", "--results", "mine", "--list", *words).out
+        return [line.split()[0] for line in out.splitlines() if " 0 of " in line], out
+
+    outputs = [study.output for study in SIX]
+    assert listed()[0][:7] == [*outputs, "published"]
+    studies, out = listed("--paper")
+    assert studies == outputs and "167 runs to train" in out
+    assert listed("--only", "sparsity")[0] == ["paper_sparsity", "sparsity"]
+    assert call(all_command, "--paper", "--only", "momentum").refused
+
+
+@pytest.mark.long
+def test_the_runs_of_the_grid_give_the_six_tables_and_figures(capsys):
+    keys = [config.key for _, _, config in paper_grid.grid("mid")]
+    for run in RunStore(ROOT / "results").found(keys).values():
+        run.lay_out(Path("mine/runs"))
+    assert call(paper_grid, "--preset", "mid", "--results", "mine").code == 0
+    assert paper_tables.main(["--paper", "--results", "mine"]) == 0
+    expected = [paper_tables.render(f"{study.output}.mid", ROOT / "results") for study in SIX]
+    assert capsys.readouterr().out == "\n\n".join(expected) + "\n"
+    drawn = [path.stem for path in all_figures.draw(Path("mine"), Path("out")) if path.suffix == ".pdf"]
+    assert drawn[:6] == [study.output for study in SIX]
+
+
+def test_a_few_shared_runs_do_not_make_a_study_recorded():
+    for trial in list(main_result.trials("paper"))[:3]:
+        write_run(Path("mine"), trial.config, [0.5] * 8)
+    assert sparsity.STUDY.load("mine").has_runs
+    assert recorded_studies("mine") == [main_result.STUDY]
+
+
+def test_the_name_of_an_extended_study_points_to_the_papers_table(capsys):
+    assert paper_tables.main(["--table", "sparsity"]) == 0
+    assert "--table paper_sparsity" in capsys.readouterr().err
+
+
+@pytest.mark.parametrize("script", [main_result, convergence, ablation])
+def test_a_custom_method_with_an_option_gets_a_row_and_a_curve_beside_dpsgd(script, tmp_path, monkeypatch):
+    module = f"damped_{script.STUDY.name}"
+    Path(f"{module}.py").write_text(OWN_METHOD)
+    monkeypatch.syspath_prepend(tmp_path)
+    texts = []
+
+    def read_figure(figure, stem):
+        texts.extend(each.get_text() for each in figure.findobj(lambda artist: hasattr(artist, "get_text")))
+        return []
+
+    monkeypatch.setattr("figures.style.save", read_figure)
+    ended = run_study(script, *SMOKE, "--methods", f"{module}:Damped", "--cautious")
+    assert ended.code == 0 and "cautious = True" in ended.out, ended.err
+    assert all(f"| {label}" in ended.out and label in " ".join(texts) for label in ("D-PSGD", "Damped"))
+    trained = {(run.config["method"], run.config.get("cautious")) for run in RunStore("mine").runs()}
+    assert trained == {("dpsgd", None), (f"{module}:Damped", True)}
+
+
+def test_the_settings_of_a_single_run_apply_to_every_row():
+    settings = {"graph": "ring", "split": "dirichlet", "dirichlet_alpha": 5.0, "momentum": 0.5, "batch": 8}
+    ended = run_study(main_result, *SMOKE, *(f"--{name}={value}" for name, value in settings.items()))
+    assert ended.code == 0 and "--preset paper without --batch" in ended.out, ended.err
+    assert [settings.items() <= run.config.items() for run in RunStore("mine").runs()] == [True] * 5
+    assert "disconnects no worker" in next(Path("mine").glob("*.caption.txt")).read_text(encoding="utf-8")
+    assert "only try out the command" in ended.out and "announced" not in ended.out and "third party" not in ended.out
+    assert run_study(sparsity, "--graph", "ring").refused
+
+
+def test_a_shorter_schedule_keeps_both_drops_of_the_learning_rate():
+    assert with_epochs(MID, 3).lr_drops == ((1, 0.1), (2, 0.1))
+    for epochs in range(3, 50):
+        (first, _), (second, _) = with_epochs(MID, epochs).lr_drops
+        assert 0 < first < second < epochs and math.isclose(first, epochs / 2, abs_tol=0.5)
+
+
+def test_a_study_of_configurations_lists_its_runs_and_writes_its_files(monkeypatch, capsys):
+    for words in (["--list"], ["--out", "out"], ["--list"]):
+        monkeypatch.setattr(sys, "argv", ["degree_effect", *SMOKE, *words])
+        runpy.run_path(str(ROOT / "experiments/studies/robustness/degree_effect.py"), run_name="__main__")
+    counts = [line for line in capsys.readouterr().out.splitlines() if line.endswith("missing.")]
+    assert counts == ["Preset smoke: 8 runs, 8 missing.", "Preset smoke: 8 runs, 0 missing."]
+    assert {"degree_effect.pdf", "degree_effect.tex"} <= set(os.listdir("out"))
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("path", sorted(ROOT.glob("experiments/[a-z]*.py")), ids=lambda path: path.stem)
+def test_a_script_can_be_started_by_its_path(path):
+    done = subprocess.run([sys.executable, "-E", path, "--help"], capture_output=True, text=True)
+    assert done.returncode == 0 and done.stdout.startswith("usage:"), done.stderr
