@@ -61,8 +61,11 @@ def names(root: Path | str) -> list[str]:
     }
     if not found and any((user_path(root) / "runs").glob("*.json")):
         raise NoExperiments(
-            f"{root} holds runs, but no finished experiment: compare them with {call('compare', results=root)}"
+            f"{root} holds runs, but no finished experiment: repeat the command that trained them, or compare them "
+            f"with {call('compare', results=root)}"
         )
+    if not found and any((user_path(root) / "checkpoints").glob("*")):
+        raise NoExperiments(f"no run has finished in {root}: repeat the training command to resume it")
     if not found:
         raise NoExperiments(f"no experiment has been run in {root}: start with {call('quickstart', results=root)}")
     return sorted(found)

@@ -46,6 +46,9 @@ def add_override_options(parser: argparse.ArgumentParser) -> None:
     group.add_argument("--epochs", type=int, help="number of epochs; the learning rate schedule is rescaled")
     group.add_argument("--lr", type=number, help="learning rate of every method")
     add_fields(group, RunConfig, skip=[name for name in NAMES if name not in SETTINGS])
+    graph = parser._option_string_actions["--graph"]
+    # The default of a single run does not apply here.
+    graph.help = vars(graph).pop("field").metadata["help"] + " (default: the experiment's own)"
     parser._option_string_actions["--batch-size"] = parser._option_string_actions["--batch"]
     defaults = discovery.METHODS["aldsgd"].defaults
     for name, (paper_flag, meaning) in COEFFICIENTS.items():

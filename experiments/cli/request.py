@@ -12,6 +12,7 @@ from aldsgd.compat.names import old_attribute
 from aldsgd.records.store import RunStore
 from aldsgd.support.commands import call
 from aldsgd.support.errors import ConfigError
+from aldsgd.support.paths import user_path
 from experiments.cli.decision import Action, Situation, decide
 from experiments.cli.override_options import read_overrides
 from experiments.running.forecast import checkpointed_epochs
@@ -183,6 +184,8 @@ def check_options(studies: Sequence[Study], options: Namespace, overrides: Overr
     execution(options)  # also removes repeated seeds
     if options.out == "":
         raise ConfigError("--out is empty; name a folder, or leave it out")
+    if options.show and options.results and not user_path(options.results).is_dir():
+        raise ConfigError(f"there is no results folder {options.results}; name another, or leave out --show to train")
     if not (options.workers or options.details):
         return
     purpose = f"{'--workers' if options.workers else '--details'} is for the extended study"

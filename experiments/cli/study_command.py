@@ -70,7 +70,9 @@ def plan(request: Request) -> list[RunList]:
 
 def announce(request: Request, run_list: RunList) -> None:
     study, options = request.study, request.options
-    changed = [word for word in replace(request.typed, methods=None).flags() if word.startswith("--")]
+    changed = [
+        word for word in replace(request.typed, methods=None, method_options={}).flags() if word.startswith("--")
+    ]
     changed += ["--workers"] if options.workers else []
     print_heading(request.preset, [config for _, _, config in run_list.runs], [study.name], changed=changed)
     if not study.fixed or options.preset or options.results:

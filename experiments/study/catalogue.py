@@ -4,6 +4,7 @@ A command is an ordered list of studies. Each of the paper's scripts has the stu
 study; any other script has one. Importing a script loads neither torch nor pandas.
 """
 
+import warnings
 from collections.abc import Sequence
 from functools import cache
 from importlib import import_module
@@ -47,7 +48,13 @@ def report_modules() -> list[ModuleType]:
 
 def declared_study(script: Script) -> Study | None:
     """Return the ``STUDY`` of a script, if it has one."""
-    return vars(import_module(script.module)).get("STUDY") if is_study(script) else None
+    study = vars(import_module(script.module)).get("STUDY") if is_study(script) else None
+    if not isinstance(study, Study):
+        return None
+    if study.name != script.name:  # as in a copy of another script
+        warnings.warn(f"{script.module} is left out: its STUDY needs name={script.name!r}", stacklevel=1)
+        return None
+    return study
 
 
 def listed_study(name: str) -> Study:
@@ -114,7 +121,14 @@ def recorded_studies(folder: Path | str, *, paper_only: bool = False) -> list[St
         listed, no_lists = names(folder), None
     except NoExperiments as error:
         listed, no_lists = [], error
-    loaded = [(study, study.load(folder)) for study in declared if not study.fixed]
+    loaded = []
+    for study in (study for study in declared if not study.fixed):
+        try:
+            loaded.append((study, study.load(folder)))
+        except ConfigError as error:
+            if registry()[study.name].registered:
+                raise
+            warnings.warn(f"experiments.{study.name} is left out: {error}", stacklevel=2)  # a user's draft
     begun = [(study, results) for study, results in loaded if results.has_runs]
     # A few runs that a study shares with another one do not show that it was trained.
     studies = [study for study, results in begun if results.listed or results.recorded_share >= MIN_SHARE]

@@ -1,5 +1,6 @@
 """The declaration of an experiment: its runs, its seeds, its table and its figures."""
 
+import warnings
 from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, replace
 from functools import partial
@@ -98,8 +99,14 @@ class Study:
 
     def trials_of_seed(self, preset: str, seed: int) -> list[Trial]:
         if "seed" in signature(self.trials).parameters:
-            return list(self.trials(preset, seed=seed))
-        return [replace(trial, config=trial.config.but(seed=seed)) for trial in self.trials(preset)]
+            trials = list(self.trials(preset, seed=seed))
+        else:
+            trials = [replace(trial, config=trial.config.but(seed=seed)) for trial in self.trials(preset)]
+        rows = {(trial.group, trial.label) for trial in trials}
+        for trial in trials:
+            if trial.baseline and (trial.group, trial.baseline) not in rows:
+                warnings.warn(f"{self.name}: the block of {trial.label!r} has no row {trial.baseline!r}", stacklevel=1)
+        return trials
 
     def with_workers(self, workers: int) -> "Study":
         """Return the same study with another number of workers."""

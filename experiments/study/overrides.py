@@ -6,6 +6,7 @@ from dataclasses import dataclass, field, replace
 from typing import Any
 
 from aldsgd.graphs import parse
+from aldsgd.graphs.schedules import KINDS as SCHEDULES
 from aldsgd.support.errors import ConfigError
 from baselines import discovery
 from experiments.running.configuration import RunConfig
@@ -61,7 +62,8 @@ class Overrides:
         """Return the sentence that states the changes, such as "Changed: w_N = 0.5 (default 0.3)."."""
         defaults = discovery.METHODS["aldsgd"].defaults
         values = {"dataset": self.dataset, "model": self.model, "epochs": self.epochs, "learning rate": self.lr}
-        values |= {**self.settings, **self.method_options}
+        values |= self.settings
+        values |= {f"the added method's {name}": value for name, value in self.method_options.items()}
         changes = [f"{name} = {value}" for name, value in values.items() if value is not None]
         for name, value in self.coefficients.items():
             changes.append(f"{symbol(name)} = {value:g} (default {defaults[name]:g})")
@@ -92,6 +94,9 @@ class Overrides:
         ):
             flag = COEFFICIENTS[next(iter(self.coefficients))][0]
             raise ConfigError(f"{flag} is a coefficient of AL-DSGD, which --methods leaves out; add aldsgd")
+        for name, value in self.method_options.items():
+            if not any(uses_option(trial.config, name, value) for trial in selected):
+                raise ConfigError(f"{flag_of(name)} has no effect with the other options; leave it out")
         # Two groups become one if they differed only in the model.
         return list({(trial.group, trial.label): trial for trial in selected}.values())
 
@@ -128,6 +133,13 @@ def as_arguments(name: str, value: Any) -> list[str]:
 
 def option_defaults(method: str) -> Mapping[str, Any]:
     return discovery.method(method).defaults
+
+
+def uses_option(config: RunConfig, name: str, value: Any) -> bool:
+    """Return whether a run has this value of an option. Its record omits unused options, and may omit defaults."""
+    if name not in config.options or name not in (defaults := option_defaults(config.method)):
+        return False
+    return value in (None, defaults[name]) or config.record().get(name) is not None
 
 
 def symbol(name: str) -> str:
@@ -186,7 +198,9 @@ def add_method(name: str, references: Sequence[Trial], options: Mapping[str, Any
         else:
             trials.append(trial)
     if not trials:
-        raise ConfigError(f"--methods {name} cannot be added to this table: {reason}")
+        all_rotate = all(reference.config.graphs > 1 for reference in references)
+        hint = ". For a comparison without rotation, use convergence or final_accuracy" if all_rotate else ""
+        raise ConfigError(f"--methods {name} cannot be added to this table: {reason}{hint}")
     return trials
 
 
@@ -223,9 +237,16 @@ def with_settings(config: RunConfig, settings: Mapping[str, Any]) -> RunConfig:
     for name, needed in config.unused.items():
         if name in settings and name != "graph":
             raise ConfigError(f"{flag_of(name)} has no effect without {needed}")
+    if (config.split == "dirichlet") != (config.dirichlet_alpha is not None):
+        raise ConfigError("--split dirichlet and --dirichlet-alpha need each other; give both or neither")
     if "graph" not in settings:
         return config
-    parse(config.graph, config.workers)
+    if config.graph.partition(":")[0] in SCHEDULES:
+        raise ConfigError(f"--graph {config.graph} is a schedule, and this table needs a graph; use experiments.run")
+    try:
+        parse(config.graph, config.workers)
+    except ConfigError as error:
+        raise ConfigError(f"--graph must be a graph of {config.workers} workers in this experiment: {error}") from None
     return on_graphs(config, config.graphs)
 
 

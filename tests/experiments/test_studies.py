@@ -68,3 +68,18 @@ def test_a_study_of_configurations_needs_one_file(larger, tmp_path):
     assert head == ["configuration", "seeds", "worst worker", "mean worker", "averaged model", "mean, minus at 0.1"]
     assert [row[:2] for row in rows] == [["lr 0.1", "2"], ["lr 0.2", "2"]]
     assert rows[0][-1] == "" and rows[1][-1].startswith("+10.00 ± 0.00")
+
+
+@pytest.mark.parametrize(
+    ("larger", "message"),
+    [
+        (listing("study").replace('baseline="D-PSGD"', 'baseline="DPSGD"'), "has no row 'DPSGD'"),
+        (listing("study").replace('name="larger"', 'name="sparsity"'), "needs name='larger'"),
+        (listing("study").replace("(lr=", "(learning_rate="), "experiments.larger is left out: 'learning_rate'"),
+    ],
+    indirect=["larger"],
+    ids=["baseline", "name", "field"],
+)
+def test_a_mistake_in_a_new_study_is_named_and_does_not_stop_the_others(larger, message):
+    with pytest.warns(UserWarning, match=message):
+        assert paper_tables.table_names("all", ROOT / "results")[0] == "main_result"

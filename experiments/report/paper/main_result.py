@@ -154,10 +154,8 @@ def main_result_table(results: Results) -> Table:
     for rows in results.groups:
         below = comparison_lines(results) if rows[0].trial.comparison == AUTHORS else []
         lines += wording.block(results, rows, [*(worker_line(results, row) for row in rows), *below])
-    notes = [
-        "The control is AL-DSGD without its leaders. A gain is a row minus the first row of its block, in percentage "
-        "points, paired by seed."
-    ]
+    notes = ["The control is AL-DSGD without its leaders."] if results.find(CONTROL, AUTHORS) else []
+    notes.append("A gain is a row minus the first row of its block, in percentage points, paired by seed.")
     if has_papers_task(results):
         notes.append(
             "The announced gains are for the paper's setting, and we take their output model to be the mean worker."

@@ -7,6 +7,7 @@ from experiments.report.captions import SPOKEN, listed, span
 from experiments.report.cells import Cell, Estimate, Table, scaled
 from experiments.running.configuration import RunConfig
 from experiments.shared.trials import AUTHORS, AUTHORS_SCHEDULE, EQUAL_TERMS, EQUAL_TERMS_ONE_GRAPH
+from experiments.study.overrides import PAPER_METHODS, method_name
 from experiments.study.results import Results, Row
 
 #: A line of a table: column title -> cell.
@@ -31,6 +32,7 @@ COMPARISONS = {
     EQUAL_TERMS: EQUAL_TERMS_MEANS,
     EQUAL_TERMS_ONE_GRAPH: EQUAL_TERMS_MEANS,
 }
+ADDED_METHOD = "An added method is given these graphs, but chooses its own edges and mixing weights."
 GAINS = "A gain is a method minus its base algorithm in the same block, in percentage points, paired by seed."
 
 
@@ -111,7 +113,9 @@ def statistics(results: Results) -> str:
 
 def comparison_notes(results: Results) -> list[str]:
     """Return the definition of each comparison that the results have."""
-    return list(dict.fromkeys(COMPARISONS.get(row.trial.comparison, "") for row in results.rows))
+    notes = list(dict.fromkeys(COMPARISONS.get(row.trial.comparison, "") for row in results.rows))
+    has_added_method = any(method_name(row.config) not in PAPER_METHODS for row in results.rows)
+    return [*notes, ADDED_METHOD] if has_added_method and EQUAL_TERMS_MEANS in notes else notes
 
 
 def repeated_note(results: Results) -> str:
