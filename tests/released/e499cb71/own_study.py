@@ -3,10 +3,11 @@
 ``python own_study.py --preset smoke --results FOLDER``, followed by ``pack --archive``, wrote ``study/runs.zip``.
 """
 
-from experiments.report.columns import methods
-from experiments.report.paper.workers import workers_table
 from experiments.running.study import Details, Study
 from experiments.running.study_command import main
+
+from experiments.report.columns import methods
+from experiments.report.paper.workers import workers_table
 from experiments.shared.comparisons import on_equal_terms
 from experiments.shared.scales import CIFAR10, method
 
