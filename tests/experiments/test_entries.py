@@ -59,7 +59,7 @@ def test_what_is_entered_follows_the_rule_and_so_does_the_file_of_a_run_of_ones_
     monkeypatch.chdir(tmp_path)
     monkeypatch.setattr(os, "fsync", lambda file: None)
     Path("entered.py").write_text(OWN)
-    monkeypatch.setattr("experiments.running.runner.run_experiment", as_if_trained(np.random.default_rng(7)))
+    monkeypatch.setattr("experiments.running.runner.train_missing", as_if_trained(np.random.default_rng(7)))
     search = dict(referee.SEARCH)  # which the method joins
     for module in (referee, verdicts):
         monkeypatch.setattr(module, "SEARCH", search)

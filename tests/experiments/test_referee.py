@@ -184,7 +184,7 @@ def test_all_that_is_judged_is_tried_again_on_cifar10_first_what_is_confirmed(ma
     shutil.copytree(made_up, root)
     before = paper_tables.table("referee", root).rows.set_index("claim")
     monkeypatch.setattr(os, "fsync", lambda file: None)
-    monkeypatch.setattr("experiments.running.runner.run_experiment", as_if_trained(np.random.default_rng(6)))
+    monkeypatch.setattr("experiments.running.runner.train_missing", as_if_trained(np.random.default_rng(6)))
     confirmed = before.index[before["verdict"] == "confirmed"]
     other = before.index[before["verdict"] == "no difference found"][0]
     asked = [claim for claim in CLAIMS if claim.name in {*confirmed, other}]
@@ -248,7 +248,7 @@ def test_a_verdict_stands_where_every_search_gives_it():
 
 def test_a_further_search_has_seeds_and_a_folder_of_its_own(tmp_path, monkeypatch):
     monkeypatch.setattr(os, "fsync", lambda file: None)
-    monkeypatch.setattr("experiments.running.runner.run_experiment", as_if_trained(np.random.default_rng(8)))
+    monkeypatch.setattr("experiments.running.runner.train_missing", as_if_trained(np.random.default_rng(8)))
     monkeypatch.setattr(referee, "places", lambda *_: {("D-PSGD", "equal workers"): None})
     assert not repeated(tmp_path)
     ended = call(referee, "--search", "3", "--results", tmp_path)

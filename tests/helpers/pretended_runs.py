@@ -4,7 +4,6 @@ from pathlib import Path
 
 import numpy as np
 
-from aldsgd.records.listings import write_experiment
 from aldsgd.records.store import RunStore
 
 
@@ -22,14 +21,13 @@ def record(root: Path, config: dict, level: float, draws: np.random.Generator) -
 
 
 def as_if_trained(draws: np.random.Generator):
-    """Stands for ``run_experiment``; some methods are better by a point or two."""
+    """Stands for ``train_missing``; some methods are better by a point or two."""
 
-    def run_experiment(_, name, entries, how, preset, names):
+    def train_missing(session, name, entries, how, **_):
         root = Path(how.results)
         known = RunStore(root).found([config.key for *_, config in entries])
         for place, (_, seed, config) in enumerate(entries):
             if config.key not in known:
                 record(root, config.record(), 0.7 + 0.01 * (place % 3) * (seed < 100), draws)
-        write_experiment(root, name, preset, [(label, seed, config.record()) for label, seed, config in entries], names)
 
-    return run_experiment
+    return train_missing

@@ -96,7 +96,7 @@ def test_every_way_to_train_and_to_report_gives_the_same_table_and_figure(name, 
         assert done.returncode == 0, done.stderr
         outputs += sorted(folder.glob("reports/*/*"))
     tables = [path.read_text(encoding="utf-8") for folder in outputs for path in folder.glob("*.tex")]
-    figures = [path.read_bytes() for folder in outputs for path in folder.glob("*.png")]
+    figures = [path.read_bytes() for folder in outputs for path in folder.glob(f"*{name}*.png")]
     assert len(tables) == len(figures) == 2 * 3 * 2  # places, ways to train, ways to make each
     assert len(set(tables)) == len(set(figures)) == 1
     assert "Means over 2 seeds" in tables[0] and "not recorded" not in tables[0]
