@@ -6,6 +6,7 @@ the function whose gradient SGD follows, although its value at a sample then dep
 """
 
 import math
+from collections.abc import Callable
 from itertools import combinations
 
 import numpy as np
@@ -56,11 +57,20 @@ def curvature(objective: Objective, theta: Tensor, iterations: int = 30, seed: i
     """
     theta = theta.detach().requires_grad_()
     gradient = torch.autograd.grad(objective.loss(theta), theta, create_graph=True)[0]
+    return power_iteration(
+        lambda vector: torch.autograd.grad(gradient, theta, vector, retain_graph=True)[0], theta, iterations, seed
+    )
+
+
+def power_iteration(
+    multiply: Callable[[Tensor], Tensor], theta: Tensor, iterations: int, seed: int
+) -> tuple[float, float]:
+    """Return the norm of a symmetric linear map on vectors like ``theta``, and the relative residual."""
     vector = torch.randn(theta.shape, generator=torch.Generator().manual_seed(seed), dtype=theta.dtype)
     size = residual = math.nan
     for _ in range(iterations):
         vector = vector / vector.norm()
-        product = torch.autograd.grad(gradient, theta, vector, retain_graph=True)[0]
+        product = multiply(vector)
         size = product.norm().item()
         if size == 0:
             return 0.0, 0.0
