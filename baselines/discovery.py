@@ -16,9 +16,10 @@ from operator import attrgetter, or_
 from pathlib import Path
 from typing import Annotated, Any, get_args
 
+from aldsgd.graphs.schedules import KINDS
 from aldsgd.method.algorithm import Wrapper
 from aldsgd.method.catalogue import Look, Method, Option, Options, Variant, arguments_of
-from aldsgd.support.errors import ConfigError
+from aldsgd.support.errors import ConfigError, checked_choice
 from aldsgd.support.installation import PACKAGE, baselines_folder, folder
 from aldsgd.support.shared_names import SHARED_PACKAGES, find_users_module, is_ours
 
@@ -70,6 +71,22 @@ def _own(name: str) -> Method:
             VARIANTS.setdefault(label, variant._replace(standard=False))
         _OWN[name] = found, entry
     return _OWN[name][1]
+
+
+def nested_methods(entry: Method, options: Mapping[str, Any], graph: str | None) -> list[tuple[Method, Options]]:
+    """Return a method and those that it wraps, from the outermost on, each with its options."""
+    found, given = [], options
+    while entry is not None:
+        chosen = entry.options(**{name: given[name] for name in entry.defaults if name in given})
+        # A schedule has weights of its own, and takes no others.
+        given = {**({} if str(graph).partition(":")[0] in KINDS else chosen.inside()), **options}
+        found.append((entry, chosen))
+        entry = None
+        for name, known in (("inner", INNER), ("core", CORES)):
+            if (wrapped := getattr(chosen, name, None)) is not None:
+                checked_choice(name, wrapped, known)
+                entry = method(wrapped)
+    return found
 
 
 def module_of(name: str) -> str:

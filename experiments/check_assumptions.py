@@ -1,12 +1,18 @@
-"""Check the assumptions of the convergence theory for a graph and a set of coefficients.
+"""Check a mixing schedule, and the assumptions of the convergence theory.
+
+The output first says whether the workers are connected, which edges are unused, whether the mean is preserved, and how
+fast the workers reach consensus. THEORY.md explains the table below that.
 
 Without options, this checks the paper's setting: the 100 % graphs A and B, the authors' D-PSGD schedule and the
 coefficients from the authors' README. With --graph or --matrix, the defaults are one graph and standard D-PSGD.
-No data is needed. THEORY.md explains each row of the table.
 
 Examples:
     python -m experiments.check_assumptions
     python -m experiments.check_assumptions --graph paper:100:A --base authors
+    python -m experiments.check_assumptions --matrix even.csv --matrix odd.csv --graph ring
+    python -m experiments.check_assumptions --graph one_peer --workers 8
+    python -m experiments.check_assumptions --method my_module:MyMethod --graph ring --workers 12
+    python -m experiments.check_assumptions --graph paper:100:A --model mlp --dataset digits --lr 0.1
     python -m experiments.check_assumptions --graph edges.txt --alpha 0.25 --w-n 0.2 --lr 0.01 --figure
     python -m experiments.check_assumptions --base matcha --graphs 3 --order printed --format csv
 """
@@ -14,17 +20,18 @@ Examples:
 import argparse
 import shutil
 import sys
+from dataclasses import fields, replace
 from pathlib import Path
 
 if not __package__:  # started by its path instead of with python -m
     sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
 
-from aldsgd.files.matrix_file import read_matrix
-from aldsgd.graphs import KNOWN
+from aldsgd.graphs import KNOWN, schedules
 from aldsgd.support.errors import ConfigError
 from aldsgd.theory.assumptions import check_assumptions
 from aldsgd.theory.setting import MOST_WORKERS, Setting
-from experiments.report.assumptions_table import FIGURE_FORMATS, as_csv, as_text, draw_rate_map
+from experiments.cli.checker_inputs import add_network_options, estimate_from_network, matrix_source, method_option
+from experiments.report.assumptions_table import FIGURE_FORMATS, as_csv, as_text, draw_rate_map, spell_symbols
 from experiments.running.command import Session, command
 from experiments.running.options import Parser
 
@@ -47,12 +54,35 @@ CONSTANTS = (
 def build_parser() -> Parser:
     # Options that are not given stay out of the result, so that Setting supplies every default.
     parser = Parser(description=__doc__, argument_default=argparse.SUPPRESS)
+    add = parser.add_argument_group("your own schedule").add_argument
+    add(
+        "--matrix",
+        action="extend",
+        nargs="+",
+        metavar="FILE",
+        help="a file with a mixing matrix W or a sequence of them (text, CSV, JSON, .npy, .npz or .pt), where W[i, j] "
+        "is the weight that worker i gives to worker j; several files are used in turn; module:name stands for a list "
+        "or a function of the step in your code",
+    )
+    add("--method", metavar="NAME", help="a synchronous method by name, or your own as module:Class")
+    add(
+        "--method-option",
+        dest="method_options",
+        action="append",
+        type=method_option,
+        metavar="NAME=VALUE",
+        help="an option of that method, such as tau=4; may be repeated",
+    )
+    add("--period", type=int, metavar="N", help="steps after which a function or method repeats (default: detected)")
+    add("--zero-below", type=float, metavar="X", help="smaller weights are not edges (default: detected)")
+
     add = parser.add_argument_group("graph").add_argument
     add(
         "--graph",
         action="append",
         metavar="NAME",
-        help=f"the path of a graph file, or one of {KNOWN}; repeat the option to rotate several graphs",
+        help=f"the path of a graph file, one of {KNOWN}, or one of the schedules {schedules.KNOWN}; "
+        "repeat the option to rotate several graphs",
     )
     add("--workers", type=int, metavar="N", help=f"number of workers for a graph such as ring (2 to {MOST_WORKERS})")
     add(
@@ -81,7 +111,6 @@ def build_parser() -> Parser:
         help="edge weight in W = I - alpha * Laplacian (default: the value "
         "that minimises rho for D-PSGD on the whole graph, or for MATCHA at its budget)",
     )
-    add("--matrix", metavar="FILE", help="a custom W instead of --alpha: a text file with one row per line, or .npy")
 
     leaders = parser.add_argument_group("leaders")
     bound = parser.add_argument_group("convergence bound", "L, sigma, zeta and Delta depend on your problem.")
@@ -100,6 +129,8 @@ def build_parser() -> Parser:
         help="whether the printed order multiplies the pull by the learning rate (default: lr)",
     )
     bound.add_argument("--steps", type=int, metavar="K", help=f"number of steps (default: {Setting.steps}, 200 epochs)")
+
+    add_network_options(parser)
 
     add = parser.add_argument_group("output").add_argument
     add(
@@ -125,13 +156,28 @@ def main(_session: Session | None = None, arguments: list[str] | None = None) ->
     output_format, figure = options.pop("format"), options.pop("figure")
     if figure is not None and figure.suffix.lower() not in FIGURE_FORMATS:
         raise ConfigError(f"the file for --figure must end in one of {', '.join(FIGURE_FORMATS)}")
-    matrix_file = options.get("matrix")
-    if matrix_file is not None:
-        options["matrix"] = read_matrix(matrix_file)
+    files = options.get("matrix", [])
+    if files:
+        options["matrix"] = matrix_source(files)
+    if "method_options" in options:
+        options["method_options"] = dict(options["method_options"])
+    network = {name: options.pop(name) for name in set(options) - {field.name for field in fields(Setting)}}
     setting = Setting(**options)
+    workers, notes = setting.topologies[0].n, []
+    if network:
+        constants, note = estimate_from_network(network, workers=workers, given=options)
+        setting, notes = replace(setting, **constants), [note]
     checks = check_assumptions(setting)
-    width = min(max(shutil.get_terminal_size((120, 24)).columns, 70), 160)
-    output = as_csv(setting, checks, matrix_file) if output_format == "csv" else as_text(setting, checks, width)
+    if checks["bound"].method != "none" and not network and "smoothness" not in options:
+        notes.append("L = 1 in the bound is a placeholder. --model and --dataset estimate L, σ and ζ.")
+    encoding = sys.stdout.encoding or "utf-8"
+    if output_format == "csv":
+        for note in (*setting.notes, *(notes if network else ())):
+            print(spell_symbols(f"assumed: {note}", encoding), file=sys.stderr)
+        output = spell_symbols(as_csv(setting, checks, "; ".join(files)), encoding)
+    else:
+        width = min(max(shutil.get_terminal_size((120, 24)).columns, 70), 160)
+        output = as_text(setting, checks, width, notes=notes, encoding=encoding)
     print(output, end="", flush=True)
     if figure is not None:
         draw_rate_map(setting, checks, figure)

@@ -140,6 +140,7 @@ MOVED |= FIGURES | {
     "tables": "",
     "aldsgd.communication": "aldsgd.graphs.links aldsgd.method.step",
     "aldsgd.distributed": "aldsgd.network.processes aldsgd.network.messages",
+    "aldsgd.files.matrix_file": "aldsgd.compat.matrix_file",
     "aldsgd.image_files": "aldsgd.files.images aldsgd.files.pixels aldsgd.data.torchvision_sets",
     "aldsgd.leaders": "aldsgd.al_dsgd_variants aldsgd.al_dsgd",
     "aldsgd.quadratics": "aldsgd.theory.quadratics aldsgd.theory.selection",
@@ -160,6 +161,7 @@ MOVED |= FIGURES | {
 }
 #: Module -> others that hold names which it gave away before it went, or still stands without.
 GIVEN = {
+    "aldsgd.theory.setting": "aldsgd.theory.graph_input",
     "aldsgd.al_dsgd": "aldsgd.al_dsgd_variants",
     "aldsgd.al_dsgd_variants": "aldsgd.al_dsgd",
     "aldsgd.algorithm": "aldsgd.method.iteration aldsgd.graphs aldsgd.method.catalogue",

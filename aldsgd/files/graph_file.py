@@ -8,18 +8,23 @@ import re
 import warnings
 from collections.abc import Callable
 from pathlib import Path
+from typing import Any
 from xml.etree import ElementTree
 
 import networkx as nx
+import numpy as np
+import pandas as pd
 
-from aldsgd.files import table_formats
+from aldsgd.files import encodings, table_formats
 from aldsgd.files.cells import Asked, same
 from aldsgd.files.encodings import content_of, text_of
 from aldsgd.files.graph_damage import check_cells, check_names
 from aldsgd.files.graph_layouts import read_table
+from aldsgd.files.graph_matrix import Weights, as_plain_rows, weights_of_printed, weights_of_table
 from aldsgd.files.graph_printed import holds_groups, parse_printed, read_matchings
 from aldsgd.files.graph_reading import NONE, Link, Reading, as_number, graph_of
 from aldsgd.files.graph_table import BY_LINE_HEADING, HEADING, NoLinkError, table_of, table_of_items
+from aldsgd.files.stored_arrays import NPY, load_archive, load_npy, to_numpy
 from aldsgd.files.text_rows import SEPARATORS
 from aldsgd.graphs.matchings import MOST_EDGES, Edge, edge_count, worker_count
 from aldsgd.support.errors import ConfigError, brief, one_line, plain
@@ -42,7 +47,8 @@ def read_graph(path: str | Path) -> Reading:
 
     Raises ConfigError for a file that cannot be read, holds no graph, or can be read as two different graphs.
     """
-    shown, text = plain(str(path)), _text(Path(path))
+    shown, content = plain(str(path)), _load(Path(path))
+    text = content if isinstance(content, str) else _as_rows(content, shown)
     try:
         reading = _read_printed(text, shown) or _read_text(text, shown)
     except ConfigError:
@@ -60,6 +66,24 @@ def read_graph(path: str | Path) -> Reading:
     for note in filter(None, reading.notes):
         warnings.warn(f"the graph's file: {note}", stacklevel=3)
     return reading
+
+
+def read_weights(path: str | Path) -> Weights:
+    """Read a matrix, or a sequence of matrices, with its weights. ``read_graph`` keeps only the edges of such a file.
+
+    Raises ConfigError for a file that cannot be read, or holds something other than numbers and labels.
+    """
+    shown, content = plain(str(path)), _load(Path(path), allow_pipe=True)
+    if not isinstance(content, str):
+        return Weights(content)
+    with encodings.reading(Path(path)):
+        if content.lstrip().lower().startswith("%%matrixmarket"):
+            return Weights(to_numpy(_matrix_market(content)))
+        if (printed := parse_printed(content, shown)) is not None:
+            return weights_of_printed(printed, shown)
+        table = table_of(as_plain_rows(content), shown)
+        check_cells(table)
+        return weights_of_table(table)
 
 
 def _read_printed(text: str, shown: str) -> Reading | None:
@@ -98,11 +122,25 @@ def _read_text(text: str, shown: str) -> Reading:
     return read_table(table)
 
 
-def _text(path: Path) -> str:
-    """The text of a file; a table in another format as CSV."""
-    content = content_of(path, MOST_BYTES + 1)
+def _as_rows(array: np.ndarray, shown: str) -> str:
+    if array.ndim != 2 or array.dtype.kind not in "biuf":
+        raise ConfigError(f"{shown} holds an array of {array.dtype} {array.shape}, which is not a table of one graph")
+    return pd.DataFrame(array + 0).to_csv(index=False, header=False)
+
+
+def _load(path: Path, *, allow_pipe: bool = False) -> str | np.ndarray:
+    """Return the array in a binary file, or the text of a file. A table in another format becomes CSV."""
+    if (array := load_archive(path, MOST_BYTES)) is not None:
+        return array
+    if allow_pipe and path.is_fifo():
+        with encodings.reading(path), open(path, "rb") as pipe:
+            content = pipe.read(MOST_BYTES + 1)
+    else:
+        content = content_of(path, MOST_BYTES + 1)
     if len(content) > MOST_BYTES:
         raise ConfigError(f"{path} is too large: {MOST_BYTES // 2**20} MB and {MOST_EDGES} edges are supported")
+    if content.startswith(NPY):
+        return load_npy(content, path)
     if not content.startswith(tuple(table_formats.FORMATS)):
         return text_of(content, path)[0]
     frame = table_formats.read_cells(path, {}, Asked()).frame
@@ -114,12 +152,16 @@ def _of_networkx(graph: nx.Graph) -> Reading:
     return graph_of(graph.nodes, [*graph.edges(data=True)], graph.is_directed())
 
 
-def _of_matrix(text: str) -> Reading:
-    """A square matrix, whose entries off the diagonal are edges."""
+def _matrix_market(text: str) -> Any:
     from scipy.io import mmread
     from scipy.sparse import coo_array
 
-    graph = nx.from_scipy_sparse_array(coo_array(mmread(io.BytesIO(text.encode()))), create_using=nx.DiGraph)
+    return coo_array(mmread(io.BytesIO(text.encode())))
+
+
+def _of_matrix(text: str) -> Reading:
+    """A square matrix, whose entries off the diagonal are edges."""
+    graph = nx.from_scipy_sparse_array(_matrix_market(text), create_using=nx.DiGraph)
     return graph_of(graph, [(a, b, data) for a, b, data in graph.edges(data=True) if a != b and data["weight"]], True)
 
 

@@ -9,8 +9,9 @@ from itertools import chain
 import numpy as np
 
 from aldsgd.files import graph_reading as said
-from aldsgd.files.cells import GAPS, is_date, number, same
+from aldsgd.files.cells import GAPS, is_date, same
 from aldsgd.files.graph_lines import ambiguity, may_be_directed, read_by_line
+from aldsgd.files.graph_matrix import LETTERS, MARKS, parse_entry, split_labels
 from aldsgd.files.graph_reading import FLAGS, LINK, NONE, ZERO, Reading, ends_of, graph_of, is_name, worker_number
 from aldsgd.files.graph_table import BY_LINE, NEAR, PAIR, NoLinkError, Row, Table
 from aldsgd.files.headings import counts_up
@@ -21,9 +22,6 @@ ARROWS = frozenset("-- -> --> <-> => → ↔".split())
 WRITE_ENDS = "write 'source' and 'target' above the two that hold the ends of a link"
 #: Headings of columns that hold weights; other columns, such as a loss rate, may well hold tiny numbers.
 WEIGHT_COLUMNS = frozenset("weight weights w wij w_ij value val data x".split())
-#: What entries mean, beside numbers; and letters, where names above and beside a matrix tell that it is one.
-MARKS = dict.fromkeys(NONE | GAPS | {"inf", "infinity", "∞"}, 0.0) | dict.fromkeys(LINK | {"✓", "✔"}, 1.0)
-LETTERS = {"x": 1.0, "y": 1.0, "t": 1.0, "n": 0.0, "f": 0.0}
 
 
 def read_table(table: Table) -> Reading:
@@ -168,34 +166,15 @@ def _spread(rows: list[Row]) -> tuple[list[Row], bool]:
 def matrix(table: Table) -> Reading | None:
     """A row and a column for each worker, with their names or without. Raises ConfigError for one that does not say of
     each pair whether it has a link."""
-    cells, shown = table.cells, table.shown
-    names, side = [*filter(None, cells[0])], [row[0] for row in cells[1:]]
-    top = cells[0][len(cells[0]) == len(cells[-1]) :]  # some leave the corner out
-    if {*top} != {*side}:
-        top = [re.sub(r"^[VX](?=\d)", "", name) for name in top]  # as R calls columns of numbers
-    place, corner = {name: 1 + i for i, name in enumerate(top)}, cells[0][0]
-    named = len(side) == len(top) == len(place) > 1 and place.keys() == {*side}
-    named &= all(len(row) == len(side) + 1 for row in cells[1:])
-    named &= not corner or is_name(corner) and corner.lower() not in MARKS  # which is, as a unit is, no entry
-    if named and not corner and not any(map(is_name, side)) and not any(row[i] for i, row in enumerate(cells)):
-        raise ConfigError(
-            f"the first row of {shown} may list the workers or their edges: write 0 where there is no edge"
-        )
-    if named:
-        names, cells = side, [[row[place[name]] for name in side] for row in cells[1:]]
-    elif not corner and len([*filter(is_name, place.keys() & {*side})]) > 1 and (odd := place.keys() ^ {*side}):
-        raise ConfigError(f"the matrix in {shown} has {brief(min(odd))} only above or only beside it: remove it")
-    elif len(cells) == len(names) + 1 == len({*names}) + 1 == len(cells[0]) + 1:
-        cells = cells[1:]
-    else:
-        names = [*map(str, range(len(cells)))]
+    names, cells, named = split_labels(table)
+    corner, shown = table.cells[0][0], table.shown
     if not 1 < len(cells) <= MOST_WORKERS or any(len(row) != len(cells) for row in cells):
         return None
 
     says: dict[str, float | None] = {}
     for word in {word for row in cells for word in row}:
-        value = number(word, ".") or number(word, ",")
-        says[word] = value[0] if value else (MARKS | LETTERS if named else MARKS).get(word.lower())
+        value = parse_entry(word)
+        says[word] = (MARKS | LETTERS if named else MARKS).get(word.lower()) if value is None else value
     if unclear := [word for word, value in says.items() if value is None]:
         if named and not corner:
             raise ConfigError(f"{brief(min(unclear))} in the matrix in {shown} may or may not be an edge: write 1 or 0")

@@ -62,6 +62,8 @@ def _value_of(node: ast.AST) -> Any:
             return _value_of(arguments[0]) if arguments else ()
         case ast.Name(id=name) if name in CONSTANTS:
             return CONSTANTS[name]
+        case ast.BinOp(left=left, op=ast.Div(), right=ast.Constant(value=int() | float() as divisor)) if divisor:
+            return _value_of(left) / divisor
         case ast.Constant() | ast.UnaryOp():
             return ast.literal_eval(node)
     raise ValueError("not a literal")

@@ -140,8 +140,9 @@ def names_of(attributes: Mapping, nodes: Sequence) -> tuple[str, ...]:
 
 
 def has_weights(links: Iterable[Link]) -> bool:
-    """Whether links differ in their weights, as most programs call them."""
-    return len({str([data.get(key) for key in ("weight", "value")]) for *_, data in links}) > 1
+    """Return whether the edges differ in their weights, or share a fraction as those of a mixing matrix may."""
+    distinct = {str([data.get(key) for key in ("weight", "value")]): data for *_, data in links}
+    return len(distinct) > 1 or any(0 < (as_number(data) or 0) < 1 for data in distinct.values())
 
 
 def as_number(value: Any) -> float | None:

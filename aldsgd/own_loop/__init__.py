@@ -21,6 +21,7 @@ from torch import Tensor, nn
 
 from aldsgd.graphs.links import AllReduce, Link
 from aldsgd.method.algorithm import Algorithm, warn_of_two_momenta
+from aldsgd.method.contact import ContactMonitor
 from aldsgd.method.iteration import advance, send_ahead
 from aldsgd.method.step import Meter
 from aldsgd.network.nonfinite import waits
@@ -117,6 +118,7 @@ class DecentralizedOptimizer(OptimizerProxy):
     def __setstate__(self, state: dict[str, Any]) -> None:
         super().__setstate__(state)  # never __init__: groups, state and defaults are those of the wrapped optimizer
         self.meter, self.exchanged = Meter({}, self.algorithm.n, Link()), Trained({})
+        self.contact = ContactMonitor()
         self.alone = ALONE.get(self.model) or ALONE.setdefault(self.model, Alone(self.model))
         if OWN in state:
             restore(self, self.__dict__.pop(OWN))
@@ -243,6 +245,8 @@ class DecentralizedOptimizer(OptimizerProxy):
         self.observed = memory._look = None
         self.meter.count(step)
         self.alone.count(self, step)
+        if self.world.rank == 0:
+            self.contact.observe(self.algorithm, step, self.taken)
         self.taken += 1
         if self.members is not None:
             self.members.follow(self)

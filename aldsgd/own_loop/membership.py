@@ -269,6 +269,7 @@ class Members:
         size, sent = world.size, owner.meter.state()
         owner.algorithm, owner.meter = self.fitting(size), Meter({}, size, Link())
         owner.meter.restore(sent)
+        owner.contact.window.clear()  # those steps were among other workers
         owner.world, world.steps = world, min(owner.taken, taken)
         self._reach(owner, taken)
         owner._network = LocalNetwork(1) if size == 1 else ElasticNetwork(world, owner.exchanged)

@@ -1,6 +1,6 @@
 """The theory of the method, checked numerically: spectra, bounds, leaders' matrices, and problems with known constants.
 
-Only ``trajectories``, which measures along real training, imports torch.
+torch is imported only by the modules that run a method or a network.
 """
 
 from aldsgd.compat.names import lost

@@ -4,19 +4,27 @@
 """
 
 import math
+import warnings
 from collections.abc import Callable, Sequence
 from typing import Any, NamedTuple
 
 import numpy as np
 
+from aldsgd.graphs.groups import join_first
+from aldsgd.support.errors import amount, plain
 from aldsgd.theory import worst_case
 from aldsgd.theory.bounds import largest_step, rate_bound
+from aldsgd.theory.consensus import (
+    contraction_rate,
+    sampled_rate,
+    shortest_contracting_window,
+    steps_to_exact_consensus,
+)
 from aldsgd.theory.contraction import BELOW_ONE, Contraction, Range
 from aldsgd.theory.mixing import can_list_outcomes, distinct
 from aldsgd.theory.orders import CORE
 from aldsgd.theory.rounding import in_full, round_inward, round_up
 from aldsgd.theory.setting import Setting
-from aldsgd.theory.spectra import union_components
 
 #: Sums and mirrored entries may differ by this much, so that a W written with seven digits passes.
 TOLERANCE = 1e-6
@@ -39,10 +47,25 @@ ASSUMPTIONS = {
     "alpha_range": ("α gives consensus with random leaders", "These coefficients need a different α or graph."),
     "weight_range": ("ω gives consensus with random leaders", "This α and graph need different coefficients."),
     "step_size": ("η is small enough for the bound", "The bound does not apply, although training may still converge."),
-    "bound": ("The bound applies to the base algorithm",
-              "The theory gives no guarantee even without leaders."),
+    "bound": ("The bound applies to the base algorithm", "The one bound that we implement gives no guarantee here."),
+    "edges_used": ("Every edge of the graph is used", "The workers communicate on a sparser graph than intended."),
+    "spectral_gap": ("The spectral gap is positive", "Some difference between the workers never decays."),
+    "exact_consensus": ("Consensus is exact after finitely many steps", "The models at best approach each other."),
+    "tau": ("Every block of τ steps contracts", "Analyses of time-varying graphs do not apply either."),
+    "tau_factor": ("The factor over τ steps is below 1", "Analyses of time-varying graphs do not apply either."),
 }
 # fmt: on
+#: The rows that are skipped if a sequence's period times its workers, or its period alone, exceeds these limits.
+SLOW_ROWS = (
+    "mixing_rows",
+    "mixing_columns",
+    "random_rate",
+    "worst_rate",
+    "base_alpha_range",
+    "alpha_range",
+    "weight_range",
+)
+MOST_WORKER_STEPS, LONGEST_PERIOD = 512, 32
 
 
 class Check(NamedTuple):
@@ -56,7 +79,7 @@ class Check(NamedTuple):
         low, high: the value as numbers. They are equal for a single number, the two ends for a range or for bounds, and
             NaN if there is no value. Of several ranges, they give the one nearest to the current setting.
         method: "exact", "search" (a range from exact rates on a grid, with its ends refined by bisection), "bounds"
-            (proved lower and upper bounds), "estimate" (from a seeded simulation) or "none".
+            (proved lower and upper bounds), "estimate" (from a simulation or a sample) or "none".
     """
 
     assumption: str
@@ -91,10 +114,26 @@ def check_assumptions(setting: Setting | None = None, **options: Any) -> dict[st
     """
     if setting is not None and options:
         raise TypeError("pass either a Setting or keyword arguments, not both")
-    setting = setting or Setting(**options)
-    results = _check_gossip(setting) | {"connected": _check_connectivity(setting)} | _check_sums(setting)
+    if not isinstance(setting, Setting | None):
+        raise TypeError("pass matrices as matrix=..., a graph as graph=..., and a method as method=...")
+    if setting is None:
+        setting = Setting(**options)
+        for note in setting.notes:  # the caller has no Setting from which to read them
+            warnings.warn(f"assumed: {note}", stacklevel=2)
+    results = _check_gossip(setting) | {"connected": _check_connectivity(setting), "edges_used": _check_edges(setting)}
     if results["w_rows"].holds:
-        results |= _check_consensus(setting)
+        results |= _check_speed(setting, setting.matrices)
+        results |= _check_window(setting, results["base_rate"])
+    elif results["w_columns"].holds and setting.groups.connected:
+        # Push-sum converges as fast as the transposed product does.
+        gap = _check_speed(setting, setting.matrices[::-1].transpose(0, 2, 1))["spectral_gap"]
+        results["spectral_gap"] = gap._replace(value=f"{gap.value}, with push-sum")
+    if reason := _reason_to_skip_leaders(setting):
+        results |= dict.fromkeys(SLOW_ROWS, _undefined(reason, None))
+    else:
+        results |= _check_sums(setting)
+        if results["w_rows"].holds:
+            results |= _check_consensus(setting, results["base_rate"])
     results |= _check_bound(setting, results)
     checks = {}
     for key, (assumption, consequence) in ASSUMPTIONS.items():
@@ -123,11 +162,15 @@ def _largest_error(differences: Sequence[np.ndarray]) -> _Result:
 
 
 def _check_gossip(setting: Setting) -> dict[str, _Result]:
-    steps = distinct(setting.schedule)
     # MATCHA's W has its smallest entry when every matching is active, and the same sums for all active sets.
-    matrices = [step.gossip for step in steps]
-    smallest = min(float(step.gossip.min(initial=0 if step.is_random else math.inf)) for step in steps)
-    rho = max(step.rho for step in steps)
+    matrices = setting.matrices
+    smallest = float(matrices.min(initial=0 if setting.is_random else math.inf))
+    if setting.is_random:
+        rho = max(step.rho for step in distinct(setting.schedule))
+    else:
+        rho = max(float(np.linalg.norm(w.T @ w - 1 / len(w), 2)) for w in matrices)
+    if len(setting.groups.sources) > 1 and rho > BELOW_ONE:
+        rho = max(rho, 1.0)
     return {
         "w_symmetric": _largest_error([w - w.T for w in matrices]),
         "w_rows": _largest_error([w.sum(axis=1) - 1 for w in matrices]),
@@ -139,9 +182,11 @@ def _check_gossip(setting: Setting) -> dict[str, _Result]:
 
 def _check_connectivity(setting: Setting) -> _Result:
     graph = setting.topologies[0]
-    groups = union_components(graph.n, [step.graph.edges for step in distinct(setting.schedule)])
+    groups = setting.groups.members
     if len(groups) == 1:
         return _Result(f"one group of {graph.n} workers", True, 1)
+    if setting.groups.has_one_way_edges:
+        return _Result(setting.groups.describe(setting.worker_names), False, len(groups))
     largest = max(groups, key=len)
     names = [name for i, name in enumerate(setting.worker_names) if i not in largest]
     if len(names) == 1:
@@ -150,6 +195,72 @@ def _check_connectivity(setting: Setting) -> _Result:
         subject = f"workers {', '.join(names[:-1])} and {names[-1]} are"
     count = f" ({len(groups)} groups)" if len(groups) > 2 else ""
     return _Result(f"{subject} disconnected from the other {len(largest)}{count}", False, len(groups))
+
+
+def _check_edges(setting: Setting) -> _Result:
+    if not setting.intended_graphs:
+        return _undefined("no graph was given", None)
+    total = len({edge for graph in setting.intended_graphs for edge in graph.edges})
+    names = [plain(name) for name in setting.worker_names]
+    unused = [f"{names[i]}-{names[j]}" for i, j in setting.unused_edges]
+    if not unused:
+        return _Result(f"0 of {total} unused", True, 0)
+    return _Result(f"{len(unused)} of {total} unused: {join_first(unused, 64)}", False, len(unused))
+
+
+def _method_of(setting: Setting) -> str:
+    return "estimate" if setting.sequence is not None and setting.sequence.is_sample else "exact"
+
+
+def _check_speed(setting: Setting, matrices: np.ndarray) -> dict[str, _Result]:
+    """The rate without leaders, the spectral gap, and whether consensus is exact."""
+    if setting.is_random:
+        rate, steps = _check_rate(Contraction(setting.schedule), CORE.weights), None
+    else:
+        value, steps = contraction_rate(matrices), steps_to_exact_consensus(matrices)
+        if _method_of(setting) == "estimate" and value < BELOW_ONE:
+            value, steps = sampled_rate(matrices), None
+        rate = _Result(f"r = {_number(value)}", value < BELOW_ONE, value, method=_method_of(setting))
+    gap = 1 - math.sqrt(rate.low)
+    text = _number(gap)
+    if len(matrices) > 1 and rate.holds and steps is None:
+        text += " per step"
+        if rate.method == "exact":
+            text += f", {1 - (1 - gap) ** len(matrices):.3g} per period of {len(matrices)} steps"
+    exact = _Result("not exact", False, method="none")
+    if steps is not None:
+        duration = amount(steps, "step")
+        duration = f"one period ({duration})" if steps == len(matrices) > 1 else duration
+        exact = _Result(f"exact after {duration}", True, steps)
+    return {"base_rate": rate, "spectral_gap": rate._replace(value=text, low=gap), "exact_consensus": exact}
+
+
+def _check_window(setting: Setting, base_rate: _Result) -> dict[str, _Result]:
+    """The assumption for time-varying graphs: contraction over tau steps instead of one."""
+    if not base_rate.holds:
+        return dict.fromkeys(("tau", "tau_factor"), _undefined("the workers do not reach consensus", False))
+    if setting.is_random:
+        means, deviations = zip(*(step.mean_and_deviations() for step in setting.schedule), strict=True)
+        tau, factor = shortest_contracting_window(np.array(means), deviations)
+    else:
+        tau, factor = shortest_contracting_window(setting.matrices, is_sample=_method_of(setting) == "estimate")
+    if math.isinf(factor):
+        return dict.fromkeys(("tau", "tau_factor"), _undefined(f"the search ended at τ = {tau}", None))
+    return {
+        "tau": _Result(f"τ = {tau}", True, tau, method=_method_of(setting)),
+        "tau_factor": _Result(f"factor {_number(factor)}", True, factor, method=_method_of(setting)),
+    }
+
+
+def _reason_to_skip_leaders(setting: Setting) -> str | None:
+    if setting.sequence is None:
+        return None
+    period, workers = setting.matrices.shape[:2]
+    if len(setting.groups.sources) == workers and not setting.intended_graphs:
+        return "there are no edges"
+    if period > LONGEST_PERIOD or period * workers > MOST_WORKER_STEPS:
+        return "the sequence is too large for this check"
+    return None
 
 
 def _check_sums(setting: Setting) -> dict[str, _Result]:
@@ -171,15 +282,14 @@ def _check_sums(setting: Setting) -> dict[str, _Result]:
     }
 
 
-def _check_consensus(setting: Setting) -> dict[str, _Result]:
+def _check_consensus(setting: Setting, base_rate: _Result) -> dict[str, _Result]:
     schedule, weights = setting.schedule, setting.leading.weights
     with_leaders = Contraction(schedule, setting.leading.force)
     base = Contraction(schedule) if any(setting.leading.force) else with_leaders
-    base_rate, rate = _check_rate(base, CORE.weights), _check_rate(with_leaders, weights)
+    rate = base_rate if setting.leading == CORE else _check_rate(with_leaders, weights)
     alpha, omega = schedule[0].alpha, weights[1] + weights[2]
     weight_method = "exact" if with_leaders.is_exact((0.0, 0.5, 0.5)) else "estimate"
     return {
-        "base_rate": base_rate,
         "random_rate": rate,
         "worst_rate": base_rate if setting.leading == CORE else _check_worst_case(setting, rate),
         "base_alpha_range": _describe_ranges("α", base.alpha_ranges(), alpha, base_rate),

@@ -77,6 +77,11 @@ class BaseStep:
             second_moment = self.gossip.T @ self.gossip
         return float(np.linalg.norm(second_moment - 1 / self.graph.n, 2))
 
+    def mean_and_deviations(self) -> tuple[np.ndarray, np.ndarray]:
+        """Return E[W], and each matching's part of W times the standard deviation of its activation."""
+        p, parts = np.array(self.probabilities)[:, None, None], self.alpha * self.graph.matching_laplacians
+        return np.eye(self.graph.n) - (p * parts).sum(axis=0), np.sqrt(p * (1 - p)) * parts
+
     def edge_sets(self) -> list[tuple[float, tuple[bool, ...]]]:
         """List every set of active matchings with its probability."""
         states = itertools.product(*((True, False) if p < 1 else (True,) for p in self.probabilities))

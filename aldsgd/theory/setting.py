@@ -2,30 +2,43 @@
 
 import numbers
 import os
-import re
-import warnings
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from functools import cached_property
+from typing import Any
 
 import numpy as np
-from numpy.typing import ArrayLike
 
-from aldsgd.graphs import KNOWN, Topology, as_graphs, dynamic_set, parse, parse_set
-from aldsgd.graphs.schedules import KINDS
-from aldsgd.graphs.weights import square
+from aldsgd.compat.names import lost
+from aldsgd.graphs import Topology, as_graphs, dynamic_set, parse_set
+from aldsgd.graphs.groups import Groups
+from aldsgd.graphs.schedules import Schedule
+from aldsgd.method.algorithm import Algorithm
 from aldsgd.support.errors import ConfigError, amount, brief, checked_choice, checked_counts, plain
+from aldsgd.theory.graph_input import (
+    graph_of_weights,
+    graphs_of_method,
+    inspect_file,
+    is_schedule,
+    load_graph,
+    match_to_matrices,
+)
 from aldsgd.theory.mixing import BaseStep, base_schedule, distinct
 from aldsgd.theory.orders import Leading
 from aldsgd.theory.rounding import in_full
+from aldsgd.theory.sequence import LARGEST_WEIGHT, MixingSequence, as_sequence, check_worker_count
+from aldsgd.theory.sequence import MOST_WORKERS as MOST_WORKERS
+from aldsgd.theory.spectra import groups_of_matrices
+from aldsgd.theory.written_weights import clean_weights
 
-MOST_WORKERS = 256
-#: Limits that keep every product within the range of floats: on weights, and on the constants of the bound.
-LARGEST_WEIGHT, LARGEST_CONSTANT = 1e3, 1e15
+__getattr__ = lost(__name__)
+
+#: This limit on the constants of the bound keeps every product within the range of floats.
+LARGEST_CONSTANT = 1e15
 BASES = {"dpsgd": "D-PSGD", "authors": "the authors' D-PSGD schedule", "matcha": "MATCHA"}
-Graph = str | Topology
-#: The graph names in KNOWN. A name that takes arguments ends in a colon, such as "torus:".
-GRAPH_NAMES = frozenset(re.findall(r"(?:^|, )([a-z_]+:?)", KNOWN))
+#: The methods whose random matrices have a known distribution, so that no sample of their steps is needed.
+MODELLED_METHODS = ("dpsgd", "dpsgd_released", "matcha", "aldsgd")
+Graph = str | os.PathLike | Topology | Schedule
 
 
 @dataclass(frozen=True, kw_only=True, eq=False)
@@ -33,17 +46,22 @@ class Setting:
     """One configuration of AL-DSGD. The defaults are the command in the authors' README.
 
     Args:
-        graph: a name such as "ring", the path of a graph file, a ``Topology``, or a list of these that rotate.
-            The default is the paper's 100 % graphs.
+        graph: a name such as "ring", the path of a graph file, a ``Topology``, a networkx graph, or a list of these
+            that rotate. It may also be a schedule such as "one_peer". The default is the paper's 100 % graphs.
         workers: the number of workers, for a graph whose name does not fix it.
         graphs: how many rotating copies of ``graph`` to use: 2 in the paper's setting, otherwise 1.
         rotation: "uniform" (A, B, C, A, ...) or "released" (the order in the authors' code). The default is "released"
             for the authors' schedule on up to three graphs, otherwise "uniform".
         base: the base algorithm, "dpsgd", "authors" or "matcha". The default is "authors" in the paper's setting and
-            "dpsgd" if ``graph`` or ``matrix`` is given.
+            "dpsgd" if ``graph``, ``matrix`` or ``method`` is given.
         budget: MATCHA's communication budget in (0, 1]; 0.5 by default.
         alpha: the weight of an edge in W = I - alpha * Laplacian. The default is the value that training uses.
-        matrix: a custom W instead of ``alpha``. Without ``graph``, its nonzero entries define the edges.
+        matrix: a custom W instead of ``alpha``, or a sequence of them: an array, a file, a list of these, or a function
+            of the step. Without ``graph``, the nonzero entries define the edges.
+        method: a synchronous method whose matrices are checked: a name, "module:Class" or an ``Algorithm``.
+        method_options: the options of a method that is given by name, such as {"tau": 4}.
+        period: the number of steps after which a function or a method repeats. By default, it is detected.
+        zero_below: weights below this size are not edges. By default, a solver's near-zeros are detected.
         w_n, w_tau: the averaging weights of the lowest-loss leader and the highest-degree leader.
         lambda_n, lambda_tau: the strengths of the pull toward these leaders.
         order: "released" (average, then pull, as in the authors' code) or "printed" (pull, then average).
@@ -62,7 +80,11 @@ class Setting:
     base: str | None = None
     budget: float | None = None
     alpha: float | None = None
-    matrix: ArrayLike | None = None
+    matrix: Any = None
+    method: str | Algorithm | None = None
+    method_options: Mapping[str, Any] | None = None
+    period: int | None = None
+    zero_below: float | None = None
     w_n: float = 0.3
     w_tau: float = 0.1
     lambda_n: float = 0.2
@@ -77,14 +99,16 @@ class Setting:
     steps: int = 200 * 391
 
     def __post_init__(self) -> None:
-        for name in ("w_n", "w_tau", "lambda_n", "lambda_tau", *(["alpha"] if self.alpha is not None else [])):
+        for name in ("w_n", "w_tau", "lambda_n", "lambda_tau", *self._given("alpha", "zero_below")):
             self._check_number(name, 0, LARGEST_WEIGHT)
         for name in ("sigma", "zeta", "gap"):
             self._check_number(name, 0, LARGEST_CONSTANT)
         self._check_number("lr", 1 / LARGEST_CONSTANT, LARGEST_WEIGHT)
         self._check_number("smoothness", 1 / LARGEST_CONSTANT, LARGEST_CONSTANT)
         self._check_number("steps", 1, LARGEST_CONSTANT)
-        checked_counts({"steps": self.steps, "graphs": 1 if self.graphs is None else self.graphs})
+        checked_counts(self._given("steps", "graphs", "workers", "period"))
+        if self.workers is not None:
+            check_worker_count(self.workers)
         checked_choice("base algorithm", self.base_name, BASES)
         checked_choice("order", self.order, ("released", "printed"))
         if self.force_scale is not None:
@@ -93,8 +117,25 @@ class Setting:
                 raise ConfigError("the force scale only applies to the printed order: add --order printed")
         if self.budget is not None and self.base_name != "matcha":
             raise ConfigError("a budget only applies to MATCHA: add --base matcha")
-        if self.matrix is not None and (self.alpha is not None or self.base_name != "dpsgd"):
-            raise ConfigError("a matrix W replaces alpha and the base algorithm: leave out --alpha and --base")
+        self._check_source()
+
+    def _given(self, *names: str) -> dict[str, Any]:
+        return {name: getattr(self, name) for name in names if getattr(self, name) is not None}
+
+    def _check_source(self) -> None:
+        """Check that the options name one source of the matrices."""
+        if self.matrix is not None and (self.method is not None or self._named_schedule is not None):
+            raise ConfigError("a method or a schedule has its own matrices: leave out --matrix")
+        if self._named_schedule is not None and (self.graphs or len(self._listed_graphs)) > 1:
+            raise ConfigError("a schedule does not rotate with other graphs: give one --graph, and leave out --graphs")
+        if self.method_options and not isinstance(self.method, str):
+            raise ConfigError("--method-option needs a --method by name")
+        if self.method not in (None, "aldsgd") and self.base is not None:
+            raise ConfigError("only AL-DSGD has a --base: leave it out, or use --method-option core=NAME")
+        if self._has_sequence and (self.alpha is not None or self.base_name != "dpsgd"):
+            raise ConfigError("these matrices replace alpha and the base algorithm: leave out --alpha and --base")
+        if not self._has_sequence and self._given("period", "zero_below"):
+            raise ConfigError("the matrices of this base algorithm are known: leave out --period and --zero-below")
 
     def _check_number(self, name: str, least: float, most: float) -> None:
         value = getattr(self, name)
@@ -104,13 +145,31 @@ class Setting:
 
     @property
     def _uses_default_graph(self) -> bool:
-        return self.graph is None and self.matrix is None
+        return not self._given("graph", "matrix", "method")
+
+    @property
+    def _listed_graphs(self) -> list[Any]:
+        if isinstance(self.graph, list | tuple):
+            return list(self.graph)
+        return [] if self.graph is None else [self.graph]
+
+    @property
+    def _named_schedule(self) -> str | Schedule | None:
+        return next(filter(is_schedule, self._listed_graphs), None)
+
+    @property
+    def _has_sequence(self) -> bool:
+        is_modelled = self.method in (None, *MODELLED_METHODS) and not self.method_options
+        return self.matrix is not None or self._named_schedule is not None or not is_modelled
 
     @property
     def base_name(self) -> str:
-        if self.base is None:
+        name = self.base
+        if name is None and self.method in ("dpsgd_released", "matcha") and not self._has_sequence:
+            name = str(self.method)
+        if name is None:
             return "authors" if self._uses_default_graph else "dpsgd"
-        return "authors" if self.base == "dpsgd_released" else self.base  # the name that training uses
+        return "authors" if name == "dpsgd_released" else name  # the name that training uses
 
     @property
     def matcha_budget(self) -> float:
@@ -122,33 +181,10 @@ class Setting:
             return self.rotation
         return "released" if self.base_name == "authors" and len(self.topologies) <= 3 else "uniform"
 
-    @cached_property
-    def custom_matrix(self) -> np.ndarray | None:
-        if self.matrix is None:
-            return None
-        matrix = square(self.matrix, "the matrix W")
-        _check_worker_count(len(matrix))
-        if not (np.abs(matrix) <= LARGEST_WEIGHT).all():
-            raise ConfigError(f"every entry of W must be a number from -{LARGEST_WEIGHT:g} to {LARGEST_WEIGHT:g}")
-        return matrix
-
-    @cached_property
-    def topologies(self) -> tuple[Topology, ...]:
-        """The graphs, in the order in which they rotate."""
-        matrix, workers = self.custom_matrix, self.workers
-        if workers is not None:
-            checked_counts({"workers": workers})
-            _check_worker_count(workers)
-        if matrix is not None and self.graph is None:
-            edges = [(int(i), int(j)) for i, j in np.argwhere(np.triu((matrix != 0) | (matrix.T != 0), 1))]
-            given: Sequence[Graph] = [Topology.from_edges(len(matrix), edges, "given by W")]
-        elif self.graph is None or isinstance(self.graph, str | Topology):
-            given = ["paper:100" if self.graph is None else self.graph]
-        else:
-            given = self.graph
-        if matrix is not None and workers is None:
-            workers = len(matrix)
-        graphs = as_graphs([_load_graph(graph, workers) for graph in given], allow_disconnected=True)
+    def _load_graphs(self, workers: int | None) -> tuple[Topology, ...]:
+        default = "ring" if self.method is not None and workers not in (None, 8) else "paper:100"
+        given = [default] if self.graph is None else self._listed_graphs
+        graphs = as_graphs([load_graph(graph, workers) for graph in given], allow_disconnected=True)
         count = self.graphs or (2 if self._uses_default_graph else len(graphs))
         if count == len(graphs):
             return graphs
@@ -159,10 +195,74 @@ class Setting:
         return dynamic_set(graphs[0], count)
 
     @cached_property
+    def _algorithm(self) -> Algorithm:
+        """The method whose exchanges give the matrices. A schedule by itself is run by D-PSGD."""
+        from aldsgd.baselines.dpsgd import DPSGD
+        from aldsgd.theory.method_matrices import build_method  # which imports torch
+
+        schedule = self._named_schedule
+        if self.method is not None and not isinstance(self.method, str):
+            return self.method
+        # The leaders of AL-DSGD are added to the matrices of its base algorithm later.
+        name = "dpsgd" if self.method is None or self.method == "aldsgd" and not self.method_options else self.method
+        if isinstance(schedule, Schedule):
+            if name != "dpsgd":
+                raise ConfigError(f"build {name} on this Schedule yourself, and pass the instance as the method")
+            return DPSGD(schedule)
+        graphs = () if schedule else self._load_graphs(self.workers)
+        workers = graphs[0].n if graphs else self.workers
+        if workers is None:
+            raise ConfigError(f"the schedule {brief(schedule)} has no fixed size: give the number of workers")
+        options = self.method_options or {}
+        return build_method(
+            name, options, workers=workers, graphs=graphs, schedule=schedule, rotation=self.rotation_name
+        )
+
+    @cached_property
+    def sequence(self) -> MixingSequence | None:
+        """The matrices of ``matrix``, ``method`` or a schedule; None if a graph and ``base`` define them."""
+        if not self._has_sequence:
+            return None
+        if self.matrix is not None:
+            sequence = as_sequence(self.matrix, self.period)
+        else:
+            from aldsgd.theory.method_matrices import sequence_of_method
+
+            period = self.period
+            if period is None and self.method is None:
+                period = vars(self._algorithm)["schedule"].period
+            sequence = sequence_of_method(self._algorithm, lr=self.lr, period=period)
+        if self.workers not in (None, sequence.matrices.shape[1]):
+            raise ConfigError(f"W has {sequence.matrices.shape[1]} workers, not {self.workers}")
+        matrices, notes = clean_weights(sequence.matrices, self.zero_below)
+        return sequence._replace(matrices=matrices, notes=(*sequence.notes, *notes))
+
+    @property
+    def custom_matrix(self) -> np.ndarray | None:
+        """The first matrix of ``sequence``."""
+        return None if self.sequence is None else self.sequence.matrices[0]
+
+    @cached_property
+    def intended_graphs(self) -> tuple[Topology, ...]:
+        """The graphs whose edges the matrices are meant to use; empty if only the matrices are known."""
+        if self.sequence is None:
+            return self._load_graphs(self.workers)
+        if self.matrix is not None and (self.graphs or 1) > len(self.sequence.matrices):
+            raise ConfigError("a matrix W belongs to one graph: leave out --graphs")
+        if self.graph is None or self._named_schedule is not None:
+            return () if self.matrix is not None else graphs_of_method(self._algorithm)
+        graphs = self._load_graphs(self.sequence.matrices.shape[1])
+        return graphs if self.matrix is None else match_to_matrices(graphs, self.sequence)
+
+    @cached_property
+    def topologies(self) -> tuple[Topology, ...]:
+        """The graphs, in the order in which they rotate."""
+        return self.intended_graphs or (graph_of_weights(np.abs(self.matrices).sum(axis=0)),)
+
+    @cached_property
     def schedule(self) -> list[BaseStep]:
-        """One period of the base algorithm."""
-        graph, matrix = self.topologies[0], self.custom_matrix
-        if matrix is None:
+        """One period of the base algorithm, with the graph on which each step chooses its leaders."""
+        if self.sequence is None:
             return base_schedule(
                 self.topologies,
                 self.base_name,
@@ -170,14 +270,45 @@ class Setting:
                 budget=self.matcha_budget,
                 alpha=self.alpha,
             )
-        if len(self.topologies) > 1:
-            raise ConfigError("a matrix W belongs to one graph: leave out --graphs and give at most one --graph")
-        if len(matrix) != graph.n:
-            raise ConfigError(f"W has {len(matrix)} rows, but the graph has {graph.n} workers")
-        for i, j in np.argwhere((matrix != 0) & (graph.laplacian == 0)):
-            if i != j:
-                raise ConfigError(f"W has a weight between workers {i} and {j}, but the graph has no edge there")
-        return [BaseStep(graph, (1.0,) * len(graph.matchings), 1.0, matrix)]
+        steps = {}
+        is_fixed = self.matrix is not None and len(self.matrices) == 1
+        for key, matrix in {matrix.tobytes(): matrix for matrix in self.matrices}.items():
+            graph = self.topologies[0] if is_fixed else graph_of_weights(matrix)
+            steps[key] = BaseStep(graph, (1.0,) * len(graph.matchings), 1.0, matrix)
+        return [steps[matrix.tobytes()] for matrix in self.matrices]
+
+    @cached_property
+    def matrices(self) -> np.ndarray:
+        """One period of W, as (T, n, n). For MATCHA, every matching that can be active is."""
+        return np.array([step.gossip for step in self.schedule]) if self.sequence is None else self.sequence.matrices
+
+    @property
+    def is_random(self) -> bool:
+        return self.sequence is None and any(step.is_random for step in self.schedule)
+
+    @cached_property
+    def groups(self) -> Groups:
+        """The groups of workers that the nonzero weights connect."""
+        return groups_of_matrices(self.matrices)
+
+    @cached_property
+    def unused_edges(self) -> list[tuple[int, int]]:
+        """The edges of the graphs that never have a weight in either direction."""
+        used = np.abs(self.matrices).sum(axis=0)
+        return sorted({(i, j) for graph in self.intended_graphs for i, j in graph.edges if not used[i, j] + used[j, i]})
+
+    @cached_property
+    def notes(self) -> list[str]:
+        """A sentence for each assumption that was made about the input."""
+        notes = [] if self.sequence is None else list(self.sequence.notes)
+        if self.matrix is None and any(inspect_file(graph)[1] for graph in self.topologies):
+            notes.append("Only the edges of the graph's file count. To check its weights, pass the matrix as --matrix.")
+        if self.method == "aldsgd":
+            notes.append(
+                "W is the base algorithm's matrix. AL-DSGD's own averaging is not a fixed sequence of matrices, "
+                "because the losses choose its leaders."
+            )
+        return notes
 
     @property
     def leading(self) -> Leading:
@@ -190,24 +321,44 @@ class Setting:
     def worker_names(self) -> tuple[str, ...]:
         """The workers' names or numbers, as the first graph or its file gives them."""
         graph = self.topologies[0]
-        return graph.workers or tuple(map(str, _numbers_in_file(graph) or range(graph.n)))
+        if self.sequence is not None and len(self.sequence.names) == graph.n:
+            return self.sequence.names
+        return graph.workers or tuple(map(str, inspect_file(graph)[0] or range(graph.n)))
+
+    @property
+    def method_name(self) -> str:
+        return self.method or "" if isinstance(self.method, str | None) else type(self.method).__name__
+
+    @property
+    def _alphas(self) -> list[float]:
+        return [step.alpha for step in distinct(self.schedule)] if self.sequence is None else []
+
+    @property
+    def _graph_names(self) -> list[str]:
+        if (schedule := self._named_schedule) is not None:
+            return [schedule if isinstance(schedule, str) else schedule.name]
+        return [graph.name for graph in self.topologies]
 
     def as_columns(self) -> dict[str, str | float]:
         """Return the options by name, with every default filled in. An option that does not apply is empty."""
-        alphas = dict.fromkeys(in_full(step.alpha) for step in distinct(self.schedule))
+        alphas = dict.fromkeys(map(in_full, self._alphas))
         constants = ("lr", "steps", "smoothness", "sigma", "zeta", "gap")
         return {
-            "graph": "; ".join(graph.name for graph in self.topologies),
+            "graph": "; ".join(self._graph_names),
             "workers": self.topologies[0].n,
             "graphs": len(self.topologies),
             "rotation": self.rotation_name if len(self.topologies) > 1 else "",
             "base": self.base_name,
             "budget": self.matcha_budget if self.base_name == "matcha" else "",
-            "alpha": "; ".join(alphas) if self.matrix is None else "",
+            "alpha": "; ".join(alphas),
             "matrix": "" if self.matrix is None else "custom",
             **{name: getattr(self, name) for name in ("w_n", "w_tau", "lambda_n", "lambda_tau", "order")},
             "force_scale": (self.force_scale or "lr") if self.order == "printed" else "",
             **{name: getattr(self, name) for name in constants},
+            "algorithm": self.method_name,
+            "method_options": "; ".join(f"{name}={value}" for name, value in (self.method_options or {}).items()),
+            "period": len(self.matrices),
+            "zero_below": "" if self.zero_below is None else self.zero_below,
         }
 
     def _describe_graphs(self) -> str:
@@ -223,17 +374,21 @@ class Setting:
             facts.append(f"{min(edge_counts)} to {max(edge_counts)} edges")
         if len(graphs) > 1:
             facts.append("rotating as in the authors' code" if self.rotation_name == "released" else "rotating")
-        return f"{', '.join(plain(graph.name) for graph in graphs)} ({', '.join(facts)})"
+        return f"{', '.join(map(plain, self._graph_names))} ({', '.join(facts)})"
 
     def describe(self) -> list[str]:
         """Describe the setting with every default filled in, one line per topic."""
-        alphas = ", ".join(dict.fromkeys(f"{step.alpha:.4g}" for step in distinct(self.schedule)))
+        alphas = ", ".join(dict.fromkeys(f"{alpha:.4g}" for alpha in self._alphas))
         if self.alpha is not None:
             alphas = in_full(self.alpha)
         base = BASES[self.base_name]
         if self.base_name == "matcha":
             base += f" with budget {self.matcha_budget:g}"
-        base += f", α = {alphas}" if self.matrix is None else " with a custom W (α = 1 stands for this W)"
+        if self.sequence is None:
+            base += f", α = {alphas}"
+        else:
+            matrices = "a fixed W" if len(self.matrices) == 1 else f"a sequence of {len(self.matrices)} matrices W"
+            base = f"{plain(self.method_name) or base} with {matrices} (α = 1 stands for these weights)"
         order = f"{self.order} order"
         if self.order == "printed":
             order += ", pull not scaled" if self.force_scale == "one" else ", pull scaled by η"
@@ -245,38 +400,3 @@ class Setting:
             f"Bound:    η = {in_full(self.lr)}, K = {self.steps}, L = {self.smoothness:g}, σ = {self.sigma:g}, "
             f"ζ = {self.zeta:g}, Δ = {self.gap:g}",
         ]
-
-
-def _check_worker_count(count: int) -> None:
-    if not 2 <= count <= MOST_WORKERS:
-        raise ConfigError(f"the check needs 2 to {MOST_WORKERS} workers, not {count}")
-
-
-def _numbers_in_file(graph: Topology) -> list[int]:
-    """Return the workers' numbers in the graph's file if reading it renumbered them, and otherwise an empty list."""
-    path = graph.name.removeprefix("file:")
-    if path == graph.name or not os.path.isfile(path):  # a pipe cannot be read a second time
-        return []
-    from aldsgd.files.graph_file import read_graph  # which imports networkx and pandas
-
-    with warnings.catch_warnings(action="ignore"):  # the first reading has already warned
-        ids = sorted({worker for edge in read_graph(path).edges.values() for worker in edge})
-    return ids if len(ids) == graph.n else []
-
-
-def _load_graph(graph: Graph, workers: int | None) -> Topology:
-    if isinstance(graph, str) and graph.partition(":")[0] in KINDS:
-        raise ConfigError(
-            f"{plain(graph)} is a schedule with its own weights, not a graph: see docs/theory/schedules.md"
-        )
-    if isinstance(graph, str) and "".join(graph.partition(":")[:2]) not in GRAPH_NAMES:
-        if not os.path.exists(graph):
-            raise ConfigError(f"{brief(graph)} is neither an existing file nor one of the graphs {KNOWN}")
-        graph = f"file:{graph}"
-    topology = graph if isinstance(graph, Topology) else parse(graph, workers)
-    _check_worker_count(topology.n)
-    if workers not in (None, topology.n):
-        raise ConfigError(f"the graph has {topology.n} workers, not {workers}")
-    if not topology.edges:
-        raise ConfigError(f"the graph {plain(topology.name)} has no edges, so there is nothing to check")
-    return topology

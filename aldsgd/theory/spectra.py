@@ -13,6 +13,7 @@ import numpy as np
 from scipy.linalg import helmert
 
 from aldsgd.graphs import Topology
+from aldsgd.graphs.groups import Groups, find_groups
 from aldsgd.graphs.weights import square
 from aldsgd.support.errors import ConfigError
 
@@ -111,8 +112,16 @@ def period_contraction(matrices: np.ndarray | Sequence[np.ndarray]) -> dict:
     part = disagreement_part(product)
     norm = float(np.linalg.norm(part, 2) ** 2) if n > 1 else 0.0
     radius = float(np.abs(np.linalg.eigvals(part)).max()) if n > 1 else 0.0
+    if len(groups_of_matrices(matrices).sources) > 1 or radius > 1 - 1e-13:  # rounding must not suggest consensus
+        norm, radius = max(norm, 1.0), max(radius, 1.0)
     shift = float(math.sqrt(n) * np.linalg.norm(product.mean(axis=0) - 1 / n))
     return {"norm": norm, "rate": norm ** (1 / steps), "radius": radius ** (2 / steps), "mean_shift": shift}
+
+
+def groups_of_matrices(matrices: np.ndarray | Sequence[np.ndarray]) -> Groups:
+    """Group the workers by the nonzero entries of some matrices, where W[i, j] carries the model of j to i."""
+    used = np.any(matrices, axis=0)
+    return find_groups(len(used), ((int(sender), int(receiver)) for receiver, sender in np.argwhere(used)))
 
 
 def union_components(n: int, edge_sets: Sequence) -> list[list[int]]:

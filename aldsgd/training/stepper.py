@@ -23,6 +23,7 @@ import torch
 from torch import Tensor
 
 from aldsgd.method.algorithm import Algorithm, check_step, set_same_start
+from aldsgd.method.contact import ContactMonitor
 from aldsgd.method.iteration import State, advance, send_ahead, started
 from aldsgd.method.step import FORWARD, Meter, Step
 from aldsgd.network.faulty_network import FaultyNetwork, distrusted
@@ -87,6 +88,7 @@ class Steps:
         lengths = {name: (getattr(self.state, name).shape[1], x.element_size()) for name in ("x", *algorithm.state)}
         judging = algorithm.shared / settings.batch
         self.meter = Meter(lengths, algorithm.n, settings.link, judging, partial(check_step, algorithm))
+        self.contact = ContactMonitor(settings.epochs * self.steps)
         self.hosted, self.files = network.hosted, algorithm.n + algorithm.centres
         self.diverged: int | None = None
 
@@ -272,6 +274,8 @@ class Stepper(Steps):
             self.update(step, acting)
         if self.timer is not None:
             self.timer.mark()
+        if self.network.rank == 0:
+            self.contact.observe(self.algorithm, step, t)
         if on_step is not None:
             on_step(t, passes.losses.clone())
 

@@ -174,6 +174,8 @@ class Trainer(Earlier):
         self.stepper.resume_at = 0 if unfinished is None else unfinished.position
         self._timed_since = time.perf_counter(), self.network.seconds
         losses = self.stepper.train(epoch, on_step)
+        if epoch + 1 == self.settings.epochs:
+            self.stepper.contact.examine(self.algorithm)
         vars(self.network).update(self.stepper.meter.state())  # where the first version counted
         name_unsound(self.network, len(self.workers.hosted), self.unsound, epoch + 1)
         self._count_compute_seconds()

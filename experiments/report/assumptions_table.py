@@ -4,7 +4,8 @@ import csv
 import io
 import math
 import re
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
+from functools import partial
 from itertools import zip_longest
 from pathlib import Path
 from textwrap import wrap
@@ -12,7 +13,7 @@ from textwrap import wrap
 import numpy as np
 
 from aldsgd.support.cache import replace_file
-from aldsgd.support.errors import ConfigError, writing
+from aldsgd.support.errors import ConfigError, amount, plain, writing
 from aldsgd.theory.assumptions import Check
 from aldsgd.theory.contraction import BELOW_ONE, Contraction, with_total
 from aldsgd.theory.orders import CORE
@@ -28,64 +29,133 @@ LEGEND = (
 ESTIMATE_NOTE = "This setting is too large for an exact computation, so values marked (estimate) come from simulation."
 UNKNOWN_NOTE = '"unknown" means that the bounds found do not show whether r is below 1.'
 FIGURE_FORMATS = (".png", ".pdf", ".svg")
+ONLY_IN_ANSWER = ("edges_used", "spectral_gap", "exact_consensus", "tau", "tau_factor")
+# fmt: off
+SYMBOLS = {
+    "α": "alpha", "ρ": "rho", "τ": "tau", "λ": "lambda", "ω": "omega", "η": "eta", "σ": "sigma", "ζ": "zeta",
+    "Δ": "Delta", "≤": "<=", "≥": ">=", "‖": "||", "∇": "grad ", "²": "^2",
+}
+# fmt: on
 
 
-def as_text(setting: Setting, checks: Mapping[str, Check], width: int = 120) -> str:
-    """Format the setting, the table and a summary in lines of at most ``width`` characters."""
-    room = width - len("unknown") - 6
-    widths = [room * 27 // 100, room * 27 // 100, len("unknown"), room * 46 // 100]
-    rows = [
-        (check.assumption, check.value, VERDICTS[check.holds], _consequence(setting, key, check))
-        for key, check in checks.items()
-    ]
-    lines = [line for topic in setting.describe() for line in _wrap(topic, width, indent=10)] + [""]
-    for row in (HEADINGS, ["-" * size for size in widths], *rows):
-        cells = [_wrap(cell, size, indent=2) for cell, size in zip(row, widths, strict=True)]
-        for parts in zip_longest(*cells, fillvalue=""):
-            lines.append("  ".join(part.ljust(size) for part, size in zip(parts, widths, strict=True)).rstrip())
-    notes = [LEGEND]
-    if any(check.method == "estimate" for check in checks.values()):
-        notes.append(ESTIMATE_NOTE)
+def as_text(
+    setting: Setting,
+    checks: Mapping[str, Check],
+    width: int = 120,
+    *,
+    notes: Sequence[str] = (),
+    encoding: str = "utf-8",
+) -> str:
+    """Format the answer, the setting and the table of assumptions in lines of at most ``width`` characters.
+
+    ``notes`` are further sentences on what was assumed. Symbols that ``encoding`` lacks are spelled out.
+    """
+    wrapped = partial(_wrap, encoding=encoding)
+    answer = [*_answer(setting, checks).items(), *(("Assumed", note) for note in (*setting.notes, *notes))]
+    legend = [LEGEND]
+    if setting.sequence is None or not setting.sequence.is_sample:
+        legend += [ESTIMATE_NOTE] * any(check.method == "estimate" for check in checks.values())
     if checks["worst_rate"].holds is None and checks["worst_rate"].method != "none":
-        notes.append(UNKNOWN_NOTE)
-    summary = [line for topic in _summary(setting, checks) for line in _wrap(topic, width, indent=14)]
-    return "\n".join([*lines, "", *wrap(" ".join(notes), width), "", "Summary", *summary]) + "\n"
+        legend.append(UNKNOWN_NOTE)
+    blocks = [
+        [line for label, text in answer for line in wrapped(f"{label + ':':16}{text}", width, indent=16)],
+        [line for topic in setting.describe() for line in wrapped(topic, width, indent=10)],
+        _table(setting, checks, width, encoding),
+        wrapped(" ".join(legend), width, indent=0),
+    ]
+    return "\n\n".join("\n".join(block) for block in blocks) + "\n"
 
 
-def _wrap(text: str, width: int, indent: int) -> list[str]:
+def _answer(setting: Setting, checks: Mapping[str, Check]) -> dict[str, str]:
+    """Answer the main questions, first about W alone and then about AL-DSGD's leaders."""
+    edges, gap, tau, leaders = (checks[key] for key in ("edges_used", "spectral_gap", "tau", "random_rate"))
+    groups, columns = setting.groups, checks["w_columns"]
+    answer = {
+        "Connected": "yes" if groups.connected else f"NO, there are {groups.describe(setting.worker_names)}",
+        "Edges": "add --graph to find unused edges" if edges.holds is None else edges.value,
+        "Mean preserved": "yes" if columns.holds else f"NO, {_worst_sum(setting, 'column')}",
+        "Consensus": _consensus(setting, checks),
+    }
+    if edges.holds is None and setting.graph is not None:  # a schedule has no other edges than its own
+        del answer["Edges"]
+    if gap.holds:
+        answer["Spectral gap"] = gap.value
+    if tau.holds:
+        answer["Contraction"] = f"{checks['tau_factor'].value} over each block of τ = {amount(int(tau.low), 'step')}"
+    elif tau.holds is None and checks["base_rate"].holds:
+        answer["Contraction"] = f"unknown, because {tau.value.removeprefix('none: ')}"
+    if leaders.holds is not None and setting.leading != CORE and len(groups.sources) == 1:
+        answer["With leaders"] = (
+            f"if AL-DSGD runs on top, {leaders.value} with random leaders and {checks['worst_rate'].value} in the "
+            "worst case" + ("" if checks["mixing_columns"].holds else "; the mean is not preserved")
+        )
+    return answer
+
+
+def _worst_sum(setting: Setting, line: str) -> str:
+    """Name the row or the column whose sum is furthest from 1."""
+    sums = setting.matrices.sum(axis=1 if line == "column" else 2)
+    step, worker = np.unravel_index(np.abs(sums - 1).argmax(), sums.shape)
+    when = f" at step {step}" if len(sums) > 1 else ""
+    return f"{line} {plain(setting.worker_names[worker])} of W sums to {sums[step, worker]:.7g}{when}"
+
+
+def _consensus(setting: Setting, checks: Mapping[str, Check]) -> str:
+    rate, exact, groups = checks["base_rate"], checks["exact_consensus"], setting.groups
+    if len(groups.sources) > 1:
+        return "NO, because the groups keep separate models"
+    if rate.holds is None and checks["spectral_gap"].holds:
+        return "only with push-sum, because the columns of W sum to 1 and its rows do not; for X W, transpose W"
+    if rate.holds is None:
+        return f"not computed, because {_worst_sum(setting, 'row')}"
+    if not rate.holds:
+        return f"NO, the differences {'grow' if rate.low > 1 + 1e-9 else 'oscillate or persist'} ({rate.value})"
+    speed = exact.value if exact.holds else f"with the contraction rate {rate.value}"
+    return f"yes, {speed}" + ("" if groups.connected else ", but only on the model of the group that receives nothing")
+
+
+def _table(setting: Setting, checks: Mapping[str, Check], width: int, encoding: str) -> list[str]:
+    """List the assumptions, with a line on the consequence below each one that fails."""
+    first = min(max(len(check.assumption) for key, check in checks.items() if key not in ONLY_IN_ANSWER), width // 2)
+    widths = [first, len("unknown"), width - first - len("unknown") - 4]
+
+    def row(*texts: str) -> list[str]:
+        cells = [_wrap(text, size, indent=2, encoding=encoding) for text, size in zip(texts, widths, strict=True)]
+        return ["  ".join(map(str.ljust, parts, widths)).rstrip() for parts in zip_longest(*cells, fillvalue="")]
+
+    assumption, value, holds, _ = HEADINGS
+    lines = row(assumption, holds, value) + row(*("-" * min(size, 40) for size in widths))
+    for key, check in checks.items():
+        if key not in ONLY_IN_ANSWER:
+            lines += row(check.assumption, VERDICTS[check.holds], check.value)
+            if check.holds is False:
+                lines += _wrap(f"    {_consequence(setting, checks, key)}", width, indent=4, encoding=encoding)
+    return lines
+
+
+def _consequence(setting: Setting, checks: Mapping[str, Check], key: str) -> str:
+    sentence = checks[key].consequence
+    if key == "mixing_columns" and setting.leading != CORE:
+        return f"NO is expected with leaders. {sentence}"
+    if key == "bound" and not checks["rho"].holds and checks["tau"].holds and checks["w_columns"].holds:
+        return f"{sentence} Analyses of time-varying graphs need contraction only over τ steps, which holds."
+    return sentence
+
+
+def spell_symbols(text: str, encoding: str) -> str:
+    """Write the mathematical symbols in ASCII if the encoding lacks any of them."""
+    try:
+        "".join(SYMBOLS).encode(encoding)
+    except UnicodeEncodeError:
+        return text.translate({ord(symbol): word for symbol, word in SYMBOLS.items()})
+    return text
+
+
+def _wrap(text: str, width: int, indent: int, encoding: str) -> list[str]:
     """Wrap text with a hanging indent, without breaking a line at an equality or inequality sign."""
     joined = re.sub(r" ([=<≤≥]) ", "\N{NO-BREAK SPACE}\\1\N{NO-BREAK SPACE}", text)
-    return [line.replace("\N{NO-BREAK SPACE}", " ") for line in wrap(joined, width, subsequent_indent=" " * indent)]
-
-
-def _consequence(setting: Setting, key: str, check: Check) -> str:
-    """Word the consequence as a fact if the assumption fails, and as a condition if it holds or is undecided."""
-    sentence = check.consequence
-    if check.holds is False:
-        is_expected = key == "mixing_columns" and setting.leading != CORE
-        return f"NO is expected with leaders. {sentence}" if is_expected else sentence
-    if not sentence.startswith("W "):
-        sentence = sentence[0].lower() + sentence[1:]
-    return f"{'Otherwise' if check.holds else 'If not'}, {sentence}"
-
-
-def _summary(setting: Setting, checks: Mapping[str, Check]) -> list[str]:
-    """Say whether the workers reach consensus, for which alpha, and what the bound gives."""
-    rate, worst, alphas, bound = (checks[key] for key in ("random_rate", "worst_rate", "alpha_range", "bound"))
-    leaders = "without leaders" if setting.leading == CORE else "with random leaders"
-    if rate.holds is None:
-        consensus = alpha_range = "not computed, because the rows of W do not sum to 1"
-    else:
-        consensus = f"{VERDICTS[rate.holds]} {leaders}, {rate.value}"
-        alpha_range = f"{alphas.value} {leaders}"
-        if not checks["connected"].holds:
-            consensus = f"NO, because {checks['connected'].value}"
-        elif setting.leading != CORE:
-            consensus += f"; {VERDICTS[worst.holds]} with worst-case leaders"
-    value = bound.value
-    if bound.method == "none":
-        value = f"does not apply, because {value.removeprefix('none: ')}"
-    return [f"  Consensus:  {consensus}", f"  Range of α: {alpha_range}", f"  Bound:      {value}"]
+    lines = wrap(spell_symbols(joined, encoding), width, subsequent_indent=" " * indent, break_on_hyphens=False)
+    return [line.replace("\N{NO-BREAK SPACE}", " ") for line in lines]
 
 
 def as_csv(setting: Setting, checks: Mapping[str, Check], matrix_file: str | None = None) -> str:
@@ -107,8 +177,9 @@ def as_csv(setting: Setting, checks: Mapping[str, Check], matrix_file: str | Non
 
 def rate_map(setting: Setting, checks: Mapping[str, Check]) -> tuple[np.ndarray, np.ndarray, np.ndarray]:
     """Return a grid of alpha (A,), a grid of the leaders' total weight (B,) and the contraction rates (B, A)."""
-    if not checks["w_rows"].holds:
-        raise ConfigError("there is no contraction rate to draw, because the rows of W do not sum to 1")
+    if checks["random_rate"].holds is None:
+        reason = checks["random_rate"].value.removeprefix("none: ")
+        raise ConfigError(f"there is no contraction rate to draw, because {reason}")
     weights, contraction = setting.leading.weights, Contraction(setting.schedule, setting.leading.force)
     ends = [checks[key].high for key in ("base_alpha_range", "alpha_range") if math.isfinite(checks[key].high)]
     largest_alpha = 1.25 * max(*(step.alpha for step in setting.schedule), *(ends or [1.0]))

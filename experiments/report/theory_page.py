@@ -4,6 +4,7 @@ import math
 from collections.abc import Callable, Iterable, Mapping
 from functools import cache
 
+import numpy as np
 import pandas as pd
 
 from aldsgd.graphs import paper_graph
@@ -14,6 +15,7 @@ from aldsgd.theory.leaders import README, pulls
 from aldsgd.theory.rounding import round_down
 from aldsgd.theory.setting import Setting
 from experiments.report.assumptions_table import as_text
+from experiments.report.captions import listed
 from experiments.report.cells import markdown
 from experiments.report.pages import filled, template
 from experiments.report.statements import (
@@ -29,9 +31,11 @@ from experiments.report.statements import (
 )
 from experiments.report.tables.theory_floor import floor_rows, floor_summary
 from experiments.shared.theory_common import Frames
+from experiments.theory.constants import LEARNING_RATES
 
 #: Table that this page needs -> the script that makes it.
 SOURCES = {
+    "constants": "theory_constants",
     "assumptions": "theory_assumptions", "floor": "theory_floor", "leader_mixing": "theory_leader_mixing",
     "leader_runs": "theory_leader_mixing", "selection_points": "theory_selection", "selection_sets": "theory_selection",
 }  # fmt: skip
@@ -161,6 +165,33 @@ def default_check() -> str:
     return as_text(setting, check_assumptions(setting))
 
 
+@cache
+def example_check() -> str:
+    """The answer for the page's example, in which two pairs of workers never meet."""
+    steps = np.array([np.eye(4), np.eye(4)])
+    steps[0, :2, :2] = steps[1, 2:, 2:] = 0.5
+    setting = Setting(matrix=steps, graph="ring")
+    return as_text(setting, check_assumptions(setting)).partition("\n\n")[0]
+
+
+def network_constants(rows: pd.DataFrame) -> str:
+    """The estimated constants, and which of the authors' learning rates meet the step-size condition."""
+    lines = [["Weights", "L", "σ", "ζ", "Largest η that the bound allows"]]
+    for row in rows.itertuples():
+        lines.append([row.weights, *map(number, (row.smoothness, row.sigma, row.zeta, round_down(row.largest_lr, 2)))])
+
+    def meeting(limit: float) -> str:
+        allowed = [lr for lr in LEARNING_RATES if lr <= limit]
+        return listed(allowed) if allowed else "none of them"
+
+    verdict = (
+        f"The authors' learning rates are {listed(LEARNING_RATES)}. **The step-size condition is met by "
+        f"{meeting(rows['largest_lr'].min())}.** With the smallest L in the table, it would be met by "
+        f"{meeting(rows['largest_lr'].max())}. The condition is sufficient for convergence, but not necessary."
+    )
+    return "\n".join([*markdown(lines), "", verdict])
+
+
 def lacking(script: str) -> str:
     """What stands in the place of numbers that no script has made."""
     return f"not measured (run `{call(script)}`)"
@@ -191,6 +222,8 @@ def render(frames: Mapping[str, Frames], more: Iterable[tuple[str, str]]) -> str
 
     return filled(
         template("THEORY.md"),
+        example=example_check(),
+        constants=said(lambda: network_constants(tables["constants"]), "constants"),
         output=default_check(),
         answer=floor_summary(tables),
         weights=", ".join(map("{:.2g}".format, pulls(*README))),

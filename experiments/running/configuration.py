@@ -12,13 +12,12 @@ from aldsgd.files.cells import Asked
 from aldsgd.files.data_names import files_hash, own_data
 from aldsgd.graphs import Topology, parse
 from aldsgd.graphs.links import LINKS, Link
-from aldsgd.graphs.schedules import KINDS
 from aldsgd.method.algorithm import set_same_start
 from aldsgd.method.catalogue import Method, Options, Setting, option
 from aldsgd.records.store import key
 from aldsgd.support import choices
 from aldsgd.support.as_python import digest, tuples
-from aldsgd.support.errors import ConfigError, checked_choice
+from aldsgd.support.errors import ConfigError
 from aldsgd.support.paths import user_path
 from aldsgd.training.options import TrainingOptions
 from baselines import discovery as registry
@@ -155,22 +154,12 @@ class RunConfig(TrainingOptions):
 
         Raises ConfigError for an unknown method or core.
         """
-        entry, found, given = registry.method(self.method), [], self.options
+        entry = registry.method(self.method)
         if twice := sorted(DEFAULTS.keys() & entry.defaults.keys()):
             raise ConfigError(
                 f"{self.method} has an option with the same name as a field of the run, {twice[0]}; rename it"
             )
-        while entry is not None:
-            chosen = entry.options(**{name: given[name] for name in entry.defaults if name in given})
-            # A schedule has weights of its own, and takes no others.
-            given = {**({} if str(self.graph).partition(":")[0] in KINDS else chosen.inside()), **self.options}
-            found.append((entry, chosen))
-            entry = None
-            for name, known in (("inner", registry.INNER), ("core", registry.CORES)):
-                if (wrapped := getattr(chosen, name, None)) is not None:
-                    checked_choice(name, wrapped, known)
-                    entry = registry.method(wrapped)
-        return found
+        return registry.nested_methods(entry, self.options, self.graph)
 
     @property
     def asked(self) -> Asked:

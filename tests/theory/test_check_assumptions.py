@@ -16,7 +16,6 @@ import pytest
 import torch
 
 from aldsgd.al_dsgd import ALDSGD
-from aldsgd.files.matrix_file import read_matrix
 from aldsgd.graphs import KNOWN, Rotation, Topology, paper_graph, paper_set, ring
 from aldsgd.graphs.weights import matcha_weights, metropolis_matrix
 from aldsgd.theory import contraction
@@ -256,30 +255,27 @@ def test_ranges_say_which_ends_they_include():
     assert re.fullmatch(r"0\.\d+ ≤ ω ≤ 1, the largest value tested", too_large.value)
 
 
-def test_only_failing_rows_state_their_consequence_as_a_fact():
+def test_the_answer_comes_first_and_only_failing_rows_are_explained():
     setting = Setting(graph=ring(4), lr=0.01)
     checks = check_assumptions(setting)
-    table, summary = as_text(setting, checks, width=400).split("\nSummary\n")
-    for check in checks.values():
-        (row,) = [line for line in table.splitlines() if line.startswith(check.assumption)]
-        assert check.consequence[1:] in row and ("Otherwise, " in row) == check.holds
-    assert "NO is expected with leaders" in table
-    assert "yes with random leaders" in summary
-    assert all(checks[key].value in summary for key in ("random_rate", "alpha_range", "bound"))
+    text = as_text(setting, checks, width=400)
+    labels = [line.partition(":")[0] for line in text.splitlines()[:5]]
+    assert labels == ["Connected", "Edges", "Mean preserved", "Consensus", "Spectral gap"]
+    assert [key for key, check in checks.items() if check.consequence in text] == ["mixing_columns"]
+    assert "NO is expected with leaders" in text
 
 
 @pytest.mark.parametrize(
     "options, expected",
     [
-        ({"graph": Topology.from_edges(3, [(0, 1)])}, "NO, because worker 2 is disconnected"),
-        ({"graph": ring(4), "alpha": 0.6, **NO_LEADERS}, "NO without leaders, r = 1.96"),
-        ({"matrix": [[0.5, 0.4], [0.4, 0.5]]}, "not computed, because the rows of W"),
+        ({"graph": Topology.from_edges(3, [(0, 1)])}, "NO, there are 2 groups: {0, 1}, {2}"),
+        ({"graph": ring(4), "alpha": 0.6, **NO_LEADERS}, "NO, the differences grow (r = 1.96)"),
+        ({"matrix": [[0.5, 0.4], [0.4, 0.5]]}, "not computed, because row 0 of W sums to 0.9"),
     ],
 )
-def test_the_summary_says_why_there_is_no_consensus(options, expected):
+def test_the_answer_says_why_there_is_no_consensus(options, expected):
     setting = Setting(**options)
-    summary = as_text(setting, check_assumptions(setting)).split("\nSummary\n")[1]
-    assert expected in summary and "does not apply, because it needs" in summary
+    assert expected in as_text(setting, check_assumptions(setting)).split("\n\n")[0]
 
 
 @pytest.mark.parametrize("prefix", ["", "file:"])
@@ -297,7 +293,7 @@ def test_the_help_and_the_error_list_the_same_graphs(capsys):
         with pytest.raises(SystemExit):
             command(partial(main, arguments=arguments))
         output = " ".join("".join(capsys.readouterr()).split())
-        assert KNOWN in output and "hypercube" not in output
+        assert KNOWN in output and "hypercube" in output
 
 
 def test_the_default_schedule_is_the_one_that_training_runs():
@@ -374,7 +370,9 @@ def test_csv_has_the_values_of_the_function_and_both_spellings_work(capsys):
         main(arguments=["--graph", "ring", "--workers", "5", "--format", "csv", *values])
         rows = list(csv.DictReader(io.StringIO(capsys.readouterr().out)))
         assert [(row["key"], row["value"]) for row in rows] == [(key, one.value) for key, one in expected.items()]
-        assert [float(row["high"]) for row in rows] == pytest.approx([one.high for one in expected.values()])
+        assert [float(row["high"] or "nan") for row in rows] == pytest.approx(
+            [one.high for one in expected.values()], nan_ok=True
+        )
         settings = {(row["graph"], row["workers"], row["base"], row["w_tau"], row["lr"]) for row in rows}
         assert settings == {("ring", "5", "dpsgd", "0.2", "0.4")} and float(rows[0]["alpha"]) == pytest.approx(0.4)
         assert {field.name for field in dataclasses.fields(Setting)} <= set(rows[0])
@@ -399,24 +397,6 @@ def test_the_colour_bar_has_round_ticks():
 
 
 @pytest.mark.parametrize(
-    "content",
-    [
-        b"0.75 0.25\n0.25 0.75\n",
-        b"\xef\xbb\xbf0.75,0.25\r\n0.25,0.75\r\n",
-        b"# W\n3/4\t1/4\n\n1/4\t3/4",
-        b"[[0.75, 0.25],\n [0.25, 0.75]]",
-        b"0,75;0,25\n0,25;0,75\n",
-        "0.75 0.25\n0.25 0.75".encode("utf-16"),
-        None,
-    ],
-)
-def test_a_matrix_is_read_in_every_usual_spelling(tmp_path, content):
-    expected, path = np.array([[0.75, 0.25], [0.25, 0.75]]), tmp_path / "w.npy"
-    path.write_bytes(content) if content else np.save(path, expected)
-    assert np.array_equal(read_matrix(path), expected)
-
-
-@pytest.mark.parametrize(
     "arguments, message",
     [
         ("--alpha -1", "alpha must be a number from 0"),
@@ -427,7 +407,18 @@ def test_a_matrix_is_read_in_every_usual_spelling(tmp_path, content):
         ("--graphs 4", "1 to 3 graphs"),
         ("--graph ring", "give the number of workers"),
         ("--graph ring --workers 100000", "2 to 256 workers"),
-        ("--graph one_peer --workers 8", "is a schedule"),
+        ("--graph one_peer", "give the number of workers"),
+        ("--graph one_peer --graph ring --workers 4", "does not rotate"),
+        ("--matrix w.txt --method gt", "leave out --matrix"),
+        ("--matrix w.txt --period 2", "leave out --period"),
+        ("--matrix w.txt --workers 4", "3 workers, not 4"),
+        ("--matrix math:log", "fails at step 0"),
+        ("--method gt --period 100000", "up to 8192 matrices"),
+        ("--method local_sgd --method-option tua=3", "not an option of local_sgd"),
+        ("--method local_sgd --method-option tau=x", "whole number"),
+        ("--method os:sep", "not a method class"),
+        ("--batch 4", "give --model"),
+        ("--saved-model w.txt", "add --model and --dataset"),
         ("--graph file:missing.txt", "missing.txt"),
         ("--graph line --workers 2 --base authors", "two matchings"),
         ("--base ring", "unknown base algorithm"),
@@ -446,7 +437,7 @@ def test_a_matrix_is_read_in_every_usual_spelling(tmp_path, content):
 def test_impossible_input_gets_one_line(monkeypatch, tmp_path, capsys, arguments, message):
     monkeypatch.chdir(tmp_path)
     Path("w.txt").write_text("1/3 1/3 1/3\n" * 3)
-    Path("header.txt").write_text("a,b\n1,0\n0,1\n")
+    Path("header.txt").write_text("a,b\n0,1\n")
     Path("ragged.txt").write_text("1 0\n1\n")
     with pytest.raises(SystemExit) as stop:
         command(lambda session: main(session, arguments.split()))

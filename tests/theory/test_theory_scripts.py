@@ -163,18 +163,20 @@ def test_the_pages_can_be_read():
             assert (path.parent / target).exists(), (path, target)
 
 
-def test_the_listing_prints_the_numbers_of_the_page(capsys):
+def test_the_listing_of_the_page_runs(capsys):
     text = PAGES[0].read_text(encoding="utf-8")
     exec(re.search(r"```python\n(.*?)```", text, re.DOTALL).group(1), {})
-    core, led = map(float, capsys.readouterr().out.split())
-    assert f"| 100 % | {number(core)} | {number(led)} |" in text
+    groups, _, gap = capsys.readouterr().out.rpartition(" ")
+    assert groups == "one group of 2 workers" and float(gap) == pytest.approx(0.5)
 
 
 def test_the_example_of_the_page_runs_as_written(tmp_path):
-    example = re.search(r"```sh\n(.*?)```", PAGES[0].read_text(encoding="utf-8"), re.DOTALL).group(1)
+    page = PAGES[0].read_text(encoding="utf-8")
+    example = "".join(re.findall(r"```sh\n(.*?)```", page, re.DOTALL))
     example = example.replace("python ", f"'{sys.executable}' ")
     environment = os.environ | {"PYTHONPATH": str(ROOT)}
     done = subprocess.run(["sh", "-ec", example], cwd=tmp_path, env=environment, capture_output=True, check=True)
+    assert done.stdout.decode().startswith(re.search(r"```text\n(.*?)```", page, re.DOTALL)[1])
     assert "mean ‖∇F‖² ≤" in done.stdout.decode() and (tmp_path / "contraction_rate.png").exists()
 
 

@@ -1,0 +1,101 @@
+"""The options of ``check_assumptions`` that refer to the user's code, model and data."""
+
+import argparse
+import ast
+import os
+import re
+import sys
+from collections.abc import Collection
+from typing import Any
+
+from aldsgd.support.errors import ConfigError, plain
+
+#: Each constant of the bound, as its field of ``Setting``, its symbol and its field of ``Constants``.
+ESTIMATED = (("smoothness", "L", "smoothness"), ("sigma", "σ", "sigma"), ("zeta", "ζ", "zeta"), ("gap", "Δ", "loss"))
+
+
+def method_option(text: str) -> tuple[str, Any]:
+    """Parse NAME=VALUE, where the value is a Python literal or plain text."""
+    name, equals, value = text.partition("=")
+    if not equals:
+        raise argparse.ArgumentTypeError("write NAME=VALUE, such as tau=4")
+    name = name.replace("-", "_")
+    try:
+        return name, ast.literal_eval(value.title() if value in ("true", "false", "none") else value)
+    except (ValueError, SyntaxError):
+        return name, value
+
+
+def matrix_source(arguments: list[str]) -> Any:
+    """Return the files that --matrix names, or the objects that it names as module:name."""
+    sources = [
+        _import_source(text) if re.fullmatch(r"[\w./]+:\w+", text) and not os.path.exists(text) else text
+        for text in (argument.removeprefix("file:") for argument in arguments)
+    ]
+    if len(sources) > 1 and any(map(callable, sources)):
+        raise ConfigError("a function of the step is a whole schedule: give no other --matrix beside it")
+    return sources[0] if len(sources) == 1 else sources
+
+
+def _import_source(name: str) -> Any:
+    from baselines import discovery
+
+    source = discovery.imported(name)
+    if not callable(source):
+        return source
+
+    def matrix_at(t: int) -> Any:
+        with discovery.of_the_user(
+            f"{name} fails at step {t}" + (f"; if it ends there, add --period {t}" if t else "")
+        ):
+            return source(t)
+
+    return matrix_at
+
+
+def add_network_options(parser: argparse.ArgumentParser) -> None:
+    add = parser.add_argument_group(
+        "constants from a network",
+        "Estimate L, sigma, zeta and Delta on the CPU. The defaults are those of experiments.run, or those of the "
+        "recorded run for a model in results/models.",
+    ).add_argument
+    add("--model", metavar="NAME", help="a built-in network, or your function as module:function")
+    add("--saved-model", "--init", metavar="PATH", help="a .safetensors file or a folder of saved models")
+    add("--dataset", metavar="NAME", help="the data set, as for experiments.run")
+    add("--data", metavar="DIR", help="folder of the data sets (default: $ALDSGD_DATA, else data)")
+    add("--train-images", type=int, metavar="N", help="use only this many samples; smaller shards have a larger zeta")
+    add("--curvature-samples", type=int, metavar="N", help="number of samples for L (default: 512)")
+    add("--batch", type=int, metavar="N", help="size of a mini-batch")
+    add("--weight-decay", type=float, metavar="X", help="weight decay")
+    add("--augment", action=argparse.BooleanOptionalAction, help="crop and flip the images at random")
+    add("--split", metavar="NAME", help="how the data is divided among the workers, such as iid or dirichlet")
+    add("--dirichlet-alpha", type=float, metavar="X", help="concentration of the Dirichlet split")
+    add("--seed", type=int, metavar="N", help="seed of the initial weights and of the samples")
+
+
+def estimate_from_network(
+    options: dict[str, Any], *, workers: int, given: Collection[str]
+) -> tuple[dict[str, Any], str]:
+    """Return the estimates of the constants that are not ``given``, and a sentence that says what they are."""
+    options = options | {"workers": workers}
+    saved, folder = options.pop("saved_model", None), options.pop("data", None)
+    if folder and ":" in folder and not os.path.exists(folder) and "dataset" not in options:  # such as table:FILE
+        options["dataset"], folder = folder, None
+    if saved is None and not options.keys() & {"model", "dataset"}:
+        raise ConfigError("to estimate the constants, give --model and --dataset, or --saved-model")
+    missing = [constant for constant in ESTIMATED if constant[0] not in given]
+    if not missing:
+        raise ConfigError("all four constants are given, so there is nothing to estimate: leave out the model")
+    from experiments.running.configuration import RunConfig
+    from experiments.shared.theory.network_constants import constants_of_run, run_of_saved_model  # imports torch
+
+    samples = {"curvature_samples": options.pop("curvature_samples")} if "curvature_samples" in options else {}
+    config = RunConfig(**options) if saved is None else run_of_saved_model(saved, **options)
+    found = constants_of_run(config, folder, progress=sys.stderr.isatty(), **samples)
+    values = ", ".join(f"{symbol} = {getattr(found, source):.3g}" for _, symbol, source in missing)
+    note = (
+        f"{values}. These are local estimates for {plain(config.model)} on {plain(config.dataset)}, at the "
+        f"{'initial' if saved is None else 'saved'} weights, with {config.split} shards and mini-batches of "
+        f"{config.batch}. At other weights they can be larger."
+    )
+    return {name: getattr(found, source) for name, _, source in missing}, note

@@ -1,0 +1,149 @@
+"""Mixing matrices as programs and people write them."""
+
+import json
+import os
+from functools import partial
+
+import numpy as np
+import pandas as pd
+import pytest
+import scipy.io
+import torch
+from scipy import sparse
+
+from aldsgd import ConfigError, Topology
+from aldsgd.theory.sequence import as_sequence
+
+pytestmark = pytest.mark.filterwarnings("ignore::UserWarning")
+
+
+def directed_ring(n):
+    return 0.75 * np.eye(n) + 0.25 * np.roll(np.eye(n), 1, 1)
+
+
+def text(convert):
+    return lambda file, value: file.write(convert(value).encode())
+
+
+def frame(method, **options):
+    return text(lambda matrix: getattr(pd.DataFrame(matrix), method)(**options))
+
+
+ANY_SHAPE = {
+    "npy": np.save,
+    "npz": np.savez,
+    "pt": lambda file, value: torch.save(torch.tensor(value), file),
+    "print": text(str),
+    "repr": text(repr),
+    "tensor": text(lambda value: str(torch.tensor(value))),
+    "json": text(lambda value: json.dumps(value.tolist(), indent=1)),
+    "json with a key": text(lambda value: json.dumps({"W": value.tolist()})),
+    "list of arrays": text(lambda value: str(list(value))),
+    "printed in a loop": text(lambda value: "\n".join(map(str, value))),
+    "savetxt": lambda file, value: np.savetxt(file, value.reshape(-1, value.shape[-1]), header="weights"),
+}
+ONE_MATRIX = {
+    "commas": partial(np.savetxt, delimiter=",", fmt="%g"),
+    "pandas": frame("to_csv"),
+    "no index": frame("to_csv", index=False),
+    "no header": frame("to_csv", header=False),
+    "decimal commas": frame("to_csv", sep=";", decimal=","),
+    "printed frame": frame("to_string"),
+    **{f"json {orient}": frame("to_json", orient=orient) for orient in ("columns", "split", "records")},
+    "sparse": lambda file, matrix: sparse.save_npz(file, sparse.csr_array(matrix)),
+    "matrix market": scipy.io.mmwrite,
+}
+SEVERAL = {
+    "arrays": lambda file, matrices: np.savez(file, *matrices),
+    "tensors": lambda file, matrices: torch.save(list(torch.tensor(matrices)), file),
+    "tensors printed in a loop": text(lambda matrices: "\n".join(map(str, torch.tensor(matrices)))),
+    "by step": text(lambda matrices: json.dumps({str(t): w.tolist() for t, w in enumerate(matrices)}, sort_keys=True)),
+}
+
+
+def written(tmp_path, name, value):
+    with open(tmp_path / "w", "wb") as file:
+        (ANY_SHAPE | ONE_MATRIX | SEVERAL)[name](file, value)
+    return tmp_path / "w"
+
+
+@pytest.mark.parametrize("n", [2, 3, 20])
+@pytest.mark.parametrize("name", ANY_SHAPE | ONE_MATRIX)
+def test_one_matrix(tmp_path, name, n):
+    assert np.array_equal(as_sequence(written(tmp_path, name, directed_ring(n))).matrices, [directed_ring(n)])
+
+
+@pytest.mark.parametrize("name", ANY_SHAPE | SEVERAL)
+def test_a_sequence_keeps_its_order(tmp_path, name):
+    matrices = np.array([np.roll(directed_ring(5), t, 0) for t in range(12)])
+    assert np.array_equal(as_sequence(written(tmp_path, name, matrices)).matrices, matrices)
+
+
+@pytest.mark.parametrize("name", ["npy", "npz", "pt", "sparse", "pandas", "print"])
+def test_the_same_file_gives_its_edges_as_a_graph(tmp_path, name):
+    graph = Topology.from_file(written(tmp_path, name, directed_ring(4)))
+    assert sorted(graph.edges) == [(0, 1), (0, 3), (1, 2), (2, 3)]
+
+
+@pytest.mark.parametrize("encoding", ["utf-8", "utf-8-sig", "utf-16"])
+@pytest.mark.parametrize(
+    "content",
+    [
+        "0.75,0.25\r\n0,1\r\n",
+        "# W\n3/4\t1/4\n\n0\t1",
+        "[[3/4, 1/4],\n [0, 1]]",
+        "[[3/4 1/4]\n [0 1]]",
+        "0,75;0,25\n0;1\n",
+        "0,75;0,25;\n0;1;\n",
+        "0.75,0.25\n,1\n",
+        "0.75, 0.25,\n0, 1,\n",
+        '"0.75","0.25"\n"0","1"\n',
+        "  .75   .25 # first\n−0  1.#second",
+        "#2 workers\n0.75, 0.25\n0 1",
+        "0.75\t\t0.25\n\t0\t1",
+        "W = [0.75 0.25; 0 1];",
+        "[0.75, 0.25;\n 0, 1]",
+        "75%,25%\n0%,100%",
+        ",b,a\na,0.25,0.75\nb,1,0",
+    ],
+)
+def test_typed_matrices(tmp_path, content, encoding):
+    (tmp_path / "w").write_bytes(content.encode(encoding))
+    assert as_sequence(tmp_path / "w").matrices.tolist() == [[[0.75, 0.25], [0, 1]]]
+
+
+def test_files_are_matched_by_their_labels(tmp_path):
+    table = pd.DataFrame(directed_ring(3), index=list("abc"), columns=list("abc"))
+    table.to_csv(tmp_path / "first")
+    table.iloc[::-1, ::-1].to_csv(tmp_path / "second")
+    sequence = as_sequence([tmp_path / "first", tmp_path / "second"])
+    assert sequence.names == ("a", "b", "c") and np.array_equal(*sequence.matrices)
+
+
+def test_the_released_reader_still_reads_a_pipe():
+    from aldsgd.files.matrix_file import read_matrix
+
+    reader, writer = os.pipe()
+    os.write(writer, b"1 0\n0 1\n")
+    os.close(writer)
+    assert np.array_equal(read_matrix(f"/dev/fd/{reader}"), np.eye(2))
+    os.close(reader)
+
+
+@pytest.mark.parametrize(
+    "content, message",
+    [
+        ("0.5,0.5\n#DIV/0!,0.5\n0.5,0.5", "line 2 .* spreadsheet error"),
+        ("0.5 0.5\nnan 0.5", "line 2 .* not a number"),
+        ("0.25 0.75\n0.5 0.5\n0.5 0.5", "must be square"),
+        ("0 1\n1 2\n2 3\n3 0", "pass it as --graph"),
+        ("[[[1, 0], [0, 1]], [[1]]]", "step 1 .* has 1 workers"),
+        (str(np.eye(50)), "were not printed"),
+        ("[]", "must be square"),
+        ("", "no numbers"),
+    ],
+)
+def test_the_cause_of_a_rejection_is_named(tmp_path, content, message):
+    (tmp_path / "w").write_text(content)
+    with pytest.raises(ConfigError, match=message):
+        as_sequence(tmp_path / "w")
