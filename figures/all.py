@@ -15,7 +15,7 @@ if not __package__:  # started by its path instead of with python -m
     sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
 
 from aldsgd.compat.names import lost
-from aldsgd.records.listings import MissingRuns, lists
+from aldsgd.records.listings import MissingRuns, NoExperiments, lists
 from aldsgd.support.commands import find, registry
 from aldsgd.support.errors import ConfigError
 from aldsgd.support.paths import user_path
@@ -23,7 +23,8 @@ from aldsgd.theory import records
 from experiments.study.catalogue import recorded_studies, studies_of, study_named
 from figures import style
 from figures.catalogue import Draw, draw_functions
-from figures.common import script
+from figures.common import holds_committed_runs, script
+from figures.worker_curves import draw_logs, logs_outside_experiments
 
 __getattr__ = lost(__name__)
 
@@ -102,6 +103,13 @@ def selected(results: Path, request: str) -> list[Draw]:
     return [function for study in studies for function in draw_functions(study, preset)]
 
 
+def wanted_figures(results: Path, only: Collection[str] | None, *, paper: bool) -> list[Draw]:
+    if only:
+        return [function for request in only for function in selected(results, request)]
+    wanted = [study.output for study in recorded_studies(results, paper_only=True)] if paper else usual(results)
+    return [function for name in wanted for function in figures_named(name)]
+
+
 def draw(
     results: Path,
     out: Path,
@@ -112,22 +120,26 @@ def draw(
 ) -> list[Path]:
     """Draw all figures, the ``paper``'s six, or ``only`` those named, and return the files written.
 
-    Raises ConfigError if a name is not recorded, or if no figure has complete runs.
+    All figures include one named ``runs``, of the runs that belong to no experiment or are unfinished.
+    Raises ConfigError if a name is not recorded, or if there is nothing to draw.
     """
     results = user_path(results)
-    if only:
-        functions = [function for request in only for function in selected(results, request)]
-    else:
-        wanted = [study.output for study in recorded_studies(results, paper_only=True)] if paper else usual(results)
-        functions = [function for name in wanted for function in figures_named(name)]
-    written, missing = [], []
+    # The project's own folder is left to its committed figures.
+    logs = [] if only or paper or holds_committed_runs(results) else logs_outside_experiments(results)
+    try:
+        functions = wanted_figures(results, only, paper=paper)
+    except NoExperiments:
+        if not logs:
+            raise
+        functions = []
+    written, missing = draw_logs(logs, Path(out, "runs"), width), []
     for function in functions:
         try:
             written += function(results, out, width)
         except MissingRuns as error:
             missing.append(error)
     if not written:
-        raise missing[0]
+        raise missing[0] if missing else ConfigError(f"the runs in {results} have no rows of single workers")
     for reason in missing:
         print(f"left out: {reason}", file=sys.stderr)
     return written

@@ -1,5 +1,6 @@
 """What the figures of the experiments share: their runs, panels of categories with intervals, and the command line."""
 
+import os
 import sys
 from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from functools import partial, wraps
@@ -20,7 +21,7 @@ from experiments.report.cells import Unit
 from experiments.report.runs import Experiment, Runs
 from experiments.report.tables.searches import chosen
 from experiments.running.command import plain_warnings
-from experiments.study.catalogue import folder_for
+from experiments.study.catalogue import BUNDLED, folder_for
 from figures import style
 from figures.options import GENERATED, OWN_FIGURES, parser
 
@@ -311,6 +312,11 @@ def against_bytes(runs: Experiment) -> Figure:
     return finish(fig, runs)
 
 
+def holds_committed_runs(results: Path) -> bool:
+    """Return whether this is the results folder that comes with the project."""
+    return results.resolve() == Path(BUNDLED).resolve()
+
+
 def script(name: str, draw: Callable[[Path, Path, float], list[Path]], arguments: list[str] | None = None) -> int:
     """The command line of a figure; an error is one line and exit code 2."""
     plain_warnings()
@@ -328,10 +334,13 @@ def script(name: str, draw: Callable[[Path, Path, float], list[Path]], arguments
         style.check_out(out)
         written = draw(options.results, out, options.width)
         for path in written:
-            print(path)
+            print(path, flush=True)
         if any(path.with_suffix(".caption.txt").exists() for path in written):
             print("The caption of each figure is in the .caption.txt file beside it.", file=sys.stderr)
     except ConfigError as error:
         print(f"figures.{name}: {error}", file=sys.stderr)
         return 2
+    except BrokenPipeError:  # the reader, such as head, has seen enough
+        os.dup2(os.open(os.devnull, os.O_WRONLY), sys.stdout.fileno())
+        return 141
     return 0

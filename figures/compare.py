@@ -7,8 +7,17 @@ import numpy as np
 
 from aldsgd.support.statistics import Interval, mean_interval
 from experiments.report.cells import Unit
-from experiments.report.comparison import AXES, UNITS, Selection, columns_of, distinct, samples_of, setting
-from figures import style
+from experiments.report.comparison import (
+    AXES,
+    UNITS,
+    Selection,
+    columns_of,
+    distinct,
+    graph_letters,
+    samples_of,
+    setting,
+)
+from figures import source_data, style
 from figures.common import diverged, ends, measured, tested_on
 
 
@@ -26,6 +35,7 @@ def draw_comparison(
         for axes, column in zip(panels, columns, strict=True):
             for place, selection in enumerate(selections):
                 x, intervals = points(selection, column, axis)
+                source_data.record(axes, source_rows(selection, column, axis, x))
                 mean, half = ends(intervals, unit.scale)
                 low, high = mean - half, mean + half
                 if unit.scale == 100:  # an interval over two seeds may be far wider than what an accuracy can be
@@ -43,6 +53,7 @@ def draw_comparison(
         drawn = "mean and 95\xa0% interval" if several else "one run each, no interval"
         style.heading(fig, f"{style.verbatim(setting(selections))}: {drawn}")
         style.legend(fig, names, note="; ".join(filter(None, told)), shown=looks.__getitem__)
+        source_data.letter_panels(fig)
         return style.save(fig, out / "compare")
 
 
@@ -53,3 +64,22 @@ def points(selection: Selection, column: str, axis: str) -> tuple[np.ndarray, li
     x = np.unique(np.concatenate([along for along, _ in curves]))
     x = x[x <= min(along[-1] for along, _ in curves)]
     return x, [mean_interval([float(np.interp(at, *curve, left=np.nan)) for curve in curves]) for at in x]
+
+
+def source_rows(selection: Selection, column: str, axis: str, x: np.ndarray) -> list[dict]:
+    """Return each seed's values at the points of a curve."""
+    worker, _, metric = column.partition("_")
+    config, unit = selection.first.config, Unit(metric)
+    described = {
+        "quantity": measured(unit, samples_of([selection])),
+        "dataset": config.get("dataset"),
+        "method": selection.name,
+        "graphs": graph_letters(config),
+        "worker": worker,
+    }
+    along = {"epochs": "epoch", "bytes": "bytes_sent", "time": "modelled_seconds"}[axis]
+    return [
+        described | {"seed": seed, along: at, "value": unit.scale * value}
+        for seed, run in selection.runs.items()
+        for at, value in zip(x, np.interp(x, AXES[axis](run.curve), run.curve[column], left=np.nan), strict=True)
+    ]

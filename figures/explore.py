@@ -21,9 +21,11 @@ from aldsgd.support.errors import ConfigError
 from experiments.report import comparison
 from experiments.report.captions import brief
 from experiments.report.cells import Unit
+from experiments.report.paper.main_result import preregistered_rows
 from experiments.report.runs import Entry, Runs, condition_of, experiment, own_fields
 from experiments.report.tables.degree_effect import by_degree
 from experiments.running.configuration import graph_of
+from experiments.study.catalogue import load_study
 from figures import style
 from figures.common import REST, curves, diverged, ends_of, measured, strips, tested_on, told_apart
 
@@ -53,9 +55,24 @@ def stored(root: Path) -> Choice:
         experiments = []
     listed = {shown(root, name, preset): f"{name}.{preset}" for name in experiments for preset in lists(root, name)}
     found: dict[str, Runs] = {name: experiment(root, full) for name, full in listed.items()}
+    if headline := headline_runs(root):
+        found = {"main_result": headline} | found
     keys = {entry.run.key for own in found.values() for entry in own}
     found[OWN] = unlisted(run for run in runs if run.key not in keys)
     return Choice({name: by_condition(own) for name, own in found.items() if own})
+
+
+def headline_runs(root: Path) -> Runs:
+    """Return the main result's runs with the paper's network, which no stored list names."""
+    rows = preregistered_rows(load_study("main_result").load(root, "paper"))
+    return Runs(Entry.of(label, seed, run, 0) for label, row in rows.items() for seed, run in row.runs.items())
+
+
+def as_png(figure: Figure) -> bytes:
+    """Return a figure as a notebook shows it."""
+    image = io.BytesIO()
+    figure.savefig(image, dpi=110)
+    return image.getvalue()
 
 
 def unlisted(runs: Iterable[Run]) -> Runs:
@@ -189,6 +206,4 @@ def picture(fig: Figure, *said: str) -> bytes:
     style.heading(fig, "\n".join([style.verbatim(said[0]), *filter(None, said[1:])]))
     style.show_caption(fig)
     style.tidy(fig)
-    made = io.BytesIO()
-    fig.savefig(made, dpi=110)
-    return made.getvalue()
+    return as_png(fig)

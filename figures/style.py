@@ -25,6 +25,7 @@ from aldsgd.compat.names import lost
 from aldsgd.records.store import check_folder
 from aldsgd.support.cache import replace_file
 from aldsgd.support.errors import ConfigError
+from figures import source_data
 from figures.looks import Look, look, look_of, looks  # noqa: F401
 from figures.options import COLUMN_WIDTH, PAGE_WIDTH, WIDTHS  # noqa: F401
 
@@ -315,7 +316,7 @@ def check_out(folder: Path) -> None:
 
 
 def save(fig: Figure, stem: Path) -> list[Path]:
-    """Write ``<stem>.pdf`` and ``<stem>.png`` and return their paths. Also write ``<stem>.caption.txt``.
+    """Write ``<stem>.pdf`` and ``<stem>.png`` and return their paths. Also write the caption and the source data.
 
     The same data give the same bytes: the files hold no dates or versions. Raises ConfigError if one cannot be written.
     """
@@ -327,6 +328,9 @@ def save(fig: Figure, stem: Path) -> list[Path]:
         written.append(write_file(Path(f"{stem}{suffix}"), made.getvalue()))
     if text := caption_of(fig):
         write_file(Path(f"{stem}.caption.txt"), f"{text}\n".encode())
+    if len(values := source_data.source_table(fig)):
+        table = values.to_csv(index=False, float_format="%.10g", lineterminator="\n")
+        write_file(Path(f"{stem}{source_data.SUFFIX}"), table.encode())
     return written
 
 

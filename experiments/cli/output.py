@@ -47,8 +47,8 @@ def write_files(study: Study, results: Recorded, table: Table, folder: Path) -> 
     paths = save_figures(study, results, stem)
     latex_path = stem.with_name(f"{stem.name}.tex")
     write({latex_path: to_latex(table, label=study.output) + "\n"})
-    caption_path = stem.with_name(f"{stem.name}.caption.txt")
-    return [*paths, *([caption_path] if caption_path.exists() else []), latex_path]
+    beside = [stem.with_name(stem.name + suffix) for suffix in (".caption.txt", ".source.csv")]
+    return [*paths, *filter(Path.exists, beside), latex_path]
 
 
 def print_table(table: Table, wide: bool | None) -> None:

@@ -117,7 +117,7 @@ def has(config: Mapping, name: str, value: object) -> bool:
 
 def latest(root: Path) -> list[Selection]:
     """What is compared where nothing is named: every configuration on the data of the newest run, D-PSGD's first; and
-    no other than of the newest one's condition, if it is not alone there. Raises ConfigError where there is one."""
+    no other than of the newest one's condition, if it is not alone there. Raises ConfigError without a run."""
     runs = sorted(RunStore(root).runs(), key=lambda run: run.file.stat().st_mtime_ns)
     for alike in (at_any_rate, lambda a, b: a.get("dataset") == b.get("dataset")):
         found = gathered(run for run in runs if alike(run.config, runs[-1].config))
@@ -127,10 +127,13 @@ def latest(root: Path) -> list[Selection]:
                 told = f"{left} configurations under other conditions are left out; name what to compare (--help)"
                 warnings.warn(told, stacklevel=2)
             return sorted(told_apart(found), key=otherness)
-    if not runs and (altered := instead(root, "")):
+    if runs:
+        return found
+    if altered := instead(root, ""):
         raise ConfigError(f"{root} has no run as it was recorded: {altered}")
-    held = "one configuration on its newest data" if runs else "no complete run"
-    raise ConfigError(f"{root} has {held}: train more first, such as {call('run', '--method', 'dpsgd', results=root)}")
+    raise ConfigError(
+        f"{root} has no complete run: train one first, such as {call('run', '--method', 'dpsgd', results=root)}"
+    )
 
 
 def gathered(runs: Iterable[Run]) -> list[Selection]:
@@ -243,6 +246,12 @@ def setting(selections: Sequence[Selection]) -> str:
     return brief(
         Runs(Entry(one.name, seed, run, one.name, one.name, 0) for seed, run in one.runs.items()) for one in selections
     )
+
+
+def graph_letters(config: Mapping) -> str:
+    """Return the graphs that a recorded run rotates through, such as "A, B"."""
+    count = config.get("graphs") or 1
+    return "none" if not config.get("graph") else ", ".join("ABC"[:count]) if count <= 3 else f"{count} graphs"
 
 
 def samples_of(selections: Sequence[Selection]) -> str:

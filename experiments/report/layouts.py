@@ -12,7 +12,7 @@ from aldsgd.support.statistics import Interval
 from experiments.report.cells import Cell, Estimate, Table, escaped
 from experiments.report.latex_tables import latex as latex
 from experiments.report.latex_tables import to_latex
-from experiments.report.terminal import to_terminal
+from experiments.report.terminal import is_heading, to_terminal
 
 __getattr__ = lost(__name__)
 
@@ -35,15 +35,25 @@ def to_markdown(table: Table) -> str:
     return "\n".join([table.caption, "", *("| " + " | ".join(line) + " |" for line in [padded[0], rule, *padded[1:]])])
 
 
+def _with_block_column(rows: Any) -> Any:
+    """Replace the rows of a frame that only name a block by a column."""
+    headings = rows.apply(lambda line: isinstance(line.iloc[0], str) and is_heading(line.tolist()), axis=1)
+    if not len(rows) or not headings.any():
+        return rows
+    blocks = rows.iloc[:, 0].where(headings).str[2:-2].ffill().fillna("")
+    return rows.assign(block=blocks)[~headings]
+
+
 def to_csv(table: Table) -> str:
     """Comma-separated numbers below one comment line with the caption: ``pandas.read_csv(f, comment="#")``.
 
     An interval has the columns mean, low, high and n, blank where nothing was measured; text beside it has its own.
+    The headings of a table's blocks become a last column, ``block``.
     """
     import pandas as pd
 
     columns: dict[str, list] = {}
-    for name, cells in table.rows.items():
+    for name, cells in _with_block_column(table.rows).items():
         values = [cell.value if isinstance(cell, Cell) else cell for cell in cells]
         if any(isinstance(cell, Estimate) for cell in cells):
             for part in ("mean", "low", "high", "n"):

@@ -8,20 +8,21 @@ each argument selects runs, and the first selection is the baseline. A selection
 - a run's file, or the key at the end of its name, which also selects the run's other seeds;
 - values of configuration fields, such as method=dpsgd,dataset=digits;
 - a method's label in the tables, such as "AL-DSGD, three graphs", optionally followed by fields;
-- a results folder, alone or with one of the above, such as FOLDER:method=dpsgd.
+- a results folder, alone or with one of the above, such as FOLDER:method=dpsgd;
+- the .csv.part file of an unfinished run, or a folder of logs of the authors' code or of MATCHA's.
+  The output then shows every worker. Such a folder by itself is compared with our main result.
 
 Put NAME@ before a selection to label it. Runs are looked up in results, and then in my_results.
 """
 
 import contextlib
-import sys
 import warnings
+from functools import partial
 from pathlib import Path
 
 from aldsgd.support.choices import AXES, FORMATS
 from aldsgd.support.errors import ConfigError
-from experiments.report.comparison import compared, fitting, latest, select
-from experiments.report.layouts import LAYOUTS, layout
+from experiments.report.comparison import fitting, select
 from experiments.running.command import Session, command
 from experiments.running.options import OWN, Parser, add_wide
 from figures.options import PAGE_WIDTH, WIDTHS, WIDTHS_HELP
@@ -29,7 +30,7 @@ from figures.options import PAGE_WIDTH, WIDTHS, WIDTHS_HELP
 
 def main(session: Session) -> None:
     p = Parser(description=__doc__)
-    p.add_argument("runs", nargs="*", metavar="RUNS", help="two or more selections of runs, as described above")
+    p.add_argument("runs", nargs="*", metavar="RUNS", help="selections of runs, as described above")
     p.add_argument(
         "--at",
         choices=AXES,
@@ -41,20 +42,19 @@ def main(session: Session) -> None:
     p.add_argument("--results", type=Path, help="folder of the runs (default: results, then my_results)")
     p.add_argument("--format", choices=FORMATS, help="how to print the table (default: markdown)")
     add_wide(p)
-    p.add_argument("--out", type=Path, help="folder for the figure (default: none is drawn)")
+    p.add_argument(
+        "--out",
+        type=Path,
+        help="folder for the figure (default: my_figures for unfinished or external runs, else none)",
+    )
     p.add_argument("--width", type=float, default=PAGE_WIDTH, choices=WIDTHS, help=WIDTHS_HELP)
     options = p.parse_args()
-    from figures import style  # with matplotlib only now, so that --help is quick
-    from figures.compare import draw_comparison
+    from experiments.cli.comparing import find_sources, show  # with matplotlib only now, so that --help is quick
+    from figures import style
 
     if options.out is not None:
         style.check_out(options.out)
-    selections = [named(options.results, text) for text in options.runs] or latest(options.results or Path(OWN))
-    chosen = options.format or layout(options.wide)
-    print(LAYOUTS[chosen](compared(selections, options.at, options.metric, options.until)))
-    what = options.at, options.metric, options.width
-    for path in draw_comparison(selections, options.out, *what) if options.out else ():
-        print(path, file=sys.stderr if options.format else sys.stdout)  # a format is asked for where a program reads
+    show(find_sources(options, partial(named, options.results)), options)
 
 
 def named(folder: Path | None, text: str):

@@ -1,8 +1,9 @@
 """What the paper's figures share: panels per comparison, curves with intervals, the legend and the caption."""
 
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, replace
 from pathlib import Path
+from textwrap import fill
 from typing import Any
 
 import numpy as np
@@ -12,17 +13,26 @@ from matplotlib.lines import Line2D
 
 from aldsgd.records.listings import MissingRuns
 from aldsgd.support.commands import call
-from aldsgd.support.errors import amount
 from aldsgd.support.statistics import Interval, mean_interval
 from experiments.report.captions import span
 from experiments.report.paper import wording
 from experiments.report.paper.convergence import Curve, common_epochs
+from experiments.report.paper.sparsity import num_edges
+from experiments.shared.setups.paper import islands
+from experiments.shared.trials import AUTHORS, EQUAL_TERMS, EQUAL_TERMS_ONE_GRAPH
 from experiments.study.catalogue import load_study
-from experiments.study.results import Results, Row
-from figures import style
-from figures.common import ends, script
+from experiments.study.results import Measure, Results, Row
+from figures import source_data, style
+from figures.common import ends, script, within_percent
 
 MARKERS_PER_CURVE = 5
+ACCURACY, GAIN = "test accuracy (%)", "gain (percentage points)"
+SHORT_TITLES = {
+    AUTHORS: "Authors'\ncomparison",
+    EQUAL_TERMS: "Equal\nterms",
+    EQUAL_TERMS_ONE_GRAPH: "Equal,\nno rotation",
+}
+METHOD = "AL-DSGD adds to its base algorithm a pull toward two neighbours, the leaders."
 #: Legend entries of the methods that the rest of the project calls "released schedule".
 LEGEND_NAMES = {
     ("dpsgd_released", None): "D-PSGD, authors' schedule",
@@ -36,6 +46,14 @@ class PaperFigure:
 
     study: str
     plot: Callable[[Results], Figure]
+
+    def make(self, results: Results, width: float = style.PAGE_WIDTH) -> Figure:
+        """Return the matplotlib figure, for example to change it in a notebook."""
+        with style.sheet(width):
+            figure = self.plot(results)
+            style.tidy(figure)
+            figure.draw_without_rendering()  # creates the ticks while the style sheet applies
+            return figure
 
     def save(self, results: Results, stem: Path, width: float = style.PAGE_WIDTH) -> list[Path]:
         with style.sheet(width):
@@ -81,17 +99,90 @@ def mean_curve(row: Row, curve: Curve, epochs: Sequence[int], scale: float) -> t
     return ends([mean_interval([values[epoch] for values in curves]) for epoch in epochs], scale=scale)
 
 
+def source_rows(row: Row, values: Mapping[int, float], *, scale: float, **columns: Any) -> list[dict[str, Any]]:
+    """Return the source data for a row's values by seed. They are from the last epoch unless ``columns`` name one."""
+    described = {
+        "dataset": wording.dataset_of(row.config),
+        "comparison": row.trial.comparison,
+        "method": row.label,
+        "graphs": wording.graphs_of(row.config),
+        "epoch": row.config.epochs,
+    }
+    return [described | columns | {"seed": seed, "value": scale * value} for seed, value in values.items()]
+
+
+def record_accuracy(axes: Axes, row: Row, measure: Measure, **columns: Any) -> None:
+    source_data.record(axes, source_rows(row, row.values(measure), scale=100, quantity=ACCURACY, **columns))
+
+
+def record_gain(axes: Axes, row: Row, baseline: Row, measure: Measure, **columns: Any) -> None:
+    theirs = baseline.values(measure)
+    gains = {seed: value - theirs[seed] for seed, value in row.values(measure).items() if seed in theirs}
+    source_data.record(axes, source_rows(row, gains, scale=100, quantity=GAIN, baseline=baseline.label, **columns))
+
+
+def record_curve(axes: Axes, row: Row, curve: Curve, epochs: Sequence[int], *, scale: float, **columns: Any) -> None:
+    for seed, run in row.runs.items():
+        values, sent = curve(run), dict(zip(run.network["epoch"], run.network["logical_bytes"], strict=True))
+        for epoch in epochs:
+            point = {"epoch": epoch, "gigabytes_sent": sent[epoch] / 1e9}
+            source_data.record(axes, source_rows(row, {seed: values[epoch]}, scale=scale, **point, **columns))
+
+
 def plot_curves(
-    axes: Axes, rows: Sequence[Row], curve: Curve, *, scale: float = 100, against: Curve | None = None
+    axes: Axes, rows: Sequence[Row], curve: Curve, *, scale: float = 100, against: Curve | None = None, **columns: Any
 ) -> None:
-    """Draw one line with its interval per row, against epochs or against another curve."""
+    """Draw one line with its interval per row, against epochs or another curve. ``columns`` go to the source data."""
     for index, row in enumerate(rows):
         epochs = common_epochs(list(row.runs.values()), curve)
         x = epochs if against is None else mean_curve(row, against, epochs, scale=1)[0]
         mean, error = mean_curve(row, curve, epochs, scale)
         spacing = max(1, len(epochs) // MARKERS_PER_CURVE)
         axes.fill_between(x, mean - error, mean + error, color=look_of(row).color, alpha=0.13, linewidth=0)
-        axes.plot(x, mean, **line_style(row), markevery=(index % spacing, spacing))
+        axes.plot(
+            x, mean, **line_style(row, markersize=3.2 if style.narrow() else 4.5), markevery=(index % spacing, spacing)
+        )
+        record_curve(axes, row, curve, epochs, scale=scale, **columns)
+
+
+def plot_values(axes: Axes, rows: Sequence[Row], measure: Measure, *, scale: float, **columns: Any) -> None:
+    """Draw one marker per row, with its interval and its number."""
+    for position, row in enumerate(rows):
+        (mean,), (error,) = ends([row.interval(measure)], scale)
+        if np.isfinite(mean):
+            axes.errorbar(position, mean, error, **line_style(row, linestyle="none", markersize=5.5), elinewidth=0.9)
+            write_above(axes, f"{mean:.1f}", (position, mean + error))
+            source_data.record(axes, source_rows(row, row.values(measure), scale=scale, **columns))
+    name_methods(axes, rows, upright=style.narrow())
+    axes.margins(y=0.22)
+
+
+def column_title(results: Results, row: Row) -> str:
+    """Return the name of a row's group, which must be short where three panels share one column of a page."""
+    name = wording.group_name(results, row)
+    return style.verbatim(SHORT_TITLES.get(name.lower(), name) if style.narrow() else name)
+
+
+def write_above(axes: Axes, text: str, point: tuple[float, float]) -> None:
+    axes.annotate(text, point, (0, 4), textcoords="offset points", ha="center", va="bottom", fontsize=style.SMALLEST)
+
+
+def name_methods(axes: Axes, rows: Sequence[Row], *, upright: bool = False) -> None:
+    """Label the positions 0, 1, ... of the horizontal axis with the rows' methods."""
+    upright = upright or len(rows) > 4
+    names = [fill(row.label, 18 if upright else 8, break_long_words=False, break_on_hyphens=False) for row in rows]
+    axes.set_xticks(range(len(rows)), map(style.verbatim, names), fontsize=style.SMALLEST, rotation=90 * upright)
+    axes.set_xlim(-0.5, len(rows) - 0.5)
+    axes.tick_params(axis="x", length=0)
+    axes.xaxis.grid(False)
+
+
+def disconnection_note(rows: Iterable[Row]) -> str:
+    """Return the sentence that says so if a baseline's schedule splits its workers."""
+    baselines = (row for row in rows if row.runs and row.config.method == "dpsgd_released" and row.config.graphs == 1)
+    if any(len(islands(row.config.record())) > 1 for row in baselines):
+        return "On graph A alone, the authors' schedule splits the workers into groups that never communicate."
+    return ""
 
 
 def legend_name(row: Row) -> str:
@@ -114,13 +205,31 @@ def add_legend(figure: Figure, rows: Iterable[Row]) -> None:
 
 def add_caption(figure: Figure, results: Results, subject: str, *notes: str, rows: Sequence[Row] = ()) -> None:
     """Set the caption that is written beside the figure. ``rows`` are those that it draws, if not all."""
-    drawn = replace(results, rows=rows or results.rows)
-    counts = [len(row.runs) for row in drawn.rows if row.runs]
-    seeds = "Each method was run once." if max(counts, default=1) == 1 else f"Means over {span(counts)} seeds."
-    missing = len(drawn.missing())
-    absent = ""
-    if missing:
-        absent = f"The script can train {amount(missing, 'more run')} for this figure."
-    recorded = replace(results, rows=[row for row in drawn.rows if row.runs] or drawn.rows)
-    parts = (subject, wording.setting(recorded), seeds, *notes, *wording.comparison_notes(drawn), absent)
+    drawn = replace(results, rows=[row for row in rows or results.rows if row.runs] or results.rows)
+    counts = [len(row.runs) for row in drawn.rows]
+    seeds = "Each method was run once."
+    if max(counts) > 1:
+        seeds = f"Values are means over {span(counts)} seeds, and bars and bands are 95 % intervals."
+    setting, config = wording.setting(drawn), drawn.rows[0].config
+    if config.graph.startswith("paper:"):  # the authors' percentages mean nothing outside their paper
+        level = wording.level_name(config)
+        setting = setting.replace(level, f"{level} ({num_edges(config)} edges each)")
+    parts = (subject, *notes, setting, seeds)
     style.caption(figure, " ".join(filter(None, parts)).replace("`", ""))
+
+
+def explain_comparisons(results: Results) -> str:
+    """Return the sentences that define the method and the comparisons in the panels' titles."""
+    drawn = replace(results, rows=[row for row in results.rows if row.runs])
+    method = METHOD if any(row.config.method == "aldsgd" for row in drawn.rows) else ""
+    return " ".join(filter(None, (method, *wording.comparison_notes(drawn), disconnection_note(drawn.rows))))
+
+
+def finish_panels(figure: Figure) -> Figure:
+    """Give the panels their letters, and cut axes of accuracy where a wide interval passes 0 or 100 %."""
+    source_data.letter_panels(figure)
+    for axes in figure.axes:
+        for which, label in (("x", axes.get_xlabel()), ("y", axes.get_ylabel())):
+            if label.endswith("(%)"):
+                within_percent(axes, which)
+    return figure

@@ -1,52 +1,108 @@
 """The worst worker's accuracy and its gain over D-PSGD, one line per row, for ``ablation`` and ``replication``."""
 
+from collections.abc import Sequence
+from dataclasses import replace
+from typing import Any
+
 from matplotlib.axes import Axes
 from matplotlib.figure import Figure
+from matplotlib.lines import Line2D
 
 from aldsgd.support.statistics import Interval
 from experiments.report.paper import wording
+from experiments.study.lookup import load_rows
 from experiments.study.results import Results, Row, worst_worker
 from figures import style
-from figures.paper.common import add_caption, line_style, means_and_errors
+from figures.paper.common import (
+    ACCURACY,
+    add_caption,
+    explain_comparisons,
+    finish_panels,
+    means_and_errors,
+    record_accuracy,
+    record_gain,
+    recorded_groups,
+)
 
-LINE_HEIGHT = 0.18
+LINE_HEIGHT = 0.22
+PARTS = (
+    "The leaders are the best worker (lowest loss) and the maximum-degree worker. They act through averaging weights "
+    "and through a force after the averaging."
+)
+OPEN: dict[str, Any] = {"color": "0.1", "marker": "o", "markerfacecolor": "white", "markeredgecolor": "0.1"}
+FILLED: dict[str, Any] = OPEN | {"markerfacecolor": "0.1"}
+REPEATED: dict[str, Any] = {"color": "0.55", "marker": "x", "markeredgecolor": "0.55"}
+MARKER: dict[str, Any] = {"linestyle": "none", "markersize": 4, "markeredgewidth": 0.8}
 
 
-def plot_interval(axes: Axes, position: int, row: Row, interval: Interval | None) -> None:
+def plot_interval(
+    axes: Axes, position: float, row: Row, interval: Interval | None, look: dict[str, Any] = FILLED
+) -> None:
     mean, error = means_and_errors([interval])
-    axes.errorbar(mean, [position], xerr=error, **line_style(row, linestyle="none", markersize=5))
+    axes.errorbar(mean, [position], xerr=error, elinewidth=0.9, label=row.label, **look, **MARKER)
+
+
+def retrained(results: Results, row: Row) -> Row:
+    """Return the second set of a row's runs, which a results folder may hold in ``retrained``."""
+    trial = replace(row.trial, label=f"{row.label}, retrained")
+    return load_rows([(trial, row.seeds)], [results.folder / "retrained"], [])[0]
+
+
+def plot_gain(axes: Axes, position: int, results: Results, row: Row) -> bool:
+    """Draw a row's gain over each set of its baseline's runs, and return whether there is a second set."""
+    baseline, gain = results.baseline_of(row), results.gain(row, worst_worker)
+    if baseline is None or gain is None:
+        return False
+    second = retrained(results, baseline)
+    repeated = row.minus(second, worst_worker)
+    gains = [gain] if repeated is None else [gain, repeated]
+    is_robust = all(each.low > 0 for each in gains) or all(each.high < 0 for each in gains)
+    plot_interval(axes, position - (0 if repeated is None else 0.13), row, gain, FILLED if is_robust else OPEN)
+    record_gain(axes, row, baseline, worst_worker, worker="worst")
+    if repeated is not None:
+        plot_interval(axes, position + 0.22, row, repeated, REPEATED)
+        record_gain(axes, row, second, worst_worker, worker="worst")
+    return repeated is not None
+
+
+def name_lines(axes: Axes, lines: Sequence[tuple[str, Row | None]]) -> None:
+    names = [style.wrapped(style.verbatim(name), 7, 1.5) for name, _ in lines]
+    axes.set_yticks(range(len(lines)), names)
+    axes.set_ylim(len(lines) - 0.4, -0.6)
+    axes.yaxis.grid(False)
+    axes.tick_params(axis="y", length=0)
+    for position, (label, (_, row)) in enumerate(zip(axes.get_yticklabels(), lines, strict=True)):
+        if row is None:
+            label.set_fontweight("bold")
+            axes.axhline(position, color="0.8", linewidth=0.6)
 
 
 def plot_gains(results: Results) -> Figure:
     # None stands for the heading of the group that follows it.
     lines: list[tuple[str, Row | None]] = []
-    for rows in results.groups:
+    for rows in recorded_groups(results):
         lines += [(wording.group_name(results, rows[0]), None), *((row.label, row) for row in rows)]
     height = 0.6 + LINE_HEIGHT * len(lines)
-    figure, ((accuracy_axes, gain_axes),) = style.grid(1, 2, height + 0.4, height, sharey="all")
+    figure, ((accuracies, gains),) = style.grid(1, 2, height + 0.4, height, sharey="all", width_ratios=[1, 1.7])
+    has_second_set = False
     for position, (_, row) in enumerate(lines):
-        if row is not None and row.runs:
-            plot_interval(accuracy_axes, position, row, row.interval(worst_worker))
-            plot_interval(gain_axes, position, row, results.gain(row, worst_worker))
-        elif row is not None:
-            where = accuracy_axes.get_yaxis_transform()
-            accuracy_axes.text(
-                0.5, position, "not recorded yet", transform=where, ha="center", va="center", color="0.45", fontsize=7
-            )
-    gain_axes.axvline(0, color="0.3", linewidth=0.7)
-    accuracy_axes.set_xlabel("worst worker's test accuracy (%)")
-    gain_axes.set_xlabel("gain over D-PSGD (points)")
-    for axes in (accuracy_axes, gain_axes):
-        axes.set_yticks(range(len(lines)), [style.verbatim(name) for name, _ in lines])
-        axes.set_ylim(len(lines) - 0.4, -0.6)
-        axes.yaxis.grid(False)
-        axes.tick_params(axis="y", length=0)
-        for position, (label, (_, row)) in enumerate(zip(axes.get_yticklabels(), lines, strict=True)):
-            if row is None:
-                label.set_fontweight("bold")
-                axes.axhline(position, color="0.8", linewidth=0.6)
-    baseline = "D-PSGD in the same block" if len(results.groups) > 1 else "D-PSGD"
-    subject = f"The worst worker's test accuracy after the last epoch, and its gain over {baseline}."
-    bars = "Bars are 95 % intervals, not corrected for multiple comparisons; gains are paired by seed."
-    add_caption(figure, results, subject, bars)
-    return figure
+        if row is not None:
+            plot_interval(accuracies, position, row, row.interval(worst_worker), FILLED | {"marker": "|"})
+            record_accuracy(accuracies, row, worst_worker, worker="worst")
+            has_second_set |= plot_gain(gains, position, results, row)
+    gains.axvline(0, color="0.3", linewidth=0.7, zorder=1)
+    accuracies.set(title="Worst worker", xlabel=ACCURACY)
+    gains.set(title="Gain over D-PSGD", xlabel="percentage points")
+    for axes in (accuracies, gains):
+        name_lines(axes, lines)
+    looks = {"every interval excludes zero": FILLED, "not established": OPEN}
+    looks |= {"against retrained D-PSGD": REPEATED} if has_second_set else {}
+    style.key(figure, [Line2D([], [], label=label, **look, **MARKER) for label, look in looks.items()])
+    subject = (
+        "(a) The worst worker's test accuracy after the last epoch. (b) Its gain over D-PSGD in the same block, paired "
+        "by seed and not corrected for multiple comparisons."
+    )
+    second = "Grey crosses compare with a second set of D-PSGD runs with the same seeds." if has_second_set else ""
+    parts = PARTS if any(name == "weights only" for name, _ in lines) else ""
+    add_caption(figure, results, subject, second, explain_comparisons(results), parts)
+    return finish_panels(figure)

@@ -1,7 +1,8 @@
-"""Graph A with its two disconnected workers, beside every worker's accuracy in the three runs of the main result."""
+"""The graphs of the main result, every worker's final accuracy, and the curves that lead there."""
 
 import math
-from collections.abc import Collection
+from collections.abc import Collection, Sequence
+from dataclasses import replace
 from typing import Any
 
 from matplotlib.axes import Axes
@@ -9,33 +10,44 @@ from matplotlib.collections import LineCollection
 from matplotlib.figure import Figure
 from matplotlib.lines import Line2D
 
-from aldsgd.graphs import parse
+from aldsgd.graphs import parse_set
 from aldsgd.records.runs import Run
 from experiments.report.captions import listed
 from experiments.report.paper import wording
 from experiments.report.paper.convergence import Curve, common_epochs, curve_note, worst_accuracy
-from experiments.report.paper.main_result import DISCONNECTED, preregistered_rows
+from experiments.report.paper.main_result import CONTROL, preregistered_rows
 from experiments.shared.setups.paper import islands
 from experiments.shared.trials import AUTHORS
 from experiments.study.overrides import method_name
-from experiments.study.results import MEASURES, Results, Row
+from experiments.study.results import Results, Row, worst_worker
 from figures import style
-from figures.paper.common import PaperFigure, add_caption, mean_curve
+from figures.paper.common import (
+    ACCURACY,
+    METHOD,
+    PaperFigure,
+    add_caption,
+    explain_comparisons,
+    finish_panels,
+    line_style,
+    mean_curve,
+    name_methods,
+    record_curve,
+    record_gain,
+)
+from figures.paper.workers import plot_final_workers
 
 PAPER_GRAPH = "paper:100"
-#: Worker -> its position in a drawing of graph A without crossing edges.
+#: Worker -> its position on a circle, in an order that puts the used edges of graph A on the rim.
 POSITIONS = {
-    4: (0.0, 3.0), 0: (0.0, 2.1), 1: (-1.0, 1.3), 7: (1.0, 1.3),
-    3: (0.35, 0.35), 2: (-0.45, -0.1), 5: (-1.0, -0.85), 6: (1.0, -0.85),
-}  # fmt: skip
-#: The positions for any other graph.
-ELLIPSE = {worker: (math.sin(worker * math.pi / 4), 1.1 + 1.9 * math.cos(worker * math.pi / 4)) for worker in POSITIONS}
+    worker: (math.sin((place - 0.5) * math.pi / 4), math.cos((place - 0.5) * math.pi / 4))
+    for place, worker in enumerate((0, 4, 2, 3, 6, 7, 1, 5))
+}
 #: The authors' schedule uses this many matchings of a graph.
 USED_MATCHINGS = 2
-MARKED: dict[str, Any] = {"color": style.ALERT, "linewidth": 1.2, "linestyle": "--"}
-OTHERS: dict[str, Any] = {"color": "0.5", "linewidth": 0.7, "linestyle": "-"}
-USED_EDGE: dict[str, Any] = {"color": "0.1", "linewidth": 1.8, "linestyle": "-"}
-UNUSED_EDGE: dict[str, Any] = {"color": "0.55", "linewidth": 0.9, "linestyle": ":"}
+MARKED: dict[str, Any] = {"color": style.ALERT, "markeredgecolor": style.ALERT, "markeredgewidth": 0.8}
+OTHERS: dict[str, Any] = {"color": "0.1", "markerfacecolor": "white", "markeredgecolor": "0.1", "markeredgewidth": 0.8}
+USED_EDGE: dict[str, Any] = {"color": "0.1", "linewidth": 1.6, "linestyle": "-"}
+UNUSED_EDGE: dict[str, Any] = {"color": "0.6", "linewidth": 0.8, "linestyle": ":"}
 
 
 def disconnected_workers(graph: str) -> list[int]:
@@ -43,21 +55,6 @@ def disconnected_workers(graph: str) -> list[int]:
     groups = islands({"method": "dpsgd_released", "graph": graph, "graphs": 1, "workers": len(POSITIONS)})
     largest = max(groups, key=len)
     return sorted(set(POSITIONS) - set(largest))
-
-
-def plot_graph(axes: Axes, graph: str = PAPER_GRAPH) -> None:
-    positions, marked = POSITIONS if graph == PAPER_GRAPH else ELLIPSE, disconnected_workers(graph)
-    for index, matching in enumerate(parse(graph, len(POSITIONS)).matchings):
-        segments = [[positions[worker] for worker in edge] for edge in matching]
-        axes.add_collection(
-            LineCollection(segments, zorder=1, **(USED_EDGE if index < USED_MATCHINGS else UNUSED_EDGE))
-        )
-    for worker, position in positions.items():
-        fill, outline, ink = (style.ALERT, style.ALERT, "white") if worker in marked else ("white", "0.1", "0.1")
-        axes.plot(*position, "o", markersize=13, color=fill, markeredgecolor=outline, markeredgewidth=0.9)
-        axes.text(*position, str(worker), color=ink, ha="center", va="center_baseline")
-    axes.set(title="Graph A", xlim=(-1.4, 1.4), ylim=(-1.3, 3.45), xticks=[], yticks=[])
-    axes.set_axis_off()
 
 
 def worker_curve(worker: int) -> Curve:
@@ -68,19 +65,6 @@ def worker_curve(worker: int) -> Curve:
     return accuracies
 
 
-def plot_workers(axes: Axes, row: Row, marked: Collection[int] = DISCONNECTED) -> None:
-    graphs = "graph A" if row.config.graphs == 1 else f"graphs {wording.graphs_of(row.config)}"
-    # The final accuracies go into the title, because the curves can reach any part of the panel.
-    final = [f"final {name}: {wording.estimate(row.interval(measure))} %" for name, measure in MEASURES.items()]
-    title = [style.verbatim(row.label), graphs, *(final if row.runs else ["not recorded yet"])]
-    axes.set(title="\n".join(title), ylabel="test accuracy (%)")
-    style.epoch_axis(axes)
-    epochs = common_epochs(list(row.runs.values()), worst_accuracy)
-    for worker in sorted(range(row.config.workers), key=lambda worker: worker in marked):
-        mean, _ = mean_curve(row, worker_curve(worker), epochs, scale=100)
-        axes.plot(epochs, mean, marker="o" * (len(epochs) == 1), **(MARKED if worker in marked else OTHERS))
-
-
 def rows_to_draw(results: Results) -> list[Row]:
     """Return the pre-registered rows or, if ``--methods`` has added a method, the block in which it is compared."""
     for rows in results.groups:
@@ -89,46 +73,132 @@ def rows_to_draw(results: Results) -> list[Row]:
     return list(preregistered_rows(results).values()) or list(results.rows)
 
 
-def plot_block(results: Results, rows: list[Row]) -> Figure:
-    """Draw the workers of rows that do not follow the authors' schedule, so that there is no graph to explain."""
-    figure, (panels,) = style.grid(1, len(rows), 3.0, 2.1, sharex="all", sharey="all")
-    for axes, row in zip(panels, rows, strict=True):
-        plot_workers(axes, row, marked=())
-    add_caption(figure, results, "Each worker's test accuracy.", curve_note(results), rows=rows)
-    return figure
+def plot_graph(axes: Axes, graph: str = PAPER_GRAPH, index: int = 0) -> None:
+    """Draw graph A (index 0) or graph B, with the workers marked that graph A disconnects."""
+    marked = disconnected_workers(graph)
+    for number, matching in enumerate(parse_set(graph, index + 1, len(POSITIONS))[index].matchings):
+        segments = [[POSITIONS[worker] for worker in edge] for edge in matching]
+        axes.add_collection(
+            LineCollection(segments, zorder=1, **(USED_EDGE if number < USED_MATCHINGS else UNUSED_EDGE))
+        )
+    for worker, position in POSITIONS.items():
+        axes.plot(*position, "o", markersize=11, clip_on=False, **(MARKED if worker in marked else OTHERS))
+        ink = "white" if worker in marked else "0.1"
+        axes.text(*position, str(worker), color=ink, ha="center", va="center_baseline", fontsize=7)
+    axes.set(title=f"Graph {'AB'[index]}", xlim=(-1.2, 1.2), ylim=(-1.2, 1.2), xticks=[], yticks=[])
+    axes.set_axis_off()
+
+
+def plot_final(axes: Axes, results: Results, rows: Sequence[Row], marked: Collection[int]) -> None:
+    """Draw every worker's final accuracy, and an arrow for each gain of the worst worker."""
+    for position, row in enumerate(rows):
+        looks = [(MARKED if worker in marked else OTHERS) | {"markersize": 4.5} for worker in range(row.config.workers)]
+        plot_final_workers(axes, position, row, looks)
+        baseline, gain = results.baseline_of(row), results.gain(row, worst_worker)
+        if baseline is None or gain is None or (level := baseline.interval(worst_worker)) is None:
+            continue
+        start, points = 100 * level.mean, 100 * gain.mean
+        axes.axhline(start, color="0.5", linewidth=0.6, linestyle="--", zorder=1)
+        arrow = {"arrowstyle": "->", "linewidth": 0.9, "shrinkA": 0, "shrinkB": 3}
+        axes.annotate("", (position, start + points), (position, start), arrowprops=arrow)
+        axes.annotate(f"{points:+z.1f}", (position + 0.04, start + points / 2), va="center", fontweight="bold")
+        record_gain(axes, row, baseline, worst_worker, worker="worst")
+    name_methods(axes, rows)
+    if len(rows) <= 3:
+        graphs = [f"graph{'s' * (row.config.graphs > 1)} {wording.graphs_of(row.config)}" for row in rows]
+        names = [style.verbatim(row.label).replace(" (", "\n(").replace(" on ", "\non ") for row in rows]
+        axes.set_xticklabels([f"{name}\n{used}" for name, used in zip(names, graphs, strict=True)], fontsize=7)
+    axes.set(title="Final accuracy", ylabel=ACCURACY)
+
+
+def late_epochs(row: Row) -> list[int]:
+    """Return the epochs after the first drop of the learning rate, or all if those make no curve."""
+    epochs = common_epochs(list(row.runs.values()), worst_accuracy)
+    first_drop = min((epoch for epoch, _ in row.config.lr_drops), default=0)
+    late = [epoch for epoch in epochs if epoch > first_drop]
+    return late if len(late) > 2 else epochs
+
+
+def curve_style(row: Row) -> dict[str, Any]:
+    """The control runs the same method as the baseline, so it needs a look of its own."""
+    return line_style(row, color=style.INK, marker="s", linestyle="-.") if row.label == CONTROL else line_style(row)
+
+
+def plot_workers(axes: Axes, row: Row) -> None:
+    """Draw a thin curve for each worker, and a thick one for the lowest accuracy at each epoch."""
+    epochs, look = late_epochs(row), curve_style(row)
+    for worker in range(row.config.workers):
+        mean, _ = mean_curve(row, worker_curve(worker), epochs, scale=100)
+        axes.plot(epochs, mean, color=look["color"], linewidth=0.4, alpha=0.4, zorder=1.8)
+        record_curve(axes, row, worker_curve(worker), epochs, scale=100, quantity=ACCURACY, worker=worker)
+    axes.plot(epochs, mean_curve(row, worst_accuracy, epochs, scale=100)[0], **look, markevery=max(1, len(epochs) // 6))
+    record_curve(axes, row, worst_accuracy, epochs, scale=100, quantity=ACCURACY, worker="worst")
+    axes.set(title="During training", ylabel=ACCURACY)
+    style.epoch_axis(axes)
+    axes.locator_params(axis="x", nbins=6)
+
+
+def make_panels(*, with_graphs: bool) -> tuple[Figure, list[Axes]]:
+    """Return the panels of the two graphs, if wanted, of the final accuracies and of the curves."""
+    if not with_graphs:
+        figure, _ = style.grid(1, 2, 3.2, 2.1, sharey="all")
+        return figure, figure.axes
+    if style.narrow():
+        figure = style.empty(5.6)
+        grid = figure.add_gridspec(3, 2, height_ratios=[1, 1.5, 1.1])
+        places = [grid[0, 0], grid[0, 1], grid[1, :], grid[2, :]]
+    else:
+        figure = style.empty(3.5)
+        grid = figure.add_gridspec(2, 3, width_ratios=[1, 2.7, 2.1])
+        places = [grid[0, 0], grid[1, 0], grid[:, 1], grid[:, 2]]
+    panels = [figure.add_subplot(place) for place in places]
+    panels[-1].sharey(panels[-2])
+    return figure, panels
+
+
+def name_workers(workers: Sequence[int]) -> str:
+    return f"worker{'s' if workers[1:] else ''} {listed(workers)}" if workers else "no worker"
+
+
+def describe_graphs(rows: Sequence[Row], marked: Sequence[int]) -> str:
+    rotating = [row for row in rows if row.config.graphs > 1]
+    reconnects = marked and rotating and len(islands(rotating[0].config.record())) == 1
+    return (
+        f"The D-PSGD schedule of the authors' code uses only the solid edges. (a) On graph A, it disconnects "
+        f"{name_workers(marked)} from the others. (b) "
+        + ("Alternating with graph B reconnects them." if reconnects else "Graph B, with which graph A can alternate.")
+    )
 
 
 def plot(results: Results) -> Figure:
-    rows = rows_to_draw(results)
-    if rows[0].trial.comparison != AUTHORS:
-        return plot_block(results, rows)
-    graph_name = rows[0].config.graph
-    marked = disconnected_workers(graph_name)
-    named = f"worker{'s' if marked[1:] else ''} {listed(marked)}" if marked else "no worker"
-    figure, ((graph, *panels),) = style.grid(
-        1, 1 + len(rows), 3.0, 2.1, across=2, width_ratios=[0.75] + [1] * len(rows)
+    rows = [row for row in rows_to_draw(results) if row.runs] or [row for row in results.rows if row.runs]
+    with_graphs = rows[0].trial.comparison == AUTHORS
+    marked = disconnected_workers(rows[0].config.graph) if with_graphs else []
+    figure, (*graph_panels, final, curves) = make_panels(with_graphs=with_graphs)
+    for index, axes in enumerate(graph_panels):
+        plot_graph(axes, rows[0].config.graph, index)
+    plot_final(final, results, rows, marked)
+    for row in rows:
+        plot_workers(curves, row)
+
+    dots = {name_workers(marked): MARKED, "other workers": OTHERS} if marked else {}
+    handles = [Line2D([], [], label=label, marker="o", linestyle="none", **look) for label, look in dots.items()]
+    handles += [Line2D([], [], label=style.verbatim(row.label), **curve_style(row)) for row in rows]
+    style.key(figure, handles, columns=5, handlelength=2.6)
+
+    left, right = "cd" if with_graphs else "ab"
+    accuracies = (
+        f"({left}) Each worker's final test accuracy. Arrows give the gain of a run's worst worker over that of the "
+        f"baseline, in percentage points. ({right}) Each worker (thin) and the worst one (thick) from epoch "
+        f"{late_epochs(rows[0])[0]} on."
     )
-    plot_graph(graph, graph_name)
-    for axes, row in zip(panels, rows, strict=True):
-        if axes is not panels[0]:
-            axes.sharex(panels[0])
-            axes.sharey(panels[0])
-        plot_workers(axes, row, marked)
-    handles = [
-        Line2D([], [], label="edge used by the baseline", **USED_EDGE),
-        Line2D([], [], label="unused edge", **UNUSED_EDGE),
-    ]
-    others = "the other six workers" if len(marked) == 2 else "the other workers"
-    if marked:
-        handles += [Line2D([], [], label=named, **MARKED), Line2D([], [], label=others, **OTHERS)]
-    style.key(figure, handles)
-    remedy = " from the other six; alternating with graph B reconnects them" if graph_name == PAPER_GRAPH else ""
-    subject = (
-        f"On graph A, the D-PSGD schedule of the authors' code disconnects {named}{remedy}. The curves show each "
-        "worker's test accuracy. The control is AL-DSGD without its leaders."
-    )
-    add_caption(figure, results, subject, curve_note(results), rows=rows)
-    return figure
+    if with_graphs:
+        control = "The control is AL-DSGD without its leaders." if results.find(CONTROL, AUTHORS) else ""
+        sentences = [describe_graphs(rows, marked), accuracies, METHOD, control, wording.CONJECTURE]
+    else:
+        sentences = [accuracies, explain_comparisons(replace(results, rows=rows))]
+    add_caption(figure, results, " ".join(filter(None, sentences)), curve_note(results), rows=rows)
+    return finish_panels(figure)
 
 
 FIGURE = PaperFigure("main_result", plot)

@@ -1,53 +1,78 @@
-"""Final accuracy against the total degree of the communication graph."""
+"""Final accuracy against the number of edges of the communication graph."""
 
 import numpy as np
 from matplotlib.axes import Axes
 from matplotlib.figure import Figure
 
+from experiments.report.captions import listed
 from experiments.report.paper import wording
-from experiments.report.paper.sparsity import DEGREE_NOTE, num_edges, series, total_degree
+from experiments.report.paper.sparsity import num_edges, series
+from experiments.shared.setups.paper import islands
 from experiments.study.results import MEASURES, Measure, Results, Row
 from figures import style
-from figures.paper.common import PaperFigure, add_caption, add_legend, legend_name, line_style, means_and_errors
+from figures.paper.common import (
+    ACCURACY,
+    PaperFigure,
+    add_caption,
+    add_legend,
+    explain_comparisons,
+    finish_panels,
+    legend_name,
+    line_style,
+    means_and_errors,
+    record_accuracy,
+)
 
 
 def degree_label(row: Row) -> str:
-    degree, edges = total_degree(row.config), num_edges(row.config)
-    return str(degree) if edges == degree else f"{degree}\n({edges} edges)"
+    return str(num_edges(row.config))
 
 
 def missing_note(methods: dict[str, list[Row]]) -> str:
     """Return the text that names the points which a panel lacks."""
     lines = []
     for rows in methods.values():
-        if degrees := [str(total_degree(row.config)) for row in rows if not row.runs]:
-            where = "" if len(degrees) == len(rows) else f" at {', '.join(degrees)}"
+        if edges := [str(num_edges(row.config)) for row in rows if not row.runs]:
+            where = "" if len(edges) == len(rows) else f" at {', '.join(edges)} edges"
             lines.append(style.verbatim(f"{legend_name(rows[0])}{where}"))
     return f"(not recorded: {'; '.join(lines)})" if lines else ""
 
 
-def plot_methods(axes: Axes, methods: dict[str, list[Row]], measure: Measure) -> None:
+def plot_methods(axes: Axes, methods: dict[str, list[Row]], measure: Measure, **columns: str) -> None:
     for index, rows in enumerate(methods.values()):
-        degrees = np.array([total_degree(row.config) for row in rows])
+        edges = np.array([num_edges(row.config) for row in rows])
         mean, error = means_and_errors([row.interval(measure) for row in rows])
         offset = 0.4 * ((index + 0.5) / len(methods) - 0.5)  # keeps the bars of the methods apart
-        axes.errorbar(degrees - offset, mean, error, **line_style(rows[0]), elinewidth=0.8)
-        axes.set_xticks(degrees, [degree_label(row) for row in rows])
-    axes.set_xlim(13.7, 4.3)  # from dense to sparse, as in the table
-    axes.set_xlabel(f"total degree {missing_note(methods)}".strip())  # below the panel, where no curve can cross it
+        axes.errorbar(edges - offset, mean, error, **line_style(rows[0]), elinewidth=0.8)
+        axes.set_xticks(edges, [degree_label(row) for row in rows])
+        for row in rows:
+            record_accuracy(axes, row, measure, edges=num_edges(row.config), **columns)
+    axes.xaxis.set_inverted(True)  # from dense to sparse, as in the table
+    axes.set_xlabel(f"edges per graph {missing_note(methods)}".strip())  # below the panel, where no curve can cross it
+
+
+def split_note(results: Results) -> str:
+    """Return the sentence on the levels at which even rotating graphs leave the authors' schedule disconnected."""
+    rows = [row for row in results.rows if row.runs and row.config.record()["core"] == "dpsgd_released"]
+    edges = [num_edges(row.config) for row in rows if len(islands(row.config.record())) > 1]
+    return f"With {listed(edges)} edges, it does so on AL-DSGD's rotating graphs too." if edges else ""
 
 
 def plot(results: Results) -> Figure:
     comparisons = series(results)
-    figure, panels = style.grid(2, len(comparisons), 4.2, 1.5, sharex="all", sharey="all")
+    figure, panels = style.grid(2, len(comparisons), 4.2, 1.8, across=len(comparisons), sharex="all", sharey="all")
     for column, (comparison, methods) in zip(panels.T, comparisons.items(), strict=True):
         for axes, name in zip(column, ("worst", "mean"), strict=True):
-            plot_methods(axes, methods, MEASURES[name])
-            axes.set(title=f"{wording.capitalized(comparison)}: {name} worker", ylabel="test accuracy (%)")
+            plot_methods(axes, methods, MEASURES[name], worker=name)
+            axes.set(ylabel=f"{name} worker's {ACCURACY}")
+        column[0].set_title(wording.capitalized(comparison))
     add_legend(figure, results.rows)
-    subject = "Test accuracy after the last epoch against the total degree of the graphs."
-    add_caption(figure, results, subject, "Bars are 95 % intervals.", DEGREE_NOTE)
-    return figure
+    subject = (
+        "Final test accuracy of the worst worker (top) and of the mean worker (bottom), from dense graphs on the left "
+        "of each panel to sparse ones on the right."
+    )
+    add_caption(figure, results, subject, explain_comparisons(results), split_note(results))
+    return finish_panels(figure)
 
 
 FIGURE = PaperFigure("sparsity", plot)

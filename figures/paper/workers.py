@@ -1,34 +1,81 @@
 """Every worker's final accuracy under each method, for ``final_accuracy`` and ``baseline_audit``."""
 
 from collections.abc import Sequence
+from typing import Any
 
-import numpy as np
 from matplotlib.axes import Axes
 from matplotlib.figure import Figure
 
 from experiments.report.paper import wording
 from experiments.report.paper.workers import one_worker
-from experiments.study.results import Results, Row
+from experiments.study.results import Results, Row, worst_worker
 from figures import style
-from figures.paper.common import add_caption, add_legend, line_style, means_and_errors, recorded_groups
+from figures.paper.common import (
+    ACCURACY,
+    add_caption,
+    explain_comparisons,
+    finish_panels,
+    look_of,
+    means_and_errors,
+    name_methods,
+    record_accuracy,
+    record_gain,
+    recorded_groups,
+)
+
+
+def plot_final_workers(axes: Axes, position: int, row: Row, looks: Sequence[dict[str, Any]]) -> None:
+    """Draw a row's workers side by side around a position, each in its own look."""
+    for worker, look in enumerate(looks):
+        mean, error = means_and_errors([row.interval(one_worker(worker))])
+        offset = 0.84 * ((worker + 0.5) / len(looks) - 0.5)
+        axes.errorbar(position + offset, mean, error, marker="o", linestyle="none", elinewidth=0.5, **look)
+        record_accuracy(axes, row, one_worker(worker), worker=worker)
 
 
 def plot_group(axes: Axes, rows: Sequence[Row]) -> None:
-    workers = np.arange(rows[0].config.workers)
-    for index, row in enumerate(rows):
-        mean, error = means_and_errors([row.interval(one_worker(int(worker))) for worker in workers])
-        offset = 0.6 * ((index + 0.5) / len(rows) - 0.5)
-        axes.errorbar(
-            workers + offset,
-            mean,
-            error,
-            **line_style(row, linestyle="none", markersize=5.2),
-            elinewidth=0.8,
-        )
-    axes.set(xticks=workers, xlabel="worker", xlim=(-0.5, len(workers) - 0.5))
-    axes.xaxis.grid(False)
-    for worker in workers[1:]:
-        axes.axvline(worker - 0.5, color="0.9", linewidth=0.5, zorder=0)
+    for position, row in enumerate(rows):
+        look = {"color": look_of(row).color, "markersize": 3, "markeredgewidth": 0}
+        plot_final_workers(axes, position, row, [look] * row.config.workers)
+        if position:
+            axes.axvline(position - 0.5, color="0.9", linewidth=0.5, zorder=0)
+    name_methods(axes, rows)
+
+
+def write_gains(axes: Axes, results: Results, rows: Sequence[Row]) -> None:
+    """Write the worst worker's gain at the top of the panel, in bold if its interval excludes zero."""
+    for position, row in enumerate(rows):
+        baseline, gain = results.baseline_of(row), results.gain(row, worst_worker)
+        if baseline is not None and gain is not None:
+            axes.text(
+                position,
+                0.99,
+                f"{100 * gain.mean:+z.1f}" + (f"\n± {100 * gain.half_width:.1f}" if gain.n > 1 else ""),
+                transform=axes.get_xaxis_transform(),
+                ha="center",
+                va="top",
+                fontsize=7,
+                fontweight="bold" if abs(gain.mean) > gain.half_width else "normal",
+            )
+            record_gain(axes, row, baseline, worst_worker, worker="worst")
+
+
+def make_panels(counts: Sequence[int]) -> tuple[Figure, list[list[Axes]]]:
+    """Return rows with these numbers of panels. Each row fills the width and has one vertical scale."""
+    if style.narrow():
+        figure = style.empty(1.75 * sum(counts))
+        column = figure.add_gridspec(sum(counts), 1)
+        places = [[column[sum(counts[:line]) + k] for k in range(count)] for line, count in enumerate(counts)]
+    else:
+        figure = style.empty(2.5 * len(counts))
+        lines = figure.add_gridspec(len(counts), 1)
+        grids = [lines[line].subgridspec(1, count) for line, count in enumerate(counts)]
+        places = [[grid[k] for k in range(grid.ncols)] for grid in grids]
+    panels = [[figure.add_subplot(place) for place in line] for line in places]
+    for first, *others in panels:
+        for axes in others:
+            axes.sharey(first)
+    return figure, panels
 
 
 def plot_workers(results: Results) -> Figure:
@@ -36,17 +83,20 @@ def plot_workers(results: Results) -> Figure:
     by_data: dict[tuple[str, str], list[list[Row]]] = {}
     for rows in recorded_groups(results):
         by_data.setdefault((wording.dataset_of(rows[0].config), wording.model_of(rows[0].config)), []).append(rows)
-    columns = max(map(len, by_data.values()))
-    figure, panels = style.grid(len(by_data), columns, 0.6 + 2.1 * len(by_data), 1.6, sharey="row")
+    figure, panels = make_panels([len(groups) for groups in by_data.values()])
     same_model = len({row.config.model for row in results.rows}) == 1
     for panel_row, ((dataset, model), groups) in zip(panels, by_data.items(), strict=True):
-        name = dataset if same_model else f"{dataset}, {model}"
-        for axes, rows in zip(panel_row, groups, strict=False):
+        name = style.verbatim(dataset if same_model else f"{dataset}, {model}")
+        for axes, rows in zip(panel_row, groups, strict=True):
             plot_group(axes, rows)
-            title = wording.capitalized(rows[0].trial.comparison)
-            axes.set(title=title, ylabel=f"{style.verbatim(name)}\ntest accuracy (%)")
-        for axes in panel_row[len(groups) :]:
-            axes.remove()
-    add_legend(figure, results.rows)
-    add_caption(figure, results, "Each worker's test accuracy after the last epoch.", "Bars are 95 % intervals.")
-    return figure
+            write_gains(axes, results, rows)
+            axes.set(title=style.verbatim(wording.capitalized(rows[0].trial.comparison)), ylabel=f"{name}\n{ACCURACY}")
+        low, high = panel_row[0].get_ylim()
+        panel_row[0].set_ylim(low, high + 0.25 * (high - low))  # room for the gains
+    subject = (
+        "Test accuracy after the last epoch, with one dot per worker, from worker 0 on the left. The number above a "
+        "method is its worst worker's gain over its baseline in the same panel, in percentage points and paired by "
+        "seed; it is bold if its interval excludes zero."
+    )
+    add_caption(figure, results, subject, explain_comparisons(results))
+    return finish_panels(figure)

@@ -224,7 +224,7 @@ def test_a_second_dataset_that_is_absent_only_skips_its_rows(here):
     arguments = "--preset mid --seeds 0 --methods dpsgd --data nowhere --results mine"
     ended = run_study(final_accuracy, *arguments.split())
     assert ended.code == 0 and "skipping 2 runs on cifar100" in ended.err, ended.err
-    assert "CIFAR-100, on equal terms: not recorded yet" in ended.out
+    assert "**CIFAR-100, on equal terms" not in ended.out
 
 
 def test_equivalent_configurations_train_the_same_models(here):

@@ -60,14 +60,14 @@ def test_it_runs_on_packed_logs(tmp_path, monkeypatch):
         for suffix in ("csv", "jsonl"):
             shutil.copy(ROOT / "results" / "experiments" / f"{log}.{suffix}", tmp_path / "experiments")
     outputs = executed(tmp_path, monkeypatch, {"[*experiments][0]": '"skew"'})
-    assert pictures(outputs) == 3 and "Dirichlet 0.1, ring of 16, momentum" in text(outputs)
+    assert pictures(outputs) == 5 and "Dirichlet 0.1, ring of 16, momentum" in text(outputs)
     columns = re.findall("<th>(.*?)</th>", outputs[-1]["data"]["text/html"])
     assert {"key", "dirichlet_alpha", "lr", "momentum", "seed", "mean"} <= {*columns} and "workers" not in columns
 
 
 def test_it_runs_on_runs_of_ones_own(own, monkeypatch):
     outputs = executed(own, monkeypatch)
-    assert pictures(outputs) == 3 and re.search(r"own runs +2 +1 +all runs", text(outputs))
+    assert pictures(outputs) == 5 and re.search(r"own runs +2 +1 +all runs", text(outputs))
 
 
 def test_runs_that_no_experiment_lists_stand_under_their_methods(own, tmp_path):
@@ -101,9 +101,12 @@ def test_it_is_committed_with_what_the_committed_runs_show():
     """No paths of a machine, no errors, and as many runs as there are. Otherwise: make figures."""
     outputs = [output for cell in CELLS for output in cell["outputs"]]
     said = "\n".join("".join(output.get("text", output.get("data", {}).get("text/plain", ""))) for output in outputs)
-    assert all(cell["execution_count"] for cell in CELLS) and pictures(outputs) == 3
+    assert all(cell["execution_count"] for cell in CELLS) and pictures(outputs) == 5
     assert "/home/" not in said and str(ROOT) not in said and "Error" not in said
-    assert NOTEBOOK.stat().st_size < 400_000
+    assert NOTEBOOK.stat().st_size < 600_000
+    assert said.lstrip().startswith(("Exception reporting", "D-PSGD (baseline)")) and re.search(
+        r"0 +main_result +3 ", said
+    )
     root = ROOT / "results"
     for name in names(root):
         count = len(read_experiment(root, name)["runs"])

@@ -7,7 +7,6 @@ from aldsgd.records.runs import Run
 from experiments.report.cells import Cell, Table
 from experiments.report.links import first_reached
 from experiments.report.paper import wording
-from experiments.report.paper.convergence import curve_note
 from experiments.shared.trials import EQUAL_TERMS
 from experiments.study.results import MEASURES, Results, Row
 
@@ -35,6 +34,17 @@ def target_accuracy(reference: Row) -> float:
     """Return 95 % of the accuracy at which the curve of the reference's mean worker ends."""
     ends = reference.values(lambda run: float(run.curve["mean_accuracy"].iloc[-1]))
     return TARGET_SHARE * sum(ends.values()) / len(ends)
+
+
+def target_note(reference: Row) -> str:
+    """Return the sentence that defines the target by the curve from which it is taken."""
+    target, images = 100 * target_accuracy(reference), reference.config.interim_images
+    epoch = int(next(iter(reference.runs.values())).curve["epoch"].iloc[-1])
+    subset = f", on the {images:,} test images that are used during training" if epoch < reference.config.epochs else ""
+    return (
+        f"The target is a mean-worker accuracy of {target:.1f} %. This is 95 % of the {target / TARGET_SHARE:.1f} % "
+        f"that {reference.label} has {reference.trial.comparison} after epoch {epoch}{subset}."
+    )
 
 
 def bytes_to_reach(run: Run, target: float) -> float:
@@ -65,10 +75,5 @@ def communication_table(results: Results) -> Table:
 
     lines = [line for rows in results.groups for line in wording.block(results, rows, [*map(line_of, rows)])]
     subject = "Bytes sent by all workers together, and test accuracy (%) after the last epoch."
-    note = ""
-    if reference is not None:
-        note = (
-            f"The target is a mean-worker accuracy of {100 * target:.1f} %, which is 95 % of what {reference.label} "
-            f"reaches {reference.trial.comparison}."
-        )
-    return wording.make_table(wording.caption(results, subject, note, curve_note(results)), lines)
+    note = "" if reference is None else target_note(reference)
+    return wording.make_table(wording.caption(results, subject, note), lines)

@@ -154,7 +154,9 @@ def main_result_table(results: Results) -> Table:
     for rows in results.groups:
         below = comparison_lines(results) if rows[0].trial.comparison == AUTHORS else []
         lines += wording.block(results, rows, [*(worker_line(results, row) for row in rows), *below])
-    notes = ["The control is AL-DSGD without its leaders."] if results.find(CONTROL, AUTHORS) else []
+    notes = (
+        ["The control is AL-DSGD without its leaders.", wording.CONJECTURE] if results.find(CONTROL, AUTHORS) else []
+    )
     notes.append("A gain is a row minus the first row of its block, in percentage points, paired by seed.")
     if has_papers_task(results):
         notes.append(

@@ -26,12 +26,13 @@ DIGITS = (
 )
 EQUAL_TERMS_MEANS = "On equal terms: D-PSGD uses every edge, and all methods have the same graphs."
 COMPARISONS = {
-    AUTHORS: "As the authors compare (our conjecture): the baselines stay on graph A, while AL-DSGD rotates its "
-    "graphs. D-PSGD and AL-DSGD on it follow the authors' schedule, which uses only two matchings of a graph.",
+    AUTHORS: "As the authors compare: the baselines stay on graph A, while AL-DSGD rotates between "
+    "graphs. D-PSGD and AL-DSGD on it follow the authors' schedule, which uses only some edges of a graph.",
     AUTHORS_SCHEDULE: "The authors' schedule alternates between two matchings of a graph and never uses the others.",
     EQUAL_TERMS: EQUAL_TERMS_MEANS,
     EQUAL_TERMS_ONE_GRAPH: EQUAL_TERMS_MEANS,
 }
+CONJECTURE = "The paper's actual baseline is unknown, so this one is our conjecture."
 ADDED_METHOD = "An added method is given these graphs, but chooses its own edges and mixing weights."
 GAINS = "A gain is a method minus its base algorithm in the same block, in percentage points, paired by seed."
 
@@ -98,6 +99,11 @@ def setting(results: Results) -> str:
     return " ".join(filter(None, sentences))
 
 
+def shown_rows(results: Results) -> list[Row]:
+    """Return the rows of the blocks that have runs, or all rows if none has."""
+    return [row for rows in results.groups if any(row.runs for row in rows) for row in rows] or list(results.rows)
+
+
 def statistics(results: Results) -> str:
     """Return the sentences that say how many runs a number is made from."""
     counts = [len(row.runs) for row in results.rows if row.runs]
@@ -106,14 +112,14 @@ def statistics(results: Results) -> str:
         sentences.append("Each number comes from a single run.")
     elif counts:
         sentences.append(f"Means over {span(counts)} seeds; ±, where shown, is the half-width of the 95 % interval.")
-    if len(counts) < len(results.rows):
+    if any(not row.runs for row in shown_rows(results)):
         sentences.append("A dash marks runs that are not recorded yet.")
     return " ".join(sentences)
 
 
 def comparison_notes(results: Results) -> list[str]:
     """Return the definition of each comparison that the results have."""
-    notes = list(dict.fromkeys(COMPARISONS.get(row.trial.comparison, "") for row in results.rows))
+    notes = list(dict.fromkeys(COMPARISONS.get(row.trial.comparison, "") for row in shown_rows(results)))
     has_added_method = any(method_name(row.config) not in PAPER_METHODS for row in results.rows)
     return [*notes, ADDED_METHOD] if has_added_method and EQUAL_TERMS_MEANS in notes else notes
 
@@ -162,11 +168,11 @@ def heading(text: str) -> Line:
 
 
 def block(results: Results, rows: Sequence[Row], lines: Sequence[Line]) -> list[Line]:
-    """Return the lines of a group under its heading. A group without runs is only named, unless all are like that."""
+    """Return the lines of a group under its heading. A group without runs is left out, unless all are like that."""
     name, counts = group_name(results, rows[0]), [len(row.runs) for row in rows if row.runs]
     if counts:
         return [heading(f"{name} ({span(counts)} seed{'s' * (max(counts) > 1)})"), *lines]
-    return [heading(f"{name}: not recorded yet")] if results.recorded_share else [heading(name), *lines]
+    return [] if results.recorded_share else [heading(name), *lines]
 
 
 def make_table(text: str, lines: Sequence[Line]) -> Table:

@@ -27,7 +27,11 @@ def constants_of_run(config: RunConfig, data_folder: str | None, **options: Any)
 
     If the run uses augmentation, each image is augmented once. ``options`` go to ``estimate_constants``.
     """
-    samples = Samples(Single(config.workers), samples_of(config, Execution(data=data_folder)), config.settings())
+    samples = Samples(
+        Single(config.workers),
+        samples_of(config, Execution(data=data_folder) if data_folder else Execution()),
+        config.settings(),
+    )
     data, rng = samples.data, np.random.default_rng(config.seed)
     model = initial_model(config.build(data), config.seed, worker=0)
     dtype = next(model.parameters()).dtype

@@ -1,0 +1,93 @@
+"""Read the logs of the authors' code and of MATCHA's: one file per worker and metric, with one number per epoch."""
+
+import re
+import warnings
+from pathlib import Path
+
+import pandas as pd
+
+from aldsgd.files.encodings import content_of, text_of
+from aldsgd.graphs.groups import join_first
+from aldsgd.support.errors import ConfigError, brief
+from experiments.report.cells import Unit
+from experiments.report.worker_logs import WorkerLog
+
+FILE_NAME = re.compile(r"(?P<run>[^.].*)-r(?P<worker>\d{1,4})-(?P<metric>[A-Za-z_]+)\.log")
+MOST_BYTES = 2**22
+#: The graphs in those programs have this many workers, or twice as many.
+USUAL_WORKERS = 8
+#: Metric -> worker -> its file.
+Files = dict[str, dict[int, Path]]
+
+
+def external_logs(folder: Path) -> list[WorkerLog]:
+    """Return the runs in a folder, or else in its subfolders. The list is empty if there are no such files."""
+    runs: dict[tuple[Path, str], Files] = {}
+    for pattern in ("*.log", "*/*.log"):
+        for path in [] if runs else sorted(folder.glob(pattern)):
+            if match := FILE_NAME.fullmatch(path.name):
+                files = runs.setdefault((path.parent, match["run"]), {})
+                files.setdefault(match["metric"], {})[int(match["worker"])] = path
+    places = [place for place, _ in runs]
+    return [
+        _read_run(place.resolve().name + (f", {run}" if places.count(place) > 1 else ""), files)
+        for (place, run), files in runs.items()
+    ]
+
+
+def _read_numbers(path: Path) -> pd.Series:
+    """Return a file's numbers by epoch, counted from 1."""
+    content = content_of(path, MOST_BYTES + 1)
+    if len(content) > MOST_BYTES:
+        raise ConfigError(f"{path} is larger than {MOST_BYTES // 2**20} MB, the limit for one number per epoch")
+    values = []
+    for number, line in enumerate(text_of(content, path)[0].splitlines(), start=1):
+        if line.strip() and not line.startswith("#"):
+            try:
+                values.append(float(line.strip(' \t",;').replace(",", ".")))
+            except ValueError:
+                raise ConfigError(f"line {number} of {path} is not one number: {brief(line)}") from None
+    return pd.Series(values, index=pd.RangeIndex(1, len(values) + 1, name="epoch"), dtype=float)
+
+
+def _read_run(name: str, files: Files) -> WorkerLog:
+    accuracies, losses = (
+        {worker: _read_numbers(path) for worker, path in sorted(files.get(metric, {}).items())}
+        for metric in ("acc", "losses")
+    )
+    epochs = max(map(len, accuracies.values()), default=0)
+    if not epochs:
+        raise ConfigError(f"{name} has no test accuracies: they belong in files whose names end like -r0-acc.log")
+    frames = [
+        values.to_frame("value").assign(worker=worker, seed=None, train_loss=losses.get(worker, float("nan")))
+        for worker, values in accuracies.items()
+        if len(values)
+    ]
+    rows = pd.concat(frames).reset_index()
+
+    problems = _missing_workers(files)
+    for metric, by_worker in (("acc", accuracies), ("losses", losses)):
+        for worker, values in by_worker.items():
+            if len(values) < epochs:
+                problems.append(f"{files[metric][worker].name} (worker {worker}) has {len(values)} of {epochs} epochs")
+    if rows["value"].max() <= 1:
+        problems.append("no accuracy is above 1, but the numbers are read as percentages")
+    for problem in problems:
+        warnings.warn(f"{name}: {problem}", stacklevel=3)
+    about = "; ".join(["logged by another program, so its setting is not verified", *problems]) + "."
+    if problems:
+        about += " Final values include only the workers that have the last epoch."
+    return WorkerLog(f"{name} (external)", rows, Unit("accuracy"), about)
+
+
+def _missing_workers(files: Files) -> list[str]:
+    """Name the workers without accuracies. The files do not say how many workers there were."""
+    seen = 1 + max(worker for by_worker in files.values() for worker in by_worker)
+    usual = next((count for count in (USUAL_WORKERS, 2 * USUAL_WORKERS) if seen <= count), seen)
+    problems = []
+    for workers, condition in ((range(seen), ""), (range(seen, usual), f", if the run had the usual {usual} workers")):
+        if missing := [str(worker) for worker in workers if worker not in files["acc"]]:
+            problems.append(
+                f"the accuracy of worker{'s' * (len(missing) > 1)} {join_first(missing, 16)} is missing{condition}"
+            )
+    return problems

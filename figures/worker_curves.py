@@ -1,0 +1,92 @@
+"""Every worker's training loss, test curve and final result, for any logs. ``figures.all`` and ``compare`` draw it."""
+
+from collections.abc import Sequence
+from pathlib import Path
+
+import pandas as pd
+from matplotlib.axes import Axes
+from matplotlib.figure import Figure
+from matplotlib.lines import Line2D
+from matplotlib.ticker import MaxNLocator
+
+from experiments.report import comparison
+from experiments.report.external_logs import external_logs
+from experiments.report.worker_logs import WorkerLog, describe_logs, log_of_runs, unfinished_logs, unlisted_runs
+from figures import source_data, style
+from figures.looks import MARKERS, SPARE
+
+#: With more workers than this, all are drawn alike and there is no legend.
+MOST_LOOKS = 16
+
+
+def look_of_worker(worker: int, workers: int) -> dict:
+    if workers > MOST_LOOKS:
+        return {"color": "0.4", "marker": ".", "markersize": 3}
+    return {"color": SPARE[worker % len(SPARE)], "marker": MARKERS[worker % len(MARKERS)], "markersize": 4.5}
+
+
+def plot_rows(axes: Axes, log: WorkerLog, rows: pd.DataFrame, *, x: str, quantity: str, workers: int) -> None:
+    """Draw each worker's mean over the seeds against the column ``x``."""
+    for worker, own in rows.groupby("worker"):
+        mean = own.groupby(x)["value"].agg(lambda values: values.mean(skipna=False))
+        spacing = max(1, len(mean) // 3)
+        first = worker % 8 * spacing // 8
+        axes.plot(mean.index, mean, linewidth=0.6, markevery=(first, spacing), **look_of_worker(worker, workers))
+    if rows["value"].isna().all():
+        axes.text(0.5, 0.5, "no values", transform=axes.transAxes, ha="center", color="0.35")
+    axes.set(xlabel=x, ylabel=style.verbatim(quantity))
+    axes.xaxis.set_major_locator(
+        MaxNLocator(4 if x == "epoch" else 8, integer=True, min_n_ticks=1, steps=[1, 2, 5, 10])
+    )
+    described = rows[["seed", "epoch", "worker", "value"]].dropna(subset="value")
+    described = described.assign(quantity=quantity, method=log.name, dataset=log.dataset, graphs=log.graphs)
+    source_data.record(axes, described.to_dict("records"))
+
+
+def plot_logs(logs: Sequence[WorkerLog]) -> Figure:
+    """Draw one column of three panels per log, or one row for a single log."""
+    if len(logs) == 1:
+        figure, by_log = style.grid(1, 3, 2.8, 1.7)
+    else:
+        figure, panels = style.grid(3, len(logs), 6.0, 1.8, across=len(logs), sharey="row")
+        by_log = panels.T
+    workers = 1 + max(int(log.rows["worker"].max()) for log in logs)
+    for (loss, curve, final), log in zip(by_log, logs, strict=True):
+        losses, curves = log.rows.assign(value=log.rows["train_loss"]), log.rows[log.rows["epoch"] <= log.curve_end]
+        loss.sharex(curve)
+        plot_rows(loss, log, losses, x="epoch", quantity="training loss", workers=workers)
+        plot_rows(curve, log, curves, x="epoch", quantity=log.quantity, workers=workers)
+        plot_rows(final, log, log.final, x="worker", quantity=log.quantity, workers=workers)
+        loss.set_title(style.verbatim(log.name))
+        final.set(title=f"Epoch {log.last_epoch}", xlim=(-0.6, workers - 0.4))
+    if workers <= MOST_LOOKS:
+        handles = [
+            Line2D([], [], linewidth=0.6, label=f"worker {i}", **look_of_worker(i, workers)) for i in range(workers)
+        ]
+        style.key(figure, handles, columns=8)
+    source_data.letter_panels(figure)
+    averaged = " Values are means over the seeds." if any(log.rows["seed"].nunique() > 1 for log in logs) else ""
+    subject = f"Each worker's training loss and {logs[0].quantity} against epochs, and its result at the last epoch."
+    style.caption(figure, f"{subject}{averaged} {describe_logs(logs)}")
+    return figure
+
+
+def draw_logs(logs: Sequence[WorkerLog], stem: Path, width: float = style.PAGE_WIDTH) -> list[Path]:
+    """Draw the logs and return the files written. Those that do not fit continue in STEM_2, STEM_3 and so on."""
+    by_quantity: dict[str, list[WorkerLog]] = {}
+    for log in logs:
+        if len(log.rows):
+            by_quantity.setdefault(log.quantity, []).append(log)
+    size = 4 if width >= style.PAGE_WIDTH else 2
+    pages = [alike[start : start + size] for alike in by_quantity.values() for start in range(0, len(alike), size)]
+    written = []
+    with style.sheet(width):
+        for number, page in enumerate(pages, start=1):
+            written += style.save(plot_logs(page), stem if number == 1 else Path(f"{stem}_{number}"))
+    return written
+
+
+def logs_outside_experiments(folder: Path) -> list[WorkerLog]:
+    """Return what a folder holds beside the complete runs of its experiments."""
+    selections = comparison.distinct(comparison.gathered(unlisted_runs(folder)))
+    return [*map(log_of_runs, selections), *unfinished_logs(folder), *external_logs(folder)]

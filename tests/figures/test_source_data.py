@@ -1,0 +1,52 @@
+"""The source CSV of a figure holds what the figure shows."""
+
+import io
+import re
+import shutil
+import subprocess
+import sys
+from importlib import import_module
+from pathlib import Path
+
+import pandas as pd
+import pytest
+
+from experiments.report.layouts import to_csv, to_latex
+from experiments.study.catalogue import load_study
+from figures import style
+from tests.helpers.plotted import assert_shows
+
+ROOT = Path(__file__).parents[2]
+SCRIPTS = "main_result final_accuracy convergence sparsity communication ablation baseline_audit replication".split()
+
+
+@pytest.mark.parametrize("name", SCRIPTS)
+def test_the_committed_source_data_is_in_the_figure(name):
+    study = load_study(name)
+    figure = import_module(f"figures.paper.{name}").FIGURE.make(study.load(ROOT / "results"))
+    assert_shows(figure, ROOT / "figures" / "generated" / f"{study.output}.source.csv")
+    assert not re.search(r"python|--\w|script", style.caption_of(figure))
+
+
+def test_the_gap_takes_most_of_the_main_figures_axis():
+    figure = import_module("figures.paper.main_result").FIGURE.make(load_study("main_result").load(ROOT / "results"))
+    low, high = figure.axes[2].get_ylim()
+    assert 5.8 / (high - low) > 0.5
+
+
+def test_the_listing_redraws_the_headline_without_the_project(tmp_path):
+    listing = re.search(r"```python\n(.*?)```", (ROOT / "results" / "README.md").read_text(encoding="utf-8"), re.S)[1]
+    (tmp_path / "figures" / "generated").mkdir(parents=True)
+    shutil.copy(ROOT / "figures" / "generated" / "main_result.source.csv", tmp_path / "figures" / "generated")
+    check = "assert sum(len(line.get_xdata()) == 20 for line in axes.lines) == 8 * data.method.nunique() >= 24"
+    subprocess.run([sys.executable, "-I", "-c", listing + check], cwd=tmp_path, check=True)
+    assert (tmp_path / "headline.png").exists()
+
+
+@pytest.mark.parametrize("name", SCRIPTS[:6])
+def test_a_table_has_only_data_rows(name):
+    table = load_study(name).recorded_table(ROOT / "results")
+    rows = pd.read_csv(io.StringIO(to_csv(table)), comment="#")
+    assert (rows.columns[0], rows.columns[-1]) == ("method", "block") and rows["block"].notna().all()
+    assert rows.select_dtypes("number").notna().any(axis=1).all()
+    assert "**" not in to_csv(table) and "not recorded" not in to_latex(table)

@@ -1,0 +1,40 @@
+"""Compare a source CSV with the artists of its figure."""
+
+import numpy as np
+import pandas as pd
+from scipy import stats
+
+HORIZONTAL = {"epoch": "epoch", "epochs": "epoch", "worker": "worker", "sent (GB)": "gigabytes_sent"}
+
+
+def assert_shows(figure, path):
+    """Every mean over seeds is a plotted point or a printed gain, with its interval, and no other point is plotted."""
+    table = pd.read_csv(path, dtype={"worker": str})
+    panels = {axes.get_title(loc="left")[1]: axes for axes in figure.axes if axes.axison and axes.lines}
+    assert set(table["panel"]) <= set(panels) and len(table)
+    keys = [name for name in table if name not in ("seed", "value", "gigabytes_sent")]
+    for letter, axes in panels.items():
+        rules = axes.get_xaxis_transform(), axes.get_yaxis_transform()
+        lines = [line.get_xydata() for line in axes.lines if line.get_transform() not in rules]
+        points = np.concatenate([np.empty((0, 2)), *lines])
+        along = 0 if axes.yaxis_inverted() else 1
+        ends = [path.vertices[:, along] for collection in axes.collections for path in collection.get_paths()]
+        label = "".join({other.get_xlabel() for other in axes.get_shared_x_axes().get_siblings(axes)})
+        unexplained = np.isfinite(points[:, along])
+        for _, rows in table[table["panel"] == letter].groupby(keys, dropna=False):
+            mean, quantity = rows["value"].mean(), rows["quantity"].iloc[0]
+            assert not rows["seed"].duplicated().any()
+            if quantity.startswith("target"):
+                assert any(np.allclose(line.get_ydata(), mean) for line in axes.lines)
+            elif quantity.startswith("gain") and along == 1:
+                assert f"{mean:+z.1f}" in [text.get_text().partition("\n")[0] for text in axes.texts]
+            else:
+                found = np.isclose(points[:, along], mean, atol=1e-6, rtol=0)
+                if label in HORIZONTAL:
+                    found &= np.isclose(points[:, 0], rows[HORIZONTAL[label]].astype(float).mean())
+                assert found.any(), rows
+                unexplained &= ~found
+                if len(rows) > 1 and ends:
+                    upper = mean + stats.t.ppf(0.975, len(rows) - 1) * rows["value"].sem()
+                    assert np.isclose(np.concatenate(ends), upper).any(), rows
+        assert not unexplained.any(), (letter, points[unexplained])
