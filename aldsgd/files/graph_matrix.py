@@ -105,6 +105,7 @@ def weights_of_printed(value: list | dict, shown: str) -> Weights:
         if (matrix != matrix.T).any():
             warnings.warn(f"the outer keys of {shown} are read as columns, as pandas writes them", stacklevel=2)
         return Weights(matrix, tuple(map(str, value)))
+    value = {key: item for key, item in value.items() if isinstance(item, list | tuple)}  # without "n" or "name"
     keys = sorted(value, key=int) if all(str(key).isdecimal() for key in value) else list(value)
     return Weights(value[keys[0]] if len(keys) == 1 else [value[key] for key in keys])
 

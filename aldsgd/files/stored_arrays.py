@@ -17,9 +17,11 @@ NPY = b"\x93NUMPY"
 
 
 def to_numpy(value: Any) -> Any:
-    """Replace tensors and sparse matrices, also inside lists, by NumPy arrays."""
+    """Replace tensors, sparse matrices and solved cvxpy variables, also inside lists, by NumPy arrays."""
     if isinstance(value, list | tuple):
         return [to_numpy(item) for item in value]
+    if type(value).__module__.startswith("cvxpy"):
+        return value.value
     if not (hasattr(value, "detach") or hasattr(value, "toarray")):
         return value
     if math.prod(value.shape) > MOST_WORKERS**2:

@@ -55,6 +55,7 @@ ASSUMPTIONS = {
     "tau_factor": ("The factor over τ steps is below 1", "Analyses of time-varying graphs do not apply either."),
 }
 # fmt: on
+SPEED_ROWS = ("rho", "base_rate", "spectral_gap", "exact_consensus", "tau", "tau_factor")
 #: The rows that are skipped if a sequence's period times its workers, or its period alone, exceeds these limits.
 SLOW_ROWS = (
     "mixing_rows",
@@ -121,7 +122,9 @@ def check_assumptions(setting: Setting | None = None, **options: Any) -> dict[st
         for note in setting.notes:  # the caller has no Setting from which to read them
             warnings.warn(f"assumed: {note}", stacklevel=2)
     results = _check_gossip(setting) | {"connected": _check_connectivity(setting), "edges_used": _check_edges(setting)}
-    if results["w_rows"].holds:
+    if setting.sequence is not None and setting.sequence.drifts and len(setting.groups.sources) == 1:
+        results |= dict.fromkeys(SPEED_ROWS, _undefined("the schedule changes over time", None))
+    elif results["w_rows"].holds:
         results |= _check_speed(setting, setting.matrices)
         results |= _check_window(setting, results["base_rate"])
     elif results["w_columns"].holds and setting.groups.connected:
@@ -167,6 +170,8 @@ def _check_gossip(setting: Setting) -> dict[str, _Result]:
     smallest = float(matrices.min(initial=0 if setting.is_random else math.inf))
     if setting.is_random:
         rho = max(step.rho for step in distinct(setting.schedule))
+    elif _looks_independent(setting):
+        rho = float(np.linalg.norm((matrices.transpose(0, 2, 1) @ matrices).mean(axis=0) - 1 / matrices.shape[1], 2))
     else:
         rho = max(float(np.linalg.norm(w.T @ w - 1 / len(w), 2)) for w in matrices)
     if len(setting.groups.sources) > 1 and rho > BELOW_ONE:
@@ -176,7 +181,7 @@ def _check_gossip(setting: Setting) -> dict[str, _Result]:
         "w_rows": _largest_error([w.sum(axis=1) - 1 for w in matrices]),
         "w_columns": _largest_error([w.sum(axis=0) - 1 for w in matrices]),
         "w_nonnegative": _Result(f"smallest entry {_number(smallest)}", smallest > -1e-12, smallest),
-        "rho": _Result(f"ρ = {_number(rho)}", rho < BELOW_ONE, rho),
+        "rho": _Result(f"ρ = {_number(rho)}", rho < BELOW_ONE, rho, method=_method_of(setting)),
     }
 
 
@@ -206,6 +211,10 @@ def _check_edges(setting: Setting) -> _Result:
     if not unused:
         return _Result(f"0 of {total} unused", True, 0)
     return _Result(f"{len(unused)} of {total} unused: {join_first(unused, 64)}", False, len(unused))
+
+
+def _looks_independent(setting: Setting) -> bool:
+    return setting.sequence is not None and setting.sequence.looks_independent
 
 
 def _method_of(setting: Setting) -> str:
@@ -243,7 +252,7 @@ def _check_window(setting: Setting, base_rate: _Result) -> dict[str, _Result]:
         means, deviations = zip(*(step.mean_and_deviations() for step in setting.schedule), strict=True)
         tau, factor = shortest_contracting_window(np.array(means), deviations)
     else:
-        tau, factor = shortest_contracting_window(setting.matrices, is_sample=_method_of(setting) == "estimate")
+        tau, factor = shortest_contracting_window(setting.matrices, is_sample=_looks_independent(setting))
     if math.isinf(factor):
         return dict.fromkeys(("tau", "tau_factor"), _undefined(f"the search ended at τ = {tau}", None))
     return {
@@ -366,5 +375,9 @@ def _check_bound(setting: Setting, results: dict[str, _Result]) -> dict[str, _Re
     text = f"mean ‖∇F‖² ≤ {round_up(bound):g}" + ("" if allowed else f" if η is lowered to {in_full(lr)}")
     if setting.leading != CORE:
         text += "; not proved with leaders"
+    method = results["rho"].method
     comparison = f"η = {in_full(setting.lr)}; the bound needs η ≤ {in_full(printed_limit)}"
-    return {"step_size": _Result(comparison, allowed, limit), "bound": _Result(text, allowed, bound)}
+    return {
+        "step_size": _Result(comparison, allowed, limit, method=method),
+        "bound": _Result(text, allowed, bound, method=method),
+    }

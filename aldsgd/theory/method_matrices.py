@@ -1,6 +1,6 @@
 """Derive the mixing matrices of a synchronous method from its exchanges."""
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Callable, Iterator, Mapping
 from dataclasses import dataclass, replace
 from functools import partial
 from itertools import count
@@ -79,7 +79,7 @@ def sequence_of_method(method: Algorithm, *, lr: float, period: int | None = Non
         if method.centres:
             raise _rejection(method, "it goes through a central model")
         steps = (_step_matrix(method, method.step(t), lr) for t in count())
-        sequence = sample_steps(steps if is_plain(method) else _verified(method, steps, lr), period)
+        sequence = sample_steps(steps if is_plain(method) else _observed(method, steps, lr), period)
     return sequence._replace(names=names_of(method))
 
 
@@ -100,7 +100,7 @@ def _step_matrix(method: Algorithm, step: Step, lr: float) -> np.ndarray:
     if any(exchange.codec is not None for exchange in step.exchanges):
         raise _rejection(method, "it compresses its messages")
     of_models = [exchange for exchange in step.exchanges if "x" in exchange.payload]
-    if step.exchanges and not of_models:
+    if step.exchanges and not of_models:  # their weights may depend on the gradients, which the trial run lacks
         raise _rejection(method, "it exchanges other tensors than the models")
     matrix = np.eye(method.n)
     for exchange in of_models:
@@ -118,16 +118,34 @@ def _exchange_matrix(exchange: Exchange, n: int, lr: float) -> np.ndarray:
     return matrix
 
 
-def _verified(method: Algorithm, matrices: Iterator[np.ndarray], lr: float) -> Iterator[np.ndarray]:
-    """Run a method that has its own update rule without gradients, and check that it does what the matrices say."""
-    expected, push_sum_weights = np.random.default_rng(0).standard_normal((method.n, 4)), np.ones((method.n, 1))
-    models = torch.tensor(expected)
-    take_step = BareStepper(method, models, Settings(lr=lr, weight_decay=0.0))
-    take_step.local.again = partial(torch.zeros_like, models)
-    for t, matrix in enumerate(matrices):
-        take_step(t, models.new_zeros(method.n), torch.zeros_like(models))
-        take_step.local.next()
-        expected, push_sum_weights = matrix @ expected, matrix @ push_sum_weights
-        if not np.allclose(models.numpy() * push_sum_weights, expected, atol=1e-8):
-            raise _rejection(method, "its update rule also moves the models by other terms, such as a momentum")
-        yield matrix
+def _without_gradients(method: Algorithm, models: np.ndarray, lr: float) -> Callable[[int], None]:
+    """Return a function that applies step t of the method to ``models`` in place, with zero gradients."""
+    rows = torch.from_numpy(models)
+    stepper = BareStepper(method, rows, Settings(lr=lr, weight_decay=0.0))
+    stepper.local.again = partial(torch.zeros_like, rows)
+
+    def take_step(t: int) -> None:
+        stepper(t, rows.new_zeros(method.n), torch.zeros_like(rows))
+        stepper.local.next()
+
+    return take_step
+
+
+def _observed(method: Algorithm, exchanged: Iterator[np.ndarray], lr: float) -> Iterator[np.ndarray]:
+    """Yield the matrices of a method with its own update rule, after checking that they explain a run of it.
+
+    A step's matrix is that of its exchanges, perhaps with push-sum, or else what the step makes of the identity.
+    """
+    models, probe = np.random.default_rng(0).standard_normal((method.n, 4)), np.eye(method.n)
+    step_models, step_probe = _without_gradients(method, models, lr), _without_gradients(method, probe, lr)
+    push_sum_weights, follows_exchanges = np.ones((method.n, 1)), True
+    for t, matrix in enumerate(exchanged):
+        before, probe[:] = models * push_sum_weights, np.eye(method.n)
+        step_models(t)
+        step_probe(t)
+        follows_exchanges &= np.allclose(models * (matrix @ push_sum_weights), matrix @ before)
+        if follows_exchanges:
+            push_sum_weights = matrix @ push_sum_weights
+        elif not np.allclose(models, probe @ before):
+            raise _rejection(method, "its update rule is not linear, or depends on earlier steps as a momentum does")
+        yield matrix if follows_exchanges else probe.copy()

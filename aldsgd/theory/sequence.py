@@ -4,7 +4,7 @@ W[i, j] is the weight that worker i gives to the model of worker j, so a step is
 """
 
 import os
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Mapping
 from contextlib import suppress
 from itertools import chain, count, islice
 from typing import Any, NamedTuple
@@ -14,6 +14,7 @@ import numpy as np
 from aldsgd.files.stored_arrays import to_numpy
 from aldsgd.graphs.weights import square
 from aldsgd.support.errors import ConfigError, plain
+from aldsgd.theory.spectra import groups_of_matrices
 
 MOST_WORKERS = 256
 #: This limit on a weight keeps every product within the range of floats.
@@ -32,12 +33,23 @@ class MixingSequence(NamedTuple):
         names: the workers' labels, if they have any.
         notes: a sentence for each assumption that was made.
         is_sample: whether the matrices are only a sample of a schedule that does not repeat.
+        drifts: whether that sample changes over time, so that it says nothing about the long run.
     """
 
     matrices: np.ndarray
     names: tuple[str, ...] = ()
     notes: tuple[str, ...] = ()
     is_sample: bool = False
+    drifts: bool = False
+
+    @property
+    def looks_independent(self) -> bool:
+        """Whether a sample may count as independent draws. Steps without an exchange suggest a fixed rhythm."""
+        return self.is_sample and not self.drifts and bool(_movement(self.matrices).all())
+
+
+def _movement(matrices: np.ndarray) -> np.ndarray:
+    return np.abs(matrices - np.eye(matrices.shape[1])).sum(axis=(1, 2))
 
 
 def check_worker_count(workers: int) -> None:
@@ -67,6 +79,8 @@ def as_sequence(source: Any, period: int | None = None) -> MixingSequence:
         return _read_file(os.fspath(source))
     if isinstance(source, list | tuple) and any(isinstance(item, str | os.PathLike) for item in source):
         return _concatenate([as_sequence(item) for item in source])
+    if isinstance(source, Mapping):  # by step
+        source = [source[step] for step in sorted(source)]
     return MixingSequence(_stack(source, "W"))
 
 
@@ -85,6 +99,8 @@ def _stack(values: Any, name: str) -> np.ndarray:
     if depth + np.ndim(first) != 3 or not len(values):
         matrices = [square(values, f"the matrix {name}")]
     else:
+        if isinstance(values, np.ndarray) and values.shape[0] == values.shape[1] != values.shape[2]:
+            raise ConfigError(f"{name} has the shape {values.shape}: put the steps first, as in (steps, n, n)")
         _check_length(len(values), len(values[0]))
         matrices = [square(matrix, f"step {t} of {name}") for t, matrix in enumerate(values)]
     check_worker_count(len(matrices[0]))
@@ -148,7 +164,26 @@ def _find_period(matrices: np.ndarray) -> MixingSequence:
             if np.array_equal(ids[start + period :], ids[start:-period]):
                 note = f"The period of {period} that was found in steps {start} to {length - 1} continues."
                 note += " Earlier steps differ and are left out." if start else ""
+                if groups_of_matrices(matrices).connected and not groups_of_matrices(matrices[start:]).connected:
+                    note += " They do connect all workers, which suffices if they recur with a longer period."
                 first = start + -start % period
                 return MixingSequence(matrices[first : first + period], notes=(f"{note} --period sets another.",))
-    note = f"No period was found, so the results describe steps {half} to {length - 1}. --period sets one."
-    return MixingSequence(matrices[half:], notes=(note,), is_sample=True)
+    return _as_sample(matrices[half:], first=half)
+
+
+def _as_sample(matrices: np.ndarray, first: int) -> MixingSequence:
+    """Take steps without a period as a sample of a random schedule, unless its quarters differ."""
+    notes = [f"No period was found, so the results describe steps {first} to {first + len(matrices) - 1}."]
+    quarters = np.array_split(np.arange(len(matrices)), 4)
+    early, *_, late = (_movement(matrices[steps]).sum() for steps in quarters)
+    if max(early, late) > 1.5 * min(early, late):
+        notes.append(f"The weights {'shrink' if late < early else 'grow'} over these steps.")
+    if groups_of_matrices(matrices).connected:
+        for steps in reversed(quarters):
+            if not (groups := groups_of_matrices(matrices[steps])).connected:
+                notes.append(f"Steps {first + steps[0]} to {first + steps[-1]} leave {groups.describe(most=16)}.")
+                break
+    sample = MixingSequence(matrices, is_sample=True, drifts=len(notes) > 1)
+    if sample.looks_independent:
+        notes.append("They count as independent random draws.")
+    return sample._replace(notes=(" ".join([*notes, "--period sets a period."]),))

@@ -57,6 +57,10 @@ def _rounding_unit(values: np.ndarray) -> float:
         if np.allclose(scaled, np.round(scaled), rtol=1e-7 if is_float32 else 1e-14, atol=0):
             # 0.4 is a chosen weight, not one that was rounded to one decimal.
             return float(np.clip(10 ** (exponents.max() + 1 - digits), FLOAT32_UNIT, 0.01))
+    mantissas = np.frexp(values)[0]
+    for bits in (8, 11):  # bfloat16 and float16
+        if not (mantissas * 2**bits % 1).any():
+            return 2.0**-bits
     return FLOAT32_UNIT if is_float32 else 0.0
 
 
@@ -71,7 +75,7 @@ def _undo_rounding(matrix: np.ndarray, unit: float, slack: float) -> np.ndarray:
         explained = np.minimum(np.count_nonzero(matrix, axis) * unit * 0.5, LARGEST_ERROR) + slack
         if (np.abs(matrix.sum(axis) - 1) <= explained).all():
             axes.append(axis)
-    if not axes or unit > 0.005 and _sum_error(matrix, axes[:1]) < EXACT:
+    if not axes or unit > 0.002 and _sum_error(matrix, axes[:1]) < EXACT:
         return matrix
     fractions = _as_fractions(matrix, unit)
     if fractions is not None and any(_sum_error(fractions, [axis]) < EXACT for axis in axes):

@@ -45,9 +45,8 @@ def _import_source(name: str) -> Any:
         return source
 
     def matrix_at(t: int) -> Any:
-        with discovery.of_the_user(
-            f"{name} fails at step {t}" + (f"; if it ends there, add --period {t}" if t else "")
-        ):
+        advice = f"if it ends there, add --period {t}" if t else "it must take the step t and return one matrix"
+        with discovery.of_the_user(f"{name} fails at step {t}; {advice}"):
             return source(t)
 
     return matrix_at

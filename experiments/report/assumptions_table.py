@@ -106,8 +106,13 @@ def _consensus(setting: Setting, checks: Mapping[str, Check]) -> str:
         return "NO, because the groups keep separate models"
     if rate.holds is None and checks["spectral_gap"].holds:
         return "only with push-sum, because the columns of W sum to 1 and its rows do not; for X W, transpose W"
+    if setting.sequence is not None and setting.sequence.drifts:
+        return "unknown, because the schedule changes over time"
+    if rate.holds is None and checks["w_columns"].holds and not groups.connected:
+        return "NO: the rows of W do not sum to 1, and push-sum needs connected workers"
     if rate.holds is None:
-        return f"not computed, because {_worst_sum(setting, 'row')}"
+        hint = "; pass an adjacency matrix as --graph" if np.isin(setting.matrices, (0, 1)).all() else ""
+        return f"not computed, because {_worst_sum(setting, 'row')}{hint}"
     if not rate.holds:
         return f"NO, the differences {'grow' if rate.low > 1 + 1e-9 else 'oscillate or persist'} ({rate.value})"
     speed = exact.value if exact.holds else f"with the contraction rate {rate.value}"

@@ -150,7 +150,7 @@ def plot_values(axes: Axes, rows: Sequence[Row], measure: Measure, *, scale: flo
     for position, row in enumerate(rows):
         (mean,), (error,) = ends([row.interval(measure)], scale)
         if np.isfinite(mean):
-            axes.errorbar(position, mean, error, **line_style(row, linestyle="none", markersize=5.5), elinewidth=0.9)
+            axes.errorbar(position, mean, error, **line_style(row, linestyle="none", markersize=4), elinewidth=0.9)
             write_above(axes, f"{mean:.1f}", (position, mean + error))
             source_data.record(axes, source_rows(row, row.values(measure), scale=scale, **columns))
     name_methods(axes, rows, upright=style.narrow())
@@ -222,7 +222,9 @@ def explain_comparisons(results: Results) -> str:
     """Return the sentences that define the method and the comparisons in the panels' titles."""
     drawn = replace(results, rows=[row for row in results.rows if row.runs])
     method = METHOD if any(row.config.method == "aldsgd" for row in drawn.rows) else ""
-    return " ".join(filter(None, (method, *wording.comparison_notes(drawn), disconnection_note(drawn.rows))))
+    if any(row.config.method == "matcha" for row in drawn.rows):
+        method += " MATCHA draws a random subset of the edges at each step."
+    return " ".join(filter(None, (method.strip(), *wording.comparison_notes(drawn), disconnection_note(drawn.rows))))
 
 
 def finish_panels(figure: Figure) -> Figure:

@@ -76,7 +76,10 @@ def plot(results: Results) -> Figure:
         "The workers' mean test accuracy against the bytes that they have sent in total (top), and the bytes sent "
         "until it reaches the target (bottom; lower is better), with one column per comparison."
     )
-    schedule = "A method that sends less per step also reaches the drops of the learning rate after fewer bytes."
+    schedule = (
+        "Where a curve levels off near the target, small differences decide whether it is reached. A method that "
+        "sends less per step also reaches the drops of the learning rate after fewer bytes."
+    )
     add_caption(figure, results, subject, target_note(reference), schedule, explain_comparisons(results))
     return finish_panels(figure)
 

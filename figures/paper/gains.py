@@ -25,6 +25,10 @@ from figures.paper.common import (
 )
 
 LINE_HEIGHT = 0.22
+SECOND_SET = (
+    "Grey crosses compare with D-PSGD retrained with the same seeds but other rounding, which is enough to change the "
+    "course of a run."
+)
 PARTS = (
     "The leaders are the best worker (lowest loss) and the maximum-degree worker. They act through averaging weights "
     "and through a force after the averaging."
@@ -102,7 +106,7 @@ def plot_gains(results: Results) -> Figure:
         "(a) The worst worker's test accuracy after the last epoch. (b) Its gain over D-PSGD in the same block, paired "
         "by seed and not corrected for multiple comparisons."
     )
-    second = "Grey crosses compare with a second set of D-PSGD runs with the same seeds." if has_second_set else ""
+    second = SECOND_SET if has_second_set else ""
     parts = PARTS if any(name == "weights only" for name, _ in lines) else ""
     add_caption(figure, results, subject, second, explain_comparisons(results), parts)
     return finish_panels(figure)

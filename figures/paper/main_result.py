@@ -193,7 +193,11 @@ def plot(results: Results) -> Figure:
         f"{late_epochs(rows[0])[0]} on."
     )
     if with_graphs:
-        control = "The control is AL-DSGD without its leaders." if results.find(CONTROL, AUTHORS) else ""
+        control = (
+            "The control is AL-DSGD without its leaders, which is D-PSGD on both graphs."
+            if results.find(CONTROL, AUTHORS)
+            else ""
+        )
         sentences = [describe_graphs(rows, marked), accuracies, METHOD, control, wording.CONJECTURE]
     else:
         sentences = [accuracies, explain_comparisons(replace(results, rows=rows))]

@@ -69,7 +69,7 @@ def plot(results: Results) -> Figure:
     add_legend(figure, results.rows)
     subject = (
         "Final test accuracy of the worst worker (top) and of the mean worker (bottom), from dense graphs on the left "
-        "of each panel to sparse ones on the right."
+        "of each panel to sparse ones on the right. On equal terms, all methods rotate between graphs."
     )
     add_caption(figure, results, subject, explain_comparisons(results), split_note(results))
     return finish_panels(figure)

@@ -94,9 +94,9 @@ def plot_workers(results: Results) -> Figure:
         low, high = panel_row[0].get_ylim()
         panel_row[0].set_ylim(low, high + 0.25 * (high - low))  # room for the gains
     subject = (
-        "Test accuracy after the last epoch, with one dot per worker, from worker 0 on the left. The number above a "
-        "method is its worst worker's gain over its baseline in the same panel, in percentage points and paired by "
-        "seed; it is bold if its interval excludes zero."
+        "Test accuracy after the last epoch, with one dot per worker, from worker 0 on the left, and one colour per "
+        "method and schedule. The number above a method is its worst worker's gain over its baseline in the same "
+        "panel, in percentage points and paired by seed; it is bold if its interval excludes zero."
     )
     add_caption(figure, results, subject, explain_comparisons(results))
     return finish_panels(figure)

@@ -19,7 +19,7 @@ from aldsgd.theory.assumptions import check_assumptions
 from aldsgd.theory.gossip import matrices as matrices_in_training
 from aldsgd.theory.setting import Setting
 from aldsgd.theory.spectra import period_contraction
-from baselines.dpsgd import ReleasedDPSGD
+from baselines.dpsgd import DPSGD, ReleasedDPSGD
 from experiments.check_assumptions import main
 from experiments.running.configuration import RunConfig
 
@@ -137,6 +137,7 @@ def test_a_warm_up_does_not_hide_a_disconnection():
 def test_a_random_schedule_is_estimated_in_mean_square():
     checks = check_assumptions(graph="matching", workers=8)
     assert checks["base_rate"].method == "estimate" and checks["base_rate"].low == pytest.approx(3 / 7, abs=0.03)
+    assert checks["rho"].low == pytest.approx(3 / 7, abs=0.06)
     assert checks["tau"].low == 1 and not checks["exact_consensus"].holds
 
 
@@ -199,7 +200,7 @@ def test_an_instance_is_compared_with_its_own_graph():
         ("lsgd", "losses"),
         ("choco", "compresses"),
         ("easgd", "central model"),
-        ("relaysgd", "other tensors"),
+        ("mgrawa", "other tensors"),
         ("d2", "update rule"),
         ("adpsgd", "asynchronous"),
     ],
@@ -268,3 +269,31 @@ def test_the_constants_of_a_saved_model_enter_the_step_size_condition(tmp_path, 
     trained = step_size("--saved-model", next((tmp_path / "saved").rglob("model.json")).parent)
     assert float(initial["sigma"]) == 7 and float(trained["gap"]) < float(initial["gap"])
     assert float(trained["low"]) == pytest.approx(0.5 / float(trained["smoothness"]))
+
+
+@pytest.mark.parametrize(
+    "at, note",
+    [
+        (lambda t: HYPERCUBE[t % (3 if t < 800 else 2)], "Steps 896 to 1023 leave 2 groups"),
+        (lambda t: HYPERCUBE[t % 2 if t % 1000 else 2], "leave 2 groups"),
+        (lambda t: np.eye(8) + (ring_matrix(8) - np.eye(8)) / (t + 1) ** 2, "weights shrink"),
+    ],
+)
+def test_a_schedule_that_changes_over_time_gets_no_rate(at, note):
+    setting = Setting(matrix=at)
+    assert check_assumptions(setting)["base_rate"].holds is None and note in setting.notes[0]
+
+
+@pytest.mark.parametrize("dtype", [torch.float16, torch.bfloat16])
+def test_half_precision_counts_as_rounding(dtype):
+    assert np.allclose(Setting(matrix=torch.tensor(ring_matrix(5)).to(dtype)).matrices, ring_matrix(5), atol=1e-12)
+
+
+def test_a_linear_update_rule_is_part_of_the_matrix():
+    class Relaxed(DPSGD):
+        def update(self, step, state, gradients, local):
+            before = state.x.clone()
+            yield from step.after
+            state.x.lerp_(before, 0.25)
+
+    assert np.allclose(Setting(method=Relaxed(ring(4))).matrices, [0.25 * np.eye(4) + 0.75 * ring_matrix(4)])

@@ -26,8 +26,8 @@ DIGITS = (
 )
 EQUAL_TERMS_MEANS = "On equal terms: D-PSGD uses every edge, and all methods have the same graphs."
 COMPARISONS = {
-    AUTHORS: "As the authors compare: the baselines stay on graph A, while AL-DSGD rotates between "
-    "graphs. D-PSGD and AL-DSGD on it follow the authors' schedule, which uses only some edges of a graph.",
+    AUTHORS: "As the authors compare (inferred from their code): the baselines stay on one graph, A, while AL-DSGD "
+    "rotates between graphs. D-PSGD and AL-DSGD on it follow the authors' schedule, which uses only some edges.",
     AUTHORS_SCHEDULE: "The authors' schedule alternates between two matchings of a graph and never uses the others.",
     EQUAL_TERMS: EQUAL_TERMS_MEANS,
     EQUAL_TERMS_ONE_GRAPH: EQUAL_TERMS_MEANS,
