@@ -1,5 +1,6 @@
 # Two commands: make quickstart, make test. Everything else is listed in README.md.
 PYTHON ?= python3
+# TORCH: the build of torch for a new environment, such as cpu or cu126 (default: the one on PyPI)
 VENV   ?= .venv
 BIN    := $(VENV)/bin
 # PRESET: smoke, cpu, mid or paper; JOBS: worker processes; DATA: folder of the data sets; ONLY: some experiments by name
@@ -73,10 +74,29 @@ format: $(VENV)/installed
 	$(BIN)/ruff check --fix .
 	$(BIN)/ruff format .
 
+# An environment is rebuilt if its Python is gone or too old, or if PYTHON names another one.
+CHECK_PYTHON := aldsgd/support/python_version.py
+identity = $(shell $(1) $(CHECK_PYTHON) 2>/dev/null && $(1) -c 'import sys; print(sys.base_prefix, sys.version_info[:2])')
+ifneq ($(wildcard $(VENV)/pyvenv.cfg),)
+CURRENT := $(call identity,$(BIN)/python)
+WANTED := $(if $(filter file,$(origin PYTHON)),$(CURRENT),$(call identity,$(PYTHON)))
+ifneq ($(or $(CURRENT),none),$(WANTED))
+REBUILD := --clear
+.PHONY: $(VENV)/installed
+endif
+endif
+
 # The stamp is written last, so that a broken installation is done again.
 $(VENV)/installed: requirements.txt
-	$(PYTHON) -m venv $(VENV)
-	$(BIN)/python -m pip install -q -r requirements.txt
+ifneq ($(if $(CURRENT),$(REBUILD),new),)
+	@$(PYTHON) $(CHECK_PYTHON)
+	$(PYTHON) -m venv $(VENV) $(REBUILD)
+endif
+	@echo "Installing the packages of requirements.txt into $(VENV). The first time, this takes several minutes."
+ifdef TORCH
+	$(BIN)/python -m pip install torch torchvision --index-url https://download.pytorch.org/whl/$(TORCH)
+endif
+	$(BIN)/python -m pip install -r requirements.txt
 	touch $@
 
 clean:

@@ -122,7 +122,9 @@ def check_make_test(command):
 
 
 def check_activation(command):
-    assert f"-m venv {Path(command.split()[1]).parents[1]}" in shell("make quickstart --dry-run --always-make")
+    assert f"{Path(command.split()[1]).parent}/python -m pip install" in shell(
+        "make quickstart --dry-run --always-make"
+    )
 
 
 def check_installation(command):

@@ -1,16 +1,18 @@
 """Download a data set from the Hugging Face hub, which is usually much faster than its original server."""
 
+import io
 import os
 import shutil
 import sys
+import time
 import uuid
 from collections.abc import Callable
-from http.client import HTTPException
 from pathlib import Path
-from urllib.request import urlopen
+from typing import Any
 
 from aldsgd.data.formats import MAX_FILE_BYTES
-from aldsgd.support.errors import ConfigError, one_line
+from aldsgd.records.sharing import writable_folder
+from aldsgd.support.errors import ConfigError, one_line, package
 
 #: $HF_ENDPOINT names a mirror instead, as it does for Hugging Face's own libraries.
 ENDPOINT = "https://huggingface.co"
@@ -21,6 +23,7 @@ REPOSITORIES = {
     "fashionmnist": ("zalando-datasets/fashion_mnist", "fashion_mnist"),
 }
 FILES = ("train-00000-of-00001.parquet", "test-00000-of-00001.parquet")
+#: A server that answers with an error of its own is asked again for this long.
 TIMEOUT_SECONDS = 30
 
 
@@ -32,36 +35,75 @@ def offers(name: str) -> bool:
 def download(name: str, root: Path, verify: Callable[[Path], None]) -> Path:
     """Download the Parquet files of a data set into ROOT/NAME-parquet, and return that folder.
 
-    The files arrive in a hidden folder, which is renamed only after ``verify`` has accepted it.
+    The files arrive in a hidden folder, which is renamed only after ``verify`` has accepted it. After a failed or
+    interrupted transfer, the next call continues with what has arrived.
 
     Raises:
-        ConfigError: the download or ``verify`` fails. Nothing is left behind.
+        ConfigError: the download or ``verify`` fails.
     """
     endpoint = (os.environ.get("HF_ENDPOINT") or ENDPOINT).rstrip("/")
     repository, folder = REPOSITORIES[name]
-    target, unique = root / f"{name}-parquet", uuid.uuid4().hex[:8]
-    staging = root / f".{target.name}.{unique}"
+    target, staging = root / f"{name}-parquet", _staging_folder(name, root)
     print(f"downloading {name} from {endpoint} into {root}", file=sys.stderr, flush=True)
+    transferred = False
     try:
-        staging.mkdir()
+        staging.mkdir(exist_ok=True)
+        # The suffix keeps unverified files from being found as a copy of the data set.
         for file in FILES:
-            _fetch(f"{endpoint}/datasets/{repository}/resolve/main/{folder}/{file}", staging / file)
+            _fetch(f"{endpoint}/datasets/{repository}/resolve/main/{folder}/{file}", staging / f"{file}.done")
+        transferred = True
+        for file in FILES:
+            (staging / f"{file}.done").replace(staging / file)
         verify(staging)
         if os.path.lexists(target):  # a damaged copy, which is not ours to delete
-            target = target.with_name(f"{target.name}-{unique}")
+            target = target.with_name(f"{target.name}-{uuid.uuid4().hex[:8]}")
         staging.rename(target)
-    except (OSError, ValueError, HTTPException) as error:
+    except Exception as error:  # the versions of huggingface_hub use different HTTP clients, each with its own errors
         raise ConfigError(f"{endpoint}: {one_line(error)}") from None
     finally:
-        shutil.rmtree(staging, ignore_errors=True)
+        if transferred or not any(path.stat().st_size for path in staging.glob("*")):
+            discard_partial(name, root)
     return target
 
 
+def _staging_folder(name: str, root: Path) -> Path:
+    return writable_folder(root / f".{name}-download")
+
+
+def discard_partial(name: str, root: Path) -> None:
+    """Remove what an unfinished download has left."""
+    shutil.rmtree(_staging_folder(name, root), ignore_errors=True)
+
+
+class _BoundedFile(io.BufferedWriter):
+    """A file that refuses to grow beyond the size of any file of these data sets."""
+
+    def write(self, chunk: Any, /) -> int:
+        if self.tell() + len(chunk) > MAX_FILE_BYTES:
+            self.truncate(0)
+            raise ValueError("it sends a file that is larger than any of this data set")
+        return super().write(chunk)
+
+
 def _fetch(url: str, path: Path) -> None:
-    with urlopen(url, timeout=TIMEOUT_SECONDS) as response, open(path, "wb") as file:
-        while chunk := response.read(1 << 20):
-            file.write(chunk)
-            if file.tell() > MAX_FILE_BYTES:
-                raise ValueError(f"{path.name} is larger than any file of this data set")
-        if int(response.headers.get("Content-Length") or 0) > file.tell():
-            raise ValueError(f"the connection was closed before the end of {path.name}")
+    """Download a file unless it is there. The library retries dropped connections and HTTP 429.
+
+    ``hf_hub_download`` would need the hub's own headers, which a plain mirror lacks, and it discards partial files.
+    """
+    http_get = package("huggingface_hub.file_download", "downloading").http_get
+    headers = package("huggingface_hub.utils", "downloading").build_hf_headers(library_name="aldsgd")
+    partial, waited = path.with_suffix(".part"), 0
+    while not path.exists():
+        try:
+            with _BoundedFile(io.FileIO(partial, "ab")) as file:
+                http_get(url, file, resume_size=file.tell(), headers=headers, displayed_filename=path.stem)
+            partial.replace(path)
+        except Exception as error:
+            status = getattr(getattr(error, "response", None), "status_code", 0)
+            if status == 416 and partial.stat().st_size:  # the partial file is not shorter than the server's
+                partial.unlink()
+            elif status >= 500 and waited < TIMEOUT_SECONDS:
+                time.sleep(waited + 1)
+                waited += waited + 1
+            else:
+                raise

@@ -63,6 +63,7 @@ def obtain(name: str, source: Source, root: Path, download: bool) -> CheckedCopy
         samples = from_torchvision(source, root, download=True)
     except ConfigError as error:
         raise ConfigError(f"{error}; before that, the download from {hub_error}") if hub_error else error from None
+    hub.discard_partial(name, root)
     return check(name, source, root / source.torchvision_folder, samples)
 
 

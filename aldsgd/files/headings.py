@@ -1,6 +1,7 @@
 """Where a table begins: which of its rows is the heading, and which the first below it."""
 
 import re
+import warnings
 from collections import Counter
 from collections.abc import Iterable, Mapping, Sequence
 from itertools import chain, pairwise
@@ -56,6 +57,12 @@ def heading(
             shown = f"{brief(','.join(row))} in {path}, {'some ' * named}numbers above numbers"
             raise ConfigError(f"{shown}, may be a heading or a row: say --no-header, or --header")
     if not named:
+        if marked and not (known and {*known} <= {*marked}):
+            warnings.warn(
+                f"the comment above the rows of {path} is read as its header, {brief(', '.join(marked))}; "
+                "if it is only a comment, say --no-header (no_header=True)",
+                stacklevel=2,
+            )
         return start, marked or None
     first = start + 1 + names_below(row, rows[start + 1 :])
     # pandas names columns in several rows, then the index in one of its own.

@@ -125,12 +125,25 @@ def _mpi_task() -> Task | None:
     return None
 
 
+def _typed_in_interactive_task() -> bool:
+    """Return whether the shell of "srun --pty" started this process, in which case no other task will join it.
+
+    The tasks of an srun that is typed in that shell inherit SLURM_PTY_PORT too, but they have no terminal.
+    """
+    task = read_number("SLURM_TASK_PID")
+    if "SLURM_PTY_PORT" not in os.environ or task == os.getpid():
+        return False
+    try:
+        return os.readlink(f"/proc/{task}/fd/0").startswith("/dev/pts/")
+    except OSError:  # a container may hide the task
+        return any(map(os.isatty, range(3)))
+
+
 def _slurm_task() -> Task | None:
     # A batch script has SLURM_NTASKS and SLURM_PROCID too, although it is a single process: only a step has tasks.
-    # Under "srun --pty" only the first task has a shell, so nobody would join a command that is typed there.
     step, rank = read_number("SLURM_STEP_ID"), read_number("SLURM_PROCID")
     size = read_number("SLURM_STEP_NUM_TASKS") or (None if step is None else read_number("SLURM_NTASKS"))
-    if rank is None or size is None or (step or 0) >= SPECIAL_STEPS or "SLURM_PTY_PORT" in os.environ:
+    if rank is None or size is None or (step or 0) >= SPECIAL_STEPS or _typed_in_interactive_task():
         return None
     tasks_per_node = os.environ.get("SLURM_STEP_TASKS_PER_NODE", "")
     local_size = tasks_on_node(tasks_per_node, read_number("SLURM_NODEID") or 0)

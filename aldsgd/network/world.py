@@ -25,6 +25,7 @@ from aldsgd.network.interfaces import Route, choose, outward, route
 from aldsgd.network.launcher import first_line, in_words, launched, launchers_store, meet, own_device
 from aldsgd.network.patience import Patient, limit_of
 from aldsgd.support.errors import ConfigError, difference
+from aldsgd.support.gpu_build import check_gpu_build
 
 T = TypeVar("T")
 TIMEOUT = 300.0
@@ -340,11 +341,18 @@ def in_group(device: str, timeout: float) -> World:
     return world
 
 
+def usable_device(device: str) -> str:
+    """Return this process's device, before NCCL would fail on a GPU that torch does not support."""
+    own = own_device(device)
+    check_gpu_build(own)
+    return own
+
+
 def connected(world: World, device: str) -> World:
     """The world, once models can pass between its processes."""
     with world.names(lambda: ALL):
         world._store.set(f"route/{world.rank}", json.dumps(route(os.environ.get("MASTER_ADDR", ""))))
-    world.device = world.together(lambda: own_device(device))  # after which all have told their routes
+    world.device = world.together(lambda: usable_device(device))  # after which all have told their routes
     cuda = world.device.startswith("cuda")
     if cuda:
         # Only a wait that blocks can fail here, where it can say what it waited for; else NCCL's watchdog aborts.

@@ -58,7 +58,9 @@ def _extract(path: Path, folder: Path) -> None:
                 target = folder / match[1] / match[2]
                 if target.exists():
                     raise ConfigError(f"{path} contains {match[2]} twice: unpack it, and name one results folder")
-                target.parent.mkdir(exist_ok=True)
-                target.write_bytes(archive.read(info))
+                content = archive.read(info)
+                with writing(f"a temporary copy of {path}", f": make room in {folder.parent}, or set TMPDIR"):
+                    target.parent.mkdir(exist_ok=True)
+                    target.write_bytes(content)
     except (OSError, EOFError, RuntimeError, zipfile.BadZipFile, zlib.error) as error:
         raise ConfigError(f"{path} is not a readable zip archive ({one_line(error)}): copy it again") from None

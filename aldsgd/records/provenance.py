@@ -59,10 +59,11 @@ def _git_state(root: Path) -> tuple[str | None, bool | None]:
 
     def git(*arguments: str) -> str:
         # Without optional locks, asking for the state never disturbs a commit that is being made.
-        return subprocess.run(
+        output = subprocess.run(
             ["git", "--no-optional-locks", "-C", str(root), *arguments],
-            check=True, capture_output=True, text=True, timeout=30,
-        ).stdout.strip()  # fmt: skip
+            check=True, capture_output=True, timeout=30,
+        ).stdout  # fmt: skip
+        return os.fsdecode(output).strip()  # git prints paths, which need not be text in the locale's encoding
 
     try:
         # A copy installed inside some other project's checkout must not report that project's commit.

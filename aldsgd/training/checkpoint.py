@@ -214,10 +214,13 @@ class Checkpoints:
                 reason = " ".join(str(error).split()) or type(error).__name__
                 warnings.warn(f"the checkpoint {path} is skipped: {reason}", stacklevel=2)
                 continue
-            raise ConfigError(
-                f"{self.folder} holds a checkpoint of another run ({difference(there, here)}); remove the folder to "
-                "start from scratch, choose another folder, or give the settings of that run"
-            )
+            advice = "remove the folder to start from scratch, choose another folder, or give the settings of that run"
+            if isinstance(there, dict) and isinstance(here, dict) and there.get("data") != here.get("data"):
+                advice = (
+                    "if an earlier version trained it on CIFAR or Fashion-MNIST, load the data with file_order=True "
+                    f"(--file-order) to resume; otherwise {advice}"
+                )
+            raise ConfigError(f"{self.folder} holds a checkpoint of another run ({difference(there, here)}); {advice}")
         return None
 
     def drop_first_format(self) -> None:

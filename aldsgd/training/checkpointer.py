@@ -5,6 +5,7 @@ from functools import partial
 from pathlib import Path
 from typing import Any, Self
 
+from aldsgd.support import attempt
 from aldsgd.support.errors import ConfigError, checked_numbers, whole
 from aldsgd.training.checkpoint import Checkpoints
 from aldsgd.training.mid_epoch import MidEpoch
@@ -84,7 +85,14 @@ class Checkpointer:
         write = partial(self.trainer.save, self.store, complete_epochs, self.rows)
         if mid_epoch is not None:  # a subclass may override ``save`` without this argument
             write = partial(write, mid_epoch)
-        self.control.checkpoint(write, self.trainer.describe_position(complete_epochs, mid_epoch))
+        position = self.trainer.describe_position(complete_epochs, mid_epoch)
+
+        def write_and_record() -> None:
+            write()
+            if position != self.trainer.resumed:
+                attempt.record_progress()
+
+        self.control.checkpoint(write_and_record, position)
 
     def warn_of_unsaved_state(self) -> None:
         """Warn once if the method has changed its own attributes, which a checkpoint does not hold."""

@@ -47,6 +47,22 @@ def check_passes(passes: Passes, step: Callable[[int], None], *, decay: float, r
         decay: the weight decay that ``step`` adds to the gradients.
         rounds: how often to repeat the comparison. A CUDA graph warms up in the first round and replays in the second.
     """
+    arithmetic = passes.workers.arithmetic
+    if arithmetic.precision == "tf32":
+        # Its rounding can change a gradient by more than a wrong sign does, so the engine is first compared in
+        # float32. A CUDA graph must not be captured then, because it would keep that precision.
+        uncaptured = step if rounds == 1 else lambda t: passes.gradients(t, decay)
+        arithmetic.precision = "float32"
+        try:
+            problem = _compare_with_loop(passes, uncaptured, decay=decay, rounds=1)
+        finally:
+            arithmetic.precision = "tf32"
+        if problem is not None:
+            return problem
+    return _compare_with_loop(passes, step, decay=decay, rounds=rounds)
+
+
+def _compare_with_loop(passes: Passes, step: Callable[[int], None], *, decay: float, rounds: int) -> str | None:
     workers = passes.workers
 
     def run_loop(noise: float = 0.0) -> Results:

@@ -14,6 +14,7 @@ from contextlib import contextmanager, suppress
 from types import FrameType
 from typing import Any, NoReturn
 
+from aldsgd.support import attempt
 from aldsgd.support.errors import one_line
 
 #: Windows has no SIGUSR1, and sends SIGBREAK for Ctrl-Break.
@@ -93,7 +94,7 @@ class StopRequest:
 
     def pending(self) -> int:
         """Return the number of the signal that asked to stop, or 0."""
-        return self._number or (signal.SIGTERM if self.cancelled() else 0)
+        return self._number or attempt.received_signal() or (signal.SIGTERM if self.cancelled() else 0)
 
 
 def _stop_now(number: int, _frame: FrameType | None) -> None:

@@ -7,6 +7,7 @@ from dataclasses import replace
 from functools import partial
 from pathlib import Path
 
+from aldsgd.support import attempt
 from aldsgd.support.commands import call
 from aldsgd.support.errors import ConfigError, amount
 from experiments.cli import output
@@ -158,6 +159,8 @@ def show_rows(request: Request) -> None:
         print_effect(request, results)
     if results.missing():
         print(f"\n{output.missing_runs(results, request.training_command())}")
+        if not options.show:
+            attempt.record_exit_code(2)  # a job that found no data to train on has not succeeded
 
 
 def print_effect(request: Request, results: Results) -> None:

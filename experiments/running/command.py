@@ -3,13 +3,13 @@
 import io
 import os
 import sys
-import time
 import warnings
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field
-from typing import Any
+from typing import Any, TextIO
 
 from aldsgd.network.cluster import adopt_task, current_task, under_torchrun
+from aldsgd.support import attempt
 from aldsgd.support.errors import ConfigError
 from aldsgd.training.signals import Stopped, TimeUp
 
@@ -21,7 +21,7 @@ class Session:
     """One call of a script. started: from when ``--time-limit`` counts. world: its processes, once they have met.
     presets: the name of each preset of the script -> a function that returns its runs, to suggest cheaper ones."""
 
-    started: float = field(default_factory=time.perf_counter)
+    started: float = field(default_factory=attempt.started)
     world: Any = None
     presets: Mapping[str, Callable[[], Any]] = field(default_factory=dict)
 
@@ -37,10 +37,13 @@ class Session:
     def end(self, code: int) -> None:
         """Leave the script; between processes without tearing down connections, which could wait for a lost process,
         and without ending the interpreter, which aborts where a thread of torch is still at work."""
+        if self.shared and code == 2:
+            self.world.stop()
+        # A restart helps only after a failure (code 1), so a batch file gets the other codes past torchrun.
+        if code > 1 and attempt.record_exit_code(code) and under_torchrun():
+            code = 0
         if not self.shared:
             sys.exit(code)
-        if code == 2:
-            self.world.stop()
         for stream in (sys.stdout, sys.stderr, sys.__stderr__):
             stream.flush()
         self.world.abandon()
@@ -55,6 +58,18 @@ def last_try() -> bool:
     return os.environ.get("TORCHELASTIC_RESTART_COUNT", "0") == os.environ.get("TORCHELASTIC_MAX_RESTARTS", "0")
 
 
+def print_error(message: str, stream: TextIO, *, only_here: bool) -> None:
+    """Print an error once per log. ``stream`` is the real stderr, because ``sys.stderr`` is muted above rank 0."""
+    line = f"error: {' '.join(message.split())}\n"
+    if attempt.folder() is not None:
+        if attempt.is_first_to_report(line):
+            stream.write(line)
+    elif last_try():
+        # srun and mpirun merge the output of all machines, whereas torchrun has a terminal on each.
+        speaks_for_machine = os.environ.get("LOCAL_RANK") == "0" and current_task() is None
+        (stream if only_here or speaks_for_machine else sys.stderr).write(line)
+
+
 def plain_warnings() -> None:
     """A warning is one line on stderr, without the place in the source."""
     warnings.showwarning = lambda message, *_args, **_kwargs: print(f"warning: {message}", file=sys.stderr, flush=True)
@@ -63,7 +78,7 @@ def plain_warnings() -> None:
 def command(main: Callable[[Session], object]) -> None:
     """Run a script's ``main``; what the user got wrong is one line on stderr and exit code 2.
 
-    Under a launcher rank 0 alone prints, except that on each machine one process says what the user got wrong, and that
+    Under a launcher rank 0 alone prints, except that one process per log says what the user got wrong, and that
     every rank says which other rank it waited for in vain, and ends with exit code 1.
     """
     session, errors = Session(), sys.stderr
@@ -82,13 +97,13 @@ def command(main: Callable[[Session], object]) -> None:
     except ConfigError as error:
         session.of(error)
         alone = session.shared and not getattr(error, "on_all_ranks", False)
-        if last_try():
-            here = alone or os.environ.get("LOCAL_RANK") == "0"  # on each machine one
-            print(f"error: {' '.join(str(error).split())}", file=errors if here else sys.stderr)
+        print_error(str(error), errors, only_here=alone)
         session.end(2)
     except MemoryError:
-        print(
-            "error: the memory is not enough; use fewer workers, samples or jobs, or a smaller model", file=sys.stderr
+        print_error(
+            "the memory is not enough; use fewer workers, samples or jobs, or a smaller model",
+            errors,
+            only_here=session.shared,
         )
         session.end(2)
     except Stopped as stop:
@@ -100,13 +115,14 @@ def command(main: Callable[[Session], object]) -> None:
     except TimeUp as stop:
         print(f"{stop}; {RESUME}", flush=True)
         # torchrun restarts a process that exits with anything but 0, and the time limit would begin again.
-        session.end(0 if under_torchrun() or (session.shared and current_task() is None) else 3)
+        restarts = under_torchrun() or (session.shared and current_task() is None)
+        session.end(0 if restarts and attempt.folder() is None else 3)
     except BrokenPipeError:  # who read the output, such as head, has enough
         sys.stdout = open(os.devnull, "w")
         session.end(141)
     except OSError as error:
         what = f"{error.filename or 'a file'} cannot be used ({error.strerror or error})"
-        print(f"error: {what}; make room, or name another folder", file=sys.stderr)
+        print_error(f"{what}; make room, or name another folder", errors, only_here=session.shared)
         session.end(2)
     except Exception as error:
         session.of(error)
@@ -115,12 +131,16 @@ def command(main: Callable[[Session], object]) -> None:
         from aldsgd.network.world import PeerError
 
         if isinstance(error, OutOfMemoryError):
-            errors.write(
-                "error: the GPU is out of memory; use a smaller --batch, fewer --workers or --engine loop, or spread "
-                "the workers over several GPUs with torchrun\n"
+            print_error(
+                "the GPU is out of memory; use a smaller --batch, fewer --workers or --engine loop, or spread "
+                "the workers over several GPUs with torchrun",
+                errors,
+                only_here=True,
             )
             session.end(2)
         if not isinstance(error, PeerError):
+            if not attempt.is_first_to_report(repr(error)):
+                session.end(1)
             sys.stderr = errors
             raise
         if session.shared and session.world.stopped():

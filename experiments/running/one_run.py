@@ -22,6 +22,7 @@ from aldsgd.records.runs import Run
 from aldsgd.records.sharing import writable_folder
 from aldsgd.records.store import RunStore
 from aldsgd.records.writer import AlreadyComplete
+from aldsgd.support import attempt
 from aldsgd.support.errors import ConfigError
 from aldsgd.training.checkpoint import Checkpoints
 from aldsgd.training.result import Result
@@ -161,6 +162,7 @@ def train_run(
         seconds = trainer.spent + time.perf_counter() - began
         extra = {"processes": world.size, "wire_bytes": wire_bytes, "seconds_total": seconds}
         run = None if writer is None else writer.finish(told(trainer, execution, faults) | extra)
+        attempt.record_progress()
         if execution.save_models:
             result.about["model"] = None if ":" in config.model else config.model
             save(result, Path(execution.save_models) / store.stem(record), world, run)

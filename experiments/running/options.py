@@ -160,6 +160,8 @@ class Parser(argparse.ArgumentParser):
             (name.replace("_", "-") if name.startswith("--") else name) + equals + value
             for name, equals, value in spelled
         ]
+        # torch.distributed.launch adds this option, and also sets the variable LOCAL_RANK, which is read instead.
+        given = [word for word in given if not word.startswith("--local-rank=")]
         self.given = given
         return super().parse_args(expand_arguments(given), namespace)
 

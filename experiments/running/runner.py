@@ -9,6 +9,7 @@ import signal
 import sys
 import time
 import warnings
+from collections import Counter
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import AbstractContextManager, nullcontext, suppress
 from dataclasses import replace
@@ -23,6 +24,7 @@ from aldsgd.network.cluster import independence_hint
 from aldsgd.records.listings import check_experiment, write_experiment
 from aldsgd.records.store import RunStore, check_folder
 from aldsgd.records.writer import Busy
+from aldsgd.support import attempt
 from aldsgd.support.choices import BY_COLUMN
 from aldsgd.support.errors import ConfigError, package
 from aldsgd.training.signals import Stopped, StopRequest, TimeUp, deferred_signals, raise_stop, signals_as_exceptions
@@ -37,6 +39,7 @@ from experiments.running.wrapping import wrapped
 if TYPE_CHECKING:
     from aldsgd.network.world import World
 
+SKIPPED = "skipped for now: another process is training this run"
 NOTHING_TO_TRAIN = "nothing is trained: all runs are recorded; use a new --results DIR to retrain"
 
 
@@ -83,6 +86,7 @@ def train_missing(
     store, forecast = RunStore(execution.results), announce(name, entries, execution, session.presets, prior)
     if select is not None and len(selected := select(entries, execution)) < len(entries):
         entries = selected
+        attempt.record_exit_code(2)  # a job that leaves runs out has not succeeded
         forecast = announce(name, entries, execution, session.presets, prior)
 
     def lacking() -> str:
@@ -191,7 +195,7 @@ def train_in_turn(
             except Busy:
                 if not skip_busy:
                     raise
-                say("skipped for now: another process is training this run")
+                say(SKIPPED)
                 forecast.finished(config)
                 elsewhere.append(entry)
             runs.update()
@@ -208,6 +212,11 @@ def finish_others(store: RunStore, entries: list[Planned], execution: Execution,
             train_run(store, config, execution, started=session.started)
         except Busy:
             left += 1
+    stop_for_others(left)
+
+
+def stop_for_others(left: int) -> None:
+    """Raise TimeUp if other processes are still training so many of this command's runs."""
     if left:
         raise TimeUp(f"{left} run{'s are' if left > 1 else ' is'} still being trained by other processes")
 
@@ -298,6 +307,7 @@ def pooled(
     tasks = [(*entry, content(entry[2], execution) if entry[2].dataset in own else None) for entry in entries]
     forecast = forecast or Forecast([], execution)
     stop: Stopped | TimeUp | None = None
+    refusals: Counter[str] = Counter()
     with stop_requests(execution) as request:
 
         def signalled() -> int:
@@ -306,13 +316,18 @@ def pooled(
         pool = Pool(min(execution.jobs, len(entries)), work, execution, started)
         try:
             answers = pool.run(tasks, on_note=lambda task, pace: forecast.measured(task[2], pace), cancelled=signalled)
-            for (label, seed, config, _), seconds, error in answers:
+            for (label, seed, config, samples), seconds, error in answers:
                 entry = label, seed, config
                 if isinstance(error, Stopped | TimeUp):
                     stop = stop if isinstance(stop, Stopped) else error
                     pool.waiting.clear()
                     if error.saved:
                         print(f"{named(entry)}: checkpoint written {error.saved}", flush=True)
+                elif isinstance(error, Busy):
+                    refusals[config.key] += 1
+                    if refusals[config.key] == 1 and stop is None and not signalled():
+                        print(f"{named(entry)}: {SKIPPED}", flush=True)
+                        pool.waiting.insert(0, (*entry, samples))  # tried once more, after all others
                 elif not (error and signalled()):  # else the signal has ended a process that was still starting
                     print(f"{named(entry)} ({f'FAILED: {error}' if error else f'{seconds:.1f} s'})", flush=True)
                     forecast.finished(config, None if error else seconds)
@@ -325,6 +340,7 @@ def pooled(
             raise_stop(number)
         if stop is not None:
             raise TimeUp()
+        stop_for_others(sum(count > 1 for count in refusals.values()))
 
 
 def work(connection, execution: Execution, started: float | None = None) -> None:
@@ -357,7 +373,7 @@ def work(connection, execution: Execution, started: float | None = None) -> None
                         f"{name} gives other samples in each process; seed the random numbers in its module"
                     )
                 train_run(store, config, execution, started=started, apart=60.0, on_pace=report)
-            except (Stopped, TimeUp) as stop:
+            except (Stopped, TimeUp, Busy) as stop:
                 error = stop
             except Exception as caught:
                 error = f"{type(caught).__name__}: {str(caught).splitlines()[0] if str(caught) else ''}".strip()
@@ -368,8 +384,10 @@ def prepare_process(execution: Execution, world: "World") -> None:
     """Set the device and the threads. Raises ConfigError for what torch cannot use."""
     import torch
 
+    from aldsgd.support.gpu_build import check_gpu_build
     from aldsgd.workers.precision import prepare_device
 
+    check_gpu_build(world.device)
     try:
         torch.zeros(1, device=world.device).item()
     except (RuntimeError, AssertionError) as error:

@@ -18,6 +18,7 @@ import zipfile
 from importlib.util import find_spec
 from pathlib import Path
 
+from aldsgd.support import attempt
 from aldsgd.support.errors import ConfigError
 from experiments.cli.paper_plan import cifar10_stages
 from experiments.running.command import Session, command
@@ -139,6 +140,7 @@ def main(session: Session) -> None:
         if step_failed:  # under another name, so that the next call tries the step again
             log.replace(log.with_suffix(".failed.log"))
         elif code == 0:
+            attempt.record_progress()
             log.with_suffix(".failed.log").unlink(missing_ok=True)
         print(f"{name}: {'out of time' if code is None else f'exit code {code}'}", *lines, sep="\n", flush=True)
         pack(folder, out)

@@ -2,6 +2,7 @@
 
 import shutil
 import signal
+import sys
 from functools import partial
 from pathlib import Path
 from types import SimpleNamespace
@@ -135,3 +136,21 @@ def test_interrupting_the_cell_lets_the_script_finish_its_checkpoint(tmp_path, m
     finally:
         signal.signal(signal.SIGINT, previous)
     assert "checkpoint written" in capsys.readouterr().out
+
+
+def test_the_first_cell_copies_an_unpacked_read_only_upload(tmp_path, monkeypatch):
+    cell = nbformat.read(ROOT / "experiments/tools/free_gpu.ipynb", as_version=4).cells[1].source
+    upload, working = tmp_path / "input/project-main", tmp_path / "working"
+    (upload / "aldsgd").mkdir(parents=True)
+    working.mkdir()
+    monkeypatch.chdir(working)
+    monkeypatch.setattr("sys.path", [*sys.path])
+    monkeypatch.setattr("subprocess.run", lambda *_, **__: None)  # pip
+    monkeypatch.setenv("ALDSGD_SOURCE", str(upload.parent))
+    with pytest.raises(ValueError, match="does not contain this repository"):
+        exec(cell, {})
+    for name in ("aldsgd/al_dsgd.py", "pyproject.toml"):
+        (upload / name).write_bytes((ROOT / name).read_bytes())
+    upload.chmod(0o555)
+    exec(cell, {})
+    assert Path.cwd().parent == working and Path("aldsgd/al_dsgd.py").exists() and Path().stat().st_mode & 0o200

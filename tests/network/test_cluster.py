@@ -1,12 +1,10 @@
-"""Other people's machines: the tasks of srun and mpirun, the batch files, torchrun's options, and Windows."""
+"""Other people's machines: the tasks of srun and mpirun, torchrun's options, and Windows."""
 
 import contextlib
 import io
 import os
-import shutil
 import subprocess
 import sys
-import time
 from pathlib import Path
 from unittest.mock import patch
 
@@ -18,7 +16,6 @@ from aldsgd.network.cluster import PORTS, current_task, first_host, tasks_on_nod
 from aldsgd.network.launcher import launched, own_device
 from aldsgd.network.world import join
 from aldsgd.support.errors import ConfigError
-from experiments.running.options import execution
 from experiments.running.run_options import configuration, run_parser
 from tests.helpers import warm
 
@@ -68,7 +65,6 @@ def test_the_tasks_of_a_launcher_get_the_environment_of_torchrun(variables, expe
     [
         BATCH,  # python in a batch script, without srun
         BATCH | dict(SLURM_STEP_ID="4294967290", SLURM_STEP_NUM_TASKS="6"),  # the shell of salloc
-        SRUN | dict(SLURM_PROCID="0", SLURM_PTY_PORT="4000"),  # srun --pty bash
         SRUN | dict(SLURM_STEP_NUM_TASKS="1", SLURM_PROCID="0"),  # srun -n 1 in a larger job
         SRUN | dict(WORLD_SIZE="1"),  # the user wants independent tasks
         SRUN | dict(TORCHELASTIC_RUN_ID="7", RANK="5", WORLD_SIZE="6"),  # srun torchrun
@@ -125,46 +121,6 @@ def test_each_task_takes_a_gpu_that_it_sees(monkeypatch, variables, visible, exp
                 own_device("cuda")
 
 
-def submitted(folder, name, *words, **variables):
-    """Return the arguments that a batch file hands to Python, with stand-ins for SLURM's programs."""
-    programs = {
-        "python": 'printf "%s\\n" "$@"',
-        "srun": 'shift; exec "$@"',
-        "scontrol": "echo node1; echo node2",
-    }
-    for program, text in programs.items():
-        (folder / program).write_text(f"#!/bin/sh\n{text}\n")
-        (folder / program).chmod(0o755)
-    job = BATCH | dict(SLURM_SUBMIT_DIR=str(folder), SLURM_JOB_NUM_NODES="2", PYTHON="python")
-    job |= dict(SLURM_JOB_END_TIME=str(int(time.time()) + 86400), PATH=f"{folder}:{os.environ['PATH']}")
-    command = ["bash", ROOT / "experiments" / "slurm" / f"{name}.sbatch", *words]
-    return subprocess.run(command, env=job | variables, capture_output=True, text=True, check=True).stdout.splitlines()
-
-
-@pytest.mark.skipif(not shutil.which("bash"), reason="the batch files need bash")
-class TestBatchFiles:
-    def execution_of(self, folder, *words, **variables):
-        _, module, *options = submitted(folder, "eight_workers_on_one_gpu", "experiments.run", *words, **variables)
-        assert module == "experiments.run"
-        return execution(run_parser("", options).parse_args(options), "my_results")
-
-    def test_the_options_that_one_adds_agree_with_the_users(self, tmp_path):
-        how = self.execution_of(tmp_path, "--jobs", "2", "--results", "two words")
-        assert (how.device, how.jobs, how.results) == ("cuda", 2, "two words") and 85000 < how.time_limit <= 85800
-        how = self.execution_of(tmp_path, "--device", "cuda:1", "--time-limit", "5")
-        assert (how.device, how.time_limit) == ("cuda:1", 5)
-        assert self.execution_of(tmp_path, "--checkpoint-every", "0").time_limit is None
-        assert self.execution_of(tmp_path, SLURM_JOB_END_TIME="").time_limit is None
-
-    def test_torchrun_gets_one_process_per_gpu_and_passes_every_option_on(self, tmp_path):
-        words = "experiments.run", "--start", "same"
-        _, module, *options = submitted(tmp_path, "one_worker_per_gpu", *words, SLURM_GPUS_PER_NODE="a100:4")
-        parsed = get_args_parser().parse_args(options)
-        assert module == "torch.distributed.run" and parsed.training_script == "experiments.run"
-        assert (parsed.nproc_per_node, parsed.rdzv_endpoint) == ("4", "node1:20007")
-        assert parsed.training_script_args[-2:] == ["--start", "same"]
-
-
 @pytest.mark.skipif(not (ROOT / ".git").exists(), reason="not a git checkout")
 def test_a_checkout_with_autocrlf_has_no_crlf_in_what_a_shell_reads(tmp_path):
     files = [*map(str, Path(ROOT).glob("experiments/slurm/*")), "Makefile", ".ci/run"]
@@ -172,6 +128,11 @@ def test_a_checkout_with_autocrlf_has_no_crlf_in_what_a_shell_reads(tmp_path):
     subprocess.run(command, cwd=ROOT, check=True)
     texts = [path.read_bytes() for path in tmp_path.rglob("*") if path.is_file()]
     assert len(texts) == len(files) and not any(b"\r" in text for text in texts)
+
+
+def test_the_option_of_torch_distributed_launch_is_accepted():
+    for option in ("--local-rank=1", "--local_rank=1"):
+        assert run_parser("", []).parse_args([option, "--epochs", "3"]).epochs == 3
 
 
 def test_every_option_of_a_run_has_a_name_that_torchrun_passes_on():

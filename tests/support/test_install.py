@@ -42,6 +42,8 @@ def site(tmp_path_factory) -> Path:
         "tables.py",
     ):
         (source / name).symlink_to(ROOT / name)
+    (source / "build/lib/aldsgd").mkdir(parents=True)
+    (source / "build/lib/aldsgd/of_an_earlier_version.py").touch()
     (source / "results").symlink_to(ROOT / "results")
     command = [sys.executable, "-m", "pip", "wheel", "-q", "--no-deps", "--no-build-isolation", "--no-index",
                "-w", str(root), str(source)]  # fmt: skip
@@ -256,3 +258,7 @@ def test_no_order_of_imports_matters_to_old_methods(tmp_path):
         "print(Half.step.__name__)"
     )
     assert called(str(ROOT), tmp_path, "-c", code).stdout == "by_rows\n"
+
+
+def test_an_earlier_build_leaves_nothing_in_the_package(site):
+    assert (site / "aldsgd/al_dsgd.py").exists() and not (site / "aldsgd/of_an_earlier_version.py").exists()

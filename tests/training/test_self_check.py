@@ -13,6 +13,7 @@ from torch import nn
 from aldsgd import ALDSGD, DPSGD, load
 from aldsgd.graphs import ring
 from aldsgd.training import stepper
+from aldsgd.training.self_check import ROUNDING
 from aldsgd.training.settings import Settings
 from aldsgd.training.start_run import trainer_for
 from aldsgd.workers.engines import Stacked, StackedGroups
@@ -165,3 +166,15 @@ def test_the_record_of_a_run_says_why_it_used_the_loop(tmp_path):
     (record,) = (json.dumps(json.loads(path.read_text())) for path in (tmp_path / "runs").glob("*.json"))
     assert '"engine": "loop"' in record and '"captured": false' in record
     assert "the stacked engine failed its self-check: its CUDA graph gave" in record
+
+
+def test_tf32_does_not_excuse_a_wrong_sign():
+    def negate(engine, losses):
+        engine.workers.gradients.neg_()
+        return losses
+
+    # A deep network amplifies the rounding of TF32 about as much.
+    with patch.dict(ROUNDING, tf32=3.0), after(Stacked, "gradients", negate):
+        with pytest.warns(UserWarning, match="gradients that differ"):
+            trainer, _ = trained(precision="tf32", engine="stacked", epochs=1)
+    assert (trainer.workers.engine, trainer.workers.arithmetic.precision) == ("loop", "tf32")

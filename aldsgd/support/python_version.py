@@ -1,0 +1,15 @@
+"""Stop with one line on a Python that is too old. The Makefile runs this file, so every Python must parse it."""
+
+import sys
+
+OLDEST = (3, 11)
+
+if sys.version_info[:2] < OLDEST:
+    sys.stderr.write(
+        "error: aldsgd needs Python 3.11 or later, but "
+        + sys.executable
+        + " is Python "
+        + ".".join(map(str, sys.version_info[:2]))
+        + "; use a newer one, as in: make quickstart PYTHON=python3.12\n"
+    )
+    sys.exit(2)
