@@ -25,6 +25,8 @@ REPOSITORIES = {
 FILES = ("train-00000-of-00001.parquet", "test-00000-of-00001.parquet")
 #: A server that answers with an error of its own is asked again for this long.
 TIMEOUT_SECONDS = 30
+#: The errors of a dropped connection, which older versions of huggingface_hub do not retry themselves.
+DROPPED = ("RemoteProtocolError", "ReadError")
 
 
 def offers(name: str) -> bool:
@@ -102,7 +104,7 @@ def _fetch(url: str, path: Path) -> None:
             status = getattr(getattr(error, "response", None), "status_code", 0)
             if status == 416 and partial.stat().st_size:  # the partial file is not shorter than the server's
                 partial.unlink()
-            elif status >= 500 and waited < TIMEOUT_SECONDS:
+            elif (status >= 500 or type(error).__name__ in DROPPED) and waited < TIMEOUT_SECONDS:
                 time.sleep(waited + 1)
                 waited += waited + 1
             else:

@@ -22,7 +22,7 @@ def check_gpu_build(device: str | torch.device) -> None:
     try:
         with warnings.catch_warnings(action="ignore"):  # torch's own warning about this takes many lines
             major, minor = torch.cuda.get_device_capability(device)
-    except (RuntimeError, AssertionError):  # there is no such GPU, which the caller reports
+    except Exception:  # the capability is unknown; the caller reports a GPU that is not there
         return
     capability = 10 * major + minor
     # Machine code (sm) runs on later GPUs of its major version, and PTX (compute) on all later ones.

@@ -132,7 +132,7 @@ def latest(root: Path) -> list[Selection]:
     if altered := instead(root, ""):
         raise ConfigError(f"{root} has no run as it was recorded: {altered}")
     raise ConfigError(
-        f"{root} has no complete run: train one first, such as {call('run', '--method', 'dpsgd', results=root)}"
+        f"{root} has no complete run: train more first, such as {call('run', '--method', 'dpsgd', results=root)}"
     )
 
 

@@ -26,6 +26,8 @@ UNTESTED = "not testable at this scale"
 NAMED_CASES = 9
 #: Gossip methods under leaders, as tables and figures call them.
 CORES = {"dpsgd": "D-PSGD", "matcha": "MATCHA", "dpsgd_released": "D-PSGD (released schedule)"}
+#: The authors' learning rates in epochs 1 to 100, 101 to 150 and 151 to 200.
+LEARNING_RATES = (0.4, 0.04, 0.004)
 DIGITS = "An MLP trained on the digits data set"
 
 

@@ -20,6 +20,7 @@ from experiments.report.cells import markdown
 from experiments.report.pages import filled, template
 from experiments.report.statements import (
     CONFIRMED,
+    LEARNING_RATES,
     LED,
     SECOND,
     allowed_step,
@@ -31,7 +32,6 @@ from experiments.report.statements import (
 )
 from experiments.report.tables.theory_floor import floor_rows, floor_summary
 from experiments.shared.theory_common import Frames
-from experiments.theory.constants import LEARNING_RATES
 
 #: Table that this page needs -> the script that makes it.
 SOURCES = {

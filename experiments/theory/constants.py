@@ -6,7 +6,7 @@ D-PSGD on the 100 % graph A. Preset smoke uses an untrained MLP on the digits da
 
 Command:  python -m experiments.theory.constants --data DIR
           An interrupted run resumes when you repeat the command.
-Hardware: one CPU core. Time: about an hour.
+Hardware: one CPU core. Time: about an hour and a half.
 """
 
 import argparse
@@ -17,15 +17,13 @@ from pathlib import Path
 from aldsgd.graphs import paper_graph
 from aldsgd.theory.bounds import largest_step
 from aldsgd.theory.spectra import fastest_rho, spectrum
-from experiments.report.statements import Case, Statement, said
+from experiments.report.statements import LEARNING_RATES, Case, Statement, said
 from experiments.running.configuration import RunConfig
 from experiments.shared.theory_common import Frames, add_data, kept, script
 
 OPTIONS = add_data
 SEEDS = (0,)
 STORED_MODEL = Path("results", "models", "cifar10-aldsgd-b989406a4139.worker-2.safetensors")
-#: The authors' learning rates in epochs 1 to 100, 101 to 150 and 151 to 200.
-LEARNING_RATES = (0.4, 0.04, 0.004)
 
 
 def runs_by_weights(preset: str) -> dict[str, RunConfig]:

@@ -35,7 +35,9 @@ def test_the_gap_takes_most_of_the_main_figures_axis():
 
 
 def test_the_listing_redraws_the_headline_without_the_project(tmp_path):
-    listing = re.search(r"```python\n(.*?)```", (ROOT / "results" / "README.md").read_text(encoding="utf-8"), re.S)[1]
+    listing = re.search(
+        r"## Redraw a figure.*?```python\n(.*?)```", (ROOT / "results" / "README.md").read_text(encoding="utf-8"), re.S
+    )[1]
     (tmp_path / "figures" / "generated").mkdir(parents=True)
     shutil.copy(ROOT / "figures" / "generated" / "main_result.source.csv", tmp_path / "figures" / "generated")
     check = "assert sum(len(line.get_xdata()) == 20 for line in axes.lines) == 8 * data.method.nunique() >= 24"
