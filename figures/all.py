@@ -20,6 +20,7 @@ from aldsgd.support.commands import find, registry
 from aldsgd.support.errors import ConfigError
 from aldsgd.support.paths import user_path
 from aldsgd.theory import records
+from experiments.report.worker_logs import unlisted_runs
 from experiments.study.catalogue import recorded_studies, studies_of, study_named
 from figures import style
 from figures.catalogue import Draw, draw_functions
@@ -103,10 +104,26 @@ def selected(results: Path, request: str) -> list[Draw]:
     return [function for study in studies for function in draw_functions(study, preset)]
 
 
+def shares_only_some_runs(results: Path, name: str) -> bool:
+    """Return whether the figure ``runs`` says more than a study's own, which would have no complete comparison."""
+    study = study_named(name)
+    if study.fixed or holds_committed_runs(results) or not unlisted_runs(results):
+        return False
+    loaded = study.load(results)
+    return not loaded.listed and not any(all(row.runs for row in rows) for rows in loaded.groups)
+
+
 def wanted_figures(results: Path, only: Collection[str] | None, *, paper: bool) -> list[Draw]:
     if only:
         return [function for request in only for function in selected(results, request)]
     wanted = [study.output for study in recorded_studies(results, paper_only=True)] if paper else usual(results)
+    if not paper and (partial := [name for name in wanted if shares_only_some_runs(results, name)]):
+        print(
+            f"left out, because methods are missing or have changed settings: {', '.join(partial)}. To draw one, "
+            "repeat its training command with --show.",
+            file=sys.stderr,
+        )
+        wanted = [name for name in wanted if name not in partial]
     return [function for name in wanted for function in figures_named(name)]
 
 

@@ -11,7 +11,14 @@ from matplotlib.ticker import MaxNLocator
 
 from experiments.report import comparison
 from experiments.report.external_logs import external_logs
-from experiments.report.worker_logs import WorkerLog, describe_logs, log_of_runs, unfinished_logs, unlisted_runs
+from experiments.report.worker_logs import (
+    WorkerLog,
+    describe_logs,
+    log_of_runs,
+    unfinished_logs,
+    unlisted_runs,
+    with_changed_options,
+)
 from figures import source_data, style
 from figures.looks import MARKERS, SPARE
 
@@ -88,5 +95,5 @@ def draw_logs(logs: Sequence[WorkerLog], stem: Path, width: float = style.PAGE_W
 
 def logs_outside_experiments(folder: Path) -> list[WorkerLog]:
     """Return what a folder holds beside the complete runs of its experiments."""
-    selections = comparison.distinct(comparison.gathered(unlisted_runs(folder)))
+    selections = comparison.distinct([*map(with_changed_options, comparison.gathered(unlisted_runs(folder)))])
     return [*map(log_of_runs, selections), *unfinished_logs(folder), *external_logs(folder)]

@@ -8,11 +8,12 @@ import pandas as pd
 
 from aldsgd.files.encodings import content_of, text_of
 from aldsgd.graphs.groups import join_first
-from aldsgd.support.errors import ConfigError, brief
+from aldsgd.support.errors import ConfigError, amount, brief
 from experiments.report.cells import Unit
 from experiments.report.worker_logs import WorkerLog
 
 FILE_NAME = re.compile(r"(?P<run>[^.].*)-r(?P<worker>\d{1,4})-(?P<metric>[A-Za-z_]+)\.log")
+EXPONENT = re.compile(r"[eE][-+]\d\d")
 MOST_BYTES = 2**22
 #: The graphs in those programs have this many workers, or twice as many.
 USUAL_WORKERS = 8
@@ -40,8 +41,11 @@ def _read_numbers(path: Path) -> pd.Series:
     content = content_of(path, MOST_BYTES + 1)
     if len(content) > MOST_BYTES:
         raise ConfigError(f"{path} is larger than {MOST_BYTES // 2**20} MB, the limit for one number per epoch")
-    values = []
-    for number, line in enumerate(text_of(content, path)[0].splitlines(), start=1):
+    lines, values = text_of(content, path)[0].split("\n"), []
+    # A number that was cut before its exponent, such as 9.1 of 9.15e+01, would be read as another number.
+    if len(lines) > 1 and EXPONENT.search(lines[-2]) and not EXPONENT.search(lines[-1]):
+        lines.pop()
+    for number, line in enumerate(lines, start=1):
         if line.strip() and not line.startswith("#"):
             try:
                 values.append(float(line.strip(' \t",;').replace(",", ".")))
@@ -75,7 +79,9 @@ def _read_run(name: str, files: Files) -> WorkerLog:
     for problem in problems:
         warnings.warn(f"{name}: {problem}", stacklevel=3)
     about = "; ".join(["logged by another program, so its setting is not verified", *problems]) + "."
-    if problems:
+    complete = sum(len(values) == epochs for values in accuracies.values())
+    if _missing_workers(files) or complete < len(accuracies):
+        name += f", only {amount(complete, 'complete worker')}"
         about += " Final values include only the workers that have the last epoch."
     return WorkerLog(f"{name} (external)", rows, Unit("accuracy"), about)
 

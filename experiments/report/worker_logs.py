@@ -14,8 +14,12 @@ from aldsgd.records.listings import lists, names, read_experiment
 from aldsgd.records.runs import Run
 from aldsgd.records.store import RunStore
 from aldsgd.support.errors import ConfigError, plain
+from baselines.discovery import METHODS
 from experiments.report import comparison
 from experiments.report.cells import Cell, Table, Unit
+
+#: The paper's names of the coefficients that records call as the authors' code does.
+SYMBOLS = {"c1": "w_N", "c2": "w_tau", "p1": "lambda_N", "p2": "lambda_tau"}
 
 
 @dataclass(frozen=True)
@@ -76,6 +80,18 @@ def log_of_runs(selection: comparison.Selection, metric: str | None = None) -> W
         about += f" The curves use {first.config['interim_images']:,} test samples, and the last epoch uses all."
     graphs = comparison.graph_letters(first.config)
     return WorkerLog(selection.name, rows, unit, about, first.config["dataset"], graphs, first.curve["epoch"].max())
+
+
+def with_changed_options(selection: comparison.Selection) -> comparison.Selection:
+    """Add to a name the method's numeric options that differ from their defaults."""
+    config = selection.first.config
+    method = METHODS.get(config.get("method", ""))
+    changed = [
+        f"{SYMBOLS.get(name, name)} {config[name]:g}"
+        for name, default in (method.defaults if method else {}).items()
+        if isinstance(config.get(name), int | float) and config[name] != default
+    ]
+    return replace(selection, name=", ".join([selection.name, *changed]))
 
 
 def read_csv_log(path: Path, metric: str | None = None) -> WorkerLog:
@@ -150,5 +166,7 @@ def final_table(logs: Sequence[WorkerLog]) -> Table:
             str(key): Cell(float(values[key]), text) if key in values else "" for key in ("mean", "worst", *workers)
         }
         lines.append({"runs": log.name, "epoch": Cell(log.last_epoch), **cells})
-    subject = f"The {logs[0].quantity} of the mean worker, the worst worker and each worker, as means over the seeds."
+    subject = f"The {logs[0].quantity} of the mean worker, the worst worker and each worker."
+    if any(log.rows["seed"].nunique() > 1 for log in logs):
+        subject += " Values are means over the seeds."
     return Table.of(f"{subject} {describe_logs(logs)}", lines, concise=True)

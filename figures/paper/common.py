@@ -14,7 +14,7 @@ from matplotlib.lines import Line2D
 from aldsgd.records.listings import MissingRuns
 from aldsgd.support.commands import call
 from aldsgd.support.statistics import Interval, mean_interval
-from experiments.report.captions import span
+from experiments.report.captions import listed, span
 from experiments.report.paper import wording
 from experiments.report.paper.convergence import Curve, common_epochs
 from experiments.report.paper.sparsity import num_edges
@@ -214,7 +214,9 @@ def add_caption(figure: Figure, results: Results, subject: str, *notes: str, row
     if config.graph.startswith("paper:"):  # the authors' percentages mean nothing outside their paper
         level = wording.level_name(config)
         setting = setting.replace(level, f"{level} ({num_edges(config)} edges each)")
-    parts = (subject, *notes, setting, seeds)
+    begun = {row.trial.group for row in drawn.rows}
+    absent = dict.fromkeys(row.label for row in results.rows if row.trial.group in begun and not row.runs)
+    parts = (subject, *notes, setting, seeds, f"Runs of {listed(absent)} are missing." if absent else "")
     style.caption(figure, " ".join(filter(None, parts)).replace("`", ""))
 
 

@@ -226,7 +226,12 @@ def test_the_command_prints_a_table_and_draws(store, tmp_path):
     ended = call(compare, "method=dpsgd,graph=ring", "mine@method=my.module:Mine", "--results", store, "--at", "bytes",
                  "--out", tmp_path)  # fmt: skip
     assert ended.code == 0 and "worst worker, minus D-PSGD" in ended.out and "| mine" in ended.out
-    assert {path.name for path in tmp_path.iterdir()} == {"compare.pdf", "compare.png", "compare.caption.txt"}
+    assert {path.name for path in tmp_path.iterdir()} == {
+        "compare.pdf",
+        "compare.png",
+        "compare.caption.txt",
+        "compare.source.csv",
+    }
     again = call(compare, "method=dpsgd,graph=ring", "method=dpsgd,graph=ring", "--results", store, "--format", "csv")
     assert "D-PSGD (1)" in again.out and "D-PSGD (2)" in again.out
 
@@ -259,7 +264,7 @@ def test_without_a_name_the_newest_run_is_compared_with_what_is_like_it(tmp_path
     ended = call(compare)
     assert ended.refused and "my_results has no complete run: train more" in ended.err
     write("my_results", "single", range(2))
-    assert "has one configuration on its newest data" in call(compare).err
+    assert "| no exchange " in call(compare).out
     write("my_results", "single", range(2), lr=0.5)
     names = [selection.name for selection in latest(Path("my_results"))]
     assert names == ["no exchange, lr 0.1", "no exchange, lr 0.5"]

@@ -8,6 +8,7 @@ import pandas as pd
 import pytest
 
 from aldsgd import ConfigError
+from experiments.convergence import STUDY
 from experiments.report.external_logs import external_logs
 from experiments.running.configuration import RunConfig
 from experiments.tools import compare
@@ -102,11 +103,11 @@ def test_a_missing_worker_and_a_shorter_file_are_named(missing):
     file_of = write_external()
     for path in Path("theirs").glob(f"*-r{missing}-*"):
         path.unlink()
-    file_of(5).write_text("20\n50\n")
+    file_of(5).write_text(file_of(5).read_text()[:-22])  # cut inside the last number
     with pytest.warns(UserWarning):
         (log,) = external_logs(Path("theirs"))
     assert f"worker {missing} is missing" in log.about and "r5-acc.log (worker 5) has 2 of 3 epochs" in log.about
-    assert set(log.final["worker"]) == set(range(8)) - {missing, 5}
+    assert set(log.final["worker"]) == set(range(8)) - {missing, 5} and "only 6 complete workers" in log.name
 
 
 def test_runs_in_one_folder_stay_apart_and_other_spellings_are_read():
@@ -118,3 +119,11 @@ def test_runs_in_one_folder_stay_apart_and_other_spellings_are_read():
     file_of(0).write_text("20\nKilled\n")
     with pytest.raises(ConfigError, match="line 2 of .*r0-acc.log is not one number"):
         external_logs(Path("theirs"))
+
+
+def test_an_experiment_with_a_changed_coefficient_is_not_drawn_as_its_baselines_alone(capsys):
+    for trial in list(STUDY.trials("smoke"))[:4]:
+        write_run("mine", trial.config.but(p1=0.1) if trial.config.method == "aldsgd" else trial.config, ACCURACIES)
+    assert {path.stem for path in draw(Path("mine"), Path("out"))} == {"runs"}
+    assert "--show" in capsys.readouterr().err
+    assert sum("lambda_N 0.1" in name for name in set(pd.read_csv("out/runs.source.csv")["method"])) == 2
