@@ -1,5 +1,6 @@
 """Find and name the groups of workers that a set of directed edges connects."""
 
+from collections import defaultdict
 from collections.abc import Iterable, Sequence
 from typing import NamedTuple
 
@@ -44,20 +45,31 @@ def join_first(items: Sequence[str], most: int) -> str:
     return ", ".join(items[:most]) + (f" and {len(items) - most} more" if len(items) > most else "")
 
 
-def find_groups(n: int, arcs: Iterable[Arc]) -> Groups:
-    """Group the workers 0..n-1 by the arcs (sender, receiver). Other nodes, such as a server, may relay."""
-    import networkx as nx  # slow to import
+def _reachable(start: int, neighbours: defaultdict[int, set[int]]) -> set[int]:
+    reached, waiting = {start}, [start]
+    while waiting:
+        new = neighbours[waiting.pop()] - reached
+        reached |= new
+        waiting += new
+    return reached
 
-    graph = nx.empty_graph(n, nx.DiGraph)
-    graph.add_edges_from(arcs)
-    condensed = nx.condensation(graph)
-    members, sources, reached = [], [], set()
-    for node in nx.topological_sort(condensed):
-        workers = sorted(i for i in condensed.nodes[node]["members"] if 0 <= i < n)
-        if workers:
-            members.append(workers)
-            if node not in reached:
-                sources.append(workers)
-        if workers or node in reached:
-            reached.update(condensed.successors(node))
-    return Groups(sorted(members), sorted(sources))
+
+def find_groups(n: int, arcs: Iterable[Arc]) -> Groups:
+    """Group the workers 0..n-1 by the arcs (sender, receiver). Other nodes, such as a server, may relay.
+
+    This does not use networkx or SciPy, because training must run with torch and NumPy alone.
+    """
+    receivers, senders = defaultdict(set), defaultdict(set)
+    for sender, receiver in arcs:
+        receivers[sender].add(receiver)
+        senders[receiver].add(sender)
+    groups, workers, unassigned = Groups([], []), set(range(n)), set(range(n))
+    for worker in range(n):
+        if worker in unassigned:
+            upstream = _reachable(worker, senders) & workers
+            group = _reachable(worker, receivers) & upstream
+            unassigned -= group
+            groups.members.append(sorted(group))
+            if group == upstream:
+                groups.sources.append(sorted(group))
+    return groups

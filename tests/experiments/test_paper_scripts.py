@@ -71,7 +71,7 @@ def test_a_script_shows_the_recorded_runs_without_data_and_changes_nothing(scrip
     ended = run_study(script, "--results", ROOT / "results", "--out", tmp_path)
     assert ended.code == 0 and "CIFAR-10" in ended.out and "equal terms" in ended.out, ended.err
     assert ("Not recorded yet" in ended.out) == bool(script.STUDY.load(ROOT / "results").missing())
-    assert {path.suffix for path in tmp_path.iterdir()} == {".pdf", ".png", ".tex", ".txt"}
+    assert {path.suffix for path in tmp_path.iterdir()} == {".pdf", ".png", ".tex", ".txt", ".csv"}
     latex = next(tmp_path.glob("*.tex")).read_text(encoding="utf-8")
     assert rf"\label{{tab:{script.STUDY.output}}}" in latex and latex.count(r"\toprule") == 1
     assert sorted((ROOT / "results").rglob("*")) == before
