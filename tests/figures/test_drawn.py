@@ -171,8 +171,9 @@ def test_all_figures(tmp_path, capsys):
     assert "left out: 1 of 1 runs of starts are missing" in capsys.readouterr().err
     for name in ("judges", "all", "style", "my grid"):
         (tmp_path / "experiments" / f"{name}.json").unlink()
+    assert {path.stem for path in all_figures.draw(tmp_path, tmp_path / "out")} == {"runs"}  # now in no experiment
     with pytest.raises(ConfigError, match="runs of starts are missing"):
-        all_figures.draw(tmp_path, tmp_path / "out")
+        all_figures.draw(tmp_path, tmp_path / "out", only=["starts"])
     (tmp_path / "empty").mkdir()
     for folder, words in (("empty", "no experiment has been run"), ("typo", "no results folder")):
         with pytest.raises(ConfigError, match=words):
