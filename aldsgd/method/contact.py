@@ -8,6 +8,7 @@ from aldsgd.graphs.groups import Groups, find_groups
 from aldsgd.graphs.links import AllReduce, Arc, Broadcast, Pairs
 from aldsgd.method.algorithm import Algorithm, names_of
 from aldsgd.method.step import EdgeWeights, Exchange, Given, Gossip, Step
+from aldsgd.support.errors import DisconnectedWarning
 
 #: This many steps with an exchange are observed before the schedule is examined.
 WINDOW = 100
@@ -90,6 +91,7 @@ class ContactMonitor:
             warnings.warn(
                 f"{since}the exchanges of {type(algorithm).__name__} do not connect all workers; they form "
                 + groups.describe(names if len(names) == algorithm.n else (), most=16),
+                DisconnectedWarning,
                 stacklevel=2,
             )
 

@@ -21,6 +21,10 @@ class ConfigError(ValueError):
     """
 
 
+class DisconnectedWarning(UserWarning):
+    """The exchanges of a method leave groups of workers without contact."""
+
+
 def package(name: str, purpose: str) -> ModuleType:
     """A package, or a module of one, that only ``purpose`` needs. Raises ConfigError where it is not installed."""
     try:

@@ -10,8 +10,9 @@ from typing import Any, TextIO
 
 from aldsgd.network.cluster import adopt_task, current_task, under_torchrun
 from aldsgd.support import attempt
-from aldsgd.support.errors import ConfigError
+from aldsgd.support.errors import ConfigError, DisconnectedWarning
 from aldsgd.training.signals import Stopped, TimeUp
+from experiments.running.wrapping import wrapped
 
 RESUME = "complete runs are kept; run the same command again to continue"
 
@@ -71,8 +72,20 @@ def print_error(message: str, stream: TextIO, *, only_here: bool) -> None:
 
 
 def plain_warnings() -> None:
-    """A warning is one line on stderr, without the place in the source."""
-    warnings.showwarning = lambda message, *_args, **_kwargs: print(f"warning: {message}", file=sys.stderr, flush=True)
+    """Print warnings on stderr without their place in the source. Runs with the same groups share one warning."""
+    shown: set[str] = set()
+
+    def show(message: Warning | str, *_args: object, **_kwargs: object) -> None:
+        text = f"warning: {message}"
+        if isinstance(message, DisconnectedWarning):
+            if text in shown:
+                return
+            shown.add(text)
+            if sys.stderr.isatty():  # it comes during training, so it must start below the progress bar
+                text = f"\n{wrapped(text)}"
+        print(text, file=sys.stderr, flush=True)
+
+    warnings.showwarning = show
 
 
 def command(main: Callable[[Session], object]) -> None:
