@@ -184,10 +184,11 @@ def network_constants(rows: pd.DataFrame) -> str:
         allowed = [lr for lr in LEARNING_RATES if lr <= limit]
         return listed(allowed) if allowed else "none of them"
 
+    everywhere, somewhere = meeting(rows["largest_lr"].min()), meeting(rows["largest_lr"].max())
+    smallest = "That holds for each row." if everywhere == somewhere else f"The smallest L would allow {somewhere}."
     verdict = (
         f"The authors' learning rates are {listed(LEARNING_RATES)}. **The step-size condition is met by "
-        f"{meeting(rows['largest_lr'].min())}.** With the smallest L in the table, it would be met by "
-        f"{meeting(rows['largest_lr'].max())}. The condition is sufficient for convergence, but not necessary."
+        f"{everywhere}.** {smallest} The condition is sufficient for convergence, but not necessary."
     )
     return "\n".join([*markdown(lines), "", verdict])
 
