@@ -61,8 +61,10 @@ def _git_state(root: Path) -> tuple[str | None, bool | None]:
         # Without optional locks, asking for the state never disturbs a commit that is being made.
         output = subprocess.run(
             ["git", "--no-optional-locks", "-C", str(root), *arguments],
-            check=True, capture_output=True, timeout=30,
-        ).stdout  # fmt: skip
+            check=True,
+            capture_output=True,
+            timeout=30,
+        ).stdout
         return os.fsdecode(output).strip()  # git prints paths, which need not be text in the locale's encoding
 
     try:
