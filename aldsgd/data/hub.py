@@ -87,13 +87,20 @@ class _BoundedFile(io.BufferedWriter):
         return super().write(chunk)
 
 
+def _headers() -> dict[str, str]:
+    """Return the headers of a download. The library's ``build_hf_headers`` would send a request for telemetry."""
+    anonymous = package("huggingface_hub.constants", "downloading").HF_HUB_DISABLE_IMPLICIT_TOKEN
+    token = None if anonymous else package("huggingface_hub", "downloading").get_token()
+    return {"user-agent": "aldsgd"} | ({"authorization": f"Bearer {token}"} if token else {})
+
+
 def _fetch(url: str, path: Path) -> None:
     """Download a file unless it is there. The library retries dropped connections and HTTP 429.
 
     ``hf_hub_download`` would need the hub's own headers, which a plain mirror lacks, and it discards partial files.
     """
     http_get = package("huggingface_hub.file_download", "downloading").http_get
-    headers = package("huggingface_hub.utils", "downloading").build_hf_headers(library_name="aldsgd")
+    headers = _headers()
     partial, waited = path.with_suffix(".part"), 0
     while not path.exists():
         try:
