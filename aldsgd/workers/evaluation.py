@@ -115,7 +115,7 @@ class Evaluator:
         over test sets where each worker has one."""
         with self._model(workers, row, mean_statistics) as model:
             self._complete(model, workers)
-            found = self._test(lambda inputs: workers.output(model, inputs)[None], 1, workers)
+            found = self._test(lambda inputs: workers.path.averaged_output(inputs)[None], 1, workers)
         return {name: value.mean().item() for name, value in found.items()}
 
     @contextlib.contextmanager

@@ -235,6 +235,12 @@ class UsesTheConvolutionTwice(Residual):
         return self.norm(z) + z
 
 
+class UsesTheNormTwice(Residual):
+    def forward(self, x):
+        z = self.norm(self.conv(x))
+        return z.relu() + z
+
+
 class FunctionalDropout(nn.Module):
     def forward(self, x):
         return F.dropout(x, 0.5, self.training)
@@ -264,7 +270,9 @@ UNSUPPORTED = {
     "a Flatten": lambda: models.mlp(10),
     "without global average pooling": lambda: unit(3, 16),
     "used again later": lambda: network(unit(3, 16), ReusesTheSkip()),
-    "a second use of": lambda: network(unit(3, 16), UsesTheConvolutionTwice(16, 3)),
+    "a second use of": lambda: network(unit(3, 16), UsesTheNormTwice(16, 3)),
+    "pre-activation blocks": lambda: network(unit(3, 16), nn.BatchNorm2d(16), nn.ReLU(), nn.Conv2d(16, 16, 1)),
+    "BatchNorm comes before": lambda: network(unit(3, 16), UsesTheConvolutionTwice(16, 3)),
     "self.training": changed(lambda model: model.append(FunctionalDropout())),
     "cannot trace": changed(lambda model: model.append(Branches())),
 }
@@ -304,7 +312,7 @@ def test_the_library_is_compiled_once_for_each_processor_and_source(load_uncache
     source = tmp_path / "trunk.cpp"
     source.write_text('extern "C" int vector_lanes() { return 7; }')
     monkeypatch.setattr(compiler, "SOURCES", tmp_path)
-    damaged = tmp_path / "cache" / "fused" / compiler.library_name(compiler.FLAGS)
+    damaged = compiler.library_path()
     damaged.parent.mkdir(parents=True)
     damaged.write_text("not a library")
     assert load_uncached().vector_lanes() == 7

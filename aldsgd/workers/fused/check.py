@@ -19,6 +19,14 @@ def relative_error(actual: Tensor, expected: Tensor, *, floor: float = 1e-6) -> 
     return float((actual.detach() - expected.detach()).norm() / (expected.detach().norm() + floor))
 
 
+def _to_float32(tensor: Tensor) -> Tensor:
+    return tensor.detach().float() if tensor.is_floating_point() else tensor
+
+
+def _to_float64(tensor: Tensor) -> Tensor:
+    return tensor.double() if tensor.is_floating_point() else tensor
+
+
 class Reference(fx.Interpreter):
     """Runs the traced trunk of a model with torch, and records how far the engine's activations are from it."""
 
@@ -33,9 +41,14 @@ class Reference(fx.Interpreter):
         """Return the output of the pooling."""
         first, *nodes = self.graph.nodes
         self.env = {first: images}
-        for node in nodes[: nodes.index(self.structure.pooling) + 1]:
-            self.env[node] = self.run_node(node)
-        return torch.as_tensor(self.env[self.structure.pooling])
+        last = self.structure.units[-1].output
+        # Keeping all activations in float64 would set the peak memory of a run. Rounding the saved ones costs 1e-7.
+        with torch.autograd.graph.saved_tensors_hooks(_to_float32, _to_float64):
+            for node in nodes[: nodes.index(last) + 1]:
+                self.env[node] = self.run_node(node)
+                for finished in self.user_to_last_uses.get(node, ()):
+                    del self.env[finished]
+        return torch.as_tensor(self.env[last]).mean((2, 3), keepdim=True)
 
     def run_node(self, n: fx.Node) -> Any:
         if n not in self.unit_ending_at:
@@ -44,7 +57,7 @@ class Reference(fx.Interpreter):
         unit, actual = self.structure.units[index], self.trunk.output(index)
         if unit.relu:
             before_relu = torch.as_tensor(self.env[n.all_input_nodes[0]])
-            expected, passed_on = before_relu.relu(), before_relu * (actual > 0)
+            expected, passed_on = before_relu.detach().relu(), before_relu * (actual > 0)
         else:
             expected = passed_on = super().run_node(n)
         self.errors[f"the activations after {unit.norm}"] = relative_error(actual, expected)

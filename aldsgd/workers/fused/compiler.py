@@ -1,4 +1,4 @@
-"""Compile the C++ sources of the fused engine once per processor type, and load the library."""
+"""Compile the C++ sources of the fused engine once per compiler and processor type, and load the library."""
 
 import ctypes
 import hashlib
@@ -16,6 +16,8 @@ from aldsgd.support.errors import ConfigError
 
 SOURCES = Path(__file__).with_name("csrc")
 FLAGS = ("-std=c++17", "-O2", "-march=native", "-ffp-contract=fast", "-fno-strict-aliasing", "-shared", "-fPIC")
+#: What to try in the place of -march=native. Clang 14 on Arm knows only the second, and the sources need neither.
+TARGET_FLAGS = (("-march=native",), ("-mcpu=native",), ())
 #: The fields of /proc/cpuinfo that determine what -march=native means, on x86 and on Arm.
 PROCESSOR_FIELDS = ("model name", "flags", "CPU part", "Features")
 
@@ -43,7 +45,10 @@ def library_name(flags: tuple[str, ...]) -> str:
 
 def find_compiler() -> list[str]:
     """Return the command of the C++ compiler: ``$CXX``, or else the first of the usual ones on the PATH."""
-    chosen = shlex.split(os.environ.get("CXX", ""))
+    try:
+        chosen = shlex.split(os.environ.get("CXX", ""))
+    except ValueError as error:
+        raise ConfigError(f"CXX is not a command ({error}); correct it, or use engine='loop'") from None
     for command in [chosen] if chosen else [["c++"], ["g++"], ["clang++"]]:
         if shutil.which(command[0]):
             return command
@@ -53,22 +58,45 @@ def find_compiler() -> list[str]:
     )
 
 
+def _run_compiler(*arguments: str) -> subprocess.CompletedProcess[str]:
+    command = [*find_compiler(), *arguments]
+    try:
+        return subprocess.run(command, stdin=subprocess.DEVNULL, capture_output=True, text=True, errors="replace")
+    except OSError as error:
+        return subprocess.CompletedProcess(command, 1, "", str(error))
+
+
+def library_path(flags: tuple[str, ...] = FLAGS) -> Path:
+    """Return where the current compiler's library is cached.
+
+    A compute node often has no compiler. It gets the newest library that another node built for its processor.
+    """
+    folder, name = cache_dir() / "fused", library_name(flags)
+    try:
+        version = _run_compiler("--version")
+    except ConfigError:
+        if built := list(folder.glob(f"*/{name}")):
+            return max(built, key=os.path.getmtime)
+        raise
+    compiler = repr([version.args, version.stdout.partition("\n")[0]])
+    return folder / hashlib.sha256(compiler.encode()).hexdigest()[:16] / name
+
+
 def compile_library(target: Path, flags: tuple[str, ...]) -> None:
     """Compile the sources into the shared library ``target``."""
-    compiler = find_compiler()
-    result = subprocess.run(
-        [*compiler, *flags, str(SOURCES / "trunk.cpp"), "-o", str(target)],
-        capture_output=True,
-        text=True,
-        errors="replace",
+    portable = [flag for flag in flags if flag != "-march=native"]
+    for target_flags in TARGET_FLAGS if "-march=native" in flags else [()]:
+        result = _run_compiler(*portable, *target_flags, str(SOURCES / "trunk.cpp"), "-o", str(target))
+        if result.returncode == 0:
+            return
+        if "native" not in result.stderr:  # another failure must not leave a slow build in the cache
+            break
+    lines = result.stderr.strip().splitlines() or [f"exit code {result.returncode}"]
+    cause = next((line for line in lines if "error" in line), lines[-1])
+    raise ConfigError(
+        f"{result.args[0]} could not compile the fused engine ({cause.strip()}); set CXX to a g++ or clang++ that "
+        "supports C++17, or use engine='loop'"
     )
-    if result.returncode != 0:
-        lines = result.stderr.strip().splitlines() or [f"exit code {result.returncode}"]
-        cause = next((line for line in lines if "error" in line), lines[-1])
-        raise ConfigError(
-            f"{compiler[0]} could not compile the fused engine ({cause.strip()}); set CXX to a g++ or clang++ that "
-            "supports C++17, or use engine='loop'"
-        )
 
 
 @cache
@@ -82,7 +110,7 @@ def load_library(lanes: int | None = None) -> ctypes.CDLL:
         ConfigError: There is no C++ compiler, or it fails.
     """
     flags = FLAGS if lanes is None else (*FLAGS, f"-DFUSED_LANES={lanes}")
-    cached = cache_dir() / "fused" / library_name(flags)
+    cached = library_path(flags)
     try:
         return ctypes.CDLL(str(cached.absolute()))
     except OSError:
@@ -95,4 +123,11 @@ def load_library(lanes: int | None = None) -> ctypes.CDLL:
             return ctypes.CDLL(str(cached.absolute()))
         except OSError:
             # The cache is read-only, or its file system does not allow code to run. That only costs time.
-            return ctypes.CDLL(str(compiled))
+            return _load_uncached(compiled)
+
+
+def _load_uncached(path: Path) -> ctypes.CDLL:
+    try:
+        return ctypes.CDLL(str(path))
+    except OSError as error:
+        raise ConfigError(f"the compiled fused engine cannot be loaded ({error}); use engine='loop'") from None

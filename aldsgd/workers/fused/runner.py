@@ -12,8 +12,10 @@ from aldsgd.data.tasks import Loss
 from aldsgd.support.errors import ConfigError
 from aldsgd.workers.fused.check import measure_errors
 from aldsgd.workers.fused.compiler import load_library
+from aldsgd.workers.fused.memory import release_freed_memory
+from aldsgd.workers.fused.pooling import is_global
 from aldsgd.workers.fused.structure import Structure, read_structure
-from aldsgd.workers.fused.trunk import InferenceTrunk, Layers, TrainingTrunk, pack_parameters
+from aldsgd.workers.fused.trunk import InferenceTrunk, Layers, TrainingTrunk, activation_shapes, pack_parameters
 
 #: The largest relative error that the check of the first step accepts. Rounding gives about 1e-5.
 TOLERANCE = 5e-3
@@ -57,6 +59,7 @@ class FusedRunner:
         self.errors: dict[str, float] = {}
         self._training: TrainingTrunk | None = None
         self._inference: InferenceTrunk | None = None
+        self._head_sizes: dict[torch.Size, tuple[int, int]] = {}
         self._checked_shapes: set[tuple[int, ...]] = set()
 
     def compute_gradients(self, index: int, images: Tensor, targets: Tensor, loss_function: Loss) -> Tensor:
@@ -86,7 +89,7 @@ class FusedRunner:
 
         parameters = pack_parameters(worker.layers)
         features = trunk.forward(parameters, images).requires_grad_()
-        loss = loss_function(worker.head(features.clone()), targets)  # a clone, because the head may work in place
+        loss = loss_function(self._apply_head(worker, features, images), targets)
         loss.backward()
         assert features.grad is not None
         trunk.backward(parameters, features.grad)
@@ -104,6 +107,7 @@ class FusedRunner:
             )
             _require_agreement(self.errors)
             self._checked_shapes.add(trunk.batch_shape)
+            release_freed_memory()
         return loss.detach()
 
     def compute_outputs(self, index: int, images: Tensor) -> Tensor:
@@ -111,7 +115,30 @@ class FusedRunner:
         worker = self.workers[index]
         if self._inference is None or self._inference.image_shape != images.shape[1:]:
             self._inference = InferenceTrunk(self.library, self.structure.units, worker.layers, images.shape[1:])
-        return cast(Tensor, worker.head(self._inference.forward(pack_parameters(worker.layers), images)))
+        return self._apply_head(worker, self._inference.forward(pack_parameters(worker.layers), images), images)
+
+    def _apply_head(self, worker: WorkerModel, features: Tensor, images: Tensor) -> Tensor:
+        if images.shape not in self._head_sizes:
+            self._head_sizes[images.shape] = head_input_size(worker, self.structure, images)
+        # A clone, because the head may work in place.
+        maps = features.expand(-1, -1, *self._head_sizes[images.shape]).clone(memory_format=torch.contiguous_format)
+        return cast(Tensor, worker.head(maps, images))
+
+
+def head_input_size(worker: WorkerModel, structure: Structure, images: Tensor) -> tuple[int, int]:
+    """Return the height and width of the head's input. Raises ConfigError if the pooling is not global."""
+    if structure.sized_pooling is None:
+        return 1, 1
+    batch, channels, height, width = images.shape
+    shapes = activation_shapes(structure.units, worker.layers, (height, width, channels))
+    height, width, channels = shapes[len(structure.units) - 1]
+    pool = fx.Interpreter(worker.model, graph=structure.sized_pooling)
+    if not is_global(lambda maps: pool.run(maps, images), (batch, channels, height, width)):
+        raise ConfigError(
+            f"the fused engine cannot run a pooling ({structure.pooling.name}) that does not average the whole "
+            f"{height} x {width} feature map; use engine='loop'"
+        )
+    return height, width
 
 
 def _require_agreement(errors: dict[str, float]) -> None:

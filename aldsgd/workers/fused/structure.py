@@ -9,6 +9,7 @@ from torch import fx, nn
 
 from aldsgd.support.errors import one_line
 from aldsgd.workers.flat_models import same_modes
+from aldsgd.workers.fused.pooling import ADAPTIVE, find_pooling_end, is_size, operation_of, value_users
 from aldsgd.workers.stacked import hooked
 
 #: Stands for the batch of images wherever a unit's position is expected.
@@ -39,12 +40,22 @@ class Unit:
 
 @dataclass
 class Structure:
-    """A model's traced graph, the units before its pooling, the pooling's node, and the graph of what follows it."""
+    """A model, split into the part that the engine runs and the part that torch runs.
+
+    Attributes:
+        graph: The traced model.
+        units: What comes before the pooling.
+        pooling: The last node of the pooling.
+        head: Maps (features, images) to the model's output. Of the images it uses only the shape.
+        sized_pooling: None if the head takes pooled features (batch, channels, 1, 1). Otherwise the pooling may depend
+            on the size of the feature map, the head takes a whole map, and this is the part of the head that pools it.
+    """
 
     graph: fx.Graph
     units: list[Unit]
     pooling: fx.Node
     head: fx.Graph
+    sized_pooling: fx.Graph | None = None
 
 
 def read_structure(model: nn.Module) -> Structure:
@@ -57,13 +68,23 @@ def read_structure(model: nn.Module) -> Structure:
         if hooked(module):
             raise Unsupported(f"a model with hooks ({name or type(module).__name__})")
     graph = _trace(model)
-    units, pooling = _read_units(model, graph)
+    units, feature_map, pooling = _read_units(model, graph)
     _check_connections(units)
     for unit in units:
         _check_convolution(unit, model.get_submodule(unit.conv))
         _check_batch_norm(unit, model.get_submodule(unit.norm))
     _check_parameters(model, graph, units)
-    return Structure(graph, units, pooling, _extract_head(graph, pooling))
+    *_, output = graph.nodes
+    if list(feature_map.users) == [pooling] and _pools_to_one_pixel(model, pooling):
+        return Structure(graph, units, pooling, _extract(graph, pooling, output))
+    return Structure(graph, units, pooling, _extract(graph, feature_map, output), _extract(graph, feature_map, pooling))
+
+
+def _pools_to_one_pixel(model: nn.Module, node: fx.Node) -> bool:
+    if operation_of(model, node) not in ADAPTIVE or node.kwargs:
+        return False
+    size = model.get_submodule(str(node.target)).output_size if node.op == "call_module" else node.args[-1]
+    return size in (1, (1, 1))
 
 
 def _trace(model: nn.Module) -> fx.Graph:
@@ -84,32 +105,31 @@ def _classify(model: nn.Module, node: fx.Node) -> str:
     """Name the operation of a node. Modules are matched by exact class, because a subclass can do anything."""
     if node.op == "call_module":
         module = model.get_submodule(str(node.target))
-        if type(module) is nn.AdaptiveAvgPool2d and module.output_size in (1, (1, 1)):
-            return "pooling"
         kinds = {nn.Conv2d: "conv", nn.BatchNorm2d: "norm", nn.ReLU: "relu", nn.Identity: "identity"}
         if type(module) in kinds:
             return kinds[type(module)]
         raise Unsupported(f"a {type(module).__name__} ({node.target}) before the global average pooling")
     if node.op == "output":
         raise Unsupported("a model without global average pooling (nn.AdaptiveAvgPool2d(1))")
-    if node.op in ("call_function", "call_method"):
+    if node.op in ("call_function", "call_method") and not any(map(is_size, node.all_input_nodes)):
         if node.target in (torch.relu, F.relu, "relu"):
             return "relu"
         if node.target in (operator.add, torch.add) and len(node.all_input_nodes) == 2 and not node.kwargs:
             return "add"
-        if node.target is F.adaptive_avg_pool2d and node.args[1:] in ((1,), ((1, 1),)):
-            return "pooling"
     raise Unsupported(f"the operation {node.name} before the global average pooling")
 
 
-def _read_units(model: nn.Module, graph: fx.Graph) -> tuple[list[Unit], fx.Node]:
-    """Return the units, and the node of the pooling that ends them."""
+def _read_units(model: nn.Module, graph: fx.Graph) -> tuple[list[Unit], fx.Node, fx.Node]:
+    """Return the units, the node of their last feature map, and the last node of the pooling."""
     images, *nodes = graph.nodes
     units: list[Unit] = []
     position = {images: IMAGES}
     for node in nodes:
-        kind = _classify(model, node)
-        inputs = sorted(node.all_input_nodes, key=position.__getitem__)
+        if is_size(node):
+            continue
+        pooling = find_pooling_end(model, node)
+        kind = "pooling" if pooling else _classify(model, node)
+        inputs = sorted(position.keys() & node.all_input_nodes, key=position.__getitem__)
         latest = position[inputs[-1]]
         if kind == "conv":
             units.append(Unit(conv=str(node.target), x=latest, output=node))
@@ -120,10 +140,12 @@ def _read_units(model: nn.Module, graph: fx.Graph) -> tuple[list[Unit], fx.Node]
             continue
         if latest == IMAGES:
             raise Unsupported(f"{node.name} before the first convolution")
-        if kind == "pooling":
+        if pooling:
             if latest != len(units) - 1:
                 raise Unsupported(f"a convolution that bypasses the pooling ({units[-1].conv})")
-            return units, node
+            if value_users(inputs[-1]) != [node]:
+                raise Unsupported(f"a head that uses {inputs[-1].name}, from before the pooling")
+            return units, inputs[-1], pooling
         _extend_unit(units[latest], kind, node, skip=position[inputs[0]])
     raise AssertionError("a traced graph ends with its output")
 
@@ -135,9 +157,11 @@ def _extend_unit(unit: Unit, kind: str, node: fx.Node, *, skip: int) -> None:
         "add": bool(unit.norm) and unit.skip is None and not unit.relu,
         "relu": bool(unit.norm),
     }
+    if kind == "norm" and (unit.norm or len(value_users(unit.output)) > 1):
+        raise Unsupported(f"pre-activation blocks, in which BatchNorm comes before the convolution ({node.target})")
     if not in_order[kind]:
         raise Unsupported(f"{node.name} at this place (the order must be convolution, BatchNorm, skip, ReLU)")
-    if list(unit.output.users) != [node]:
+    if value_users(unit.output) != [node]:
         raise Unsupported(f"a second use of {unit.output.name}, which the engine does not store")
     unit.output = node
     if kind == "norm":
@@ -206,17 +230,29 @@ def _check_parameters(model: nn.Module, graph: fx.Graph, units: list[Unit]) -> N
                 raise Unsupported(f"parameters that are used twice ({name})")
 
 
-def _extract_head(graph: fx.Graph, pooling: fx.Node) -> fx.Graph:
-    """Return the graph from the pooled features, of shape (batch, channels, 1, 1), to the model's output."""
-    head = fx.Graph()
-    copies = {pooling: head.placeholder("features")}
-    nodes = list(graph.nodes)
-    for node in nodes[nodes.index(pooling) + 1 :]:
-        for source in node.all_input_nodes:
+def _extract(graph: fx.Graph, first: fx.Node, last: fx.Node) -> fx.Graph:
+    """Return the part of a graph that computes ``last`` from the value of ``first`` and the shape of the images."""
+    part, nodes = fx.Graph(), list(graph.nodes)
+    copies = {first: part.placeholder("features")}
+    images = part.placeholder("images", default_value=None)
+
+    def copy_node(node: fx.Node) -> None:
+        def copy_input(source: fx.Node) -> fx.Node:
+            if source is nodes[0] and is_size(node):
+                return images
             if source not in copies:
-                raise Unsupported(f"a head that uses {source.name}, from before the pooling")
+                if not is_size(source):
+                    raise Unsupported(f"a head that uses {source.name}, from before the pooling")
+                copy_node(source)
+            return copies[source]
+
         if node.op == "get_attr":
             # A traced head would keep the tensor that it saw first, also after a checkpoint has replaced it.
             raise Unsupported(f"a head that uses the tensor {node.target} outside of a torch.nn layer")
-        copies[node] = head.node_copy(node, copies.__getitem__)
-    return head
+        copies[node] = part.node_copy(node, copy_input)
+
+    for node in nodes[nodes.index(first) + 1 : nodes.index(last) + 1]:
+        copy_node(node)
+    if last.op != "output":
+        part.output(copies[last])
+    return part

@@ -16,16 +16,21 @@ constexpr int LANES = 8;
 constexpr int LANES = 4;
 #endif
 
-typedef float Vec __attribute__((vector_size(4 * LANES), aligned(4)));
+typedef float Vec __attribute__((vector_size(4 * LANES)));
 
 // The kernels keep small arrays of vectors in registers, which needs their loops unrolled and their callbacks inlined.
 #define UNROLL _Pragma("GCC unroll 16")
 #define INLINE inline __attribute__((always_inline))
 #define INLINE_LAMBDA __attribute__((always_inline))
 
-// The LANES floats that start at an address.
-static INLINE Vec& vec(float* address) { return *reinterpret_cast<Vec*>(address); }
-static INLINE const Vec& vec(const float* address) { return *reinterpret_cast<const Vec*>(address); }
+// vec(address) is the LANES floats that start at any address. Clang 14 to 16 assume that a reference to a vector is
+// fully aligned, so an UnalignedVec must never be bound to a reference. That is why this is a macro.
+typedef float UnalignedVec __attribute__((vector_size(4 * LANES), aligned(4)));
+static INLINE UnalignedVec* vector_at(float* address) { return reinterpret_cast<UnalignedVec*>(address); }
+static INLINE const UnalignedVec* vector_at(const float* address) {
+    return reinterpret_cast<const UnalignedVec*>(address);
+}
+#define vec(address) (*vector_at(address))
 
 constexpr int CACHE_LINE_FLOATS = 16;
 
