@@ -3,9 +3,8 @@ PYTHON ?= python3
 # TORCH: the build of torch for a new environment, such as cpu or cu126 (default: the one on PyPI)
 VENV   ?= .venv
 BIN    := $(VENV)/bin
-# PRESET: smoke, cpu, mid or paper; JOBS: worker processes; DATA: folder of the data sets; ONLY: some experiments by name
+# PRESET: smoke, cpu, mid or paper; JOBS: runs at a time (default: automatic); DATA: folder of the data sets; ONLY: some experiments by name
 PRESET ?= cpu
-JOBS   ?= 2
 DATA   ?= $(or $(ALDSGD_DATA),data)
 # Where runs are kept, and where figures and tables of other runs than the committed ones go.
 RESULTS ?= results
@@ -29,7 +28,7 @@ paper: $(VENV)/installed
 
 # Goes on where it was stopped; `make experiments ONLY="sparsity ablation"` for some of them.
 experiments: $(VENV)/installed
-	$(BIN)/python -m experiments.all --preset $(PRESET) --jobs $(JOBS) --data $(DATA) $(if $(filter-out results,$(RESULTS)),--results $(RESULTS)) \
+	$(BIN)/python -m experiments.all --preset $(PRESET) $(if $(JOBS),--jobs $(JOBS)) --data $(DATA) $(if $(filter-out results,$(RESULTS)),--results $(RESULTS)) \
 		$(if $(ONLY),--only $(ONLY))
 
 theory: $(VENV)/installed

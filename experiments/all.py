@@ -6,7 +6,7 @@ resumes from the checkpoints. A run that fails is reported at the end and does n
 examples:
   python -m experiments.all --paper --preset mid --data DIR --results my_results    the paper's six tables
   python -m experiments.all --preset cpu --list        show the complete and missing runs, and the time needed
-  python -m experiments.all --preset cpu --data DIR --results my_results --jobs 2
+  python -m experiments.all --preset cpu --data DIR --results my_results
   python -m experiments.all --preset cpu --data DIR --results my_results --only sparsity ablation
 
 On two CPU cores, preset smoke takes about a minute, and cpu and mid take many hours (see docs/commands.md). Preset
@@ -16,7 +16,7 @@ figures.all draws the figures.
 
 import sys
 from argparse import Namespace
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
 
 if not __package__:  # started by its path instead of with python -m
@@ -29,6 +29,7 @@ from aldsgd.support.errors import ConfigError
 from experiments.cli import training
 from experiments.cli.heading import print_heading
 from experiments.running.command import Session, command
+from experiments.running.configuration import RunConfig
 from experiments.running.estimate import roughly
 from experiments.running.forecast import Forecast, missing_runs
 from experiments.running.options import execution, launched, parser
@@ -84,7 +85,9 @@ def labelled(entries: Mapping[str, Runs]) -> list[Planned]:
     return training.distinct(runs)
 
 
-def summary(entries: Mapping[str, Runs], tasks: Runs, store: RunStore, clock: Clock, jobs: int) -> str:
+def summary(
+    entries: Mapping[str, Runs], tasks: Runs, store: RunStore, clock: Callable[[RunConfig], float], jobs: int
+) -> str:
     """A line per experiment, runs complete and left, and the time that its ``tasks`` will take."""
     lines = []
     for name, runs in entries.items():
@@ -120,9 +123,11 @@ def main(session: Session) -> None:
 
     missing, clock = missing_runs(store, runs), Clock(store, how)
     entries = {each.name: training.distinct(each.runs) for each in run_lists}
-    print(*notes, f"Results in {how.results}:", summary(entries, missing, store, clock, how.jobs), sep="\n")
+    forecast = Forecast(missing, how, prior=clock)
+    lines = summary(entries, missing, store, forecast.expected, forecast.execution.jobs)
+    print(*notes, f"Results in {how.results}:", lines, sep="\n")
     if options.list or not missing:
-        Forecast(missing, how, prior=clock).announce()
+        forecast.announce()
     if options.list or not runs:
         return
     # The paper's tables find their runs without a list, so a command that trains nothing does not add one.

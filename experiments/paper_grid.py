@@ -2,7 +2,7 @@
 
     python -m experiments.paper_grid --list                                   the runs, and which are recorded
     python -m experiments.paper_grid --device cuda --data DIR                 the paper's setting, on a GPU
-    python -m experiments.paper_grid --preset mid --engine fused --data DIR   the small ResNet, on a CPU
+    python -m experiments.paper_grid --preset mid --data DIR                  the small ResNet, on a CPU
     python -m experiments.paper_grid --device cuda --data DIR --stages 10 --time-limit 500
 
 The same command resumes after an interruption. Stages 10 to 14 come first and hold the runs behind the

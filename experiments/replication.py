@@ -10,7 +10,7 @@ A gain in the worst worker's accuracy counts only if a two-sided t-test, paired 
 0.05 after Holm's correction over the three comparisons (docs/preregistration.md).
 
     python -m experiments.replication                            table and figure from results/
-    python -m experiments.replication --data DIR --engine fused  first train what is missing
+    python -m experiments.replication --data DIR                 first train what is missing
 
 The second command takes about 3.5 hours on one core. It resumes if it is interrupted.
 """

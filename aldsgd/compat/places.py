@@ -214,7 +214,9 @@ GIVEN = {
     "experiments.flat": "aldsgd.theory.trajectories",
     "experiments.options": "experiments.running.run_options",
     "experiments.run": "experiments.running.options experiments.running.run_options",
-    "experiments.runner": "experiments.running.one_run experiments.running.samples experiments.shared.scales",
+    "experiments.runner": "experiments.running.one_run experiments.running.samples experiments.shared.scales "
+    "experiments.running.side_by_side",
+    "experiments.running.runner": "experiments.running.side_by_side",
     "experiments.theory_scaling": "aldsgd.theory.many_workers",
     "experiments.theory_staleness": "aldsgd.theory.virtual_time",
     "figures.common": "experiments.report.captions figures.style",

@@ -87,16 +87,18 @@ class World:
 
     def together(self, function: Callable[[], T]) -> T:
         """``function()`` on every rank; a ConfigError on one is raised on all, with the same message."""
-        result, message = None, ""
+        result, message, own = None, "", None
         try:
             result = function()
         except ConfigError as error:
             if self.size == 1:
                 raise
-            message = str(error)
+            message, own = str(error), error
         for rank, text in enumerate(self._exchange(message)):
             if text:
                 error = ConfigError(text if rank == 0 else f"{text} (on rank {rank})")
+                if rank == self.rank == 0:
+                    error = own  # its class may tell the caller what to do
                 error.on_all_ranks = True
                 raise error
         return result

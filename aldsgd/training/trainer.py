@@ -26,6 +26,7 @@ from aldsgd.network.one_process import LocalNetwork
 from aldsgd.training.checkpoint import Checkpoints, Snapshot
 from aldsgd.training.checkpointer import Checkpointer, CheckpointPolicy
 from aldsgd.training.file_order import data_for_checkpoint
+from aldsgd.training.fused_check import check_or_fall_back
 from aldsgd.training.gradients import Passes, batch_of
 from aldsgd.training.identity import beginning, common_of, identity_of
 from aldsgd.training.mid_epoch import MidEpoch
@@ -110,6 +111,8 @@ class Trainer(Earlier):
         self.unfinished: MidEpoch | None = None
         #: Steps that were done when ``run`` was called, and the same in words; empty if it began at the first.
         self.begun_steps, self.resumed = 0, ""
+        #: Whether ``run`` continues with plain PyTorch if the fused engine fails its check, instead of raising.
+        self.may_fall_back = False
         self._control: StopControl | None = None
         self._timed_since = 0.0, 0.0
 
@@ -137,11 +140,14 @@ class Trainer(Earlier):
         }
         self.interim = replace(self.evaluators[""], data=self.samples.interim)
 
+    def _first_batch(self) -> tuple[Tensor, Tensor]:
+        index = self.batches.epoch(0, self.workers.hosted[:1]).index[:, 0].to(self.workers.device)
+        return batch_of(self.data, self.workers.dtype, index)
+
     def _probe(self) -> dict:
         """Try model and loss on the first batch of the first hosted worker, so that what cannot train is said first.
         Returns how the run begins there."""
-        index = self.batches.epoch(0, self.workers.hosted[:1]).index[:, 0].to(self.workers.device)
-        inputs, targets = batch_of(self.data, self.workers.dtype, index)
+        inputs, targets = self._first_batch()
         self.workers.probe(inputs[0], targets[0], partial(self.task.check, numbers=self.data.outputs))
         return beginning(self.workers, inputs[0], targets[0])
 
@@ -301,6 +307,8 @@ class Trainer(Earlier):
             checkpoints, epochs=checkpoint_every, seconds=checkpoint_seconds, deadline=deadline
         )
         store, rows = self._start_or_resume(policy)
+        if self.may_fall_back and self.workers.engine == "fused":
+            check_or_fall_back(self.workers, self.network, *self._first_batch())
         if rows:
             on_record(rows)
         with (
@@ -437,6 +445,7 @@ class Trainer(Earlier):
             "wire_bytes": self.network.total_wire_bytes(),
             "diverged": self.diverged,
             "unsound": self.unsound,
+            "cpu_engine": self.workers.engine if self.workers.device.type == "cpu" else None,
             **self.stepper.progress(),
         }
 

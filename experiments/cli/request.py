@@ -90,8 +90,6 @@ class Request:
         words = ["--preset", self.preset, *self.overrides.flags()]
         words += ["--seeds", *map(str, self.options.seeds)] if self.options.seeds else []
         words += ["--link", self.options.link] if self.options.link else []
-        if self.preset in ("mid", "long") and not (self.overrides or self.options.link):
-            words += ["--engine", "fused"]  # the running times in experiments/README.md assume it
         return call(self.study.name, *words, "--data", "DIR", results=self.options.results or RESULTS)
 
 

@@ -4,11 +4,14 @@ The estimates are meant to distinguish minutes from hours from weeks. ``experime
 as soon as a run has taken some steps.
 """
 
+import heapq
 import math
-import os
 from collections.abc import Sequence
+from dataclasses import dataclass
+from functools import cache
 
 from aldsgd.network.cluster import read_number
+from aldsgd.support.machine import available_cores
 from experiments.running.configuration import RunConfig
 from experiments.running.options import Execution, launched
 
@@ -47,6 +50,33 @@ STEP_SECONDS, SETUP_SECONDS = 0.001, 0.3
 #: The cost of a forward pass relative to a forward and backward pass.
 FORWARD = 1 / 3
 HOUR, DAY = 3600.0, 86400.0
+#: With a run on several processes: the share of a step that stays serial, and the latency that its exchanges add.
+SERIAL_SHARE, EXCHANGE_SECONDS = 0.05, 0.003
+
+
+@dataclass(frozen=True)
+class Workload:
+    """What a run asks of the machine.
+
+    Attributes:
+        samples: The number of training samples.
+        sample_ms: The time of plain PyTorch for one sample on one core.
+        fusable: Whether the fused engine can train it.
+        process_bytes: The memory of a process, without its workers.
+        worker_bytes: The memory of each worker.
+    """
+
+    samples: int
+    sample_ms: float
+    fusable: bool = False
+    process_bytes: float = 1.3e9
+    worker_bytes: float = 0.0
+
+
+def tabulated_workload(config: RunConfig) -> Workload:
+    """Return the workload as far as it is known without torch. ``experiments.running.workloads`` knows more."""
+    fusable = config.model in FUSED_SAMPLE_MS and config.precision == "float32" and not config.freeze
+    return Workload(sample_counts(config)[0], SAMPLE_MS.get(config.model, 1.0), fusable)
 
 
 def is_predictable(config: RunConfig) -> bool:
@@ -59,9 +89,10 @@ def on_gpu(execution: Execution) -> bool:
     return execution.device.startswith("cuda")
 
 
+@cache
 def cores() -> int:
     """Return the number of cores that this process may use."""
-    return len(os.sched_getaffinity(0)) if hasattr(os, "sched_getaffinity") else os.cpu_count() or 1
+    return available_cores()
 
 
 def sample_counts(config: RunConfig) -> tuple[int, int]:
@@ -78,25 +109,37 @@ def evaluation_share(config: RunConfig) -> float:
     return FORWARD * (config.workers + 1) * samples / max(config.epochs * train, 1)
 
 
-def run_seconds(config: RunConfig, execution: Execution) -> float:
+def threads_of(execution: Execution) -> int:
+    """Return the number of threads that work in each process."""
+    default = 1 if execution.jobs > 1 else read_number("OMP_NUM_THREADS") or cores()
+    return min(execution.threads or default, cores())
+
+
+def run_seconds(config: RunConfig, execution: Execution, workload: Workload | None = None) -> float:
     """Return the seconds that one run is expected to take, with ``execution.jobs`` runs going on at once."""
-    sample_ms = SAMPLE_MS.get(config.model, 1.0)
+    workload = workload or tabulated_workload(config)
+    sample_ms, processes = workload.sample_ms, max(launched(), execution.processes)
     if on_gpu(execution):
-        speed = GPU_SPEEDUP * launched() / execution.jobs
+        speed = GPU_SPEEDUP * processes / execution.jobs
     else:
-        threads = execution.threads or (1 if execution.jobs > 1 else read_number("OMP_NUM_THREADS") or cores())
+        threads = threads_of(execution)
         if execution.engine == "fused":
-            sample_ms, threads = FUSED_SAMPLE_MS.get(config.model, sample_ms), 1
+            sample_ms, threads = FUSED_SAMPLE_MS.get(config.model, sample_ms / 2), 1
         # Batches are small, so threads help much less than processes do.
-        speed = math.sqrt(min(threads, cores(), 16)) * launched() * min(1.0, cores() / execution.jobs)
-    samples = max(config.epochs * sample_counts(config)[0], 0)
-    training = samples * sample_ms / 1000 / speed + STEP_SECONDS * samples / max(config.workers * config.batch, 1)
+        speed = math.sqrt(min(threads, 16)) * min(1.0, cores() / execution.jobs)
+        speed /= SERIAL_SHARE + (1 - SERIAL_SHARE) / processes
+    samples = max(config.epochs * workload.samples, 0)
+    overhead = STEP_SECONDS + (EXCHANGE_SECONDS if processes > 1 else 0.0)
+    training = samples * sample_ms / 1000 / speed + overhead * samples / max(config.workers * config.batch, 1)
     return SETUP_SECONDS + training * (1 + max(evaluation_share(config), 0.0))
 
 
 def total_seconds(seconds: Sequence[float], jobs: int) -> float:
     """Return how long runs of these durations take if ``jobs`` of them are trained at once."""
-    return max(sum(seconds) / jobs, max(seconds, default=0.0))
+    ends = [0.0] * jobs
+    for duration in seconds:
+        heapq.heapreplace(ends, ends[0] + duration)
+    return max(ends)
 
 
 def roughly(seconds: float) -> str:

@@ -4,7 +4,6 @@ This module does not import torch, which alone takes seconds to load.
 """
 
 import os
-import re
 import time
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from contextlib import suppress
@@ -16,7 +15,9 @@ from aldsgd.support.errors import ConfigError, amount
 from experiments.running import estimate
 from experiments.running.configuration import RunConfig
 from experiments.running.estimate import DAY, on_gpu, roughly, run_seconds, total_seconds
+from experiments.running.interrupted import checkpointed_epochs
 from experiments.running.options import Execution, launched
+from experiments.running.placement import Job, Placement, place
 
 #: One run of an experiment: the label of its curve or table row, its seed, and its configuration.
 Planned = tuple[str, int, RunConfig]
@@ -69,15 +70,6 @@ def missing_runs(store: RunStore, entries: Iterable[Planned]) -> list[Planned]:
     return [entry for entry in entries if store.load(entry[2].record()) is None]
 
 
-def checkpointed_epochs(store: RunStore, config: RunConfig) -> int | None:
-    """Return the epochs that a run's newest checkpoint has completed, judging by its name; None if there is none."""
-    with suppress(OSError):
-        names = os.listdir(store.root / "checkpoints" / store.stem(config.record()))
-        epochs = [int(match[1]) for name in names if (match := re.match(r"epoch-([0-9]{1,9})", name))]
-        return max((done for done in epochs if done < config.epochs), default=None)
-    return None
-
-
 def kind_of(config: RunConfig) -> tuple:
     """Return what runs must share for the measured speed of one to apply to the others."""
     return config.model, config.dataset, config.workers, config.batch
@@ -105,11 +97,11 @@ class Forecast:
         prior: Callable[[RunConfig], float] | None = None,
     ) -> None:
         self.configs = {config.key: config for *_, config in missing}
-        self.execution = replace(execution, jobs=max(1, min(execution.jobs, len(self.configs))))
+        self._requested, self._prior = execution, prior
         self.store, self.presets = RunStore(execution.results), presets or {}
         self.say: Callable[[str], None] = partial(print, flush=True)
-        prior = prior or partial(run_seconds, execution=self.execution)
-        self._expected = {key: prior(config) for key, config in self.configs.items()}
+        jobs = [Job.from_store(self.store, config) for config in self.configs.values()]
+        self._adopt(jobs, place(jobs, execution))
         started = (self.store.root / "checkpoints").is_dir()
         epochs = {key: checkpointed_epochs(self.store, each) if started else None for key, each in self.configs.items()}
         self._left = {key: 1 - (epochs[key] or 0) / max(config.epochs, 1) for key, config in self.configs.items()}
@@ -119,6 +111,33 @@ class Forecast:
         self._machine_factor = 1.0
         self._announced_end: float | None = None
         self._announced_at, self._advised = 0.0, False
+
+    def _adopt(self, jobs: Sequence[Job], placement: Placement) -> None:
+        self.placement = placement
+        self.execution = replace(placement.common, jobs=max(1, min(placement.common.jobs, len(jobs))))
+        self._expected = {job.config.key: self._expect(job) for job in jobs}
+
+    def _expect(self, job: Job) -> float:
+        execution = replace(self.placement.of(job.config), jobs=self.execution.jobs)
+        if self._prior and execution.engine == self._requested.engine and execution.processes == 1:
+            return self._prior(job.config)
+        return run_seconds(job.config, execution, job.workload)
+
+    def revise(self, jobs: Sequence[Job], placement: Placement) -> None:
+        """Take the final placement of the runs, and announce it if it is not the expected one."""
+        announced = self._hardware(), self._engine()
+        self._adopt(jobs, placement)
+        self._left = {key: share for key, share in self._left.items() if key in self._expected}
+        if self._left and (self._hardware(), self._engine()) != announced:
+            self.announce()
+
+    def expected(self, config: RunConfig) -> float:
+        """Return the seconds that a whole run was expected to take before any measurement."""
+        return self._expected[config.key]
+
+    def runs_done(self) -> float:
+        """Return the number of finished runs plus the finished shares of the others."""
+        return len(self._expected) - sum(self._left.values())
 
     def seconds(self) -> float:
         """Return the expected seconds until all runs are complete."""
@@ -134,12 +153,14 @@ class Forecast:
         if not self._left:
             self.say("0 runs to train")
             return
-        if not any(map(estimate.is_predictable, self.configs.values())):
+        if any(map(estimate.is_predictable, self.configs.values())):
+            basis = "a guess until some steps have been timed" if on_gpu(self.execution) else "a rough estimate"
+            self.say(f"{line}: about {roughly(self.seconds())} in total ({basis})")
+            self._advise()
+        else:
             self.say(f"{line}; the time will be estimated once some steps have been timed")
-            return
-        basis = "a guess until some steps have been timed" if on_gpu(self.execution) else "a rough estimate"
-        self.say(f"{line}: about {roughly(self.seconds())} in total ({basis})")
-        self._advise()
+        if engine := self._engine():
+            self.say(engine)
 
     def _hardware(self) -> str:
         execution = self.execution
@@ -148,7 +169,15 @@ class Forecast:
             words = "the CPU"
         if launched() > 1:
             return f"{'GPUs' if on_gpu(execution) else words} in {launched()} processes"
-        return words + (f", {execution.jobs} at a time" if execution.jobs > 1 else "")
+        counts = {each.processes for each in self.placement.by_key.values()} or {1}
+        processes = f" in {'up to ' if len(counts) > 1 else ''}{max(counts)} processes" if max(counts) > 1 else ""
+        if execution.jobs > 1:
+            return f"{words}, {execution.jobs} at a time" + (f", each{processes}" if processes else "")
+        return words + processes
+
+    def _engine(self) -> str:
+        chosen = sum(each.engine == "fused" and bool(each.engine_reason) for each in self.placement.by_key.values())
+        return f"engine: fused for {amount(chosen, 'run')} (--engine loop uses plain PyTorch)" if chosen else ""
 
     def measured(self, config: RunConfig, pace: Pace) -> None:
         """Correct the estimate with the speed of a run that is under way."""
@@ -163,7 +192,7 @@ class Forecast:
         self._correct(f"measured {milliseconds:,.{0 if milliseconds >= 10 else 1}f} ms per step")
 
     def finished(self, config: RunConfig, seconds: float | None = None) -> None:
-        """Remove a run from the estimate. ``seconds``: how long this command has trained it."""
+        """Remove a run from the estimate. ``seconds``: how long it trained, without the start-up."""
         key = config.key
         if self._left.pop(key, None) is not None and seconds is not None and key not in self._resumed:
             self._factors[kind_of(config)] = seconds / self._expected[key]
@@ -198,46 +227,34 @@ class Forecast:
         ]
         if len(seeds := dict.fromkeys(config.seed for config in configs)) > 1:
             seed = next(iter(seeds))
-            seconds = [self._seconds_left(key) for key in self._left if self.configs[key].seed == seed]
-            effect = f"about {roughly(total_seconds(seconds, execution.jobs))}; one seed instead of {len(seeds)}"
+            share = self._plan_seconds([config for config in configs if config.seed == seed], self._requested)
+            share /= self._plan_seconds(configs, self._requested)
+            effect = f"about {roughly(total * share)}; one seed instead of {len(seeds)}"
             choices.append((f"--seeds {seed}", effect))
         if on_gpu(execution):
             return choices
 
-        def scaled(other: Execution) -> float:
-            before, after = (sum(run_seconds(config, how) for config in configs) for how in (execution, other))
-            return total * after / before
-
-        fusable = [config.model in estimate.FUSED_SAMPLE_MS and config.precision == "float32" for config in configs]
-        if (
-            execution.engine != "fused"
-            and all(fusable)
-            and (fused := scaled(replace(execution, engine="fused"))) < total
-        ):
-            choices.append(("--engine fused", f"about {roughly(fused)}; needs a C++ compiler"))
-        elif execution.engine != "fused" and any(fusable) and not all(fusable):
-            names = sorted({config.model for config in configs} & estimate.FUSED_SAMPLE_MS.keys())
-            choices.append(("--engine fused", f"about twice as fast on one core, but runs only {', '.join(names)}"))
-        jobs = min(estimate.cores(), len(configs))
-        if execution.jobs == launched() == 1 and jobs > 1:
-            seconds_with_jobs = scaled(replace(execution, jobs=jobs)) / jobs
-            choices.append((f"--jobs {jobs}", f"about {roughly(seconds_with_jobs)}; one run per core"))
+        automatic = Execution(all_cores=True)
+        ratio = self._plan_seconds(configs, automatic) / self._plan_seconds(configs, self._requested)
+        if launched() == 1 and ratio < 1 / TOLERANCE:
+            effect = f"about {roughly(total * ratio)}; without --engine, --jobs, --threads and OMP_NUM_THREADS"
+            choices.append(("the defaults", effect))
         gpu_seconds = sum(run_seconds(config, replace(execution, device="cuda", jobs=1)) for config in configs)
         guess = f"about {roughly(gpu_seconds)} on a GPU (a guess)"
         return [*choices, ("--device cuda", guess if all(map(estimate.is_predictable, configs)) else "on a GPU")]
 
+    def _plan_seconds(self, configs: Iterable[RunConfig], execution: Execution) -> float:
+        return place([Job.from_store(self.store, config) for config in configs], execution).seconds
+
     def _smaller_presets(self) -> list[tuple[str, str]]:
-        own = total_seconds([run_seconds(config, self.execution) for config in self.configs.values()], 1)
         presets = []
         for name, entries in self.presets.items():
             with suppress(ConfigError):  # a preset may need a learning-rate search that is not recorded
                 configs = {config.key: config for *_, config in entries()}
                 complete = self.store.found(configs)
-                seconds = [
-                    run_seconds(config, self.execution) for key, config in configs.items() if key not in complete
-                ]
-                if sum(seconds) < own and configs.keys().isdisjoint(self.configs):
-                    presets.append((total_seconds(seconds, self.execution.jobs) * self._machine_factor, name))
+                seconds = self._plan_seconds((configs[key] for key in configs if key not in complete), self._requested)
+                if seconds < self.placement.seconds and configs.keys().isdisjoint(self.configs):
+                    presets.append((seconds * self._machine_factor, name))
         return [
             (f"--preset {name}", f"about {roughly(seconds)}" if seconds else "already recorded; prints the results")
             for seconds, name in sorted(presets, reverse=True)

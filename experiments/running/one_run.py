@@ -110,6 +110,8 @@ def train_run(
     if world.size == 1 and (complete := store.load(record)):
         return complete
     trainer = world.together(lambda: prepare(config, execution, world))
+    if execution.engine_reason:
+        trainer.workers.engine_reason, trainer.may_fall_back = execution.engine_reason, True
     device = torch.cuda.get_device_name(world.device) if world.device.startswith("cuda") else None
     made = environment(device, torch.get_num_threads())
     limit = None if execution.time_limit is None or started is None else started + execution.time_limit

@@ -10,6 +10,7 @@ import warnings
 from collections.abc import Collection, Sequence
 from dataclasses import MISSING, Field, dataclass, fields, replace
 from importlib.util import find_spec
+from pathlib import Path
 from typing import Any, NoReturn, get_args, get_type_hints
 
 from aldsgd.graphs.links import LINKS
@@ -32,7 +33,7 @@ SCALES = {
     "cpu": "scaled down for two CPU cores",
     "mid": "all of CIFAR-10 with a small network, hours on a CPU",
     "long": "like mid, but for the paper's 200 epochs, hours per run",
-    "paper": "the paper's settings, which need a GPU",
+    "paper": "the paper's settings; a run takes a GPU, or many hours on a CPU",
 }
 
 
@@ -50,7 +51,9 @@ class Execution:
     )
     download: bool = option(False, "download the data set if it is missing")
     results: str | None = option(None, "folder in which runs are stored")
-    threads: int | None = option(None, "number of CPU threads (default: chosen by torch)")
+    threads: int | None = option(
+        None, "number of CPU threads per process; turns off the automatic use of all cores (default: automatic)"
+    )
     timeout: float = option(
         TIMEOUT, "end a job with several processes if one of them does not respond for this many seconds"
     )
@@ -67,14 +70,21 @@ class Execution:
         None, "write TensorBoard logs to this folder, one subfolder per run; needs the tensorboard package"
     )
     engine: str = option(
-        "auto", "how the gradients of a process's workers are computed, which affects only speed and rounding", ENGINES
+        "auto",
+        "how the gradients are computed, which affects only speed and rounding; auto chooses fused for a long CPU run, "
+        "and loop is plain PyTorch",
+        ENGINES,
     )
     deterministic: bool = option(
         False,
         "make runs on a GPU repeat bit for bit, also after resuming from a checkpoint; this is slower (runs on a "
-        "CPU are always reproducible)",
+        "CPU repeat if the engine and the numbers of processes and threads are the same)",
     )
-    jobs: int = option(1, "number of runs to train at the same time, each in its own process")
+    jobs: int = option(
+        1,
+        "number of runs to train at the same time, each in one process (default: long CPU jobs use all cores, unless "
+        "--threads or OMP_NUM_THREADS is set)",
+    )
     quiet: bool = option(False, "show no progress bars and no progress lines")
     checkpoint_minutes: float = option(
         10.0, "also write a checkpoint when the last one is this many minutes old, even within an epoch; 0 for never"
@@ -84,6 +94,12 @@ class Execution:
         "keep CIFAR and Fashion-MNIST in the order of their files, as earlier versions did; this is chosen "
         "automatically to continue an experiment that was started that way",
     )
+    #: Whether ``experiments.running.placement`` may choose the jobs, the processes and the threads.
+    all_cores: bool = False
+    #: The number of local processes over which the workers of a run are spread.
+    processes: int = 1
+    #: Why the command chose the engine; empty if the user did.
+    engine_reason: str = ""
 
     def __post_init__(self) -> None:
         for name in ("data", "results", "save_models", "tensorboard"):
@@ -212,10 +228,22 @@ def parser(
     return p
 
 
+def may_use_all_cores(given: Collection[str]) -> bool:
+    """Return whether neither the ``given`` options nor the environment say how many cores to use.
+
+    A new process imports the main script again. Only our own scripts are known to be safe to import.
+    """
+    script = Path(getattr(sys.modules["__main__"], "__file__", None) or os.devnull).resolve()
+    ours = script.is_relative_to(Path(__file__).resolve().parents[1])
+    in_environment = any(map(os.environ.get, ("OMP_NUM_THREADS", "MKL_NUM_THREADS", "WORLD_SIZE")))
+    return ours and not ("jobs" in given or "threads" in given or in_environment)
+
+
 def execution(options: argparse.Namespace, folder: str | None = None) -> Execution:
     """How the command line says to run, with results in ``folder`` where it names none; None: where its preset has
     them. Raises ConfigError for what is wrong, seeds included."""
-    found = Execution(**read_fields(options, Execution))
+    given = read_fields(options, Execution)
+    found = Execution(**given, all_cores=may_use_all_cores(given))
     found.check()
     for seed in options.seeds or ():
         if not 0 <= seed < 2**32:

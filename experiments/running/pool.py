@@ -64,7 +64,7 @@ class Pool:
             if not ending and cancelled():
                 ending = True
                 self.waiting.clear()
-                self._ask_to_end()
+                self.ask_to_end()
             idle = [place for place in range(len(self.workers)) if place not in busy]
             for place in idle[: len(self.waiting)]:
                 busy[place] = self.waiting.pop()
@@ -86,14 +86,14 @@ class Pool:
                 else:
                     on_note(busy[place], answer)
 
-    def _ask_to_end(self) -> None:
+    def ask_to_end(self) -> None:
         for connection, _ in self.workers:
             with contextlib.suppress(OSError):
                 connection.send(None)
 
     def close(self, patience: float) -> None:
         """Let every process end, and kill it after ``patience`` seconds."""
-        self._ask_to_end()
+        self.ask_to_end()
         for connection, process in self.workers:
             process.join(patience)
             process.kill()

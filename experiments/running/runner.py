@@ -5,19 +5,16 @@ Importing this module does not load torch, so that a script can say what it is g
 
 import hashlib
 import json
-import signal
 import sys
-import time
 import warnings
-from collections import Counter
-from collections.abc import Callable, Iterator, Mapping, Sequence
-from contextlib import AbstractContextManager, nullcontext, suppress
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace
 from functools import partial
 from pathlib import Path
 from textwrap import shorten
 from typing import TYPE_CHECKING
 
+from aldsgd.compat.names import lost
 from aldsgd.files.data_names import own_data
 from aldsgd.graphs import parse
 from aldsgd.network.cluster import independence_hint
@@ -27,19 +24,30 @@ from aldsgd.records.writer import Busy
 from aldsgd.support import attempt
 from aldsgd.support.choices import BY_COLUMN
 from aldsgd.support.errors import ConfigError, package
-from aldsgd.training.signals import Stopped, StopRequest, TimeUp, deferred_signals, raise_stop, signals_as_exceptions
-from aldsgd.training.watching import bar, duration
-from experiments.running.command import Session, plain_warnings
+from aldsgd.training.signals import signals_as_exceptions
+from aldsgd.training.watching import bar
+from experiments.running.command import Session
 from experiments.running.configuration import RunConfig
+from experiments.running.dispatch import (
+    SKIPPED,
+    named,
+    stop_for_others,
+    stop_requests,
+    train_as_placed,
+    training_seconds,
+)
+from experiments.running.estimate import cores
 from experiments.running.forecast import Forecast, Planned, announce
 from experiments.running.options import Execution
-from experiments.running.pool import Pool
+from experiments.running.placement import Placement, place
+from experiments.running.side_by_side import train_in_pool
 from experiments.running.wrapping import wrapped
 
 if TYPE_CHECKING:
     from aldsgd.network.world import World
 
-SKIPPED = "skipped for now: another process is training this run"
+__getattr__ = lost(__name__)
+
 NOTHING_TO_TRAIN = "nothing is trained: all runs are recorded; use a new --results DIR to retrain"
 
 
@@ -98,6 +106,7 @@ def train_missing(
         from aldsgd.network.world import join
         from experiments.running.one_run import check
         from experiments.running.samples import started_in_file_order
+        from experiments.running.workloads import inspect_runs
 
         with join(execution.device, execution.timeout) as world:
             session.world = world
@@ -114,12 +123,15 @@ def train_missing(
             checked = {entry[2].dataset: entry for entry in missing}.values() if isolate else missing
             world.together(lambda: [check(config, execution) for _, _, config in checked])
             describe_work(store, missing, [entry for i, entry in enumerate(entries) if i not in todo], execution)
-            if (isolate or execution.jobs > 1) and world.size == 1:
-                train_in_pool(missing, execution, forecast, started=session.started)
+            jobs = inspect_runs([config for _, _, config in missing], execution, world)
+            placement = place(jobs, execution)
+            forecast.revise(jobs, placement)
+            if (isolate or placement.common.jobs > 1) and world.size == 1:
+                train_in_pool(missing, placement.common, forecast, started=session.started, placement=placement)
             else:
                 with stop_requests(execution):
                     shared = world.size == 1 and len(entries) > 1
-                    train_in_turn(session, store, missing, execution, forecast, skip_busy=shared)
+                    train_in_turn(session, store, missing, execution, forecast, skip_busy=shared, placement=placement)
     if world.rank > 0:
         session.end(0)
     return store
@@ -149,20 +161,6 @@ def describe_work(store: RunStore, missing: list[Planned], complete: list[Planne
     sys.stdout.flush()
 
 
-def stop_requests(execution: Execution) -> AbstractContextManager[StopRequest]:
-    """Defer signals until a checkpoint is written. Without checkpoints there is nothing to wait for."""
-    return deferred_signals() if execution.checkpoint_every else nullcontext(StopRequest())
-
-
-def train_in_pool(entries: list[Planned], execution: Execution, forecast: Forecast, *, started: float | None) -> None:
-    """Train ``entries`` in worker processes. Raises ConfigError at the end if any of them failed."""
-    ended = []
-    for entry, _, error in pooled(entries, execution, started=started, forecast=forecast):
-        ended.append((entry, error))
-        print(f"[{len(ended)}/{len(entries)}] about {duration(forecast.seconds())} left", flush=True)
-    refuse_failed(ended)
-
-
 def train_in_turn(
     session: Session,
     store: RunStore,
@@ -171,10 +169,10 @@ def train_in_turn(
     forecast: Forecast,
     *,
     skip_busy: bool,
+    placement: Placement | None = None,
 ) -> None:
     """Train ``entries`` one after another. ``skip_busy``: come back later to a run that another command is training."""
-    from experiments.running.one_run import train_run
-
+    placement = placement or Placement(execution, {})
     world, elsewhere = session.world, []
     shown = world.rank == 0 and not execution.quiet and sys.stderr.isatty()
     apart = 60.0 if len(entries) > 1 else 0.0  # of many runs a line each tells enough
@@ -187,11 +185,12 @@ def train_in_turn(
         forecast.say = say
         for i, entry in enumerate(entries, 1):
             say(f"[{i}/{len(entries)}] {named(entry)}")
-            config, began = entry[2], time.perf_counter()
+            config = entry[2]
             try:
                 on_pace = partial(forecast.measured, config)
-                train_run(store, config, execution, world, session.started, shown, apart, on_pace=on_pace, say=say)
-                forecast.finished(config, time.perf_counter() - began)
+                display = {"bars": shown, "apart": apart, "on_pace": on_pace, "say": say}
+                train_as_placed(store, config, placement.of(config), world=world, started=session.started, **display)
+                forecast.finished(config, training_seconds(store, config) if world.rank == 0 else None)
             except Busy:
                 if not skip_busy:
                     raise
@@ -199,26 +198,25 @@ def train_in_turn(
                 forecast.finished(config)
                 elsewhere.append(entry)
             runs.update()
-        finish_others(store, elsewhere, execution, session)
+        finish_others(store, elsewhere, execution, session, placement=placement)
 
 
-def finish_others(store: RunStore, entries: list[Planned], execution: Execution, session: Session) -> None:
+def finish_others(
+    store: RunStore,
+    entries: list[Planned],
+    execution: Execution,
+    session: Session,
+    *,
+    placement: Placement | None = None,
+) -> None:
     """Train what other processes began and left. Raises TimeUp where they are still at it."""
-    from experiments.running.one_run import train_run
-
-    left = 0
+    placement, left = placement or Placement(execution, {}), 0
     for _, _, config in entries:
         try:
-            train_run(store, config, execution, started=session.started)
+            train_as_placed(store, config, placement.of(config), started=session.started)
         except Busy:
             left += 1
     stop_for_others(left)
-
-
-def stop_for_others(left: int) -> None:
-    """Raise TimeUp if other processes are still training so many of this command's runs."""
-    if left:
-        raise TimeUp(f"{left} run{'s are' if left > 1 else ' is'} still being trained by other processes")
 
 
 def digest(entries: list[Planned]) -> dict:
@@ -227,21 +225,6 @@ def digest(entries: list[Planned]) -> dict:
         return entries[0][2].record()
     records = {named(entry): json.dumps(entry[2].record(), sort_keys=True) for entry in entries}
     return {"runs": len(entries)} | {k: hashlib.sha256(v.encode()).hexdigest()[:16] for k, v in records.items()}
-
-
-def named(entry: Planned) -> str:
-    """ "D-PSGD, seed 0"."""
-    return f"{entry[0]}, seed {entry[1]}"
-
-
-def refuse_failed(ended: list[tuple[Planned, str | None]]) -> None:
-    """Raise ConfigError where one of the runs that ended has an error."""
-    failed = [f"{named(entry)} ({error})" for entry, error in ended if error]
-    if failed:
-        raise ConfigError(
-            f"{len(failed)} of {len(ended)} runs failed; first {failed[0]}. All others are complete; run the same "
-            "command again to retry the failed ones"
-        )
 
 
 def absent(store: RunStore, entries: list[Planned], execution: Execution) -> list[int]:
@@ -289,97 +272,6 @@ def absent(store: RunStore, entries: list[Planned], execution: Execution) -> lis
     return todo
 
 
-def pooled(
-    entries: list[Planned],
-    execution: Execution,
-    *,
-    started: float | None = None,
-    forecast: Forecast | None = None,
-) -> Iterator[tuple[Planned, float, str | None]]:
-    """Train ``entries`` in worker processes, and yield (entry, seconds, error or None) as each one ends.
-
-    After a signal, or at the time limit counted from ``started``, every run under way writes a checkpoint. Then
-    ``Stopped`` or ``TimeUp`` is raised.
-    """
-    from experiments.running.samples import content
-
-    own = {config.dataset for *_, config in entries if ":" in config.dataset and not own_data(config.dataset)}
-    tasks = [(*entry, content(entry[2], execution) if entry[2].dataset in own else None) for entry in entries]
-    forecast = forecast or Forecast([], execution)
-    stop: Stopped | TimeUp | None = None
-    refusals: Counter[str] = Counter()
-    with stop_requests(execution) as request:
-
-        def signalled() -> int:
-            return request.pending() or (stop.number if isinstance(stop, Stopped) else 0)
-
-        pool = Pool(min(execution.jobs, len(entries)), work, execution, started)
-        try:
-            answers = pool.run(tasks, on_note=lambda task, pace: forecast.measured(task[2], pace), cancelled=signalled)
-            for (label, seed, config, samples), seconds, error in answers:
-                entry = label, seed, config
-                if isinstance(error, Stopped | TimeUp):
-                    stop = stop if isinstance(stop, Stopped) else error
-                    pool.waiting.clear()
-                    if error.saved:
-                        print(f"{named(entry)}: checkpoint written {error.saved}", flush=True)
-                elif isinstance(error, Busy):
-                    refusals[config.key] += 1
-                    if refusals[config.key] == 1 and stop is None and not signalled():
-                        print(f"{named(entry)}: {SKIPPED}", flush=True)
-                        pool.waiting.insert(0, (*entry, samples))  # tried once more, after all others
-                elif not (error and signalled()):  # else the signal has ended a process that was still starting
-                    print(f"{named(entry)} ({f'FAILED: {error}' if error else f'{seconds:.1f} s'})", flush=True)
-                    forecast.finished(config, None if error else seconds)
-                    yield entry, seconds, error
-            pool.close(patience=30)
-        except BaseException:
-            pool.close(patience=0)
-            raise
-        if number := signalled():
-            raise_stop(number)
-        if stop is not None:
-            raise TimeUp()
-        stop_for_others(sum(count > 1 for count in refusals.values()))
-
-
-def work(connection, execution: Execution, started: float | None = None) -> None:
-    """What a process of the pool does: train one entry after another, until told to stop or left alone."""
-    import torch
-
-    from aldsgd.workers.precision import prepare_device
-    from experiments.running.one_run import train_run
-    from experiments.running.samples import content
-
-    signal.signal(signal.SIGINT, signal.SIG_IGN)  # Ctrl-C reaches the whole group; the runner stops its workers
-    plain_warnings()
-    torch.set_num_threads(execution.threads or 1)
-    prepare_device(execution.device, execution.deterministic)
-    execution, store = replace(execution, quiet=True), RunStore(execution.results)
-
-    def report(message: object) -> None:
-        with suppress(ConnectionError):  # the runner is gone, which the next step will notice
-            connection.send(message)
-
-    with suppress(EOFError, ConnectionError, Stopped), signals_as_exceptions(), stop_requests(execution) as request:
-        # During a task the connection is readable only if the runner asks to stop, or has died.
-        request.cancelled = connection.poll
-        for *_, config, samples in iter(connection.recv, None):
-            began, name = time.perf_counter(), config.dataset
-            error: str | BaseException | None = None
-            try:
-                if samples is not None and content(config, execution) != samples:
-                    raise ConfigError(
-                        f"{name} gives other samples in each process; seed the random numbers in its module"
-                    )
-                train_run(store, config, execution, started=started, apart=60.0, on_pace=report)
-            except (Stopped, TimeUp, Busy) as stop:
-                error = stop
-            except Exception as caught:
-                error = f"{type(caught).__name__}: {str(caught).splitlines()[0] if str(caught) else ''}".strip()
-            report((time.perf_counter() - began, error))
-
-
 def prepare_process(execution: Execution, world: "World") -> None:
     """Set the device and the threads. Raises ConfigError for what torch cannot use."""
     import torch
@@ -394,4 +286,6 @@ def prepare_process(execution: Execution, world: "World") -> None:
         raise ConfigError(f"--device {world.device} cannot be used ({str(error).splitlines()[0]})") from None
     if execution.threads is not None:
         torch.set_num_threads(execution.threads)
+    elif execution.all_cores and torch.get_num_threads() > cores():  # torch does not know a container's quota
+        torch.set_num_threads(cores())
     prepare_device(world.device, execution.deterministic)

@@ -29,7 +29,7 @@ from experiments.running.estimate import run_seconds
 from experiments.running.one_run import check
 from experiments.running.options import Execution
 from experiments.running.pool import Pool
-from experiments.running.runner import refuse_failed, work
+from experiments.running.side_by_side import refuse_failed, work
 from experiments.shared.scales import CPU_CIFAR10, EVERY
 from experiments.shared.setups.heterogeneous import spread_rates
 from experiments.study.catalogue import script_modules

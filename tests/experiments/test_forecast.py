@@ -43,7 +43,7 @@ def planned(config, seeds=1):
 
 @pytest.fixture
 def how(tmp_path):
-    return Execution(results=str(tmp_path), threads=1)
+    return Execution(results=str(tmp_path), threads=1, engine="loop")
 
 
 @pytest.fixture
@@ -57,7 +57,7 @@ def test_the_paper_preset_names_its_time_and_the_cheaper_choices_before_torch_is
     folders = "--data", tmp_path, "--results", tmp_path
     said = printed_before_torch("experiments.final_accuracy", "--preset", "paper", *folders)
     assert "0 already complete" in said and "runs to train on the CPU: about " in said and "days) in total" in said
-    for choice in ("--preset mid", "--preset cpu", "--preset smoke", "--seeds 0", "--engine fused", "--device cuda"):
+    for choice in ("--preset mid", "--preset cpu", "--preset smoke", "--seeds 0", "--device cuda"):
         assert f"\n  {choice} " in said
 
 
@@ -103,7 +103,7 @@ def test_checkpoints_and_jobs_shorten_the_estimate(how, monkeypatch):
     runs = planned(MID, seeds=2)
     whole = Forecast(runs, how).seconds()
     monkeypatch.setattr("experiments.running.estimate.cores", lambda: 8)
-    assert Forecast(runs, Execution(results=how.results, jobs=8)).seconds() == pytest.approx(whole / 2)
+    assert Forecast(runs, Execution(results=how.results, jobs=8, engine="loop")).seconds() == pytest.approx(whole / 2)
     stem = RunStore(how.results).stem(runs[0][2].record())
     Path(how.results, "checkpoints", stem, "epoch-000010-step-000003").mkdir(parents=True)
     assert Forecast(runs, how).seconds() == pytest.approx(0.75 * whole)

@@ -1,4 +1,4 @@
-"""The table of the CPU engines' speed, from ``bench/cpu_engines.csv``."""
+"""The tables of the speed on a CPU, from the CSV files in ``bench/``."""
 
 import csv
 from pathlib import Path
@@ -8,13 +8,17 @@ from experiments.report.captions import SPOKEN
 from experiments.report.cells import Cell, Table
 
 
+def read_rows(path: Path) -> list[dict[str, str]]:
+    with path.open(encoding="utf-8-sig", newline="") as file:
+        return list(csv.DictReader(file))
+
+
 def speed_table(root: Path) -> Table:
     """Return one row per model and engine."""
     path = root / "bench" / "cpu_engines.csv"
     if not path.exists():
         return Table.of(f"Not measured; `{call('bench', '--engines', results=root)}` measures it.", [])
-    with path.open(encoding="utf-8-sig", newline="") as file:
-        timings = list(csv.DictReader(file))
+    timings = read_rows(path)
     lines = [
         {
             "model": SPOKEN.get(timing["model"], timing["model"]),
@@ -32,4 +36,56 @@ def speed_table(root: Path) -> Table:
     return Table.of(caption, lines)
 
 
-TABLES = {"cpu_engines": speed_table}
+def serial_share(speedup: float, processes: int) -> float:
+    """Solve Amdahl's law, 1 / speedup = share + (1 - share) / processes, for the share."""
+    return (1 / speedup - 1 / processes) / (1 - 1 / processes)
+
+
+def cores_table(root: Path) -> Table:
+    """Return one row for each way to use the cores."""
+    path = root / "bench" / "all_cores.csv"
+    if not path.exists():
+        return Table.of(f"Not measured; `{call('bench', '--cores', results=root)}` measures it.", [])
+    rows = read_rows(path)
+    plain, single, default, uncoupled = (float(row["milliseconds"]) for row in rows)
+    machine, processes = rows[0], int(rows[0]["processes"])
+    share = serial_share(single / default, processes)
+    ways = {
+        f"plain PyTorch, {machine['cores']} threads": plain,
+        "fused, 1 process": single,
+        f"fused, {processes} processes (the default)": default,
+        f"fused, {processes} processes that exchange nothing": uncoupled,
+    }
+    lines = [
+        {
+            "training": way,
+            "ms per step": Cell(milliseconds, "{:.0f}".format),
+            "speedup over plain PyTorch": Cell(plain / milliseconds, "{:.2f}".format),
+            "speedup over 1 process": Cell(single / milliseconds, "{:.2f}".format),
+        }
+        for way, milliseconds in ways.items()
+    ]
+    caption = (
+        f"Median AL-DSGD step of the paper's network on {machine['cores']} cores of an {machine['cpu']}. By Amdahl's "
+        f"law, {100 * share:.0f} % of a step does not parallelize."
+    )
+    if processes < 8 and share >= 0:
+        caption += f" Extrapolated to 8 cores, the speedup over 1 process is {1 / (share + (1 - share) / 8):.1f}."
+    return Table.of(caption, lines)
+
+
+def epoch_table(root: Path) -> Table:
+    """Return one row for each part of an epoch."""
+    path = root / "bench" / "epoch.csv"
+    if not path.exists():
+        return Table.of(f"Not measured; `{call('bench', '--cores', '--data', 'DIR', results=root)}` measures it.", [])
+    rows = read_rows(path)
+    lines = [{"part": row["part"], "seconds": Cell(float(row["seconds"]), "{:.1f}".format)} for row in rows]
+    caption = (
+        f"One evaluated epoch of the paper's network on CIFAR-10, in {rows[0]['processes']} processes. The largest "
+        f"process needed at most {float(rows[0]['peak_bytes']) / 1e9:.2f} GB."
+    )
+    return Table.of(caption, lines)
+
+
+TABLES = {"cpu_engines": speed_table, "all_cores": cores_table, "epoch_profile": epoch_table}

@@ -1,9 +1,9 @@
 """Do published gains remain when the method and its baseline are tuned equally?
 
-    python -m experiments.studies.other_methods.referee --data DIR --jobs 2
-    python -m experiments.studies.other_methods.referee --search 2 --data DIR --jobs 2
-    python -m experiments.studies.other_methods.referee --preset mid --data DIR --jobs 2
-    python -m experiments.studies.other_methods.referee --method mine:Mine --data DIR --jobs 2
+    python -m experiments.studies.other_methods.referee --data DIR
+    python -m experiments.studies.other_methods.referee --search 2 --data DIR
+    python -m experiments.studies.other_methods.referee --preset mid --data DIR
+    python -m experiments.studies.other_methods.referee --method mine:Mine --data DIR
 
 The first command tests the claims in ``claimed.toml``, each against the baseline and under the
 condition for which it was made. --search 2 (or 3) repeats everything on other seeds, --preset mid

@@ -1,0 +1,66 @@
+"""Train one run as it was placed, and the messages that all ways of training share. Importing this loads no torch."""
+
+from contextlib import AbstractContextManager, ExitStack, nullcontext
+from functools import partial
+from typing import TYPE_CHECKING, Any
+
+from aldsgd.records.store import RunStore
+from aldsgd.training.signals import StopRequest, TimeUp, deferred_signals
+from experiments.running.configuration import RunConfig
+from experiments.running.estimate import SETUP_SECONDS
+from experiments.running.forecast import Planned
+from experiments.running.options import Execution
+
+if TYPE_CHECKING:
+    from aldsgd.network.world import World
+
+SKIPPED = "skipped for now: another process is training this run"
+
+
+def stop_requests(execution: Execution) -> AbstractContextManager[StopRequest]:
+    """Defer signals until a checkpoint is written. Without checkpoints there is nothing to wait for."""
+    return deferred_signals() if execution.checkpoint_every else nullcontext(StopRequest())
+
+
+def stop_for_others(left: int) -> None:
+    """Raise TimeUp if other processes are still training so many of this command's runs."""
+    if left:
+        raise TimeUp(f"{left} run{'s are' if left > 1 else ' is'} still being trained by other processes")
+
+
+def named(entry: Planned) -> str:
+    """ "D-PSGD, seed 0"."""
+    return f"{entry[0]}, seed {entry[1]}"
+
+
+def train_as_placed(
+    store: RunStore,
+    config: RunConfig,
+    execution: Execution,
+    *,
+    started: float | None,
+    world: "World | None" = None,
+    **display: Any,
+) -> None:
+    """Train a run with its numbers of processes and threads. ``display`` is passed to ``train_run`` in this process."""
+    import torch
+
+    from experiments.running.local_ranks import local_world
+    from experiments.running.one_run import train_run
+
+    with ExitStack() as stack:
+        if execution.threads and execution.threads != torch.get_num_threads():
+            stack.callback(torch.set_num_threads, torch.get_num_threads())
+            torch.set_num_threads(execution.threads)
+        if execution.processes > 1 and store.load(config.record()) is None:
+            request = stack.enter_context(stop_requests(execution))
+            elsewhere = partial(train_run, RunStore(store.root), config, execution, started=started)
+            world = stack.enter_context(local_world(elsewhere, execution, request))
+        train_run(store, config, execution, world, started, **display)
+
+
+def training_seconds(store: RunStore, config: RunConfig) -> float | None:
+    """Return what another run like this complete one will take, without starting processes and loading data."""
+    run = store.load(config.record())
+    seconds = run.meta.get("extra", {}).get("seconds_total") if run else None
+    return None if seconds is None else SETUP_SECONDS + float(seconds)

@@ -1,0 +1,136 @@
+"""Choose the engine of each run, and how the runs of a command share the cores. This module does not import torch.
+
+The choices follow from estimates and never from timings, so the load of the processor does not change a run's rounding.
+"""
+
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, replace
+
+from aldsgd.files.data_names import own_data
+from aldsgd.records.store import RunStore
+from aldsgd.support.machine import available_memory
+from experiments.running import estimate
+from experiments.running.configuration import RunConfig
+from experiments.running.estimate import Workload
+from experiments.running.interrupted import checkpointed_engine, checkpointed_epochs
+from experiments.running.options import Execution, launched
+
+#: A run is long if plain PyTorch needs this many seconds for it on one core.
+LONG_SECONDS = 120.0
+#: What a new process needs to import torch and load the data.
+START_SECONDS = 10.0
+#: More processes are used only if they are expected to be this many times as fast.
+WORTHWHILE = 1.15
+#: The fused engine uses one thread. With more threads than this, plain PyTorch is expected to be faster.
+FUSED_THREADS = 4
+
+
+@dataclass(frozen=True)
+class Job:
+    """A run that is to be trained: its workload, the share of it that is left, and the engine of its checkpoint."""
+
+    config: RunConfig
+    workload: Workload
+    left: float = 1.0
+    engine: str | None = None
+
+    @classmethod
+    def from_store(cls, store: RunStore, config: RunConfig) -> "Job":
+        workload, epochs = estimate.tabulated_workload(config), checkpointed_epochs(store, config)
+        if epochs is None:
+            return cls(config, workload)
+        return cls(config, workload, 1 - epochs / config.epochs, checkpointed_engine(store, config))
+
+    @property
+    def is_long(self) -> bool:
+        return self.config.epochs * self.workload.samples * self.workload.sample_ms / 1000 >= LONG_SECONDS
+
+    @property
+    def can_be_spread(self) -> bool:
+        """A custom method may assume that it sees all workers, and asynchronous runs fix their number of processes."""
+        config = self.config
+        custom = ":" in config.method or ":" in str(config.options.get("core", ""))
+        return self.is_long and not (custom or config.in_virtual_time or config.real)
+
+    def seconds(self, execution: Execution) -> float:
+        training = self.left * estimate.run_seconds(self.config, execution, self.workload)
+        return training + (START_SECONDS if execution.processes > 1 else 0.0)
+
+    def memory(self, execution: Execution) -> float:
+        return execution.processes * self.workload.process_bytes + self.config.workers * self.workload.worker_bytes
+
+
+@dataclass(frozen=True)
+class Placement:
+    """How a command trains its runs.
+
+    Attributes:
+        common: The command's execution, with the number of runs that are trained at once.
+        by_key: The execution of each run, with its engine, processes and threads.
+        seconds: The expected time of all runs.
+    """
+
+    common: Execution
+    by_key: Mapping[str, Execution]
+    seconds: float = 0.0
+
+    @property
+    def is_parallel(self) -> bool:
+        return self.common.jobs > 1 or any(each.processes > 1 for each in self.by_key.values())
+
+    def of(self, config: RunConfig) -> Execution:
+        return self.by_key.get(config.key, self.common)
+
+
+def with_engine(job: Job, execution: Execution) -> Execution:
+    """Return the execution with the engine for this run, unless the user has named one."""
+    if execution.engine != "auto" or execution.device != "cpu":
+        return execution
+    if job.engine == "auto" or (job.engine in (None, "fused") and not job.workload.fusable):
+        return execution
+    if job.engine:
+        return replace(execution, engine=job.engine, engine_reason="the engine of its checkpoint")
+    # The processes of a launcher must all choose alike, also on machines with different numbers of cores.
+    threads = estimate.threads_of(execution) if launched() == 1 else 1
+    if job.is_long and threads <= FUSED_THREADS:
+        return replace(execution, engine="fused", engine_reason="a long run on a CPU")
+    return execution
+
+
+def with_cores(job: Job, execution: Execution, *, cores: int, memory: float) -> Execution:
+    """Return the fastest way to train one run with so many cores and bytes."""
+    best = with_engine(job, replace(execution, threads=min(cores, FUSED_THREADS)) if execution.jobs > 1 else execution)
+    for processes in range(2, min(cores, job.config.workers) + 1) if job.can_be_spread else ():
+        if job.config.workers % processes == 0:
+            threads = min(cores // processes, FUSED_THREADS)
+            spread = with_engine(job, replace(execution, processes=processes, threads=threads))
+            if job.memory(spread) <= memory and WORTHWHILE * job.seconds(spread) < job.seconds(best):
+                best = spread
+    return best
+
+
+def place(jobs: Sequence[Job], execution: Execution) -> Placement:
+    """Decide how to train these runs."""
+    keys = [job.config.key for job in jobs]
+
+    def placement(common: Execution, each: list[Execution]) -> Placement:
+        seconds = estimate.total_seconds(list(map(Job.seconds, jobs, each)), common.jobs)
+        return Placement(common, dict(zip(keys, each, strict=True)), seconds)
+
+    as_given = placement(execution, [with_engine(job, execution) for job in jobs])
+    # A user's function may return other samples in another process.
+    custom_data = any(":" in job.config.dataset and not own_data(job.config.dataset) for job in jobs)
+    if not execution.all_cores or execution.device != "cpu" or custom_data or as_given.seconds < 3 * START_SECONDS:
+        return as_given
+
+    cores, memory = estimate.cores(), available_memory()
+    fitting = int(memory // max(job.memory(execution) for job in jobs))
+    most = max(1, min(cores, len(jobs), fitting))
+    candidates = []
+    for at_once in sorted({min(most, cores // share) for share in range(1, cores + 1)}, reverse=True):
+        common = replace(execution, jobs=at_once)
+        each = [with_cores(job, common, cores=cores // at_once, memory=memory / at_once) for job in jobs]
+        candidates.append(placement(common, each))
+    # Runs side by side never wait for each other, so they are preferred unless spreading is clearly faster.
+    fastest = min(candidate.seconds for candidate in candidates)
+    return next(candidate for candidate in candidates if candidate.seconds <= WORTHWHILE * fastest)

@@ -1,0 +1,203 @@
+"""Train several runs at once in a pool of processes, with one progress display. Importing this loads no torch."""
+
+import signal
+import sys
+import time
+from collections import Counter
+from collections.abc import Callable, Iterator
+from contextlib import closing, suppress
+from dataclasses import replace
+from multiprocessing.connection import Connection
+from typing import Any
+
+from aldsgd.files.data_names import own_data
+from aldsgd.records.store import RunStore
+from aldsgd.records.writer import Busy
+from aldsgd.support.errors import ConfigError
+from aldsgd.training.signals import Stopped, TimeUp, raise_stop, signals_as_exceptions
+from aldsgd.training.watching import WIDTH, duration
+from experiments.running.command import plain_warnings
+from experiments.running.dispatch import (
+    SKIPPED,
+    named,
+    stop_for_others,
+    stop_requests,
+    train_as_placed,
+    training_seconds,
+)
+from experiments.running.forecast import Forecast, Pace, Planned
+from experiments.running.options import Execution
+from experiments.running.placement import Placement
+from experiments.running.pool import Pool
+
+#: Without a terminal, the progress is printed at this interval.
+LINE_SECONDS = 60.0
+
+
+class PoolProgress:
+    """The progress of all runs together: a bar on a terminal, and otherwise a line now and then."""
+
+    def __init__(self, forecast: Forecast, runs: int, *, quiet: bool) -> None:
+        self.forecast, self.runs, self.quiet = forecast, runs, quiet
+        self.printed_at = time.monotonic()
+        self.bar: Any = None
+        if runs and not quiet and sys.stderr.isatty():
+            with suppress(ImportError):
+                from tqdm import tqdm
+
+                self.bar = tqdm(total=runs, ncols=WIDTH, bar_format="{percentage:3.0f}%|{bar}| {desc}", leave=False)
+
+    def say(self, line: str) -> None:
+        (print if self.bar is None else self.bar.write)(line)
+        sys.stdout.flush()
+        self.printed_at = time.monotonic()
+
+    def update(self) -> None:
+        done, left = self.forecast.runs_done(), f"about {duration(self.forecast.seconds())} left"
+        if self.bar is not None:
+            self.bar.n = min(done, self.runs)
+            self.bar.set_description_str(left)
+        elif not self.quiet and time.monotonic() - self.printed_at >= LINE_SECONDS:
+            self.say(f"{100 * done / self.runs:.1f} % done, {left}")
+
+    def report_finished(self, count: int) -> None:
+        if self.bar is None and not self.quiet:
+            self.say(f"[{count}/{self.runs}] about {duration(self.forecast.seconds())} left")
+        self.update()
+
+    def close(self) -> None:
+        if self.bar is not None:
+            self.bar.close()
+
+
+def train_in_pool(
+    entries: list[Planned],
+    execution: Execution,
+    forecast: Forecast,
+    *,
+    started: float | None,
+    placement: Placement | None = None,
+) -> None:
+    """Train ``entries`` in worker processes. Raises ConfigError at the end if any of them failed."""
+    ended = []
+    with closing(PoolProgress(forecast, len(entries), quiet=execution.quiet)) as progress:
+        forecast.say = progress.say
+        runs = pooled(
+            entries, execution, started=started, forecast=forecast, placement=placement, on_progress=progress.update
+        )
+        for entry, _, error in runs:
+            ended.append((entry, error))
+            progress.report_finished(len(ended))
+    refuse_failed(ended)
+
+
+def refuse_failed(ended: list[tuple[Planned, str | None]]) -> None:
+    """Raise ConfigError where one of the runs that ended has an error."""
+    failed = [f"{named(entry)} ({error})" for entry, error in ended if error]
+    if failed:
+        raise ConfigError(
+            f"{len(failed)} of {len(ended)} runs failed; first {failed[0]}. All others are complete; run the same "
+            "command again to retry the failed ones"
+        )
+
+
+def pooled(
+    entries: list[Planned],
+    execution: Execution,
+    *,
+    started: float | None = None,
+    forecast: Forecast | None = None,
+    placement: Placement | None = None,
+    on_progress: Callable[[], None] = lambda: None,
+) -> Iterator[tuple[Planned, float, str | None]]:
+    """Train ``entries`` in worker processes, and yield (entry, seconds, error or None) as each one ends.
+
+    After a signal, or at the time limit counted from ``started``, every run under way writes a checkpoint. Then
+    ``Stopped`` or ``TimeUp`` is raised.
+    """
+    from experiments.running.samples import content
+
+    own = {config.dataset for *_, config in entries if ":" in config.dataset and not own_data(config.dataset)}
+    tasks = [(*entry, content(entry[2], execution) if entry[2].dataset in own else None) for entry in entries]
+    forecast = forecast or Forecast([], execution)
+    stop: Stopped | TimeUp | None = None
+    refusals: Counter[str] = Counter()
+
+    def on_note(task: tuple, note: Pace | str) -> None:
+        if isinstance(note, str):
+            forecast.say(f"{named(task)}: {note}")
+        else:
+            forecast.measured(task[2], note)
+            on_progress()
+
+    with stop_requests(execution) as request:
+
+        def signalled() -> int:
+            return request.pending() or (stop.number if isinstance(stop, Stopped) else 0)
+
+        pool = Pool(min(execution.jobs, len(entries)), work, execution, started, placement)
+        try:
+            for task, seconds, error in pool.run(tasks, on_note=on_note, cancelled=signalled):
+                entry, config = task[:3], task[2]
+                if isinstance(error, Stopped | TimeUp):
+                    stop = stop if isinstance(stop, Stopped) else error
+                    pool.waiting.clear()
+                    if error.saved:
+                        forecast.say(f"{named(entry)}: checkpoint written {error.saved}")
+                elif isinstance(error, Busy):
+                    refusals[config.key] += 1
+                    if refusals[config.key] == 1 and stop is None and not signalled():
+                        forecast.say(f"{named(entry)}: {SKIPPED}")
+                        pool.waiting.insert(0, task)  # tried once more, after all others
+                elif not (error and signalled()):  # else the signal has ended a process that was still starting
+                    forecast.say(f"{named(entry)} ({f'FAILED: {error}' if error else f'{seconds:.1f} s'})")
+                    forecast.finished(config, None if error else training_seconds(forecast.store, config))
+                    yield entry, seconds, error
+            pool.close(patience=30)
+        except BaseException:
+            pool.close(patience=0)
+            raise
+        if number := signalled():
+            raise_stop(number)
+        if stop is not None:
+            raise TimeUp()
+        stop_for_others(sum(count > 1 for count in refusals.values()))
+
+
+def work(
+    connection: Connection, execution: Execution, started: float | None = None, placement: Placement | None = None
+) -> None:
+    """What a process of the pool does: train one entry after another, until told to stop or left alone."""
+    import torch
+
+    from aldsgd.workers.precision import prepare_device
+    from experiments.running.samples import content
+
+    signal.signal(signal.SIGINT, signal.SIG_IGN)  # Ctrl-C reaches the whole group; the runner stops its workers
+    plain_warnings()
+    torch.set_num_threads(execution.threads or 1)
+    prepare_device(execution.device, execution.deterministic)
+    store = RunStore(execution.results)
+
+    def report(message: object) -> None:
+        with suppress(ConnectionError):  # the runner is gone, which the next step will notice
+            connection.send(message)
+
+    with suppress(EOFError, ConnectionError, Stopped), signals_as_exceptions(), stop_requests(execution) as request:
+        # During a task the connection is readable only if the runner asks to stop, or has died.
+        request.cancelled = connection.poll
+        for *_, config, samples in iter(connection.recv, None):
+            began, name = time.perf_counter(), config.dataset
+            error: str | BaseException | None = None
+            try:
+                if samples is not None and content(config, execution) != samples:
+                    raise ConfigError(
+                        f"{name} gives other samples in each process; seed the random numbers in its module"
+                    )
+                placed = replace(placement.of(config) if placement else execution, quiet=True)
+                train_as_placed(store, config, placed, started=started, on_pace=report, say=report)
+            except (Stopped, TimeUp, Busy) as stop:
+                error = stop
+            except Exception as caught:
+                error = f"{type(caught).__name__}: {str(caught).splitlines()[0] if str(caught) else ''}".strip()
+            report((time.perf_counter() - began, error))

@@ -1,0 +1,140 @@
+"""Inspect the models and data of a command's runs: what they cost, and whether the fused engine works for them."""
+
+import os
+import warnings
+from collections.abc import Iterator, Sequence
+from contextlib import contextmanager, suppress
+from dataclasses import replace
+from functools import partial
+
+import torch
+from torch import Tensor, nn
+
+from aldsgd.network.world import World
+from aldsgd.records.store import RunStore
+from aldsgd.support.errors import ConfigError
+from aldsgd.training.fused_check import without_advice
+from aldsgd.training.gradients import batch_of
+from aldsgd.workers.evaluation import STATISTICS_BATCH
+from aldsgd.workers.fused.trial import require_support, run_trial
+from aldsgd.workers.virtual_workers import forked, initial_model
+from experiments.running import estimate
+from experiments.running.configuration import RunConfig
+from experiments.running.estimate import Workload
+from experiments.running.options import Execution
+from experiments.running.placement import Job, place
+from experiments.running.samples import samples_of
+
+#: The rate at which one core trains the paper's network with plain PyTorch, in operations per millisecond.
+OPERATIONS_PER_MS = 4e7
+#: The memory of Python with torch loaded.
+TORCH_BYTES = 0.8e9
+#: A worker keeps about so many copies of its parameters: gradient, optimizer state, method state and messages.
+PARAMETER_COPIES = 8
+
+
+def inspect_runs(configs: Sequence[RunConfig], execution: Execution, world: World) -> list[Job]:
+    """Return the jobs for these runs, the same in every process.
+
+    Raises:
+        ConfigError: The user asked for the fused engine, and it cannot train one of the runs.
+    """
+    store = RunStore(execution.results)
+    jobs = [Job.from_store(store, config) for config in configs]
+    if execution.device != "cpu":
+        return jobs
+    engines = world.everyone([job.engine for job in jobs])[0]  # only rank 0 needs to see the checkpoints
+    jobs = [replace(job, engine=engine) for job, engine in zip(jobs, engines, strict=True)]
+    needs_memory = execution.all_cores and place(jobs, execution).is_parallel
+    unknown = {_kind(config): config for config in configs if needs_memory or not estimate.is_predictable(config)}
+    workloads = {kind: measure_workload(config, execution) for kind, config in unknown.items()}
+    jobs = [replace(job, workload=workloads.get(_kind(job.config), job.workload)) for job in jobs]
+
+    placement = place(jobs, execution)
+    fused = {_kind(config): config for config in configs if placement.of(config).engine == "fused"}
+    failed = _try_fused_engine(list(fused.values()), execution, world)
+    return [
+        replace(job, workload=replace(job.workload, fusable=False)) if _kind(job.config) in failed else job
+        for job in jobs
+    ]
+
+
+def _kind(config: RunConfig) -> tuple:
+    """Return what runs with the same workload have in common."""
+    data = config.dataset, config.train_images, config.image_size
+    return *data, config.model, tuple(config.freeze), config.batch, config.precision
+
+
+@contextmanager
+def _example(config: RunConfig, execution: Execution) -> Iterator[tuple[nn.Module, Tensor]]:
+    """Provide a run's model and one batch. The run itself gives any warnings about them."""
+    data = samples_of(config, execution)
+    with forked(), warnings.catch_warnings(action="ignore"):
+        inputs, _ = batch_of(data, torch.float32, torch.arange(min(config.batch, len(data.train_inputs)))[None])
+        yield initial_model(config.build(data), config.seed, 0).float(), inputs[0].contiguous()
+
+
+def measure_workload(config: RunConfig, execution: Execution) -> Workload:
+    """Count the operations and the activations of a forward pass."""
+    from torch.utils.flop_counter import FlopCounterMode
+
+    sizes = [0]
+
+    def note_size(_layer: nn.Module, _inputs: object, output: object) -> None:
+        sizes.append(output.nbytes if isinstance(output, Tensor) else 0)
+
+    # A model that fails here fails again in its run, which reports the cause.
+    with suppress(Exception), _example(config, execution) as (model, inputs):
+        inputs, data = inputs[:2], samples_of(config, execution)
+        convolutional = any(isinstance(layer, nn.Conv2d) for layer in model.modules())
+        for layer in model.modules():
+            if not any(layer.children()):
+                layer.register_forward_hook(note_size)
+        with FlopCounterMode(display=False) as counter:
+            model(inputs)
+        counted_ms = counter.get_total_flops() / len(inputs) / estimate.FORWARD / OPERATIONS_PER_MS
+        # Training keeps every activation of a batch. Evaluation keeps a few, of a larger batch.
+        activations = (config.batch * sum(sizes) + 4 * STATISTICS_BATCH * max(sizes)) / len(inputs)
+        known, scale = estimate.tabulated_workload(config), 2 if config.precision == "float64" else 1
+        return Workload(
+            samples=len(data.train_inputs),
+            sample_ms=known.sample_ms if estimate.is_predictable(config) else counted_ms,
+            fusable=known.fusable or (":" in config.model and convolutional and config.precision == "float32"),
+            process_bytes=TORCH_BYTES + data.train_inputs.nbytes + data.test_inputs.nbytes + scale * activations,
+            worker_bytes=scale * PARAMETER_COPIES * sum(parameter.nbytes for parameter in model.parameters()),
+        )
+    return Workload(samples=0, sample_ms=0.0)
+
+
+def _try_fused_engine(configs: Sequence[RunConfig], execution: Execution, world: World) -> set[tuple]:
+    """Return the kinds of run for which the engine fails on any machine, and warn once of each cause."""
+    causes: dict[tuple, str] = {}
+    for test in (_check_support, _check_trial):  # an unsupported model is reported before anything is compiled
+        for config in (config for config in configs if _kind(config) not in causes):
+            try:
+                world.together(partial(test, config, execution))
+            except ConfigError as error:
+                if execution.engine == "fused":
+                    raise
+                causes[_kind(config)] = without_advice(error)
+    for cause in dict.fromkeys(causes.values()):
+        warnings.warn(f"using plain PyTorch: {cause}", stacklevel=2)
+    return set(causes)
+
+
+def _check_support(config: RunConfig, execution: Execution) -> None:
+    if config.precision != "float32":
+        raise ConfigError("the fused engine runs only in float32 on a CPU; leave out --engine")
+    with _example(config, execution) as (model, images):
+        try:
+            require_support(model, images)
+        except ConfigError as error:
+            raise ConfigError(f"in {config.model}, {without_advice(error)}; leave out --engine") from None
+        except (RuntimeError, ValueError):
+            raise ConfigError(f"{config.model} does not fit the inputs of {config.dataset}; change one") from None
+
+
+def _check_trial(config: RunConfig, execution: Execution) -> None:
+    if os.environ.get("LOCAL_RANK", "0") == "0":  # one process per machine compiles
+        with _example(config, execution) as (model, images):
+            run_trial(model, images)

@@ -1,0 +1,141 @@
+"""A run on local processes: its results, its sockets, and how it stops."""
+
+import json
+import os
+import signal
+import subprocess
+import sys
+import time
+from contextlib import contextmanager, suppress
+from pathlib import Path
+
+import psutil
+import pytest
+
+from aldsgd.records.store import RunStore
+from aldsgd.records.writer import Busy
+from aldsgd.support.machine import available_cores
+from experiments.running import local_ranks
+from experiments.running.configuration import RunConfig
+from experiments.running.dispatch import train_as_placed
+from experiments.running.options import Execution
+from experiments.running.placement import Placement
+from experiments.running.side_by_side import pooled
+
+pytestmark = pytest.mark.long
+needs_two_cores = pytest.mark.skipif(available_cores() < 2, reason="needs two cores")
+ROOT = Path(__file__).resolve().parents[2]
+CONFIG = RunConfig(epochs=2, graphs=3, precision="float64")
+COLUMNS = ("train_loss", "worst_accuracy", "averaged_loss", "consensus_distance", "logical_bytes")
+
+
+def outcome(folder):
+    [run] = RunStore(folder).runs()
+    return run.meta["extra"]["processes"], [run.final[column] for column in COLUMNS]
+
+
+def train(folder, processes):
+    train_as_placed(RunStore(folder), CONFIG, Execution(processes=processes, threads=1), started=None)
+    return outcome(folder)
+
+
+def test_one_two_and_eight_processes_agree_and_two_equal_torchrun(tmp_path):
+    _, expected = train(tmp_path / "1", 1)
+    for processes in (2, 8):
+        assert train(tmp_path / str(processes), processes) == (processes, pytest.approx(expected, rel=1e-9))
+    torchrun = "-m torch.distributed.run --standalone --nproc-per-node 2 -m experiments.run"
+    words = f"{torchrun} --epochs 2 --graphs 3 --precision float64 --results".split()
+    subprocess.run([sys.executable, *words, tmp_path / "torchrun"], cwd=ROOT, check=True)
+    assert outcome(tmp_path / "torchrun") == outcome(tmp_path / "2")
+
+
+def test_a_run_in_a_pool_can_be_spread_too(tmp_path):
+    common = Execution(results=str(tmp_path), jobs=2)
+    placement = Placement(common, {CONFIG.key: Execution(processes=2, threads=1)})
+    [(_, _, error)] = pooled([("run", 0, CONFIG)], common, placement=placement)
+    assert error is None and outcome(tmp_path)[0] == 2
+
+
+def test_a_run_that_another_command_trains_is_reported_as_busy(tmp_path):
+    with RunStore(tmp_path).writer(CONFIG.record(), {}), pytest.raises(Busy):
+        train(tmp_path, 2)
+
+
+def test_without_loopback_the_run_stays_in_one_process(tmp_path, monkeypatch):
+    monkeypatch.setattr(local_ranks.socket, "if_nameindex", lambda: [])
+    with pytest.warns(UserWarning, match="training in one process"):
+        assert train(tmp_path, 2)[0] == 1
+
+
+def checkpoints(folder):
+    return sorted(folder.glob("checkpoints/*/epoch-*/state.json"))
+
+
+def has_ended(process):
+    with suppress(psutil.NoSuchProcess):
+        return process.status() == psutil.STATUS_ZOMBIE
+    return True
+
+
+@contextmanager
+def long_command(folder, *options):
+    """Start a long run with two cores and wait until it trains. Afterwards, none of its processes may be left."""
+    words = "-m experiments.run --model resnet_small --epochs 5000 --checkpoint-every 5000 --results".split()
+    environment = {name: value for name, value in os.environ.items() if not name.endswith("_NUM_THREADS")}
+    with subprocess.Popen(
+        [sys.executable, *words, folder, *options],
+        cwd=ROOT,
+        env=environment | {"SLURM_CPUS_PER_TASK": "2"},
+        stdout=subprocess.PIPE,
+        stderr=subprocess.PIPE,
+        text=True,
+        start_new_session=True,
+    ) as command:
+        try:
+            assert any(line.startswith("measured") for line in command.stdout), command.stderr.read()
+            children = psutil.Process(command.pid).children(recursive=True)
+            yield command, [child for child in children if "spawn_main" in " ".join(child.cmdline())]
+            deadline = time.monotonic() + 20
+            while not all(map(has_ended, children)):
+                assert time.monotonic() < deadline
+                time.sleep(0.1)
+        finally:
+            with suppress(ProcessLookupError):
+                os.killpg(command.pid, signal.SIGKILL)
+
+
+@needs_two_cores
+def test_ctrl_c_leaves_one_checkpoint_that_resumes_on_one_core(tmp_path):
+    with long_command(tmp_path) as (command, [rank_1]):
+        sockets = [*psutil.Process(command.pid).net_connections(), *rank_1.net_connections()]
+        assert sockets and {each.laddr.ip for each in sockets} <= {"127.0.0.1", "::1"}
+        os.killpg(command.pid, signal.SIGINT)
+        [line] = command.communicate(timeout=60)[1].splitlines()
+        assert command.returncode == 130 and line.startswith("stopped by Ctrl-C; checkpoint written")
+    [first] = (json.loads(path.read_text())["state"] for path in checkpoints(tmp_path))
+    with long_command(tmp_path, "--jobs", "1") as (command, others):
+        command.terminate()
+        command.communicate(timeout=60)
+        assert not others and command.returncode == 143
+    second = json.loads(checkpoints(tmp_path)[-1].read_text())["state"]
+    assert first["cpu_engine"] == second["cpu_engine"] == "fused"
+    assert second["step"] > first["step"] and second["rows"][: len(first["rows"])] == first["rows"]
+
+
+@needs_two_cores
+@pytest.mark.parametrize("rank", [0, 1])
+def test_a_killed_process_ends_the_other(tmp_path, rank):
+    with long_command(tmp_path) as (command, [rank_1]):
+        (rank_1 if rank else command).kill()
+        errors = command.communicate(timeout=60)[1]
+        assert "Traceback" not in errors
+        if rank:
+            assert command.returncode == 1 and "resumes from the last checkpoint" in errors
+
+
+@needs_two_cores
+def test_two_runs_are_trained_side_by_side(tmp_path):
+    with long_command(tmp_path, "--seeds", "0", "1") as (command, others):
+        command.terminate()
+        command.communicate(timeout=60)
+        assert len(others) == len(checkpoints(tmp_path)) == 2

@@ -1,0 +1,109 @@
+"""Which engine, and how many jobs and processes, the commands choose."""
+
+import sys
+
+import pytest
+from torch import nn
+
+from aldsgd.network.world import World
+from aldsgd.records.store import RunStore
+from aldsgd.support.errors import ConfigError
+from aldsgd.workers.fused import runner
+from experiments import run
+from experiments.running import estimate, placement, workloads
+from experiments.running.configuration import RunConfig
+from experiments.running.options import Execution, may_use_all_cores
+from experiments.running.placement import Job, place
+from experiments.shared.scales import MID, PAPER_CIFAR10, SMOKE
+from tests.helpers.calling import call
+from tests.workers.test_fused import needs_compiler
+
+
+def job_of(config, **fields):
+    return Job(config, estimate.tabulated_workload(config), **fields)
+
+
+@pytest.mark.parametrize(
+    ("config", "runs", "cores", "gigabytes", "expected"),
+    [
+        (PAPER_CIFAR10, 1, 1, 64, (1, 1, "fused")),
+        (PAPER_CIFAR10, 1, 2, 64, (1, 2, "fused")),
+        (PAPER_CIFAR10, 1, 6, 64, (1, 4, "fused")),
+        (PAPER_CIFAR10, 1, 64, 64, (1, 8, "fused")),
+        (PAPER_CIFAR10, 2, 8, 64, (2, 4, "fused")),
+        (PAPER_CIFAR10, 40, 8, 64, (8, 1, "fused")),
+        (PAPER_CIFAR10, 1, 8, 3, (1, 2, "fused")),
+        (PAPER_CIFAR10, 40, 8, 3, (2, 1, "fused")),
+        (PAPER_CIFAR10, 40, 2, 0, (1, 1, "fused")),
+        (PAPER_CIFAR10.but(model="wrn28_10"), 1, 2, 64, (1, 2, "auto")),
+        (PAPER_CIFAR10.but(virtual=True), 1, 2, 64, (1, 1, "fused")),
+        (PAPER_CIFAR10.but(method="baselines.dpsgd:DPSGD"), 1, 2, 64, (1, 1, "fused")),
+        (MID, 1, 2, 64, (1, 2, "fused")),
+        (SMOKE, 4, 8, 64, (1, 1, "auto")),
+    ],
+)
+def test_the_cores_are_shared_within_the_memory(config, runs, cores, gigabytes, expected, monkeypatch):
+    monkeypatch.setattr(estimate, "cores", lambda: cores)
+    monkeypatch.setattr(placement, "available_memory", lambda: gigabytes * 1e9)
+    chosen = place([job_of(config.but(seed=seed)) for seed in range(runs)], Execution(all_cores=True))
+    assert {(chosen.common.jobs, each.processes, each.engine) for each in chosen.by_key.values()} == {expected}
+
+
+def test_options_variables_and_other_scripts_turn_it_off(monkeypatch):
+    variables = "OMP_NUM_THREADS", "MKL_NUM_THREADS", "WORLD_SIZE"
+    for name in variables:
+        monkeypatch.delenv(name, raising=False)
+    assert not may_use_all_cores([])
+    monkeypatch.setitem(sys.modules, "__main__", run)
+    assert may_use_all_cores(["engine"])
+    assert not may_use_all_cores(["jobs"]) and not may_use_all_cores(["threads"])
+    for name in variables:
+        monkeypatch.setenv(name, "1")
+        assert not may_use_all_cores([])
+        monkeypatch.delenv(name)
+    for execution in (Execution(engine="loop"), Execution(device="cuda", all_cores=True)):
+        assert place([job_of(MID)], execution).of(MID) == execution
+
+
+@pytest.mark.parametrize("engine", ["auto", "loop", "stacked", "fused"])
+def test_a_resumed_run_keeps_its_engine_unless_the_user_names_one(engine):
+    jobs = [job_of(MID, engine=engine)]
+    assert place(jobs, Execution()).of(MID).engine == engine
+    assert place(jobs, Execution(engine="compiled")).of(MID).engine == "compiled"
+
+
+def test_a_custom_model_is_judged_by_its_operations():
+    counted = workloads.measure_workload(RunConfig(model=f"{__name__}:linear"), Execution())
+    assert (counted.samples, counted.fusable) == (1438, False)
+    assert counted.sample_ms == pytest.approx(3 * 2 * 64 * 10 / workloads.OPERATIONS_PER_MS)
+
+
+def linear():
+    return nn.Sequential(nn.Flatten(), nn.Linear(64, 10))
+
+
+def test_an_unsupported_model_is_rejected_before_any_run(tmp_path):
+    configs = [RunConfig(model="cnn"), RunConfig(model="resnet_small_gn")]
+    with pytest.raises(ConfigError, match="in resnet_small_gn, the fused engine cannot run a GroupNorm"):
+        workloads.inspect_runs(configs, Execution(engine="fused", results=str(tmp_path)), World())
+
+
+@needs_compiler
+@pytest.mark.parametrize("cause", ["needs a C++ compiler", "differs from torch"])
+def test_a_failing_engine_costs_one_line_and_gives_the_result_of_plain_pytorch(cause, tmp_path, monkeypatch):
+    monkeypatch.setattr(placement, "LONG_SECONDS", 0.0)
+    if "compiler" in cause:
+        monkeypatch.setenv("CXX", "no-such-compiler")
+        monkeypatch.setenv("ALDSGD_CACHE", str(tmp_path))
+    else:
+        monkeypatch.setattr(workloads, "run_trial", lambda *_: None)
+        monkeypatch.setattr(runner, "TOLERANCE", 0.0)
+    options = "--model cnn --epochs 1 --train-images 256 --results".split()
+    ended = call(run, *options, tmp_path / "auto")
+    [line] = ended.err.splitlines()
+    assert ended.code == 0 and line.startswith(f"warning: using plain PyTorch: the fused engine {cause}")
+    call(run, *options, tmp_path / "loop", "--engine", "loop")
+    [fallen_back], [plain] = (RunStore(tmp_path / name).runs() for name in ("auto", "loop"))
+    assert fallen_back.meta["extra"]["engine"] == "loop"
+    for column in ("train_loss", "mean_accuracy", "averaged_loss"):
+        assert fallen_back.final[column] == plain.final[column]
