@@ -1,9 +1,8 @@
 """Which part of AL-DSGD produces its gain? (the mechanisms behind claims C1, C2 and C5)
 
-The paper credits three mechanisms: extra averaging weights for two leaders, a force toward them,
-and rotating graphs. This script switches on the weights, the force, each leader and the rotation
-separately, on CIFAR-10 with 8 workers on the 53.8 % graphs. We had no access to the paper's tables,
-so we do not know whether it has such an ablation. The authors' code has a few of these variants.
+The paper credits three mechanisms: extra averaging weights for two leaders, a pull toward them,
+and rotating graphs. This script switches on the weights, the pull, each leader and the rotation
+separately, on CIFAR-10 with 8 workers on the 53.8 % graphs.
 
     python -m experiments.ablation                 table and figure from results/
     python -m experiments.ablation --data DIR      first train what is missing

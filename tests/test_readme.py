@@ -37,9 +37,12 @@ WRITTEN = (
     ROOT / "README.md",
     ROOT / "CONTRIBUTING.md",
     *sorted((ROOT / "docs").glob("*.md")),
-    *sorted((ROOT / "docs" / "findings").glob("*.md")),
 )
 PAGES = {path: path.read_text(encoding="utf-8") for path in WRITTEN}
+GUIDES = {
+    ROOT / name: (ROOT / name).read_text(encoding="utf-8")
+    for name in ("CLAIMS.md", "THEORY.md", "experiments/README.md", "results/README.md", "results/FORMAT.md")
+}
 
 
 #: Pre-registered thresholds, and the difference between the two announced gains. They are not measurements.
@@ -153,14 +156,14 @@ def test_every_number_in_a_sentence_comes_from_a_record():
         found = re.findall(unit, prose)
         if path.name == "README.md":
             found += re.findall(r"\d+\.\d+(?: %)?", prose.partition("## Results")[2].partition("\n## ")[0])
-        if path.parent.name == "findings":
+        if path.name == "findings.md":
             found += re.findall(r"\d+\.\d+(?: %)?", prose)
         assert set(found) <= settings, f"{path}: mark these, or leave them out: {sorted(set(found) - settings)}"
 
 
 def test_links_lead_to_headings_that_are_there():
     """As GitHub calls them."""
-    for path, page in PAGES.items():
+    for path, page in (PAGES | GUIDES).items():
         for file, anchor in re.findall(r"\]\(([\w/.]*)#([\w-]+)\)", page):
             heads = re.findall(r"(?m)^#+ (.*)$", (path.parent / file if file else path).read_text(encoding="utf-8"))
             assert anchor in {re.sub(r"[^\w -]", "", head.lower()).replace(" ", "-") for head in heads}, (path, anchor)
@@ -182,7 +185,7 @@ def test_numbers_of_tables_and_claims_have_names():
 
 
 def test_every_file_and_module_that_a_page_names_exists():
-    for path, page in PAGES.items():
+    for path, page in (PAGES | GUIDES).items():
         for module in re.findall(r"python -m ((?:experiments|figures)[.\w]+)", page):
             place = ROOT / module.replace(".", "/")
             if module in WRITTEN_BY_THE_READER:
@@ -218,7 +221,7 @@ def test_every_option_that_a_page_names_exists():
     their options."""
     called, asked = set(), 0
     heads = {path: ast.get_docstring(ast.parse(path.read_text())) for path in (ROOT / "experiments").rglob("*.py")}
-    for path, page in (PAGES | heads).items():
+    for path, page in (PAGES | GUIDES | heads).items():
         for script, words in commands(page):
             if script in WRITTEN_BY_THE_READER:
                 continue

@@ -2,7 +2,7 @@
 
 A run counts as complete only when its JSON parses, says so, and carries the SHA-256 of the CSV that lies
 beside it, so a file that a crash left half-written is never mistaken for a result. Columns and fields are
-explained in ``results/README.md``. Nothing here imports torch.
+explained in ``results/FORMAT.md``. Nothing here imports torch.
 """
 
 import json

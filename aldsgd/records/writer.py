@@ -1,6 +1,6 @@
 """Records one run: its rows as they come, in a CSV, and a JSON beside it that makes it complete.
 
-Columns and fields are explained in ``results/README.md``. Nothing here imports torch.
+Columns and fields are explained in ``results/README.md`` and ``results/FORMAT.md``. Nothing here imports torch.
 """
 
 import contextlib

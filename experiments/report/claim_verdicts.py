@@ -1,4 +1,4 @@
-"""The verdict and the evidence for each of the paper's claims, in the words of CLAIMS.md."""
+"""The verdict and the evidence for each of the paper's claims, for the table `claim_verdicts`."""
 
 import re
 from collections.abc import Callable, Sequence
@@ -28,7 +28,7 @@ REPRODUCED = {"yes": "Reproduced", "partly": "Partly reproduced", "no": "Not rep
 
 
 class Finding(NamedTuple):
-    """What one row of CLAIMS.md says."""
+    """What one row of the table says."""
 
     verdict: str
     evidence: str

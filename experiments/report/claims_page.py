@@ -15,6 +15,7 @@ from aldsgd.support.statistics import MIN_PAIRS, Interval, verdict
 from experiments.report import claim_verdicts
 from experiments.report.captions import brief, trained_on
 from experiments.report.cells import Cell, Estimate, Table, Unit, markdown, plus_minus, scaled
+from experiments.report.claim_summary import summary_table
 from experiments.report.claims import Claim, Measure, judge
 from experiments.report.pages import ANSWERS, filled, template
 from experiments.report.paper_numbers import from_tables
@@ -129,7 +130,7 @@ def finding(claim: Claim, root: Path, runs: Mapping[str, Any]) -> claim_verdicts
 
 
 def verdict_table(root: Path) -> Table:
-    """The table of CLAIMS.md, with one row per claim."""
+    """One row per claim, with its source and the long form of its verdict."""
     runs, rows = needed(root), []
     for claim in claims():
         verdict, evidence, command = finding(claim, root, runs)
@@ -172,10 +173,9 @@ def render(root: Path | str = "results") -> str:
     typed = from_tables(root)
     return filled(
         template("CLAIMS.md"),
-        verdicts=verdict_table(root),
+        verdicts=summary_table(claims(), root, needed(root)),
         further=[("The paper's own tables", typed)] if typed.rows.shape[1] > 1 else [],
         rows=lambda table: "\n".join(markdown(table.text)),
-        MIN_PAIRS=MIN_PAIRS,
     )
 
 

@@ -1,4 +1,4 @@
-"""Small tables cut out of those of studies, one for each question of docs/findings/: ``excerpts.toml``."""
+"""Small tables cut out of those of studies, one for each question of docs/findings.md: ``excerpts.toml``."""
 
 import tomllib
 from collections.abc import Callable, Mapping

@@ -98,12 +98,13 @@ def commands(root: Path) -> Table:
         rows.append({"question": f"**{topic}**", "command": "", "time": ""})
         for name, about in scripts.items():
             command = f"`{call(name)}{WORDS.get(name, '')}`"
-            rows.append({"question": about, "command": command, "time": taken(root, registry()[name].listed_as)})
+            entry = registry()[name]
+            # The lists under these names hold only the extended studies.
+            time = "" if entry.extended or name == "paper_grid" else taken(root, entry.listed_as)
+            rows.append({"question": about, "command": command, "time": time})
     caption = (
-        "The time column gives the total time of the recorded runs at preset cpu, followed by the total at preset mid. "
-        "Each run had one CPU core, shared with other work. Most runs did not use `--engine fused`, so these times "
-        "differ from the README's estimates for retraining. For a theory script, the column gives processor time. "
-        "`python paper_tables.py --table cost` gives the time of single runs."
+        "The time is that of the recorded runs on one core, mostly with plain PyTorch, at preset cpu unless it says "
+        "mid. experiments/README.md has the times of the paper's experiments."
     )
     return Table.of(caption, rows)
 

@@ -23,7 +23,7 @@ from experiments.report.cells import UNKNOWN, Table
 from experiments.report.claims import Measure
 from experiments.report.excerpts import EXCERPTS, excerpt
 from experiments.report.pages import ANSWERS
-from experiments.report.paper import summary
+from experiments.report.paper import leader_effects, summary
 from experiments.report.tables import cpu_engines, published
 from experiments.report.tables import tuning_debt as tuning_debt_tables
 from experiments.study.catalogue import paper_studies, recorded_studies, studies_of, study_named
@@ -36,6 +36,7 @@ NUMBERS: dict[str, Callable[[Path], str]] = {
     "why the paper saw a gain": published.reason,
     "gains by how much the baseline was tuned": tuning_debt_tables.in_short,
     "baselines that gain on themselves": tuning_debt_tables.on_themselves,
+    "comparisons with and without leaders": leader_effects.count_verdicts,
     **gains.NUMBERS,
 }
 
@@ -88,7 +89,7 @@ def found_all(root: Path, readme: bool = False) -> Table:
         if one.get("readme") or not readme:
             question = one["question"]
             anchor = re.sub(r"[^\w -]", "", question.lower()).replace(" ", "-")
-            link = f"[{question}]({'docs/' * readme}findings/{one['page']}.md#{anchor})"
+            link = f"[{question}]({'docs/' * readme}findings.md#{anchor})"
             rows.append({"question": link} | {part: numbers.filled(one[part]) for part in ("answer", "limit")})
     caption = "Points are percentage points of test accuracy, and ± is the half-width of the 95 % interval."
     return Table.of(caption, rows, shown={"limit": "main limitation"})

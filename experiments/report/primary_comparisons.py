@@ -211,13 +211,7 @@ def primary(root: Path) -> Table:
         "rate. Differences are in percentage points of test accuracy, paired by seed, mean ± half-width of the 95 % "
         f"Student-t interval. Better and worse need Holm's p below {LEVEL}. The column all-reduce gives the gain of "
         "all-reduce over the same reference. "
-        "Three things were changed after the results were known. First, the rule: the last column has the verdicts by "
-        "the pre-registered rule, under which a smaller loss counts as better and a claimed gain above that of "
-        "all-reduce could not have been seen. Second, P6 and P7 now leave out the last evaluation, which uses "
-        "different images; the last column has their original values. Third, the learning rates were tuned again, "
-        "which changed some verdicts (table then_and_now). P3 still depends on them: at twice AL-DSGD's learning rate "
-        "no loss is found (table same_graphs). 'Not at one rate' means that the difference is not found when all "
-        "methods use D-PSGD's learning rate."
+        "docs/preregistration.md lists what was changed after the results were known."
     )
     return Table.of(caption, rows, {"difference": "difference (points)", "corrected p": "Holm's p"})
 

@@ -107,13 +107,13 @@ def repeated(root: Path) -> list[Runs]:
 
 
 def entries(root: Path) -> dict[str, Runs]:
-    """Name -> the runs that judge a method which somebody entered (docs/findings/published_gains.md)."""
+    """Name -> the runs that judge a method which somebody entered (docs/custom_methods.md)."""
     folders = sorted((root / "entries").glob("*/"))
     for folder in folders:
         if "cpu" not in lists(folder, "referee"):
             raise ConfigError(
                 f"{folder} has no experiments/referee.cpu.csv and .jsonl: an entry is a whole search of preset cpu, "
-                "packed (docs/findings/published_gains.md)"
+                "packed (docs/custom_methods.md)"
             )
     return {folder.name: Experiment(folder, "referee.cpu") for folder in folders}
 

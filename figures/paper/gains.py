@@ -30,8 +30,8 @@ SECOND_SET = (
     "course of a run."
 )
 PARTS = (
-    "The leaders are the best worker (lowest loss) and the maximum-degree worker. They act through averaging weights "
-    "and through a force after the averaging."
+    "The leaders are the neighbours with the lowest loss and the highest degree. They act through averaging weights "
+    "and through a pull after the averaging."
 )
 OPEN: dict[str, Any] = {"color": "0.1", "marker": "o", "markerfacecolor": "white", "markeredgecolor": "0.1"}
 FILLED: dict[str, Any] = OPEN | {"markerfacecolor": "0.1"}
@@ -85,7 +85,10 @@ def plot_gains(results: Results) -> Figure:
     # None stands for the heading of the group that follows it.
     lines: list[tuple[str, Row | None]] = []
     for rows in recorded_groups(results):
-        lines += [(wording.group_name(results, rows[0]), None), *((row.label, row) for row in rows)]
+        lines += [
+            (wording.group_name(results, rows[0]), None),
+            *((wording.SHOWN_AS.get(row.label, row.label), row) for row in rows),
+        ]
     height = 0.6 + LINE_HEIGHT * len(lines)
     figure, ((accuracies, gains),) = style.grid(1, 2, height + 0.4, height, sharey="all", width_ratios=[1, 1.7])
     has_second_set = False

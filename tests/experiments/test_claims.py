@@ -16,7 +16,7 @@ from baselines.discovery import VARIANTS
 from experiments.main_result import trials
 from experiments.report.claim_verdicts import PENDING, accuracy_gain
 from experiments.report.claims import Measure, judge
-from experiments.report.claims_page import claims, covers, on, render
+from experiments.report.claims_page import claims, covers, on, render, verdict_table
 from experiments.report.inventory import cost
 from experiments.report.runs import experiment
 from tests.helpers.second import records
@@ -96,10 +96,18 @@ def test_the_interval_reaches_the_claimed_points_or_not():
 
 
 def page_rows(root):
-    """Claim -> its source, verdict, evidence and command on the page."""
-    lines = [line.strip("| ").split(" | ") for line in render(root).splitlines() if line.startswith("| **C")]
+    """Claim -> its source, verdict, evidence and command in the long table."""
     names = ("source", "verdict", "evidence", "command")
-    return {cells[0][2:4]: dict(zip(names, cells[1:], strict=True)) for cells in lines}
+    return {cells[0][2:4]: dict(zip(names, cells[1:], strict=True)) for cells in verdict_table(root).text[1:]}
+
+
+def test_the_short_verdicts_follow_the_runs(tmp_path):
+    made_up(tmp_path / "five")
+    page = render(tmp_path / "five")
+    assert "it beats both | mean worker, averaged over epochs: +3.50 ± 0.20 over D-PSGD" in page
+    assert "the leaders improve neither" in page
+    made_up(tmp_path / "four", seeds=4)
+    assert render(tmp_path / "four").count("Open: 4 of 5 seeds") == 2
 
 
 def evidence_rows(root):

@@ -1,4 +1,4 @@
-"""The small tables of docs/findings/ are cells of the large ones, and its words are theirs."""
+"""The small tables of docs/findings.md are cells of the large ones, and its words are theirs."""
 
 from functools import cache
 from pathlib import Path

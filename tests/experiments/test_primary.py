@@ -173,7 +173,7 @@ def test_the_comparison_under_momentum_is_told_as_it_is_and_as_it_was_first_made
     order = sorted(p, key=p.get)
     adjusted = max((8 - k) * p[name] for k, name in enumerate(order[: order.index("P8") + 1]))
     assert str(gains[3]).startswith(f"{100 * differences.mean():+.2f} ± ")
-    assert adjusted < 0.05  # docs/findings/training_settings.md: seemed to gain, even after correction
+    assert adjusted < 0.05  # docs/findings.md: seemed to gain, even after correction
 
 
 def test_the_curves_at_one_rate_are_compared_as_by_hand():

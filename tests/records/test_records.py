@@ -273,7 +273,7 @@ def test_environment_needs_no_torch():
 
 
 def test_readme_explains_every_column_and_field(tmp_path):
-    text = (ROOT / "results" / "README.md").read_text(encoding="utf-8")
+    text = "".join((ROOT / "results" / name).read_text(encoding="utf-8") for name in ("README.md", "FORMAT.md"))
     meta = json.loads(record(RunStore(tmp_path)).csv.with_suffix(".json").read_text())
     found = environment.environment()
     names = {*COLUMNS, *found["hardware"], *meta}

@@ -40,8 +40,5 @@ def ablation_table(results: Results) -> Table:
         gains = {f"gain, {name}": wording.difference(rotating.minus(fixed, m)) for name, m in MEASURES.items()}
         lines.append({"method": rotating.label, **gains})
     subject = "Final test accuracy (%) of the mean and the worst worker with single parts of AL-DSGD switched on."
-    notes = (
-        "Weights and forces are given for the best worker, then for the maximum-degree worker. A gain is a row minus "
-        "D-PSGD in the same block, in percentage points, paired by seed."
-    )
+    notes = "Gains are in points over the block's D-PSGD. The lowest-loss leader's coefficient comes first."
     return wording.make_table(wording.caption(results, subject, notes), lines)

@@ -40,10 +40,10 @@ def target_note(reference: Row) -> str:
     """Return the sentence that defines the target by the curve from which it is taken."""
     target, images = 100 * target_accuracy(reference), reference.config.interim_images
     epoch = int(next(iter(reference.runs.values())).curve["epoch"].iloc[-1])
-    subset = f", on the {images:,} test images that are used during training" if epoch < reference.config.epochs else ""
+    subset = f" ({images:,} test images)" if epoch < reference.config.epochs else ""
     return (
-        f"The target is a mean-worker accuracy of {target:.1f} %. This is 95 % of the {target / TARGET_SHARE:.1f} % "
-        f"that {reference.label} has {reference.trial.comparison} after epoch {epoch}{subset}."
+        f"The target is a mean accuracy of {target:.1f} %, which is 95 % of what {reference.label} has "
+        f"{reference.trial.comparison} after epoch {epoch}{subset}."
     )
 
 

@@ -41,10 +41,7 @@ def curve_note(results: Results) -> str:
     config = results.rows[0].config
     if not config.interim_images:
         return ""
-    return (
-        f"Accuracy is evaluated on {config.interim_images:,} test images during training, and on the full test set "
-        f"after the last epoch. The two are not comparable, so the curves end before epoch {config.epochs}."
-    )
+    return f"Only the last epoch uses more than {config.interim_images:,} test images, so it is left out."
 
 
 def value_at(run: Run, *, curve: Curve, epoch: int) -> float:
@@ -78,5 +75,4 @@ def convergence_table(results: Results) -> Table:
         "Training loss and test accuracy (%) of the worst worker at the given epochs: the highest loss and the "
         "lowest accuracy of any worker."
     )
-    average = "The accuracy averaged over epochs is higher for a method that learns sooner."
-    return wording.make_table(wording.caption(results, subject, curve_note(results), average, wording.GAINS), lines)
+    return wording.make_table(wording.caption(results, subject, curve_note(results), wording.GAINS), lines)

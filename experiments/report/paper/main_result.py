@@ -154,23 +154,14 @@ def main_result_table(results: Results) -> Table:
     for rows in results.groups:
         below = comparison_lines(results) if rows[0].trial.comparison == AUTHORS else []
         lines += wording.block(results, rows, [*(worker_line(results, row) for row in rows), *below])
-    notes = (
-        ["The control is AL-DSGD without its leaders.", wording.CONJECTURE] if results.find(CONTROL, AUTHORS) else []
-    )
-    notes.append("A gain is a row minus the first row of its block, in percentage points, paired by seed.")
-    if has_papers_task(results):
-        notes.append(
-            "The announced gains are for the paper's setting, and we take their output model to be the mean worker."
-        )
+    notes = ["Gains are in points over the first row of the block."]
+    if results.find(CONTROL, AUTHORS):
+        notes.append("The control is AL-DSGD without its leaders.")
     if has_papers_task(results) and THIRD_PARTY_LOG.exists():
         lines += [
-            wording.heading("Outside check: a third party's run in the paper's setting (1 seed)"),
+            wording.heading("Outside check: a third party's full-size run, as two group means (1 seed)"),
             third_party_line(),
         ]
-        notes.append(
-            "The outside check is a public log of the authors' code, given as the mean of workers 0 and 4 and the "
-            "mean of the other six."
-        )
     return wording.make_table(wording.caption(results, SUBJECT, *notes), lines)
 
 

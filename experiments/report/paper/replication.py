@@ -60,9 +60,6 @@ def replication_table(results: Results) -> Table:
             line["replicates"] = ("yes" if comparison.replicates else "no") if decisive else "no verdict"
         lines.append(line)
     subject = "Replication on fresh seeds: the worst worker's test accuracy (%) after the last epoch."
-    rule = (
-        "The gain over D-PSGD is in percentage points. By the pre-registered rule a gain replicates if a two-sided "
-        "t-test, paired by seed, gives p < 0.05 after Holm's correction over the three comparisons."
-    )
+    rule = "A gain over D-PSGD, in points, replicates if a paired t-test gives p < 0.05 after Holm's correction."
     pending = "" if decisive else "The rule applies only to the complete set of 40 pre-registered runs."
     return wording.make_table(wording.caption(results, subject, rule, pending), lines)

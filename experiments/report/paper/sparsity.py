@@ -8,10 +8,7 @@ from experiments.study.results import MEASURES, Results, Row
 
 #: The authors name a level by its total degree as a percentage of this one.
 FULL_DEGREE = 13
-DEGREE_NOTE = (
-    "AL-DSGD rotates three graphs. Total degree is the authors' term for the number of edges. Their graphs labelled 13 "
-    "and 11 have 12 and 10 edges. A single graph of degree 5 leaves workers isolated."
-)
+DEGREE_NOTE = "AL-DSGD rotates three graphs. Graph A of degree 5 is disconnected."
 
 
 def total_degree(config: RunConfig) -> int:
@@ -55,5 +52,5 @@ def sparsity_table(results: Results) -> Table:
                     gains = {column_title(row): wording.difference(results.gain(row, measure)) for row in rows}
                     lines.append({"method": f"gain over {rows[0].trial.baseline}", **gains})
     subject = "Test accuracy (%) after the last epoch at the paper's five levels of total degree."
-    gains_note = "Gains are in percentage points, paired by seed."
+    gains_note = "Gains are in points."
     return wording.make_table(wording.caption(results, subject, gains_note, DEGREE_NOTE), lines)

@@ -13,6 +13,7 @@ from experiments.report.paper import wording
 from experiments.report.paper.base_gains import STATISTICS, dataset_gains_table, sparsity_gains_table
 from experiments.report.paper.engine_accuracy import engine_accuracy_table
 from experiments.report.paper.equal_rates import equal_rates_table
+from experiments.report.paper.leader_effects import leader_effects_table
 from experiments.report.paper.main_result import (
     AL_DSGD,
     ANNOUNCED,
@@ -141,5 +142,6 @@ TABLES = {
     "sparsity_gains": sparsity_gains_table,
     "search_pairs": search_pairs_table,
     "equal_rates": equal_rates_table,
+    "leader_effects": leader_effects_table,
     "engine_accuracy": engine_accuracy_table,
 }

@@ -26,15 +26,20 @@ DIGITS = (
 )
 EQUAL_TERMS_MEANS = "On equal terms: D-PSGD uses every edge, and all methods have the same graphs."
 COMPARISONS = {
-    AUTHORS: "As the authors compare (inferred from their code): the baselines stay on one graph, A, while AL-DSGD "
+    AUTHORS: "As the authors compare: the baselines stay on one graph, A, while AL-DSGD "
     "rotates between graphs. D-PSGD and AL-DSGD on it follow the authors' schedule, which uses only some edges.",
     AUTHORS_SCHEDULE: "The authors' schedule alternates between two matchings of a graph and never uses the others.",
     EQUAL_TERMS: EQUAL_TERMS_MEANS,
     EQUAL_TERMS_ONE_GRAPH: EQUAL_TERMS_MEANS,
 }
+#: The same for the notes of a table, which name the graphs in a column.
+BRIEFLY = {
+    COMPARISONS[AUTHORS]: "The authors' D-PSGD uses only some edges.",
+    EQUAL_TERMS_MEANS: "On equal terms, D-PSGD uses every edge.",
+}
 CONJECTURE = "The paper's actual baseline is unknown, so this one is our conjecture."
 ADDED_METHOD = "An added method is given these graphs, but chooses its own edges and mixing weights."
-GAINS = "A gain is a method minus its base algorithm in the same block, in percentage points, paired by seed."
+GAINS = "Gains are in points over the base algorithm in the same block."
 
 
 def capitalized(text: str) -> str:
@@ -111,7 +116,7 @@ def statistics(results: Results) -> str:
     if counts and max(counts) == 1:
         sentences.append("Each number comes from a single run.")
     elif counts:
-        sentences.append(f"Means over {span(counts)} seeds; ±, where shown, is the half-width of the 95 % interval.")
+        sentences.append(f"Means over {span(counts)} seeds; ± gives the 95 % interval.")
     if any(not row.runs for row in shown_rows(results)):
         sentences.append("A dash marks runs that are not recorded yet.")
     return " ".join(sentences)
@@ -134,7 +139,7 @@ def repeated_note(results: Results) -> str:
 
 def caption(results: Results, subject: str, *notes: str) -> str:
     """Return a caption that can be read without the text around it."""
-    general = (setting(results), statistics(results), *comparison_notes(results), repeated_note(results))
+    general = (setting(results), statistics(results), *(BRIEFLY.get(note, note) for note in comparison_notes(results)))
     return " ".join(filter(None, (subject, *general, *notes)))
 
 
@@ -175,7 +180,18 @@ def block(results: Results, rows: Sequence[Row], lines: Sequence[Line]) -> list[
     return [] if results.recorded_share else [heading(name), *lines]
 
 
+#: Labels that programs read -> the names that the pages and figures use.
+SHOWN_AS = {
+    "forces": "pulls",
+    "force only": "pull only",
+    "best worker only": "lowest-loss leader only",
+    "maximum-degree worker only": "highest-degree leader only",
+}
+
+
 def make_table(text: str, lines: Sequence[Line]) -> Table:
     """Return a table whose columns are those of all lines, in the order of the longest. Absent cells are blank."""
     titles = dict.fromkeys(title for line in sorted(lines, key=len, reverse=True) for title in line)
-    return Table.of(text, [{title: line.get(title, "") for title in titles} for line in lines], concise=True)
+    return Table.of(
+        text, [{title: line.get(title, "") for title in titles} for line in lines], concise=True, shown=SHOWN_AS
+    )

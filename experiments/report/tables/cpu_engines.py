@@ -67,7 +67,8 @@ def cores_table(root: Path) -> Table:
     ]
     caption = (
         f"Median AL-DSGD step of the paper's network on {machine['cores']} cores of an {machine['cpu']}. By Amdahl's "
-        f"law, {100 * share:.0f} % of a step does not parallelize."
+        f"law, {100 * share:.0f} % of a step does not parallelize, and "
+        f"{100 * serial_share(single / uncoupled, processes):.0f} % if the processes only share the hardware."
     )
     if processes < 8 and share >= 0:
         caption += f" Extrapolated to 8 cores, the speedup over 1 process is {1 / (share + (1 - share) / 8):.1f}."

@@ -173,8 +173,8 @@ PAPER_CLAIMS = (
     Claim(
         "C2",
         "The worst worker gains 5.8 points.",
-        "The first author's CV of December 2022 (4.8 in an earlier version). It says 'weaker workers', which we read"
-        " as the worst worker.",
+        "The first author's CV of December 2022 (4.8 in an earlier version). It speaks of the workers with worse "
+        "performance, which we read as the worst worker.",
         "final_accuracy",
         final((5.8, 5.8), "worst"),
         "the worst worker's final test accuracy, AL-DSGD minus D-PSGD",

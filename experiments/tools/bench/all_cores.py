@@ -106,7 +106,7 @@ def run(options: argparse.Namespace) -> None:
             "this machine has the cores or the memory for only one process, so there is nothing to compare"
         )
     load_library()
-    torch.set_num_threads(execution.threads)
+    torch.set_num_threads(execution.threads or 1)
     context = {"cores": estimate.cores(), "processes": execution.processes}
     if options.data:  # first, because the peak memory of a child process starts at that of its parent
         rows = profile_epoch(options.data, execution, options.repeats)
