@@ -17,6 +17,7 @@ figures.all draws the figures.
 import sys
 from argparse import Namespace
 from collections.abc import Callable, Mapping, Sequence
+from dataclasses import replace
 from pathlib import Path
 
 if not __package__:  # started by its path instead of with python -m
@@ -114,6 +115,8 @@ def main(session: Session) -> None:
             "under a launcher, every process would train all runs: start this command without one, and use --jobs"
         )
     how = execution(options)
+    if not how.all_cores:
+        how = replace(how, threads=how.threads or 1)  # its runs are in a pool even with --jobs 1
     store = RunStore(how.results)
     plans, notes = plan_commands(select_commands(options.only, paper=options.paper), options, str(how.results))
     paper = {study.output for study in paper_studies()}
@@ -121,7 +124,7 @@ def main(session: Session) -> None:
     runs = labelled({each.name: each.runs for each in run_lists})
     print_heading(options.preset, [config for _, _, config in runs], plans)
 
-    missing, clock = missing_runs(store, runs), Clock(store, how)
+    missing, clock = missing_runs(store, runs), Clock(store, replace(how, threads=how.threads or 1))
     entries = {each.name: training.distinct(each.runs) for each in run_lists}
     forecast = Forecast(missing, how, prior=clock)
     lines = summary(entries, missing, store, forecast.expected, forecast.execution.jobs)

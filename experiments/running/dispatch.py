@@ -1,10 +1,12 @@
 """Train one run as it was placed, and the messages that all ways of training share. Importing this loads no torch."""
 
+import warnings
 from contextlib import AbstractContextManager, ExitStack, nullcontext
 from functools import partial
 from typing import TYPE_CHECKING, Any
 
 from aldsgd.records.store import RunStore
+from aldsgd.support.errors import ConfigError
 from aldsgd.training.signals import StopRequest, TimeUp, deferred_signals
 from experiments.running.configuration import RunConfig
 from experiments.running.estimate import SETUP_SECONDS
@@ -55,7 +57,15 @@ def train_as_placed(
         if execution.processes > 1 and store.load(config.record()) is None:
             request = stack.enter_context(stop_requests(execution))
             elsewhere = partial(train_run, RunStore(store.root), config, execution, started=started)
-            world = stack.enter_context(local_world(elsewhere, execution, request))
+            try:
+                with local_world(elsewhere, execution, request) as spread:
+                    train_run(store, config, execution, spread, started, **display)
+                return
+            except ConfigError as error:
+                # The ranks compare their models before the first step, and a custom one may differ between them.
+                if ":" not in config.model or "(on rank " not in str(error):
+                    raise
+                warnings.warn(f"training in one process: {error}", stacklevel=2)
         train_run(store, config, execution, world, started, **display)
 
 

@@ -114,6 +114,7 @@ class Forecast:
 
     def _adopt(self, jobs: Sequence[Job], placement: Placement) -> None:
         self.placement = placement
+        self._kept_plain = sum(job.is_long and job.workload.fusable and job.engine in ("auto", "loop") for job in jobs)
         self.execution = replace(placement.common, jobs=max(1, min(placement.common.jobs, len(jobs))))
         self._expected = {job.config.key: self._expect(job) for job in jobs}
 
@@ -176,6 +177,8 @@ class Forecast:
         return words + processes
 
     def _engine(self) -> str:
+        if self._kept_plain and self._requested.engine == "auto" and not on_gpu(self._requested):
+            return f"engine: plain PyTorch for {amount(self._kept_plain, 'resumed run')} (--engine fused is faster)"
         chosen = sum(each.engine == "fused" and bool(each.engine_reason) for each in self.placement.by_key.values())
         return f"engine: fused for {amount(chosen, 'run')} (--engine loop uses plain PyTorch)" if chosen else ""
 

@@ -3,6 +3,7 @@
 import signal
 import sys
 import time
+import traceback
 from collections import Counter
 from collections.abc import Callable, Iterator
 from contextlib import closing, suppress
@@ -25,6 +26,7 @@ from experiments.running.dispatch import (
     train_as_placed,
     training_seconds,
 )
+from experiments.running.estimate import cores
 from experiments.running.forecast import Forecast, Pace, Planned
 from experiments.running.options import Execution
 from experiments.running.placement import Placement
@@ -175,7 +177,8 @@ def work(
 
     signal.signal(signal.SIGINT, signal.SIG_IGN)  # Ctrl-C reaches the whole group; the runner stops its workers
     plain_warnings()
-    torch.set_num_threads(execution.threads or 1)
+    alone = execution.all_cores and execution.jobs == 1
+    torch.set_num_threads(min(torch.get_num_threads(), cores()) if alone else execution.threads or 1)
     prepare_device(execution.device, execution.deterministic)
     store = RunStore(execution.results)
 
@@ -199,5 +202,7 @@ def work(
             except (Stopped, TimeUp, Busy) as stop:
                 error = stop
             except Exception as caught:
+                if execution.all_cores and not isinstance(caught, ConfigError | OSError | MemoryError):
+                    traceback.print_exc()  # as in one process, since the user did not ask for a pool
                 error = f"{type(caught).__name__}: {str(caught).splitlines()[0] if str(caught) else ''}".strip()
             report((time.perf_counter() - began, error))

@@ -16,6 +16,7 @@ from aldsgd.support.errors import ConfigError
 from aldsgd.training.fused_check import without_advice
 from aldsgd.training.gradients import batch_of
 from aldsgd.workers.evaluation import STATISTICS_BATCH
+from aldsgd.workers.fused.compiler import load_library
 from aldsgd.workers.fused.trial import require_support, run_trial
 from aldsgd.workers.virtual_workers import forked, initial_model
 from experiments.running import estimate
@@ -23,7 +24,7 @@ from experiments.running.configuration import RunConfig
 from experiments.running.estimate import Workload
 from experiments.running.options import Execution
 from experiments.running.placement import Job, place
-from experiments.running.samples import samples_of
+from experiments.running.samples import dataset, samples_key, samples_of
 
 #: The rate at which one core trains the paper's network with plain PyTorch, in operations per millisecond.
 OPERATIONS_PER_MS = 4e7
@@ -86,6 +87,7 @@ def measure_workload(config: RunConfig, execution: Execution) -> Workload:
     # A model that fails here fails again in its run, which reports the cause.
     with suppress(Exception), _example(config, execution) as (model, inputs):
         inputs, data = inputs[:2], samples_of(config, execution)
+        whole = dataset(*samples_key(config, execution)[0])  # a process keeps this even if it trains on a subset
         convolutional = any(isinstance(layer, nn.Conv2d) for layer in model.modules())
         for layer in model.modules():
             if not any(layer.children()):
@@ -100,7 +102,7 @@ def measure_workload(config: RunConfig, execution: Execution) -> Workload:
             samples=len(data.train_inputs),
             sample_ms=known.sample_ms if estimate.is_predictable(config) else counted_ms,
             fusable=known.fusable or (":" in config.model and convolutional and config.precision == "float32"),
-            process_bytes=TORCH_BYTES + data.train_inputs.nbytes + data.test_inputs.nbytes + scale * activations,
+            process_bytes=TORCH_BYTES + whole.train_inputs.nbytes + whole.test_inputs.nbytes + scale * activations,
             worker_bytes=scale * PARAMETER_COPIES * sum(parameter.nbytes for parameter in model.parameters()),
         )
     return Workload(samples=0, sample_ms=0.0)
@@ -135,6 +137,10 @@ def _check_support(config: RunConfig, execution: Execution) -> None:
 
 
 def _check_trial(config: RunConfig, execution: Execution) -> None:
-    if os.environ.get("LOCAL_RANK", "0") == "0":  # one process per machine compiles
+    if os.environ.get("LOCAL_RANK", "0") != "0":  # one process per machine compiles
+        return
+    if execution.engine == "fused":  # there is no fallback that a trial could choose
+        load_library()
+    else:
         with _example(config, execution) as (model, images):
             run_trial(model, images)

@@ -67,6 +67,20 @@ def test_without_loopback_the_run_stays_in_one_process(tmp_path, monkeypatch):
         assert train(tmp_path, 2)[0] == 1
 
 
+def test_a_custom_model_that_differs_between_processes_stays_in_one(tmp_path, monkeypatch):
+    (tmp_path / "by_process.py").write_text(
+        "import os, torch\n"
+        "def build():\n"
+        "    torch.manual_seed(os.getpid())\n"
+        "    return torch.nn.Sequential(torch.nn.Flatten(), torch.nn.Linear(64, 10))\n"
+    )
+    monkeypatch.syspath_prepend(tmp_path)
+    config = CONFIG.but(model="by_process:build")
+    with pytest.warns(UserWarning, match="training in one process"):
+        train_as_placed(RunStore(tmp_path), config, Execution(processes=2, threads=1), started=None)
+    assert outcome(tmp_path)[0] == 1
+
+
 def checkpoints(folder):
     return sorted(folder.glob("checkpoints/*/epoch-*/state.json"))
 

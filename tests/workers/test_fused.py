@@ -246,6 +246,19 @@ class FunctionalDropout(nn.Module):
         return F.dropout(x, 0.5, self.training)
 
 
+class SometimesSkipped(Residual):
+    def forward(self, x):
+        return x if self.training and random.random() < 1e-9 else super().forward(x)
+
+
+class WarmsUp(Residual):
+    calls = 0
+
+    def forward(self, x):
+        self.calls += 1
+        return x if self.calls < 1000 else super().forward(x)
+
+
 class Branches(nn.Module):
     def forward(self, x):
         return x if x.sum() > 0 else -x
@@ -274,6 +287,8 @@ UNSUPPORTED = {
     "pre-activation blocks": lambda: network(unit(3, 16), nn.BatchNorm2d(16), nn.ReLU(), nn.Conv2d(16, 16, 1)),
     "BatchNorm comes before": lambda: network(unit(3, 16), UsesTheConvolutionTwice(16, 3)),
     "self.training": changed(lambda model: model.append(FunctionalDropout())),
+    "draws random numbers": lambda: network(unit(3, 16), SometimesSkipped(16, 3)),
+    "counts its calls": lambda: network(unit(3, 16), WarmsUp(16, 3)),
     "cannot trace": changed(lambda model: model.append(Branches())),
 }
 

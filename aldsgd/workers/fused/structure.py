@@ -1,8 +1,10 @@
 """Read a model with ``torch.fx``: the units of its trunk, and its head."""
 
 import operator
+import random
 from dataclasses import dataclass
 
+import numpy as np
 import torch
 import torch.nn.functional as F
 from torch import fx, nn
@@ -87,15 +89,29 @@ def _pools_to_one_pixel(model: nn.Module, node: fx.Node) -> bool:
     return size in (1, (1, 1))
 
 
+def _hidden_state(model: nn.Module) -> list[object]:
+    """Return what a forward pass may change outside of its graph. A trace would keep only the first outcome."""
+    attributes = [value for module in model.modules() for value in vars(module).values()]
+    return [
+        random.getstate(),
+        [np.asarray(part).tolist() for part in np.random.get_state()],
+        torch.get_rng_state().tolist(),
+        [value for value in attributes if isinstance(value, int | float)],
+        [buffer.tolist() for buffer in model.buffers() if buffer.numel() == 1 and not buffer.is_meta],
+    ]
+
+
 def _trace(model: nn.Module) -> fx.Graph:
     """Trace the model. Tracing fixes every use of ``self.training``, so both modes must give the same graph."""
-    graphs = []
+    graphs, before = [], _hidden_state(model)
     with same_modes(model):
         for training in (True, False):
             try:
                 graphs.append(fx.Tracer().trace(model.train(training)))
             except Exception as error:
                 raise Unsupported(f"a model that torch.fx cannot trace ({one_line(error)})") from error
+    if _hidden_state(model) != before:
+        raise Unsupported("a forward method that draws random numbers or counts its calls, as stochastic depth does")
     if str(graphs[0]) != str(graphs[1]):
         raise Unsupported("a forward method that depends on self.training (use nn.Dropout instead of F.dropout)")
     return graphs[0]

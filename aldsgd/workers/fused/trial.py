@@ -49,7 +49,7 @@ def run_trial(model: nn.Module, images: Tensor) -> None:
             env=os.environ | {"PYTHONPATH": os.pathsep.join(map(os.path.abspath, sys.path))},
             timeout=TIMEOUT_SECONDS,
         )
-    except (OSError, subprocess.TimeoutExpired, pickle.PicklingError, AttributeError, TypeError) as error:
+    except Exception as error:  # a layer that cannot be pickled may raise anything
         raise ConfigError(f"the fused engine could not be tried ({one_line(error)}); use engine='loop'") from None
     if result.returncode == 0:
         with suppress(OSError):
