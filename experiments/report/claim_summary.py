@@ -105,12 +105,17 @@ def from_runs(claim: Claim, measures: Measures, runs: Runs) -> Summary:
         setting += f", {amount(first.real.n, 'seed')}"
     if first.real and first.real.n >= MIN_PAIRS and runs.preset != "smoke":
         if claim.name == "C6":
-            outcome = "Saves bytes" if verdict(interval(THREE), False) == "better" else "No saving found"
-            return Summary(outcome, f"{measures.value(THREE)} % more bytes than D-PSGD to a target accuracy", setting)
+            outcome = (
+                "Saves bytes"
+                if verdict(interval(THREE), False) == "better"
+                else "No saving over its base algorithm found"
+            )
+            number = f"on D-PSGD, {measures.value(THREE)} % more bytes to a target accuracy"
+            return Summary(outcome, number, setting + (", tuned learning rates" if runs.preset == "mid" else ""))
         if claim.name == "C7":
             gains = {base: interval(f"{THREE}, minus {base}") for base in ("D-PSGD", "MATCHA")}
             number = ", ".join(f"{points(gain)} over {base}" for base, gain in gains.items())
-            outcome = f"Of the two baselines, it beats {winners(gains)}"
+            outcome = f"Of standard D-PSGD and MATCHA, it beats {winners(gains)}"
             return Summary(outcome, f"mean worker, averaged over epochs: {number}", f"{setting}, one learning rate")
         if claim.name == "C8":
             gains = {"D-PSGD": interval(ONE), "MATCHA": interval(ON_MATCHA)}

@@ -9,6 +9,7 @@ import math
 import re
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
+from itertools import groupby
 
 from experiments.report.captions import for_print
 from experiments.report.cells import Table
@@ -156,8 +157,12 @@ def split_columns(columns: list[Column], rows: Sequence[Sequence[str]], page_wid
     def fits(panel: list[Column]) -> bool:
         return total_width([column.least_width for column in panel]) <= page_width
 
+    def identify_rows(count: int) -> bool:
+        blocks = [list(block) for _, block in groupby(rows, is_group_heading)]
+        return all(len({tuple(row[:count]) for row in block}) == len(block) for block in blocks)
+
     key_count = 1
-    while key_count < min(3, len(columns) - 1) and len({tuple(row[:key_count]) for row in rows}) < len(rows):
+    while key_count < min(3, len(columns) - 1) and not identify_rows(key_count):
         key_count += 1
     keys, others = columns[:key_count], columns[key_count:]
     panels: list[list[Column]] = [[]]
@@ -254,7 +259,7 @@ def to_latex(table: Table, label: str = "", page_width: float = PAGE_WIDTH) -> s
     width = page_width * POINTS_PER_INCH
     gap = column_gap(columns, width)
     room = width + (COLUMN_GAP - gap) * (len(columns) - 1)  # the layout counts with the usual gap
-    panels = split_columns(columns, cells, room)
+    panels = split_columns(columns, rows, room)
     for panel in panels:
         narrow_to_page(panel, room)
     caption = for_print(table.caption)

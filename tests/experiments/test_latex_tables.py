@@ -62,3 +62,9 @@ def test_every_recorded_table_compiles_and_fits_its_page(tmp_path):
     done = subprocess.run(["pdflatex", "-halt-on-error", "all.tex"], cwd=tmp_path, capture_output=True, text=True)
     assert done.returncode == 0, done.stdout[-1000:]
     assert re.findall(r"Overfull.*|Float too large.*", done.stdout) == []
+
+
+def test_a_label_that_recurs_in_another_block_makes_no_column_of_values_repeat():
+    table = paper_tables.table("paper_sparsity", ROOT / "results")
+    text = to_latex(table, page_width=3.5)
+    assert text.count("begin{tabular}") > 1 and text.count("5.24") == 1

@@ -161,7 +161,7 @@ def test_listing_a_change_promises_no_training_and_warns_about_an_unusual_coeffi
 
 def test_selecting_methods_is_no_change_and_the_notes_follow_the_table(here):
     out = run_study(convergence, "--methods", "dpsgd", "--results", ROOT / "results").out
-    assert "Changed" not in out and out.index("Setting:") < out.index("| D-PSGD") < out.index("On equal terms: D-PSGD")
+    assert "Changed" not in out and out.index("Setting:") < out.index("| D-PSGD") < out.index("On equal terms, D-PSGD")
 
 
 def test_other_seeds_get_other_files():

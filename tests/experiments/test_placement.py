@@ -1,6 +1,7 @@
 """Which engine, and how many jobs and processes, the commands choose."""
 
 import sys
+from dataclasses import replace
 
 import pytest
 from torch import nn
@@ -37,7 +38,6 @@ def job_of(config, **fields):
         (PAPER_CIFAR10, 40, 2, 0, (1, 1, "fused")),
         (PAPER_CIFAR10.but(model="wrn28_10"), 1, 2, 64, (1, 2, "auto")),
         (PAPER_CIFAR10.but(virtual=True), 1, 2, 64, (1, 1, "fused")),
-        (PAPER_CIFAR10.but(method="baselines.dpsgd:DPSGD"), 1, 2, 64, (1, 1, "fused")),
         (MID, 1, 2, 64, (1, 2, "fused")),
         (SMOKE, 4, 8, 64, (1, 1, "auto")),
     ],
@@ -47,6 +47,10 @@ def test_the_cores_are_shared_within_the_memory(config, runs, cores, gigabytes, 
     monkeypatch.setattr(placement, "available_memory", lambda: gigabytes * 1e9)
     chosen = place([job_of(config.but(seed=seed)) for seed in range(runs)], Execution(all_cores=True))
     assert {(chosen.common.jobs, each.processes, each.engine) for each in chosen.by_key.values()} == {expected}
+
+
+def test_a_custom_method_is_not_spread():
+    assert job_of(MID).can_be_spread and not job_of(replace(MID, method="mine:Method")).can_be_spread
 
 
 def test_options_variables_and_other_scripts_turn_it_off(monkeypatch):

@@ -374,8 +374,10 @@ def test_help_explains_every_option():
     ended = call(run, "--help", "all")
     out = " ".join(ended.out.split())
     assert ended.code == 0
-    described = [field for field in fields(RunConfig) if "help" in field.metadata and field.name != "seed"]
-    for field in (*described, *fields(Execution), *(f for m in METHODS.values() for f in fields(m.options))):
+    described = [
+        field for field in (*fields(RunConfig), *fields(Execution)) if "help" in field.metadata and field.name != "seed"
+    ]
+    for field in (*described, *(f for m in METHODS.values() for f in fields(m.options))):
         assert f"--{field.name.replace('_', '-')} " in out and field.metadata["help"] in out, field.name
     for name in (*METHODS, *DATASETS, *models.NAMES, *ENGINES, *SPLITS, "(default: 0.0005)", "(default: paper:53.8)"):
         assert name in out, name

@@ -11,6 +11,8 @@ import torch
 import torch.nn.functional as F
 from torch import Tensor, fx, nn
 
+from aldsgd.support.streams import FIXED_SEED, torch_seed
+
 #: Operations, as ``operation_of`` names them. All are linear, so one random input shows whether a chain is global.
 ADAPTIVE = (nn.AdaptiveAvgPool2d, F.adaptive_avg_pool2d)
 AVERAGING = (*ADAPTIVE, nn.AvgPool2d, F.avg_pool2d, torch.mean, "mean")
@@ -50,5 +52,6 @@ def find_pooling_end(model: nn.Module, start: fx.Node) -> fx.Node | None:
 
 def is_global(pool: Callable[[Tensor], Tensor], shape: Sequence[int]) -> bool:
     """Tell whether ``pool`` depends only on the channel means of feature maps (batch, channels, height, width)."""
-    maps = torch.randn(*shape, dtype=torch.float64, generator=torch.Generator().manual_seed(0))
+    generator = torch.Generator().manual_seed(torch_seed("fixed choice", FIXED_SEED))
+    maps = torch.randn(*shape, dtype=torch.float64, generator=generator)
     return torch.allclose(pool(maps), pool(maps.mean((2, 3), keepdim=True).expand_as(maps).contiguous()))

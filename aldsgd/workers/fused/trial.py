@@ -12,6 +12,7 @@ import torch
 from torch import Tensor, fx, nn
 
 from aldsgd.support.errors import ConfigError, one_line
+from aldsgd.support.streams import FIXED_SEED, torch_seed
 from aldsgd.workers.fused.compiler import library_path
 from aldsgd.workers.fused.runner import FusedRunner, WorkerModel, head_input_size
 from aldsgd.workers.fused.structure import Unsupported, read_structure
@@ -74,7 +75,7 @@ def _try_model(model: nn.Module, images: Tensor) -> None:
 
 
 if __name__ == "__main__":
-    torch.manual_seed(0)
+    torch.manual_seed(torch_seed("fixed choice", FIXED_SEED))
     torch.set_num_threads(1)
     try:
         _try_model(*pickle.load(sys.stdin.buffer))

@@ -8,7 +8,7 @@ from experiments.study.results import MEASURES, Results, Row
 
 #: The authors name a level by its total degree as a percentage of this one.
 FULL_DEGREE = 13
-DEGREE_NOTE = "AL-DSGD rotates three graphs. Graph A of degree 5 is disconnected."
+DEGREE_NOTE = "AL-DSGD rotates three graphs. Degrees 13 and 11 have 12 and 10 edges."
 
 
 def total_degree(config: RunConfig) -> int:
