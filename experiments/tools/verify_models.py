@@ -2,7 +2,8 @@
 
 For paper-scale runs, the worst worker's final model is stored in results/models/. This command evaluates each model on
 the test set and prints the measured accuracy beside the recorded one. It uses neither the training code nor an engine.
-It exits with 1 if an accuracy differs by more than 0.1 points.
+It exits with 1 if an accuracy differs by more than 0.1 points. For two runs that differ only in their method, it also
+prints the gain with the uncertainty that comes from the finite test set. That leaves out the variation between seeds.
 
   python -m experiments.tools.verify_models --data DIR
 
@@ -13,13 +14,17 @@ To store the worst worker's model of a recorded run, give the folder that --save
 
 import re
 import sys
+from collections.abc import Sequence
+from itertools import combinations
 from pathlib import Path
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, NamedTuple
 
 from aldsgd.records.runs import Run
 from aldsgd.records.store import RunStore
 from aldsgd.support.choices import MODELS
 from aldsgd.support.errors import ConfigError
+from aldsgd.support.statistics import mean_interval
+from baselines.discovery import method_fields
 from experiments.running.command import Session, command
 from experiments.running.configuration import from_record
 from experiments.running.options import Execution, Parser
@@ -34,6 +39,12 @@ TOLERANCE = 0.1
 BATCH = 100
 #: A stored model is named after its run and its worker.
 FILE_NAME = re.compile(r".+-(?P<key>[0-9a-f]{12})\.worker-(?P<worker>\d+)\.safetensors")
+
+
+class Evaluation(NamedTuple):
+    run: Run
+    scores: "Tensor"
+    agrees: bool
 
 
 def find_run(store: RunStore, key: str, source: Path) -> Run:
@@ -65,21 +76,31 @@ def store_worst_worker(store: RunStore, saved_models: Path) -> Path:
 
 def measure_accuracy(model: "nn.Module", data: "Data") -> float:
     """Return the fraction of the test samples that the model classifies correctly."""
+    return float(score_samples(model, data).mean())
+
+
+def score_samples(model: "nn.Module", data: "Data") -> "Tensor":
+    """Return 1 for each test sample that the model classifies correctly, and 0 for the others."""
     import torch
 
     model.eval().requires_grad_(False)
-    correct = 0
+    correct = []
     for samples, labels in zip(data.test_inputs.split(BATCH), data.test_targets.split(BATCH), strict=True):
         inputs = samples.float() / 255 if samples.dtype == torch.uint8 else samples.float()
         if data.mean is not None and data.std is not None:
             per_channel = (-1, *[1] * (inputs.ndim - 2))
             inputs = (inputs - data.mean.float().view(per_channel)) / data.std.float().view(per_channel)
-        correct += int((model(inputs).argmax(dim=1) == labels).sum())
-    return correct / len(data.test_targets)
+        correct.append(model(inputs).argmax(dim=1) == labels)
+    return torch.cat(correct).double()
 
 
 def verify(store: RunStore, path: Path, execution: Execution) -> bool:
     """Evaluate one stored model, print its line, and tell whether it agrees with the record."""
+    return evaluate(store, path, execution).agrees
+
+
+def evaluate(store: RunStore, path: Path, execution: Execution) -> Evaluation:
+    """Evaluate one stored model, and print its line."""
     from aldsgd.workers import models
     from aldsgd.workers.saved_models import fitted, load_state
     from experiments.running.samples import samples_of
@@ -93,14 +114,28 @@ def verify(store: RunStore, path: Path, execution: Execution) -> bool:
         raise ConfigError(f"{path} names worker {worker}, which its run does not have")
     data = samples_of(from_record(run.config), execution)
     model = fitted(models.build(run.config["model"], data.outputs, data.shape), load_state(path), path)
-    recorded, measured = 100 * accuracies[worker], 100 * measure_accuracy(model, data)
+    scores = score_samples(model, data)
+    recorded, measured = 100 * accuracies[worker], 100 * float(scores.mean())
     agrees = round(abs(measured - recorded), 6) <= TOLERANCE
     print(
         f"{run.stem}, worker {worker}: recorded {recorded:.2f} %, measured {measured:.2f} % on "
         f"{len(data.test_targets):,} test samples: {'agrees' if agrees else 'DIFFERS'}",
         flush=True,
     )
-    return agrees
+    return Evaluation(run, scores, agrees)
+
+
+def print_gains(evaluations: Sequence[Evaluation]) -> None:
+    """Print the difference between each two models of one setting, with its interval paired by test sample."""
+    best_first = sorted(evaluations, key=lambda each: -float(each.scores.mean()))
+    for better, worse in combinations(best_first, 2):
+        ours, theirs = better.run.config, worse.run.config
+        if all(ours.get(name) == theirs.get(name) for name in (ours | theirs).keys() - method_fields(ours)):
+            gain = mean_interval((100 * (better.scores - worse.scores)).tolist())
+            print(
+                f"{better.run.stem} minus {worse.run.stem}: {gain.mean:+.2f} ± {gain.half_width:.2f} points "
+                "(95 % interval over the test samples)"
+            )
 
 
 def main(session: Session) -> None:
@@ -124,8 +159,9 @@ def main(session: Session) -> None:
     if not paths:
         raise ConfigError(f"{store.root / 'models'} holds no models yet; --add stores the model of a recorded run")
     execution = Execution(data=options.data, download=options.download)
-    agreements = [verify(store, path, execution) for path in paths]
-    if not all(agreements):
+    evaluations = [evaluate(store, path, execution) for path in paths]
+    print_gains(evaluations)
+    if not all(each.agrees for each in evaluations):
         sys.exit(1)
 
 

@@ -1,6 +1,7 @@
 """A stored model gives the accuracy that its run recorded, and a wrong model is noticed."""
 
 import shutil
+from types import SimpleNamespace
 
 import pytest
 import torch
@@ -61,3 +62,14 @@ def test_bad_input_gets_one_line(trained, results):
         path.write_text("damaged")
         assert message in error()
         path.unlink()
+
+
+def test_a_gain_is_paired_by_test_sample_within_one_setting(capsys):
+    def evaluation(method, correct, graph="ring"):
+        recorded = SimpleNamespace(stem=method, config={"method": method, "graph": graph})
+        return verify_models.Evaluation(recorded, (torch.arange(10000) < correct).double(), True)
+
+    verify_models.print_gains([evaluation("dpsgd", 8000), evaluation("aldsgd", 9000), evaluation("matcha", 1, "star")])
+    # A tenth of the differences are 1, so the half-width is 1.96 sqrt(0.1 * 0.9 / 10000).
+    [line] = capsys.readouterr().out.splitlines()
+    assert line.startswith("aldsgd minus dpsgd: +10.00 ± 0.59 points")
