@@ -65,6 +65,6 @@ def test_every_recorded_table_compiles_and_fits_its_page(tmp_path):
 
 
 def test_a_label_that_recurs_in_another_block_makes_no_column_of_values_repeat():
-    table = paper_tables.table("paper_sparsity", ROOT / "results")
+    table = paper_tables.table("paper_sparsity", Path(__file__).parents[2] / "results")
     text = to_latex(table, page_width=3.5)
     assert text.count("begin{tabular}") > 1 and text.count("5.24") == 1

@@ -1,7 +1,7 @@
 """Which engine, and how many jobs and processes, the commands choose."""
 
 import sys
-from dataclasses import replace
+from unittest.mock import patch
 
 import pytest
 from torch import nn
@@ -10,6 +10,7 @@ from aldsgd.network.world import World
 from aldsgd.records.store import RunStore
 from aldsgd.support.errors import ConfigError
 from aldsgd.workers.fused import runner
+from baselines import discovery
 from experiments import run
 from experiments.running import estimate, placement, workloads
 from experiments.running.configuration import RunConfig
@@ -50,7 +51,8 @@ def test_the_cores_are_shared_within_the_memory(config, runs, cores, gigabytes, 
 
 
 def test_a_custom_method_is_not_spread():
-    assert job_of(MID).can_be_spread and not job_of(replace(MID, method="mine:Method")).can_be_spread
+    with patch.dict(discovery.VARIANTS), patch.dict(discovery._OWN):  # loading a method registers its label
+        assert job_of(MID).can_be_spread and not job_of(MID.but(method="baselines.dpsgd:DPSGD")).can_be_spread
 
 
 def test_options_variables_and_other_scripts_turn_it_off(monkeypatch):
