@@ -82,6 +82,9 @@ def draw(effects: Sequence[Effect]) -> Figure:
     for axes, (title, own) in zip(grid.flat, panels.items(), strict=True):
         plot_panel(axes, own)
         axes.set_title(title, loc="left")
+    limits = [limit for axes in grid.flat for limit in axes.get_xlim()]
+    for axes in grid.flat:  # not a shared axis, because each of the tall panels needs its own tick labels
+        axes.set_xlim(min(limits), max(limits))
     source_data.letter_panels(drawing)
     style.key(
         drawing, [Line2D([], [], label=name, color=colour, marker=marker) for name, colour, marker in LOOKS.values()]

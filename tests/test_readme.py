@@ -40,7 +40,7 @@ WRITTEN = (
 )
 PAGES = {path: path.read_text(encoding="utf-8") for path in WRITTEN}
 GUIDES = {
-    ROOT / name: (ROOT / name).read_text(encoding="utf-8")
+    ROOT / name: re.sub("<!-- Generated .*", "", (ROOT / name).read_text(encoding="utf-8"))
     for name in ("CLAIMS.md", "THEORY.md", "experiments/README.md", "results/README.md", "results/FORMAT.md")
 }
 

@@ -103,7 +103,7 @@ def from_runs(claim: Claim, measures: Measures, runs: Runs) -> Summary:
     first, setting = measures.taken[0], network_of(runs)
     if first.real:
         setting += f", {amount(first.real.n, 'seed')}"
-    if first.real and first.real.n >= MIN_PAIRS and runs.preset != "smoke":
+    if first.real and first.real.n >= MIN_PAIRS and measures.preset != "smoke":
         if claim.name == "C6":
             outcome = (
                 "Saves bytes"
@@ -111,7 +111,7 @@ def from_runs(claim: Claim, measures: Measures, runs: Runs) -> Summary:
                 else "No saving over its base algorithm found"
             )
             number = f"on D-PSGD, {measures.value(THREE)} % more bytes to a target accuracy"
-            return Summary(outcome, number, setting + (", tuned learning rates" if runs.preset == "mid" else ""))
+            return Summary(outcome, number, setting + (", tuned learning rates" if measures.preset == "mid" else ""))
         if claim.name == "C7":
             gains = {base: interval(f"{THREE}, minus {base}") for base in ("D-PSGD", "MATCHA")}
             number = ", ".join(f"{points(gain)} over {base}" for base, gain in gains.items())
