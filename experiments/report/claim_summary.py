@@ -67,7 +67,9 @@ def sparse_gain(root: Path, runs: Runs) -> Summary:
     holds = [sparse.low > max(0, dense.high) for sparse, dense in pairs.values()]
     numbers = [f"{100 * a.mean:+.1f} vs {100 * b.mean:+.1f} over {name}" for name, (a, b) in pairs.items()]
     networks = [network_of(runs) if name == "D-PSGD" else "small ResNet" for name in pairs]
-    outcome = "Holds" if all(holds) else "Holds in one of two settings" if any(holds) else "Not found"
+    outcome = "Holds" if all(holds) else "Not found"
+    if any(holds) and not all(holds):
+        outcome = f"Found only with the {networks[holds.index(True)]}"
     return Summary(outcome, f"sparsest vs densest: {'; '.join(numbers)}", "; ".join(networks))
 
 
@@ -104,6 +106,7 @@ def from_runs(claim: Claim, measures: Measures, runs: Runs) -> Summary:
     if first.real:
         setting += f", {amount(first.real.n, 'seed')}"
     if first.real and first.real.n >= MIN_PAIRS and measures.preset != "smoke":
+        tuned = ", tuned learning rates" if measures.preset == "mid" else ""
         if claim.name == "C6":
             outcome = (
                 "Saves bytes"
@@ -111,7 +114,7 @@ def from_runs(claim: Claim, measures: Measures, runs: Runs) -> Summary:
                 else "No saving over its base algorithm found"
             )
             number = f"on D-PSGD, {measures.value(THREE)} % more bytes to a target accuracy"
-            return Summary(outcome, number, setting + (", tuned learning rates" if measures.preset == "mid" else ""))
+            return Summary(outcome, number, setting + tuned)
         if claim.name == "C7":
             gains = {base: interval(f"{THREE}, minus {base}") for base in ("D-PSGD", "MATCHA")}
             number = ", ".join(f"{points(gain)} over {base}" for base, gain in gains.items())
@@ -120,7 +123,7 @@ def from_runs(claim: Claim, measures: Measures, runs: Runs) -> Summary:
         if claim.name == "C8":
             gains = {"D-PSGD": interval(ONE), "MATCHA": interval(ON_MATCHA)}
             number = ", ".join(f"{points(gain)} on {base}" for base, gain in gains.items())
-            return Summary(f"Runs on both; the leaders improve {winners(gains)}", number, setting)
+            return Summary(f"Runs on both; the leaders improve {winners(gains)}", number, setting + tuned)
     return Summary(measures.verdict("").capitalize(), measures.value(""), setting)
 
 

@@ -99,11 +99,14 @@ def assumptions(frames: Mapping[str, Frames], limits: dict[tuple[str, str], Inte
     model, dataset = (IN_WORDS.get(steepest[name], steepest[name]) for name in ("model", "dataset"))
     each = training.groupby(RUN)
     grown, spread_out = ((training[name] / each[name].transform("first")).max() for name in ("variance", "zeta2"))
-    chance = float((1 / (paper_graph("100").degrees + 1)).mean())
+    by_level = {level: pick(runs, core="dpsgd", graphs=1, level=level) for level in ("100", "53.8")}
+    chance = {level: float((1 / (paper_graph(level).degrees + 1)).mean()) for level in by_level}
     equal = "quadratics, zeta = 0"
     second = limits[equal, SECOND]
     without = "there is none" if at(second, 0) == CONFIRMED else f"it is {number(second.mean)}"
-    repeats_by_chance = at(mean_interval(seen["repeats"].to_numpy()), chance) == CONFIRMED
+    repeats_by_chance = all(
+        at(mean_interval(frame["repeats"].to_numpy()), chance[level]) == CONFIRMED for level, frame in by_level.items()
+    )
     sparse_rho = one(pick(mixing, core="dpsgd", graphs=1, level="53.8", coefficients="core alone"), "low")
     rows = [
         ["Assumption", "Met by AL-DSGD?", "Reason", "Measurement"],
@@ -120,7 +123,8 @@ def assumptions(frames: Mapping[str, Frames], limits: dict[tuple[str, str], Inte
             "not in principle, but we measured no dependence" if repeats_by_chance else "no",
             "Earlier steps determine the models, whose losses determine the leaders.",
             f"In training on the 100 % graph, a fraction {over(seen, 'repeats')} of the workers keep their leader from "
-            f"one step to the next. Independent leaders would give {number(chance)}.",
+            f"one step to the next. Independent leaders would give {number(chance['100'])}. On the 53.8 % graph, the "
+            f"two numbers are {over(by_level['53.8'], 'repeats')} and {number(chance['53.8'])}.",
         ],
         [
             "C is independent of the gradients that it mixes.",
@@ -131,8 +135,8 @@ def assumptions(frames: Mapping[str, Frames], limits: dict[tuple[str, str], Inte
         ],
         [
             "Every step connects all workers, so ρ < 1.",
-            "same as D-PSGD",
-            "Leaders are neighbours, so they add no edges.",
+            "connected like D-PSGD, but C need not contract",
+            "Leaders are neighbours, so they add no edges, but they change the weights.",
             f"D-PSGD has ρ = {number(sparse_rho)} on the 53.8 % graph.",
         ],
         [

@@ -512,3 +512,11 @@ def test_a_consensus_distance_that_grows_in_one_seed_is_not_said_to_fall():
     one = (rows["graph"] == "exponential") & (rows["method"] == "D-PSGD") & (rows["problem"] == "quadratics")
     rows.loc[one & (rows["n"] == rows["n"].max()) & (rows["seed"] == 0), "consensus"] *= 1.5
     assert words_of(scaling_statements(frames | {"scaling": rows}), start)["exponential, D-PSGD"] == OPEN
+
+
+def test_the_page_judges_repeated_leaders_on_every_recorded_graph():
+    root = Path(__file__).parents[2]
+    runs = pd.read_csv(root / "results/theory/leader_runs.csv").query("core == 'dpsgd' and graphs == 1")
+    line = re.search(r"C is independent of earlier steps.*", (root / "THEORY.md").read_text(encoding="utf-8"))[0]
+    assert all(f"{mean:.3f} ±" in line for mean in runs.groupby("level")["repeats"].mean())
+    assert "| no |" in line
