@@ -69,7 +69,8 @@ def sparse_gain(root: Path, runs: Runs) -> Summary:
     networks = [network_of(runs) if name == "D-PSGD" else "small ResNet" for name in pairs]
     outcome = "Holds" if all(holds) else "Not found"
     if any(holds) and not all(holds):
-        outcome = f"Found only with the {networks[holds.index(True)]}"
+        found, absent = (list(pairs)[holds.index(each)] for each in (True, False))
+        outcome = f"On the sparsest graph, found over {found} but not over {absent}"
     return Summary(outcome, f"sparsest vs densest: {'; '.join(numbers)}", "; ".join(networks))
 
 
@@ -79,9 +80,9 @@ def gradient_floor(root: Path) -> Summary:
     words = [case.word for test in tests for case in floor_cases(tables[test.table], test.control)[test.method]]
     if not words:
         return Summary()
-    outcome = "Fails on our test problems" if REFUTED in words else "No contradiction found"
+    outcome = "Fails on some test problems" if REFUTED in words else "No contradiction found"
     number = f"the gradient does not vanish in {words.count(REFUTED)} of {len(words)} tests"
-    return Summary(outcome, number, "synthetic problems, which the theorem may exclude")
+    return Summary(outcome, number, "synthetic problems other than least squares; the theorem may exclude them")
 
 
 def network_of(runs: Runs) -> str:
