@@ -13,7 +13,8 @@ gains on both base algorithms.
 
 experiments/README.md has the running times. The script also trains the extended study in
 experiments/studies/extended/final_accuracy.py, whose table --details prints.
-Preset long trains the small ResNet for 200 epochs; its rule is in docs/preregistration.md.
+Preset long trains the small ResNet for 200 epochs. Its rule, and those for the three verdicts of
+preset paper, are in docs/preregistration.md.
 """
 
 import sys
@@ -25,6 +26,7 @@ if not __package__:  # started by its path instead of with python -m
 
 from aldsgd.compat.names import lost
 from experiments.cli.study_command import main
+from experiments.report.paper.full_size import sparse_graph_verdicts
 from experiments.report.paper.workers import workers_table
 from experiments.shared.comparisons import FEW_SEEDS, as_the_authors_compare, four_methods, on_equal_terms
 from experiments.shared.scales import CIFAR10, CIFAR100, LONG, MID, MID_SEEDS
@@ -53,6 +55,7 @@ STUDY = Study(
     trials=trials,
     seeds=SEEDS,
     table=workers_table,
+    verdicts=sparse_graph_verdicts,
     figures=["figures.paper.final_accuracy"],
 )
 __getattr__ = lost(__name__)  # names of earlier versions; a new script does not need this

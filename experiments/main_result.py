@@ -9,8 +9,9 @@ worst worker and by 2.1 points for the output model. This script compares three 
     control    D-PSGD on graphs A and B, that is, AL-DSGD without its leaders
 
 The paper's actual baseline is unknown, so this pairing is our conjecture. A second block compares
-the methods on equal terms: D-PSGD uses every edge, and all methods use the same graphs. The two
-verdicts use the three runs of preset paper, seed 0; their rules are in docs/preregistration.md.
+the methods on equal terms: D-PSGD uses every edge, and all methods use the same graphs. Preset
+paper adds the corrected baseline, which uses every edge of graph A. The verdicts use seed 0 of that
+preset; their rules are in docs/preregistration.md.
 
     python -m experiments.main_result                 table, figure and verdicts from results/
     python -m experiments.main_result --data DIR      first train what is missing
@@ -29,7 +30,8 @@ if not __package__:  # started by its path instead of with python -m
 
 from aldsgd.compat.names import lost
 from experiments.cli.study_command import main
-from experiments.report.paper.main_result import AL_DSGD, BASELINE, CONTROL, main_result_table, verdicts
+from experiments.report.paper.full_size import dense_graph_verdicts
+from experiments.report.paper.main_result import AL_DSGD, BASELINE, CONTROL, EVERY_EDGE, main_result_table
 from experiments.shared.comparisons import on_equal_terms
 from experiments.shared.scales import CIFAR10, MID_SEEDS
 from experiments.shared.trials import AUTHORS, Trial
@@ -43,6 +45,8 @@ def trials(preset: str) -> Iterator[Trial]:
     yield Trial(BASELINE, base.but(method="dpsgd_released", graphs=1), AUTHORS)
     yield Trial(AL_DSGD, base.but(method="aldsgd", core="dpsgd_released", graphs=2), AUTHORS, baseline=BASELINE)
     yield Trial(CONTROL, base.but(method="dpsgd_released", graphs=2), AUTHORS, baseline=BASELINE)
+    if preset == "paper":
+        yield Trial(EVERY_EDGE, base.but(method="dpsgd", graphs=1), AUTHORS, baseline=BASELINE)
     if preset != "long":
         yield from on_equal_terms(base, matcha=False)
 
@@ -52,7 +56,7 @@ STUDY = Study(
     trials=trials,
     seeds=SEEDS,
     table=main_result_table,
-    verdicts=verdicts,
+    verdicts=dense_graph_verdicts,
     figures=["figures.paper.main_result"],
 )
 __getattr__ = lost("experiments.published")  # names of earlier versions; a new script does not need this

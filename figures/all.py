@@ -51,7 +51,7 @@ def recorded(results: Path) -> list[str]:
         listed = []
     # These are computed from the runs of other experiments.
     derived = {"tuning_debt": "referee" in listed, "primary": "mid" in lists(results, "final_accuracy")}
-    derived["leader_effects"] = derived["primary"]
+    derived["leader_effects"] = derived["group_size"] = derived["primary"]
     return [*listed, *unlisted, *(name for name, possible in derived.items() if possible)]
 
 

@@ -57,7 +57,7 @@ def print_table(table: Table, wide: bool | None) -> None:
 
 def print_with_notes_below(table: Table, results: Results, wide: bool | None) -> None:
     """Print the caption up to the setting, then the table, then the rest of the caption."""
-    subject, described, notes = table.caption.partition(setting(results))
+    subject, described, notes = table.caption.partition(setting(results.without_missing_rows()))
     print_table(table._replace(caption=subject + described), wide)
     if notes:
         print(f"\n{wrapped(f'Notes: {notes.strip()}')}", flush=True)
@@ -74,10 +74,10 @@ def show(study: Study, results: Recorded, *, wide: bool | None, out: str | None,
     except ImportError as error:
         print(f"The runs are stored. Their table needs {error.name}, which is not installed here.")
         return
-    if isinstance(results, Results):
-        print_with_notes_below(table, results, wide)
-    else:
+    if not isinstance(results, Results):
         print_table(table, wide)
+    elif results.has_runs:
+        print_with_notes_below(table, results, wide)
     if not results.has_runs or (study.fixed and not strict):
         return
     try:
@@ -91,14 +91,13 @@ def show(study: Study, results: Recorded, *, wide: bool | None, out: str | None,
 
 
 def missing_runs(results: Results, training_command: str) -> str:
-    """Say which runs are not recorded yet, and how to get them."""
+    """Say how many runs are not recorded yet, and how to get them."""
     total = amount(len(results.missing()), "run")
-    lines = [f"Not recorded yet at preset {results.preset}: {total} (in brackets, the runs that each row lacks)"]
-    for rows in results.groups:
-        if incomplete := [f"{row.label} ({len(row.missing_seeds)})" for row in rows if row.missing_seeds]:
-            lines.append(f"  {group_name(results, rows[0], degree_name)}: {'; '.join(incomplete)}")
-    lines.append("To train them (add --download if DIR does not have the data):")
-    return "\n".join([*map(wrapped, lines), f"  {training_command}", WITHOUT_DATA])
+    summary = f"Not recorded yet at preset {results.preset}: {total}, which --list names. To train, run:"
+    lines = [wrapped(summary), f"  {training_command}"]
+    if not results.has_runs:
+        lines += ["Add --download if DIR does not have the data.", WITHOUT_DATA]
+    return "\n".join(lines)
 
 
 def missing_long_runs(name: str, missing: Sequence[Planned]) -> str:

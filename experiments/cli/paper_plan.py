@@ -8,11 +8,12 @@ from typing import Any
 from aldsgd.support.cache import cache_dir
 from aldsgd.support.errors import ConfigError
 from baselines.discovery import VARIANTS
+from experiments.report.paper.main_result import AL_DSGD, BASELINE, CONTROL
 from experiments.report.paper.wording import level_of
 from experiments.running.configuration import RunConfig, linked
 from experiments.shared.comparisons import on_graphs
 from experiments.shared.scales import PAPER_CIFAR10, SCHEDULED
-from experiments.shared.trials import AUTHORS, Trial
+from experiments.shared.trials import Trial
 from experiments.study.catalogue import load_study
 
 #: (number of the stage, label, configuration)
@@ -88,7 +89,7 @@ def stage_of(script: str, trial: Trial, seed: int) -> int:
         return ON_CIFAR100
     if seed != 0:
         return OTHER_SEEDS
-    if script == "main_result" and trial.comparison == AUTHORS:
+    if script == "main_result" and trial.label in (BASELINE, AL_DSGD, CONTROL):
         return PREREGISTERED
     return MAIN_TABLES if script in MAIN_SCRIPTS else OTHER_TABLES
 

@@ -1,7 +1,7 @@
 """The recorded runs of a study, from which its table and figure are made."""
 
 from collections.abc import Callable, Mapping, Sequence
-from dataclasses import KW_ONLY, dataclass
+from dataclasses import KW_ONLY, dataclass, replace
 from pathlib import Path
 
 from aldsgd.records.runs import Run
@@ -89,12 +89,14 @@ class Results(Recorded):
         changes: The settings that the user changed, as command-line arguments. Empty for the study as declared.
         change_note: The sentences with which a caption states the changes. Selecting methods is not a change.
         chosen_seeds: The seeds that replace the preset's, if any.
+        omitted_rows: The number of rows that ``without_missing_rows`` has removed.
     """
 
     rows: Sequence[Row]
     changes: str = ""
     change_note: str = ""
     chosen_seeds: Sequence[int] = ()
+    omitted_rows: int = 0
 
     @property
     def has_runs(self) -> bool:
@@ -112,6 +114,20 @@ class Results(Recorded):
     def recorded_share(self) -> float:
         """The fraction of the rows that have at least one run."""
         return sum(bool(row.runs) for row in self.rows) / len(self.rows)
+
+    def without_missing_rows(self) -> "Results":
+        """Return the rows that a table or figure shows. If nothing is recorded, all rows stay.
+
+        Groups share runs, so an incomplete group is left out if it only repeats runs of the groups before it.
+        """
+        groups, keys = set(), set[str]()
+        for rows in self.groups:
+            recorded = {row.config.key for row in rows if row.runs}
+            if recorded - keys or all(row.runs for row in rows):
+                groups.add(rows[0].trial.group)
+            keys |= recorded
+        shown = [row for row in self.rows if row.runs and row.trial.group in groups] or self.rows
+        return replace(self, rows=shown, omitted_rows=self.omitted_rows + len(self.rows) - len(shown))
 
     def find(self, label: str | None, comparison: str) -> Row | None:
         """Return the first row with this label in a comparison."""

@@ -84,8 +84,7 @@ def line_style(row: Row, **changes: Any) -> dict[str, Any]:
 
 def recorded_groups(results: Results) -> list[list[Row]]:
     """Return the rows that have runs, by group. Groups without any run get no panel."""
-    groups = [[row for row in rows if row.runs] for rows in results.groups]
-    return [rows for rows in groups if rows]
+    return results.without_missing_rows().groups if results.has_runs else []
 
 
 def means_and_errors(intervals: Sequence[Interval | None]) -> tuple[np.ndarray, np.ndarray]:
@@ -205,7 +204,7 @@ def add_legend(figure: Figure, rows: Iterable[Row]) -> None:
 
 def add_caption(figure: Figure, results: Results, subject: str, *notes: str, rows: Sequence[Row] = ()) -> None:
     """Set the caption that is written beside the figure. ``rows`` are those that it draws, if not all."""
-    drawn = replace(results, rows=[row for row in rows or results.rows if row.runs] or results.rows)
+    drawn = replace(results, rows=rows or results.rows).without_missing_rows()
     counts = [len(row.runs) for row in drawn.rows]
     seeds = "Each method was run once."
     if max(counts) > 1:
@@ -222,7 +221,7 @@ def add_caption(figure: Figure, results: Results, subject: str, *notes: str, row
 
 def explain_comparisons(results: Results) -> str:
     """Return the sentences that define the method and the comparisons in the panels' titles."""
-    drawn = replace(results, rows=[row for row in results.rows if row.runs])
+    drawn = results.without_missing_rows()
     method = METHOD if any(row.config.method == "aldsgd" for row in drawn.rows) else ""
     if any(row.config.method == "matcha" for row in drawn.rows):
         method += " MATCHA draws a random subset of the edges at each step."

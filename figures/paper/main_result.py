@@ -1,6 +1,7 @@
 """The graphs of the main result, every worker's final accuracy, and the curves that lead there."""
 
 import math
+import re
 from collections.abc import Collection, Sequence
 from dataclasses import replace
 from typing import Any
@@ -15,7 +16,7 @@ from aldsgd.records.runs import Run
 from experiments.report.captions import listed
 from experiments.report.paper import wording
 from experiments.report.paper.convergence import Curve, common_epochs, curve_note, worst_accuracy
-from experiments.report.paper.main_result import CONTROL, preregistered_rows
+from experiments.report.paper.main_result import CONTROL, headline_rows
 from experiments.shared.setups.paper import islands
 from experiments.shared.trials import AUTHORS
 from experiments.study.overrides import method_name
@@ -70,7 +71,7 @@ def rows_to_draw(results: Results) -> list[Row]:
     for rows in results.groups:
         if any(method_name(row.config) not in ("dpsgd", "aldsgd") for row in rows):
             return rows
-    return list(preregistered_rows(results).values()) or list(results.rows)
+    return headline_rows(results) or list(results.rows)
 
 
 def plot_graph(axes: Axes, graph: str = PAPER_GRAPH, index: int = 0) -> None:
@@ -104,9 +105,9 @@ def plot_final(axes: Axes, results: Results, rows: Sequence[Row], marked: Collec
         axes.annotate(f"{points:+z.1f}", (position + 0.04, start + points / 2), va="center", fontweight="bold")
         record_gain(axes, row, baseline, worst_worker, worker="worst")
     name_methods(axes, rows)
-    if len(rows) <= 3:
+    if len(rows) <= 4:
         graphs = [f"graph{'s' * (row.config.graphs > 1)} {wording.graphs_of(row.config)}" for row in rows]
-        names = [style.verbatim(row.label).replace(" (", "\n(").replace(" on ", "\non ") for row in rows]
+        names = [re.sub(r" (?=\(|on |every )", "\n", style.verbatim(row.label)) for row in rows]
         axes.set_xticklabels([f"{name}\n{used}" for name, used in zip(names, graphs, strict=True)], fontsize=7)
     axes.set(title="Final accuracy", ylabel=ACCURACY)
 

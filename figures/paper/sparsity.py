@@ -59,7 +59,8 @@ def split_note(results: Results) -> str:
 
 
 def plot(results: Results) -> Figure:
-    comparisons = series(results)
+    shown = series(results.without_missing_rows())
+    comparisons = {name: methods for name, methods in series(results).items() if name in shown}
     figure, panels = style.grid(2, len(comparisons), 4.2, 1.8, across=len(comparisons), sharex="all", sharey="all")
     for column, (comparison, methods) in zip(panels.T, comparisons.items(), strict=True):
         for axes, name in zip(column, ("worst", "mean"), strict=True):

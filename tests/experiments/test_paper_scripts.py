@@ -58,7 +58,10 @@ def test_the_two_comparisons_are_what_their_names_say(script, preset):
         if trial.baseline is None:
             continue
         config, baseline = trial.config, by_label[trial.group, trial.baseline].config
-        assert baseline.method == (config.core if config.method == "aldsgd" else config.method)
+        if trial.label == "D-PSGD, every edge":
+            assert config.key == baseline.but(method="dpsgd").key
+        else:
+            assert baseline.method == (config.core if config.method == "aldsgd" else config.method)
         if trial.comparison == AUTHORS:
             assert baseline.graphs == 1 and baseline.method in ("dpsgd_released", "matcha")
         elif trial.comparison in (EQUAL_TERMS, EQUAL_TERMS_ONE_GRAPH):
@@ -69,7 +72,7 @@ def test_the_two_comparisons_are_what_their_names_say(script, preset):
 def test_a_script_shows_the_recorded_runs_without_data_and_changes_nothing(script, tmp_path):
     before = sorted((ROOT / "results").rglob("*"))
     ended = run_study(script, "--results", ROOT / "results", "--out", tmp_path)
-    assert ended.code == 0 and "CIFAR-10" in ended.out and "equal terms" in ended.out, ended.err
+    assert ended.code == 0 and "CIFAR-10" in ended.out and "D-PSGD" in ended.out, ended.err
     assert ("Not recorded yet" in ended.out) == bool(script.STUDY.load(ROOT / "results").missing())
     assert {path.suffix for path in tmp_path.iterdir()} == {".pdf", ".png", ".tex", ".txt", ".csv"}
     latex = next(tmp_path.glob("*.tex")).read_text(encoding="utf-8")
@@ -108,7 +111,7 @@ def test_the_numbers_of_the_tables_follow_from_the_records(tmp_path):
 
     cells = line(communication)
     assert (cells["MB in total"].value.mean, cells["MB to target"].value.mean) == pytest.approx((400, 300))
-    assert str(line(communication, method="MATCHA")["MB to target"]) == "\N{EN DASH}"
+    assert "MATCHA" not in set(communication.STUDY.recorded_table(tmp_path, "mid").rows["method"])
 
 
 def test_runs_of_other_seeds_count_once_they_are_listed(tmp_path):
@@ -180,7 +183,8 @@ def test_a_fallback_to_preset_cpu_and_missing_points_are_named(here):
             write_run(Path("results"), trial.config, [0.5] * 8)
     out = run_study(sparsity).out
     assert out.startswith("Preset cpu: small CNN on CIFAR-10 (6,000 samples), 8 epochs")
-    assert "use --preset mid" in out.splitlines()[1] and "degree 7 (53.8 %), as the authors compare: D-PSGD (5)" in out
+    assert "use --preset mid" in out.splitlines()[1] and "Not recorded yet at preset cpu" in out
+    assert "degree 7 (53.8 %), as the authors compare:\n  missing" in run_study(sparsity, "--list").out
     panels = series(sparsity.STUDY.load("results", "cpu"))
     assert missing_note(panels[AUTHORS]).startswith("(not recorded: D-PSGD, authors' schedule; ")
     assert not missing_note(panels[EQUAL_TERMS])

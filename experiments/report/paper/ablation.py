@@ -31,6 +31,7 @@ def part_line(results: Results, row: Row) -> wording.Line:
 
 
 def ablation_table(results: Results) -> Table:
+    results = results.without_missing_rows()
     lines: list[wording.Line] = []
     for rows in results.groups:
         lines += wording.block(results, rows, [part_line(results, row) for row in rows])

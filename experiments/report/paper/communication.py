@@ -61,6 +61,7 @@ def target_cell(row: Row, target: float, unit_size: float) -> Cell | str:
 
 
 def communication_table(results: Results) -> Table:
+    results = results.without_missing_rows()
     unit, unit_size = byte_unit(results)
     reference = reference_row(results)
     target = math.nan if reference is None else target_accuracy(reference)

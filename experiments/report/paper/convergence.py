@@ -49,6 +49,7 @@ def value_at(run: Run, *, curve: Curve, epoch: int) -> float:
 
 
 def convergence_table(results: Results) -> Table:
+    results = results.without_missing_rows()
     epochs = common_epochs([run for row in results.rows for run in row.runs.values()], worst_accuracy)
     shown = list(dict.fromkeys(epochs[max(0, round(share * len(epochs)) - 1)] for share in (0.25, 1) if epochs))
 

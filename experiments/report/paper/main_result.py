@@ -12,6 +12,7 @@ from experiments.shared.trials import AUTHORS
 from experiments.study.results import MEASURES, Results, Row, mean_worker, worst_worker
 
 BASELINE, AL_DSGD, CONTROL = "D-PSGD (baseline)", "AL-DSGD", "D-PSGD (control)"
+EVERY_EDGE = "D-PSGD, every edge"
 #: The workers that the authors' schedule disconnects from the others on graph A of the 100 % level.
 DISCONNECTED = (0, 4)
 THIRD_PARTY_LOG = Path(__file__).resolve().parents[3] / "results" / "reported" / "released_code.csv"
@@ -65,6 +66,12 @@ def preregistered_rows(results: Results) -> dict[str, Row]:
     """Return the baseline, AL-DSGD and the control, as far as the results have these rows."""
     rows = {label: results.find(label, AUTHORS) for label in (BASELINE, AL_DSGD, CONTROL)}
     return {label: row for label, row in rows.items() if row is not None}
+
+
+def headline_rows(results: Results) -> list[Row]:
+    """Return the baseline, AL-DSGD and the control, followed by the corrected baseline if it is recorded."""
+    rows, corrected = list(preregistered_rows(results).values()), results.find(EVERY_EDGE, AUTHORS)
+    return [*rows, corrected] if corrected and corrected.runs else rows
 
 
 def preregistered_gains(rows: Mapping[str, Row]) -> Gains | None:
@@ -150,6 +157,7 @@ def comparison_lines(results: Results) -> list[wording.Line]:
 
 
 def main_result_table(results: Results) -> Table:
+    results = results.without_missing_rows()
     lines: list[wording.Line] = []
     for rows in results.groups:
         below = comparison_lines(results) if rows[0].trial.comparison == AUTHORS else []
@@ -166,8 +174,8 @@ def main_result_table(results: Results) -> Table:
 
 
 def headline_table(results: Results) -> Table:
-    """Return the three pre-registered rows without the columns of single workers, for the README and quickstart."""
-    rows = list(preregistered_rows(results).values())
+    """Return the pre-registered rows without the columns of single workers, for the README and quickstart."""
+    rows = headline_rows(results)
     lines: list[wording.Line] = [
         {title: cell for title, cell in worker_line(results, row).items() if not title.isdecimal()} for row in rows
     ]

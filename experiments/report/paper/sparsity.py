@@ -40,6 +40,8 @@ def column_title(row: Row) -> str:
 
 
 def sparsity_table(results: Results) -> Table:
+    results = results.without_missing_rows()
+    blank = dict.fromkeys(map(column_title, results.rows), "")  # keeps the levels in order if some runs are missing
     lines: list[wording.Line] = []
     for name in ("worst", "mean"):
         measure = MEASURES[name]
@@ -47,9 +49,9 @@ def sparsity_table(results: Results) -> Table:
             lines.append(wording.heading(f"{name.capitalize()} worker, {comparison}"))
             for label, rows in methods.items():
                 cells = {column_title(row): wording.estimate(row.interval(measure), spread=True) for row in rows}
-                lines.append({"method": label, **cells})
-                if results.baseline_of(rows[0]) is not None:
-                    gains = {column_title(row): wording.difference(results.gain(row, measure)) for row in rows}
+                lines.append({"method": label, **blank, **cells})
+                if compared := [row for row in rows if results.baseline_of(row)]:
+                    gains = {column_title(row): wording.difference(results.gain(row, measure)) for row in compared}
                     lines.append({"method": f"gain over {rows[0].trial.baseline}", **gains})
     subject = "Test accuracy (%) after the last epoch at the paper's five levels of total degree."
     gains_note = "Gains are in points."

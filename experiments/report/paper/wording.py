@@ -2,6 +2,7 @@
 
 from collections.abc import Callable, Iterable, Mapping, Sequence
 
+from aldsgd.support.errors import amount
 from aldsgd.support.statistics import Interval
 from experiments.report.captions import SPOKEN, listed, span
 from experiments.report.cells import Cell, Estimate, Table, scaled
@@ -104,11 +105,6 @@ def setting(results: Results) -> str:
     return " ".join(filter(None, sentences))
 
 
-def shown_rows(results: Results) -> list[Row]:
-    """Return the rows of the blocks that have runs, or all rows if none has."""
-    return [row for rows in results.groups if any(row.runs for row in rows) for row in rows] or list(results.rows)
-
-
 def statistics(results: Results) -> str:
     """Return the sentences that say how many runs a number is made from."""
     counts = [len(row.runs) for row in results.rows if row.runs]
@@ -117,14 +113,16 @@ def statistics(results: Results) -> str:
         sentences.append("Each number comes from a single run.")
     elif counts:
         sentences.append(f"Means over {span(counts)} seeds; ± gives the 95 % interval.")
-    if any(not row.runs for row in shown_rows(results)):
+    if any(not row.runs for row in results.rows):
         sentences.append("A dash marks runs that are not recorded yet.")
+    if results.omitted_rows:
+        sentences.append(f"{amount(results.omitted_rows, 'more row')} can be trained.")
     return " ".join(sentences)
 
 
 def comparison_notes(results: Results) -> list[str]:
     """Return the definition of each comparison that the results have."""
-    notes = list(dict.fromkeys(COMPARISONS.get(row.trial.comparison, "") for row in shown_rows(results)))
+    notes = list(dict.fromkeys(COMPARISONS.get(row.trial.comparison, "") for row in results.rows))
     has_added_method = any(method_name(row.config) not in PAPER_METHODS for row in results.rows)
     return [*notes, ADDED_METHOD] if has_added_method and EQUAL_TERMS_MEANS in notes else notes
 

@@ -33,6 +33,7 @@ def worker_line(results: Results, row: Row) -> wording.Line:
 
 
 def workers_table(results: Results) -> Table:
+    results = results.without_missing_rows()
     lines = []
     for rows in results.groups:
         lines += wording.block(results, rows, [worker_line(results, row) for row in rows])

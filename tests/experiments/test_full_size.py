@@ -1,0 +1,176 @@
+"""The four verdicts of the five further runs, computed a second time in exact arithmetic from the CSV logs."""
+
+import re
+from fractions import Fraction
+from pathlib import Path
+
+import pandas as pd
+import pytest
+
+from experiments import communication, convergence, final_accuracy, main_result
+from experiments.report.paper.full_size import PREDICTED, fitted_accuracy
+from experiments.report.paper.main_result import headline_table
+from figures import group_size
+from tests.helpers.made_up_runs import write_run
+from tests.helpers.studies import run_study
+
+ROOT = Path(__file__).parents[2]
+KEYS = {1: "2c3a581f7e86", 2: "6b4c5cdb07b3", 3: "1518570c26f4", 4: "953571d9008c", 5: "2ab7b2a6733d"}
+CONFIGS = {
+    trial.config.key: trial.config for script in (main_result, final_accuracy) for trial in script.trials("paper")
+}
+QUESTIONS = {
+    "corrected": "Does correcting the baseline replace AL-DSGD?",
+    "groups": "Does the size of a worker's connected group predict its accuracy?",
+    "sparse": "Is the gain larger on the sparse graph (C3)?",
+    "matcha": "Does AL-DSGD improve MATCHA (C8)?",
+}
+
+
+def by_group(single, pair, triple):
+    return [pair, single, triple, triple, pair, single, triple, single]
+
+
+def around(mean):
+    """Eight accuracies whose mean differs from the worst, so that a rule cannot confuse the two."""
+    return [mean - 0.7, *[mean + 0.1] * 7]
+
+
+def record(root, runs):
+    """Record the first three runs, and the given ones of the five (number -> each worker's accuracy in percent)."""
+    for trial, accuracy in zip(main_result.trials("paper"), (0.87, 0.93, 0.929), strict=False):
+        write_run(root, trial.config, [accuracy] * 8, megabytes=100)
+    for number, accuracies in runs.items():
+        write_run(root, CONFIGS[KEYS[number]], [each / 100 for each in accuracies], megabytes=350)
+
+
+def verdicts_from_csvs(root):
+    """The rules of docs/preregistration.md, from the workers' rows alone."""
+    runs = {}
+    for number, key in KEYS.items():
+        for path in (root / "runs").glob(f"*-{key}.csv"):
+            rows = pd.read_csv(path).query("epoch == 200 and worker >= 0").sort_values("worker")
+            runs[number] = [Fraction(round(10000 * accuracy), 100) for accuracy in rows["test_accuracy"]]
+
+    def mean(number, workers=range(8)):
+        return sum(runs[number][worker] for worker in workers) / len(workers)
+
+    found = dict.fromkeys(QUESTIONS, "No verdict yet")
+    if 1 in runs:
+        worst = min(runs[1])
+        found["corrected"] = "Yes" if worst >= Fraction("92.4") else "No" if worst < Fraction("91.65") else "Undecided"
+    if 2 in runs:
+        bands = [((1, 5, 7), "80.8", "84.8"), ((0, 4), "86.4", "88.4"), ((2, 3, 6), "88.4", "90.4")]
+        inside = all(Fraction(low) <= mean(2, workers) <= Fraction(high) for workers, low, high in bands)
+        found["groups"] = "Yes" if inside else "No"
+    if {2, 5} <= runs.keys():
+        gain = mean(5) - mean(2)
+        found["sparse"] = "Yes" if gain > 3.25 else "No" if gain < 2.25 else "Undecided"
+    if {3, 4} <= runs.keys():
+        gain = mean(4) - mean(3)
+        found["matcha"] = "Yes" if gain >= 1.5 else "No" if gain < 1 else "Undecided"
+    return found
+
+
+def printed_text(root):
+    studies = main_result.STUDY, final_accuracy.STUDY
+    return "\n".join(line for study in studies for line in study.verdicts(study.load(root, "paper")))
+
+
+def printed_verdicts(root):
+    text = printed_text(root)
+    return {name: re.search(rf"{re.escape(question)} ([^.:]+)", text)[1] for name, question in QUESTIONS.items()}
+
+
+@pytest.mark.parametrize(
+    ("question", "runs", "expected"),
+    [
+        ("corrected", {1: [92.4, *[94] * 7]}, "Yes"),
+        ("corrected", {1: [92.39, *[94] * 7]}, "Undecided"),
+        ("corrected", {1: [91.65, *[94] * 7]}, "Undecided"),
+        ("corrected", {1: [91.64, *[94] * 7]}, "No"),
+        ("groups", {2: by_group(80.8, 86.4, 88.4)}, "Yes"),
+        ("groups", {2: by_group(84.8, 88.4, 90.4)}, "Yes"),
+        ("groups", {2: [87.4, 78, 89.4, 89.4, 87.4, 83, 89.4, 87]}, "Yes"),  # the mean counts, not each worker
+        ("groups", {2: by_group(80.79, 87.4, 89.4)}, "No"),
+        ("groups", {2: by_group(82.8, 88.41, 89.4)}, "No"),
+        ("groups", {2: by_group(82.8, 87.4, 90.41)}, "No"),
+        ("sparse", {2: [86] * 8, 5: around(89.26)}, "Yes"),
+        ("sparse", {2: [86] * 8, 5: around(89.25)}, "Undecided"),
+        ("sparse", {2: [86] * 8, 5: around(88.25)}, "Undecided"),
+        ("sparse", {2: [86] * 8, 5: around(88.24)}, "No"),
+        ("sparse", {5: around(90)}, "No verdict yet"),
+        ("matcha", {3: [91] * 8, 4: around(92.5)}, "Yes"),
+        ("matcha", {3: [91] * 8, 4: around(92.49)}, "Undecided"),
+        ("matcha", {3: [91] * 8, 4: around(92)}, "Undecided"),
+        ("matcha", {3: [91] * 8, 4: around(91.99)}, "No"),
+        ("matcha", {3: [91] * 8, 4: around(88)}, "No"),
+    ],
+)
+def test_each_verdict_follows_its_rule_at_the_thresholds(tmp_path, question, runs, expected):
+    record(tmp_path, runs)
+    printed = printed_verdicts(tmp_path)
+    assert printed == verdicts_from_csvs(tmp_path)
+    assert printed[question] == expected
+    assert ("withdraws" in printed_text(tmp_path)) == (printed["corrected"] == "No")
+
+
+def test_the_committed_results_have_the_independent_verdicts():
+    printed = printed_verdicts(ROOT / "results")
+    assert printed == verdicts_from_csvs(ROOT / "results")
+    claims = (ROOT / "CLAIMS.md").read_text(encoding="utf-8")
+    assert ("from reconnecting the workers" in claims) == (printed["corrected"] != "No")
+
+
+def test_the_questions_runs_and_predictions_are_the_preregistered_ones():
+    page = (ROOT / "docs" / "preregistration.md").read_text(encoding="utf-8")
+    assert all(text in page for text in [*KEYS.values(), *QUESTIONS.values()])
+    for size, band in PREDICTED.items():
+        assert f"| {size} | {band.centre} ± {band.tolerance} |" in page
+        assert round(fitted_accuracy(size), 1) == band.centre
+
+
+def test_another_seed_decides_nothing(tmp_path):
+    record(tmp_path, {})
+    write_run(tmp_path, CONFIGS[KEYS[1]].but(seed=1), [0.93] * 8)
+    assert printed_verdicts(tmp_path)["corrected"] == "No verdict yet"
+
+
+@pytest.fixture(scope="module")
+def all_eight(tmp_path_factory):
+    root = tmp_path_factory.mktemp("results")
+    record(root, {1: around(93.5), 2: by_group(82, 87, 90), 3: around(92), 4: around(92.3), 5: around(92.25)})
+    return root
+
+
+def test_the_main_result_shows_the_corrected_baseline_and_its_bytes(all_eight, tmp_path):
+    out = run_study(main_result, "--results", all_eight, "--out", tmp_path).out
+    assert "has 92.80 % (AL-DSGD: 93.00 %), and it sends 3.5 times as many bytes" in out
+    assert re.search(r"\| D-PSGD, every edge +\| +A \|.* \+6\.50 \| +\+5\.80 \|", out)
+    assert "D-PSGD, every edge" in set(pd.read_csv(tmp_path / "main_result_paper.source.csv")["method"])
+    assert "D-PSGD, every edge" in set(headline_table(main_result.STUDY.load(all_eight)).rows["method"])
+
+
+@pytest.mark.parametrize("script", [final_accuracy, convergence, communication], ids=lambda script: script.STUDY.name)
+def test_the_four_sparse_runs_make_one_block_without_empty_rows(script, all_eight, tmp_path):
+    out = run_study(script, "--preset", "paper", "--show", "--results", all_eight, "--out", tmp_path).out
+    methods = re.findall(r"^\| ([A-Z][^|]*?) +\|", out, re.MULTILINE)
+    assert methods == ["D-PSGD", "AL-DSGD on D-PSGD", "MATCHA", "AL-DSGD on MATCHA"]
+    assert "\N{EN DASH}" not in out and "\nNotes: " in out
+    assert f"{len(list(script.trials('paper'))) - 4} more rows can be trained." in out
+    assert out.splitlines()[-2].startswith("Not recorded yet")
+    assert ("is +6.00 points" in out and "is +0.30 points" in out) == (script is final_accuracy)
+    assert set(pd.read_csv(next(tmp_path.glob("*.source.csv")))["comparison"].dropna()) == {"as the authors compare"}
+
+
+def test_the_figure_has_the_mean_of_each_group_size(all_eight, tmp_path):
+    group_size.draw(all_eight, tmp_path)
+    values = pd.read_csv(tmp_path / "group_size.source.csv").set_index(["level", "group_size"])["value"]
+    assert values["53.8 %"].to_dict() == pytest.approx({1: 82, 2: 87, 3: 90})
+    assert values["100 %"].to_dict() == pytest.approx({2: 87, 6: 87, 8: 92.9})
+
+
+def test_the_committed_figure_has_the_recorded_runs(tmp_path):
+    group_size.draw(ROOT / "results", tmp_path)
+    drawn, committed = (pd.read_csv(each / "group_size.source.csv") for each in (tmp_path, ROOT / "figures/generated"))
+    pd.testing.assert_frame_equal(drawn, committed)
