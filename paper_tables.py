@@ -3,7 +3,7 @@
 examples:
   python paper_tables.py --paper                               the paper's six tables, as Markdown
   python paper_tables.py --table paper_sparsity                one table
-  python paper_tables.py --table main_result.mid               from preset mid instead of the largest recorded preset
+  python paper_tables.py --table main_result.mid               from preset mid instead of the default preset
   python paper_tables.py --table main_result --out main.tex    as LaTeX (needs booktabs), or as numbers with .csv
   python paper_tables.py --results my_results                  the table of every experiment that you have run
   python paper_tables.py --into README.md                      update the tables and numbers between a page's markers

@@ -3,7 +3,7 @@
 python -m figures.all                                     all figures, into figures/generated
 python -m figures.all --paper                             the paper's six figures
 python -m figures.all --only sparsity theory_floor        the figures of some scripts
-python -m figures.all --only sparsity.cpu                 from preset cpu instead of the largest recorded one
+python -m figures.all --only sparsity.cpu                 from preset cpu instead of the default one
 """
 
 import sys

@@ -21,7 +21,7 @@ examples:
   python -m figures.all                                         every figure, the paper's first
   python -m figures.all --paper                                 the paper's six figures
   python -m figures.all --only sparsity theory_floor            the figures of two scripts
-  python -m figures.all --only sparsity.cpu                     from preset cpu instead of the largest recorded preset
+  python -m figures.all --only sparsity.cpu                     from preset cpu instead of the default preset
   python -m figures.all --results my_results --out my_results   from your own runs"""
 
 
