@@ -110,7 +110,9 @@ def from_runs(claim: Claim, measures: Measures, runs: Runs) -> Summary:
         tuned = ", tuned learning rates" if measures.preset == "mid" else ""
         if claim.name == "C6":
             outcome = (
-                "Saves bytes" if verdict(interval(THREE), False) == "better" else "No saving over standard D-PSGD found"
+                "Saves bytes"
+                if verdict(interval(THREE), False) == "better"
+                else "No saving found from adding it to standard D-PSGD"
             )
             number = f"on D-PSGD, {measures.value(THREE)} % more bytes to a target accuracy"
             return Summary(outcome, number, setting + tuned)

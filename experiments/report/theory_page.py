@@ -123,8 +123,8 @@ def assumptions(frames: Mapping[str, Frames], limits: dict[tuple[str, str], Inte
             "not in principle, but we measured no dependence" if repeats_by_chance else "no",
             "Earlier steps determine the models, whose losses determine the leaders.",
             f"In training on the 100 % graph, a fraction {over(seen, 'repeats')} of the workers keep their leader from "
-            f"one step to the next. Independent leaders would give {number(chance['100'])}. On the 53.8 % graph, the "
-            f"two numbers are {over(by_level['53.8'], 'repeats')} and {number(chance['53.8'])}.",
+            f"one step to the next. Leaders drawn uniformly at random would give {number(chance['100'])}. On the "
+            f"53.8 % graph, the two numbers are {over(by_level['53.8'], 'repeats')} and {number(chance['53.8'])}.",
         ],
         [
             "C is independent of the gradients that it mixes.",
