@@ -36,7 +36,8 @@ CAPTION = (
     "Final CIFAR-10 test accuracy against the size of a worker's connected group, for 8 workers that follow the "
     "D-PSGD schedule of the authors' code, without leaders. A marker is the mean over the workers in groups of that "
     "size in one setting; a lower percentage means fewer edges. Groups of 8 rotate two or three graphs. Bars are "
-    "95 % intervals over seeds, and a marker without a bar is a single run."
+    "95 % intervals over seeds, and a marker without a bar is a single run. Markers are shifted sideways to keep "
+    "them apart, and each network has its own vertical scale."
 )
 PREDICTION = (
     "The curve was fitted afterwards to the groups of 2 and 6 on the 100 % graph, with the group of 8 known. The boxes "
@@ -66,8 +67,6 @@ def measure_group(run: Run, *, size: int) -> float:
 def plot_groups(axes: Axes, row: Row) -> None:
     level = wording.level_of(row.config)
     marker, colour, shift = LOOKS[level]
-    if row.config.graphs == 2:
-        shift -= 0.2  # beside the same level with three graphs
     for size in sorted(set(map(len, islands(row.config.record())))):
         measure = partial(measure_group, size=size)
         mean, half_width = ends([row.interval(measure)])
@@ -96,7 +95,7 @@ def plot_prediction(axes: Axes) -> None:
 def draw(by_preset: Mapping[str, Sequence[Row]]) -> Figure:
     if not by_preset:
         raise MissingRuns("no run of the authors' D-PSGD is recorded at preset paper or mid")
-    drawing, grid = style.grid(1, len(by_preset), 3.0, 2.2)
+    drawing, grid = style.grid(1, len(by_preset), 3.0, 2.2, sharex="all")
     handles: dict[str, Artist] = {}
     for axes, (preset, rows) in zip(grid.flat, by_preset.items(), strict=True):
         if preset == "paper":

@@ -155,7 +155,8 @@ def check_plan(command):
         reused = re.findall(r"(?m)^  recorded .*", output)
         assert reused and not any("AL-DSGD" in line for line in reused)
     else:
-        count = re.search(rf"experiments\.{name} .*\| (\d+) runs", GUIDE)[1]
+        stated = rf"`{name}` trains (\d+) runs" if preset == "paper" else rf"experiments\.{name} .*\| (\d+) runs"
+        count = re.search(stated, GUIDE)[1]
         assert f"Preset {preset}: {count} runs, {count} missing." in output
         recorded = load_study(name).load(ROOT / "results", preset)
         assert all(run.key in output for row in recorded.rows for run in row.runs.values())

@@ -87,6 +87,15 @@ def agreement(rows: pd.DataFrame) -> str:
     return "\n".join(markdown(lines))
 
 
+def describe_repeats(runs: pd.DataFrame) -> str:
+    """Say how often a worker keeps its leader on each recorded graph, and how often it would by chance."""
+    parts = []
+    for level, own in runs.groupby("level", sort=False):
+        chance = float((1 / (paper_graph(str(level)).degrees + 1)).mean())
+        parts.append(f"{over(own, 'repeats')} on the {level} % graph ({number(chance)} with uniformly random leaders)")
+    return f"In training, the fraction of workers that keep their leader for the next step is {' and '.join(parts)}."
+
+
 def assumptions(frames: Mapping[str, Frames], limits: dict[tuple[str, str], Interval]) -> str:
     """Each assumption of the proof, whether AL-DSGD meets it, why, and a number."""
     mixing, runs = (frames["theory_leader_mixing"][name] for name in ("leader_mixing", "leader_runs"))
@@ -99,14 +108,9 @@ def assumptions(frames: Mapping[str, Frames], limits: dict[tuple[str, str], Inte
     model, dataset = (IN_WORDS.get(steepest[name], steepest[name]) for name in ("model", "dataset"))
     each = training.groupby(RUN)
     grown, spread_out = ((training[name] / each[name].transform("first")).max() for name in ("variance", "zeta2"))
-    by_level = {level: pick(runs, core="dpsgd", graphs=1, level=level) for level in ("100", "53.8")}
-    chance = {level: float((1 / (paper_graph(level).degrees + 1)).mean()) for level in by_level}
     equal = "quadratics, zeta = 0"
     second = limits[equal, SECOND]
     without = "there is none" if at(second, 0) == CONFIRMED else f"it is {number(second.mean)}"
-    repeats_by_chance = all(
-        at(mean_interval(frame["repeats"].to_numpy()), chance[level]) == CONFIRMED for level, frame in by_level.items()
-    )
     sparse_rho = one(pick(mixing, core="dpsgd", graphs=1, level="53.8", coefficients="core alone"), "low")
     rows = [
         ["Assumption", "Met by AL-DSGD?", "Reason", "Measurement"],
@@ -120,11 +124,9 @@ def assumptions(frames: Mapping[str, Frames], limits: dict[tuple[str, str], Inte
         ],
         [
             "C is independent of earlier steps.",
-            "not in principle, but we measured no dependence" if repeats_by_chance else "no",
+            "no",
             "Earlier steps determine the models, whose losses determine the leaders.",
-            f"In training on the 100 % graph, a fraction {over(seen, 'repeats')} of the workers keep their leader from "
-            f"one step to the next. Leaders drawn uniformly at random would give {number(chance['100'])}. On the "
-            f"53.8 % graph, the two numbers are {over(by_level['53.8'], 'repeats')} and {number(chance['53.8'])}.",
+            describe_repeats(pick(runs, core="dpsgd", graphs=1)),
         ],
         [
             "C is independent of the gradients that it mixes.",

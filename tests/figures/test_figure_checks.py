@@ -34,7 +34,7 @@ CUT = {
 }
 #: One name and different limits on purpose: figures and axes whose panels are of data sets or ranges far apart.
 APART = {("final_accuracy", "test accuracy (%)"), ("faults", "accuracy lost (points)"),
-         ("real_links", "seconds per step"),
+         ("real_links", "seconds per step"), ("group_size", "test accuracy (%)"),
          ("losses", "test accuracy (%)"), ("staleness", "test accuracy (%)")}  # fmt: skip
 
 

@@ -514,9 +514,8 @@ def test_a_consensus_distance_that_grows_in_one_seed_is_not_said_to_fall():
     assert words_of(scaling_statements(frames | {"scaling": rows}), start)["exponential, D-PSGD"] == OPEN
 
 
-def test_the_page_judges_repeated_leaders_on_every_recorded_graph():
+def test_the_page_reports_repeated_leaders_on_every_recorded_graph():
     root = Path(__file__).parents[2]
     runs = pd.read_csv(root / "results/theory/leader_runs.csv").query("core == 'dpsgd' and graphs == 1")
     line = re.search(r"C is independent of earlier steps.*", (root / "THEORY.md").read_text(encoding="utf-8"))[0]
     assert all(f"{mean:.3f} ±" in line for mean in runs.groupby("level")["repeats"].mean())
-    assert "| no |" in line
