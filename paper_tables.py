@@ -78,7 +78,9 @@ def render(name: str, root: Path | str = "results", layout: str = "markdown", pa
 
 def table_names(name: str, root: Path | str, *, paper: bool = False) -> list[str]:
     """Return the name itself or, for "all", the tables of which the folder has runs, with the paper's first."""
-    return [study.output for study in recorded_studies(root, paper_only=paper)] if name == "all" else [name]
+    if name != "all":
+        return [name]
+    return [each for study in recorded_studies(root, paper_only=paper) for each in study.output_names(root)]
 
 
 def point_to_paper_table(name: str) -> None:

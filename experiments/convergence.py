@@ -43,6 +43,7 @@ STUDY = Study(
     seeds=SEEDS,
     table=convergence_table,
     figures=["figures.paper.convergence"],
+    full_size_first=True,
 )
 __getattr__ = lost(__name__)  # names of earlier versions; a new script does not need this
 

@@ -57,6 +57,7 @@ STUDY = Study(
     table=workers_table,
     verdicts=sparse_graph_verdicts,
     figures=["figures.paper.final_accuracy"],
+    full_size_first=True,
 )
 __getattr__ = lost(__name__)  # names of earlier versions; a new script does not need this
 

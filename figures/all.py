@@ -22,6 +22,7 @@ from aldsgd.support.paths import user_path
 from aldsgd.theory import records
 from experiments.report.worker_logs import unlisted_runs
 from experiments.study.catalogue import recorded_studies, studies_of, study_named
+from experiments.study.definition import Study
 from figures import style
 from figures.catalogue import Draw, draw_functions
 from figures.common import holds_committed_runs, script
@@ -68,6 +69,17 @@ def figures_named(name: str) -> list[Draw]:
     return draw_functions(study_named(name))
 
 
+def figures_of_study(results: Path, study: Study) -> list[Draw]:
+    """Return the functions that draw a study at the presets that are shown if the user names none."""
+    presets = [name.partition(".")[2] for name in study.output_names(results)]
+    return [function for preset in presets for function in draw_functions(study, preset)]
+
+
+def default_figures(results: Path, name: str) -> list[Draw]:
+    """Return the functions that draw one of the names that ``recorded`` returns."""
+    return figures_of_study(results, study_named(name)) if studies_of(name) else figures_named(name)
+
+
 def figures_of(name: str) -> list[Draw]:
     """Return the functions that draw all studies of a script."""
     return [function for study in studies_of(name) for function in draw_functions(study)] or figures_named(name)
@@ -95,7 +107,8 @@ def selected(results: Path, request: str) -> list[Draw]:
         if name not in available and script_drawn_by(name) not in available:
             raise ConfigError(f"there is no experiment {name} in {results}; choose one of: {', '.join(available)}")
     if not preset:
-        return [function for study in studies for function in draw_functions(study)] or figures_named(name)
+        functions = [function for study in studies for function in figures_of_study(results, study)]
+        return functions or figures_named(name)
     if not any(draw_functions(study, preset) for study in studies):
         raise ConfigError(f"the figure of {name} has no choice of preset; write --only {name}")
     presets = {study.output: study.recorded_presets(results) for study in studies}
@@ -125,7 +138,7 @@ def wanted_figures(results: Path, only: Collection[str] | None, *, paper: bool) 
             file=sys.stderr,
         )
         wanted = [name for name in wanted if name not in partial]
-    return [function for name in wanted for function in figures_named(name)]
+    return [function for name in wanted for function in default_figures(results, name)]
 
 
 def draw(

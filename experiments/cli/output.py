@@ -13,7 +13,7 @@ from experiments.cli.arguments import FIGURE_FOLDER
 from experiments.report.cells import Table
 from experiments.report.layouts import LAYOUTS, layout, to_latex
 from experiments.report.paper.sparsity import degree_name
-from experiments.report.paper.wording import group_name, setting
+from experiments.report.paper.wording import group_name, omitted_note, setting
 from experiments.running.wrapping import wrapped
 from experiments.study.definition import Study
 from experiments.study.lookup import Planned, find_runs
@@ -57,7 +57,9 @@ def print_table(table: Table, wide: bool | None) -> None:
 
 def print_with_notes_below(table: Table, results: Results, wide: bool | None) -> None:
     """Print the caption up to the setting, then the table, then the rest of the caption."""
-    subject, described, notes = table.caption.partition(setting(results.without_missing_rows()))
+    shown = results.without_missing_rows()
+    subject, described, notes = table.caption.partition(setting(shown))
+    notes = notes.replace(f" {omitted_note(shown)}", "")  # the script says this below, with the command
     print_table(table._replace(caption=subject + described), wide)
     if notes:
         print(f"\n{wrapped(f'Notes: {notes.strip()}')}", flush=True)
@@ -93,7 +95,7 @@ def show(study: Study, results: Recorded, *, wide: bool | None, out: str | None,
 def missing_runs(results: Results, training_command: str) -> str:
     """Say how many runs are not recorded yet, and how to get them."""
     total = amount(len(results.missing()), "run")
-    summary = f"Not recorded yet at preset {results.preset}: {total}, which --list names. To train, run:"
+    summary = f"Not recorded yet at preset {results.preset}: {total}. To train (or to list, with --list), run:"
     lines = [wrapped(summary), f"  {training_command}"]
     if not results.has_runs:
         lines += ["Add --download if DIR does not have the data.", WITHOUT_DATA]

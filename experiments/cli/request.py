@@ -75,6 +75,13 @@ class Request:
         return self.studies if self.options.details or self.preset == "long" else [self.study]
 
     @property
+    def shown_presets(self) -> Sequence[str]:
+        """The presets whose tables are printed. Only ``preset`` is listed or trained."""
+        if self.options.preset or any(self.selection.values()) or self.action is Action.LIST:
+            return [self.preset]
+        return self.study.presets_shown_with(self.folders[0], self.preset)
+
+    @property
     def selection(self) -> dict[str, Any]:
         """The keyword arguments for ``Study.planned_runs``."""
         return {"overrides": self.overrides, "seeds": self.options.seeds, "link": self.options.link}

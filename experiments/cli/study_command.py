@@ -75,7 +75,12 @@ def announce(request: Request, run_list: RunList) -> None:
         word for word in replace(request.typed, methods=None, method_options={}).flags() if word.startswith("--")
     ]
     changed += ["--workers"] if options.workers else []
-    print_heading(request.preset, [config for _, _, config in run_list.runs], [study.name], changed=changed)
+    for preset in request.shown_presets:
+        if preset == request.preset:
+            print_heading(preset, [config for _, _, config in run_list.runs], [study.name], changed=changed)
+        elif request.action is Action.SHOW:
+            recorded = replace(request, preset=preset).load().without_missing_rows()
+            print_heading(preset, [row.config for row in recorded.rows], [])
     if not study.fixed or options.preset or options.results:
         return
     if request.action is Action.SHOW:
@@ -145,22 +150,37 @@ def print_digits_notice(request: Request) -> None:
 
 
 def show_rows(request: Request) -> None:
-    """Print the verdicts and the table of the first study, and say which of its runs are missing."""
-    study, options, results = request.study, request.options, request.load()
-    if study.verdicts and not request.overrides and "paper" in study.seeds:
-        full_size = study.load(options.results or default_folder([study], "paper"), "paper")
-        if request.preset == "paper":
-            output.print_paragraphs(study.verdicts(full_size))
-        elif full_size.has_runs and request.preset != "smoke":
-            notice = f"The verdicts use only preset paper. The table below shows preset {request.preset}."
-            output.print_paragraphs([*study.verdicts(full_size), notice])
-    output.show(study, results, wide=options.wide, out=options.out or options.results, strict=bool(options.out))
+    """Print the verdicts and the tables of the first study."""
+    print_verdicts(request)
+    for index, preset in enumerate(request.shown_presets):
+        if index:
+            print()
+        results = show_preset(replace(request, preset=preset))
+        if preset == request.preset and results.missing() and not request.options.show:
+            attempt.record_exit_code(2)  # a job that found no data to train on has not succeeded
+
+
+def print_verdicts(request: Request) -> None:
+    study = request.study
+    if not study.verdicts or request.overrides or "paper" not in study.seeds:
+        return
+    full_size = study.load(request.options.results or default_folder([study], "paper"), "paper")
+    if "paper" in request.shown_presets:
+        output.print_paragraphs(study.verdicts(full_size))
+    elif full_size.has_runs and request.preset != "smoke":
+        notice = f"The verdicts use only preset paper. The table below shows preset {request.preset}."
+        output.print_paragraphs([*study.verdicts(full_size), notice])
+
+
+def show_preset(request: Request) -> Results:
+    """Print the table of one preset, say how to train its missing runs, and return its results."""
+    options, results = request.options, request.load()
+    output.show(request.study, results, wide=options.wide, out=options.out or options.results, strict=bool(options.out))
     if request.overrides.coefficients:
         print_effect(request, results)
     if results.missing():
         print(f"\n{output.missing_runs(results, request.training_command())}")
-        if not options.show:
-            attempt.record_exit_code(2)  # a job that found no data to train on has not succeeded
+    return results
 
 
 def print_effect(request: Request, results: Results) -> None:

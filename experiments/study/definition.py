@@ -24,6 +24,8 @@ from experiments.study.results import Recorded, Results
 DEFAULT_PRESETS = ("paper", "mid", "cpu", "smoke")
 #: A preset is shown by default once this fraction of its rows has a run.
 MIN_SHARE = 1 / 3
+#: The presets that a study with ``full_size_first`` shows together, in this order.
+FULL_SIZE_AND_MID = ("paper", "mid")
 NO_OVERRIDES = Overrides()
 
 #: Returns the labelled runs for a preset and a seed.
@@ -55,6 +57,8 @@ class Study:
         figures: The modules that draw its figures. They are given by name so that matplotlib loads late. A study
             that is not fixed has at most one, which defines a ``FIGURE`` as those in ``figures/paper`` do.
         verdicts: Returns the sentences of a pre-registered rule from the results of preset paper.
+        full_size_first: Whether the runs of preset paper are shown before those of preset mid, instead of replacing
+            them. The former are too slow to repeat, so only the latter give intervals.
         last: Labels that are trained after all others.
         fixed: Whether its table selects runs from the stored list by their labels and settings. The settings of such a
             study cannot be changed on the command line.
@@ -68,6 +72,7 @@ class Study:
     table: Callable[[Any], Any]
     figures: Sequence[str] = ("figures.paper.final_accuracy",)
     verdicts: Callable[[Results], list[str]] | None = None
+    full_size_first: bool = False
     last: Collection[str] = ()
     fixed: bool = False
     in_all: bool = True
@@ -162,7 +167,7 @@ class Study:
 
         Args:
             folder: The results folder.
-            preset: By default, the largest preset that has enough runs.
+            preset: By default, the first of ``preferred_presets`` that has enough runs.
             also: Further folders for the runs that ``folder`` lacks.
             **selection: The keyword arguments of ``planned_runs``.
         """
@@ -173,12 +178,32 @@ class Study:
             preset = preset or next(reversed(stored), "cpu")
             return Recorded(preset, folder=user_path(folder), name=name, listed=preset in stored)
         if not preset:
-            presets = [each for each in dict.fromkeys((*DEFAULT_PRESETS, *self.seeds)) if each in self.seeds]
+            presets = self.preferred_presets(folder)
             return first_with_enough_runs(self.load(folder, each, also=also, **selection) for each in presets)
         plan = self.plan(preset, **selection)
         rows = load_rows(plan, [folder, *also], [] if selection.get("seeds") else self.extra_seeds(folder, preset))
         listed = any(preset in lists(folder, each) for each in self.list_names)
         return Results(preset, rows, folder=user_path(folder), name=name, listed=listed)
+
+    def preferred_presets(self, folder: Path | str) -> list[str]:
+        """Return the presets, the largest first. With ``full_size_first``, mid comes first while paper lacks rows."""
+        presets = [*DEFAULT_PRESETS, *self.seeds]
+        if self.full_size_first and "paper" in self.seeds and self.load(folder, "paper").recorded_share < 1:
+            presets.insert(0, "mid")
+        return [preset for preset in dict.fromkeys(presets) if preset in self.seeds]
+
+    def presets_shown_with(self, folder: Path | str, default: str) -> Sequence[str]:
+        """Return the presets to show if the user names none. They include the default preset."""
+        if not self.full_size_first or default not in FULL_SIZE_AND_MID:
+            return [default]
+        declared = [preset for preset in FULL_SIZE_AND_MID if preset in self.seeds]
+        return [preset for preset in declared if preset == default or self.load(folder, preset).has_runs]
+
+    def output_names(self, folder: Path | str) -> list[str]:
+        """Return the names of the tables and figures to show: NAME for the default preset, NAME.PRESET for another."""
+        default = self.load(folder).preset
+        presets = self.presets_shown_with(folder, default)
+        return [self.output if preset == default else f"{self.output}.{preset}" for preset in presets]
 
     def recorded_presets(self, folder: Path | str) -> list[str]:
         """Return the presets of which a results folder has runs."""

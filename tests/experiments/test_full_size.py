@@ -157,7 +157,9 @@ def test_the_four_sparse_runs_make_one_block_without_empty_rows(script, all_eigh
     methods = re.findall(r"^\| ([A-Z][^|]*?) +\|", out, re.MULTILINE)
     assert methods == ["D-PSGD", "AL-DSGD on D-PSGD", "MATCHA", "AL-DSGD on MATCHA"]
     assert "\N{EN DASH}" not in out and "\nNotes: " in out
-    assert f"{len(list(script.trials('paper'))) - 4} more rows can be trained." in out
+    assert "can be trained" not in out
+    caption = script.STUDY.recorded_table(all_eight, "paper").caption
+    assert f"{len(list(script.trials('paper'))) - 4} more rows can be trained." in caption
     assert out.splitlines()[-2].startswith("Not recorded yet")
     assert ("is +6.00 points" in out and "is +0.30 points" in out) == (script is final_accuracy)
     assert set(pd.read_csv(next(tmp_path.glob("*.source.csv")))["comparison"].dropna()) == {"as the authors compare"}

@@ -116,8 +116,12 @@ def statistics(results: Results) -> str:
     if any(not row.runs for row in results.rows):
         sentences.append("A dash marks runs that are not recorded yet.")
     if results.omitted_rows:
-        sentences.append(f"{amount(results.omitted_rows, 'more row')} can be trained.")
+        sentences.append(omitted_note(results))
     return " ".join(sentences)
+
+
+def omitted_note(results: Results) -> str:
+    return f"{amount(results.omitted_rows, 'more row')} can be trained."
 
 
 def comparison_notes(results: Results) -> list[str]:
