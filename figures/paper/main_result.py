@@ -16,7 +16,7 @@ from aldsgd.records.runs import Run
 from experiments.report.captions import listed
 from experiments.report.paper import wording
 from experiments.report.paper.convergence import Curve, common_epochs, curve_note, worst_accuracy
-from experiments.report.paper.main_result import CONTROL, headline_rows
+from experiments.report.paper.main_result import CONTROL, EVERY_EDGE, headline_rows
 from experiments.shared.setups.paper import islands
 from experiments.shared.trials import AUTHORS
 from experiments.study.overrides import method_name
@@ -49,6 +49,11 @@ MARKED: dict[str, Any] = {"color": style.ALERT, "markeredgecolor": style.ALERT, 
 OTHERS: dict[str, Any] = {"color": "0.1", "markerfacecolor": "white", "markeredgecolor": "0.1", "markeredgewidth": 0.8}
 USED_EDGE: dict[str, Any] = {"color": "0.1", "linewidth": 1.6, "linestyle": "-"}
 UNUSED_EDGE: dict[str, Any] = {"color": "0.6", "linewidth": 0.8, "linestyle": ":"}
+#: Label of a row -> the sentence of the caption that defines it.
+DEFINITIONS = {
+    CONTROL: "The control is AL-DSGD without its leaders, which is D-PSGD on both graphs.",
+    EVERY_EDGE: "D-PSGD with every edge uses both the solid and the dotted edges of graph A at every step.",
+}
 
 
 def disconnected_workers(graph: str) -> list[int]:
@@ -194,12 +199,8 @@ def plot(results: Results) -> Figure:
         f"{late_epochs(rows[0])[0]} on."
     )
     if with_graphs:
-        control = (
-            "The control is AL-DSGD without its leaders, which is D-PSGD on both graphs."
-            if results.find(CONTROL, AUTHORS)
-            else ""
-        )
-        sentences = [describe_graphs(rows, marked), accuracies, METHOD, control, wording.CONJECTURE]
+        definitions = [DEFINITIONS[row.label] for row in rows if row.label in DEFINITIONS]
+        sentences = [describe_graphs(rows, marked), accuracies, METHOD, *definitions, wording.CONJECTURE]
     else:
         sentences = [accuracies, explain_comparisons(replace(results, rows=rows))]
     add_caption(figure, results, " ".join(filter(None, sentences)), curve_note(results), rows=rows)

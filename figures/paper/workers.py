@@ -60,6 +60,17 @@ def write_gains(axes: Axes, results: Results, rows: Sequence[Row]) -> None:
             record_gain(axes, row, baseline, worst_worker, worker="worst")
 
 
+def explain_gains(results: Results) -> str:
+    """Return the sentence that explains what ``write_gains`` writes. A gain from a single seed has no interval."""
+    meaning = (
+        "The number above a method is its worst worker's gain over its baseline in the same panel, in percentage points"
+    )
+    gains = (results.gain(row, worst_worker) for row in results.rows)
+    if any(gain is not None and gain.n > 1 for gain in gains):
+        return f"{meaning} and paired by seed; it is bold if its interval excludes zero."
+    return f"{meaning}."
+
+
 def make_panels(counts: Sequence[int]) -> tuple[Figure, list[list[Axes]]]:
     """Return rows with these numbers of panels. Each row fills the width and has one vertical scale."""
     if style.narrow():
@@ -95,8 +106,7 @@ def plot_workers(results: Results) -> Figure:
         panel_row[0].set_ylim(low, high + 0.25 * (high - low))  # room for the gains
     subject = (
         "Test accuracy after the last epoch, with one dot per worker, from worker 0 on the left, and one colour per "
-        "method and schedule. The number above a method is its worst worker's gain over its baseline in the same "
-        "panel, in percentage points and paired by seed; it is bold if its interval excludes zero."
+        "method and schedule."
     )
-    add_caption(figure, results, subject, explain_comparisons(results))
+    add_caption(figure, results, subject, explain_gains(results), explain_comparisons(results))
     return finish_panels(figure)

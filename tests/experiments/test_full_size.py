@@ -11,6 +11,8 @@ from experiments import communication, convergence, final_accuracy, main_result
 from experiments.report.paper.full_size import PREDICTED, fitted_accuracy
 from experiments.report.paper.main_result import headline_table
 from figures import group_size
+from figures.paper import final_accuracy as final_accuracy_figure
+from figures.paper import main_result as main_figure
 from tests.helpers.made_up_runs import write_run
 from tests.helpers.studies import run_study
 
@@ -163,6 +165,26 @@ def test_the_four_sparse_runs_make_one_block_without_empty_rows(script, all_eigh
     assert out.splitlines()[-2].startswith("Not recorded yet")
     assert ("is +6.00 points" in out and "is +0.30 points" in out) == (script is final_accuracy)
     assert set(pd.read_csv(next(tmp_path.glob("*.source.csv")))["comparison"].dropna()) == {"as the authors compare"}
+
+
+@pytest.mark.parametrize("recorded", [False, True])
+def test_the_main_caption_defines_the_corrected_baseline_if_it_is_drawn(recorded, tmp_path):
+    record(tmp_path, {1: around(93.5)} if recorded else {})
+    main_figure.draw(tmp_path, tmp_path)
+    caption = (tmp_path / "main_result.caption.txt").read_text()
+    assert "The control is AL-DSGD without its leaders" in caption
+    assert ("D-PSGD with every edge uses" in caption) == recorded
+
+
+@pytest.mark.parametrize("seeds", [1, 2])
+def test_a_caption_mentions_intervals_only_with_several_seeds(seeds, tmp_path):
+    for number in (2, 5):
+        for seed in range(seeds):
+            write_run(tmp_path, CONFIGS[KEYS[number]].but(seed=seed), [0.8 + number * (seed + 1) / 100] * 8)
+    final_accuracy_figure.draw(tmp_path, tmp_path)
+    caption = (tmp_path / "paper_final_accuracy.caption.txt").read_text()
+    assert "its worst worker's gain" in caption
+    assert ("bold" in caption) == ("interval" in caption) == (seeds > 1)
 
 
 def test_the_figure_has_the_mean_of_each_group_size(all_eight, tmp_path):
