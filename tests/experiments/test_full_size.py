@@ -198,3 +198,12 @@ def test_the_committed_figure_has_the_recorded_runs(tmp_path):
     group_size.draw(ROOT / "results", tmp_path)
     drawn, committed = (pd.read_csv(each / "group_size.source.csv") for each in (tmp_path, ROOT / "figures/generated"))
     pd.testing.assert_frame_equal(drawn, committed)
+
+
+def test_each_recorded_full_size_run_has_the_stored_model_of_its_worst_worker():
+    expected = set()
+    for key in CONFIGS:
+        for path in (ROOT / "results" / "runs").glob(f"*-{key}.csv"):
+            accuracies = pd.read_csv(path).query("epoch == 200 and worker >= 0").set_index("worker")["test_accuracy"]
+            expected.add(f"{path.stem}.worker-{int(accuracies.idxmin())}.safetensors")
+    assert expected and expected == {path.name for path in (ROOT / "results" / "models").iterdir()}

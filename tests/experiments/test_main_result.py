@@ -241,12 +241,3 @@ def test_details_shows_the_largest_preset_that_has_further_runs(tmp_path, monkey
 def test_a_preset_without_further_runs_names_the_command_that_trains_them():
     printed = paper_tables.render("published.paper", ROOT / "results")
     assert "`python -m experiments.main_result --preset paper --data DIR`" in printed
-
-
-def test_each_recorded_run_has_the_stored_model_of_its_worst_worker():
-    expected = set()
-    for key in KEYS.values():
-        for path in (ROOT / "results" / "runs").glob(f"*-{key}.csv"):
-            accuracies = pd.read_csv(path).query("epoch == 200 and worker >= 0").set_index("worker")["test_accuracy"]
-            expected.add(f"{path.stem}.worker-{int(accuracies.idxmin())}.safetensors")
-    assert expected and expected == {path.name for path in (ROOT / "results" / "models").iterdir()}
