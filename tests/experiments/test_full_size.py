@@ -7,6 +7,8 @@ from pathlib import Path
 import pandas as pd
 import pytest
 
+import paper_tables
+from aldsgd.records.listings import MissingRuns
 from experiments import communication, convergence, final_accuracy, main_result
 from experiments.report.paper.full_size import PREDICTED, fitted_accuracy
 from experiments.report.paper.main_result import headline_table
@@ -124,6 +126,13 @@ def test_the_committed_results_have_the_independent_verdicts():
     assert ("from reconnecting the workers" in claims) == (printed["corrected"] != "No")
 
 
+def test_the_report_gives_the_verdict_on_each_question_whose_runs_are_recorded():
+    report = (ROOT / "docs" / "report.md").read_text(encoding="utf-8")
+    answers = dict(re.findall(r"^### (.+\?)\n\n\*\*(\w+)", report, re.MULTILINE))
+    stated = {name: answers.get(question, "No verdict yet") for name, question in QUESTIONS.items()}
+    assert stated == verdicts_from_csvs(ROOT / "results")
+
+
 def test_the_questions_runs_and_predictions_are_the_preregistered_ones():
     page = (ROOT / "docs" / "preregistration.md").read_text(encoding="utf-8")
     assert all(text in page for text in [*KEYS.values(), *QUESTIONS.values()])
@@ -185,6 +194,30 @@ def test_a_caption_mentions_intervals_only_with_several_seeds(seeds, tmp_path):
     caption = (tmp_path / "paper_final_accuracy.caption.txt").read_text()
     assert "its worst worker's gain" in caption
     assert ("bold" in caption) == ("interval" in caption) == (seeds > 1)
+
+
+def test_the_table_of_the_corrected_baseline_has_worst_workers_and_relative_bytes(all_eight):
+    rows = paper_tables.table("corrected_baseline", all_eight).rows.map(str)
+    assert rows[["method", "worst worker", "bytes relative to AL-DSGD"]].to_numpy().tolist() == [
+        ["AL-DSGD", "93.00", "1.0"],
+        ["D-PSGD (control)", "92.90", "1.0"],
+        ["D-PSGD, every edge", "92.80", "3.5"],
+    ]
+
+
+def test_the_table_of_group_sizes_has_each_prediction_beside_its_measurement(all_eight):
+    assert paper_tables.table("group_size", all_eight).rows.map(str).to_numpy().tolist() == [
+        ["1, 5 and 7", "1", "82.8", "2", "82.00"],
+        ["0 and 4", "2", "87.4", "1", "87.00"],
+        ["2, 3 and 6", "3", "89.4", "1", "90.00"],
+    ]
+
+
+@pytest.mark.parametrize(("name", "label"), [("corrected_baseline", "D-PSGD, every edge"), ("group_size", "D-PSGD")])
+def test_a_table_of_the_report_names_its_missing_run(name, label, tmp_path):
+    record(tmp_path, {})
+    with pytest.raises(MissingRuns, match=f'needs seed 0 of "{label}" from'):
+        paper_tables.table(name, tmp_path)
 
 
 def test_the_figure_has_the_mean_of_each_group_size(all_eight, tmp_path):

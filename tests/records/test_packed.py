@@ -9,6 +9,7 @@ from pathlib import Path
 import pandas as pd
 import pytest
 
+import paper_tables
 from aldsgd.records import packed
 from aldsgd.records.listings import load_experiment, names, read_experiment, write_experiment
 from aldsgd.records.store import RunStore, key
@@ -330,14 +331,14 @@ def test_the_readme_gives_the_last_accuracy_with_its_interval(monkeypatch):
         assert [*found] == pytest.approx([interval.mean, interval.half_width]), label
 
 
-def test_the_results_page_works_out_the_differences_of_the_report(monkeypatch):
+def test_the_results_page_works_out_the_difference_of_the_table_gain(monkeypatch):
     monkeypatch.chdir(ROOT)
     first, second, third, *_ = re.findall(r"```python\n(.*?)```", Path("results/README.md").read_text(), re.DOTALL)
     *lines, last = filter(None, third.splitlines())
     scope = {}
     exec("\n".join([*first.splitlines()[:1], *second.splitlines()[:1], *lines, f"found = {last}"]), scope)
     mean, half = scope["found"].loc["AL-DSGD, three graphs, own rate"]
-    assert f"{mean:+.2f} ± {half:.2f} |" in Path("docs/report.md").read_text()
+    assert f"{mean:+.2f} ± {half:.2f} |" in paper_tables.render("gain", ROOT / "results")
 
 
 def test_the_committed_logs_are_what_packing_writes():

@@ -11,7 +11,7 @@ from experiments.report.paper.communication import bytes_sent
 from experiments.report.paper.main_result import AL_DSGD, EVERY_EDGE, exceeds
 from experiments.shared.setups.paper import islands
 from experiments.shared.trials import AUTHORS
-from experiments.study.results import Results, mean_worker, worst_worker
+from experiments.study.results import Results, Row, mean_worker, worst_worker
 
 
 class Band(NamedTuple):
@@ -85,12 +85,17 @@ def judge_matcha_gain(al_dsgd: Run, matcha: Run) -> str:
     return f"{outcome}. AL-DSGD minus MATCHA is {gain:+z.2f} points for the mean worker, including rotation."
 
 
-def apply_rule(results: Results, judge: Callable[..., str], *labels: str) -> str:
-    """Judge seed 0 of the rows with these labels, or name the runs that are missing."""
+def select_rows(results: Results, *labels: str) -> list[Row]:
+    """Return the rows with these labels from the block of the pre-registered runs."""
     by_label = {
         row.label: row for row in results.rows if (row.trial.comparison, row.config.dataset) == (AUTHORS, "cifar10")
     }
-    rows = [by_label[label] for label in labels]
+    return [by_label[label] for label in labels]
+
+
+def apply_rule(results: Results, judge: Callable[..., str], *labels: str) -> str:
+    """Judge seed 0 of the rows with these labels, or name the runs that are missing."""
+    rows = select_rows(results, *labels)
     if missing := [f'"{row.label}" ({row.config.key})' for row in rows if 0 not in row.runs]:
         return f"No verdict yet: it needs seed 0 of {listed(missing)}."
     return judge(*(row.runs[0] for row in rows))
