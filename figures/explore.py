@@ -21,7 +21,7 @@ from aldsgd.support.errors import ConfigError
 from experiments.report import comparison
 from experiments.report.captions import brief
 from experiments.report.cells import Unit
-from experiments.report.paper.main_result import preregistered_rows
+from experiments.report.paper.main_result import headline_rows
 from experiments.report.runs import Entry, Runs, condition_of, experiment, own_fields
 from experiments.report.tables.degree_effect import by_degree
 from experiments.running.configuration import graph_of
@@ -64,8 +64,8 @@ def stored(root: Path) -> Choice:
 
 def headline_runs(root: Path) -> Runs:
     """Return the main result's runs with the paper's network, which no stored list names."""
-    rows = preregistered_rows(load_study("main_result").load(root, "paper"))
-    return Runs(Entry.of(label, seed, run, 0) for label, row in rows.items() for seed, run in row.runs.items())
+    rows = headline_rows(load_study("main_result").load(root, "paper"))
+    return Runs(Entry.of(row.label, seed, run, 0) for row in rows for seed, run in row.runs.items())
 
 
 def as_png(figure: Figure) -> bytes:

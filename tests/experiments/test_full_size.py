@@ -12,7 +12,7 @@ from aldsgd.records.listings import MissingRuns
 from experiments import communication, convergence, final_accuracy, main_result
 from experiments.report.paper.full_size import PREDICTED, fitted_accuracy
 from experiments.report.paper.main_result import headline_table
-from figures import group_size
+from figures import explore, group_size
 from figures.paper import final_accuracy as final_accuracy_figure
 from figures.paper import main_result as main_figure
 from tests.helpers.made_up_runs import write_run
@@ -160,6 +160,8 @@ def test_the_main_result_shows_the_corrected_baseline_and_its_bytes(all_eight, t
     assert re.search(r"\| D-PSGD, every edge +\| +A \|.* \+6\.50 \| +\+5\.80 \|", out)
     assert "D-PSGD, every edge" in set(pd.read_csv(tmp_path / "main_result_paper.source.csv")["method"])
     assert "D-PSGD, every edge" in set(headline_table(main_result.STUDY.load(all_eight)).rows["method"])
+    assert "D-PSGD, every edge" in explore.headline_runs(all_eight).labels
+    assert "our correction of the baseline" in out
 
 
 @pytest.mark.parametrize("script", [final_accuracy, convergence, communication], ids=lambda script: script.STUDY.name)

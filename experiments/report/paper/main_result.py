@@ -165,6 +165,8 @@ def main_result_table(results: Results) -> Table:
     notes = ["Gains are in points over the first row of the block."]
     if results.find(CONTROL, AUTHORS):
         notes.append("The control is AL-DSGD without its leaders.")
+    if results.find(EVERY_EDGE, AUTHORS):
+        notes.append("The row with every edge is our correction of the baseline.")
     if has_papers_task(results) and THIRD_PARTY_LOG.exists():
         lines += [
             wording.heading("Outside check: a third party's full-size run, as two group means (1 seed)"),
