@@ -19,13 +19,13 @@ import pytest
 import paper_tables
 from aldsgd.records.store import RunStore
 from experiments.running.run_options import configuration, run_parser
-from experiments.study.catalogue import load_study, paper_studies
+from experiments.study.catalogue import load_study
+from tests.helpers.studies import PAPER_OUTPUTS
 
 pytestmark = pytest.mark.long
 
 ROOT = Path(__file__).parents[1]
 README, GUIDE = ((ROOT / name).read_text(encoding="utf-8") for name in ("README.md", "experiments/README.md"))
-SIX = [study.output for study in paper_studies()]
 SETTINGS = {
     "smoke": r"MLP on digits \(256 samples\), 2 epochs",
     "cpu": r"small CNN on CIFAR-10.* \(6,000 samples\), 8 epochs",
@@ -112,9 +112,9 @@ def check_quickstart(command):
 def check_make_paper(command):
     shell(command)
     folder = Path("my_figures/paper")
-    assert {path.stem for path in folder.glob("*.pdf")} == set(SIX)
-    assert table_rows((folder / "tables.md").read_text(encoding="utf-8")) == recorded_rows(*SIX)
-    assert re.findall(r"label{tab:(\w+)}", (folder / "tables.tex").read_text(encoding="utf-8")) == SIX
+    assert {path.stem for path in folder.glob("*.pdf")} == set(PAPER_OUTPUTS)
+    assert table_rows((folder / "tables.md").read_text(encoding="utf-8")) == recorded_rows(*PAPER_OUTPUTS)
+    assert re.findall(r"label{tab:([\w.]+)}", (folder / "tables.tex").read_text(encoding="utf-8")) == PAPER_OUTPUTS
 
 
 def check_make_test(command):
@@ -196,7 +196,7 @@ def check_assumptions(command):
 
 
 def check_tables(command):
-    assert table_rows(shell(command)) == recorded_rows(*SIX)
+    assert table_rows(shell(command)) == recorded_rows(*PAPER_OUTPUTS)
 
 
 def check_csv(command):
@@ -204,7 +204,7 @@ def check_csv(command):
 
 
 def check_figures(command):
-    assert re.findall(r"my_figures/(\w+)\.pdf", shell(command)) == SIX
+    assert re.findall(r"my_figures/([\w.]+)\.pdf", shell(command)) == PAPER_OUTPUTS
 
 
 #: The first entry that a command contains selects its check.

@@ -73,10 +73,13 @@ def test_a_script_shows_the_recorded_runs_without_data_and_changes_nothing(scrip
     before = sorted((ROOT / "results").rglob("*"))
     ended = run_study(script, "--results", ROOT / "results", "--out", tmp_path)
     assert ended.code == 0 and "CIFAR-10" in ended.out and "D-PSGD" in ended.out, ended.err
-    assert ("Not recorded yet" in ended.out) == bool(script.STUDY.load(ROOT / "results").missing())
+    presets = re.findall(r"^Preset (\w+):", ended.out, re.MULTILINE)
+    incomplete = [preset for preset in presets if script.STUDY.load(ROOT / "results", preset).missing()]
+    assert presets and re.findall(r"Not recorded yet at preset (\w+)", ended.out) == incomplete
     assert {path.suffix for path in tmp_path.iterdir()} == {".pdf", ".png", ".tex", ".txt", ".csv"}
-    latex = next(tmp_path.glob("*.tex")).read_text(encoding="utf-8")
-    assert rf"\label{{tab:{script.STUDY.output}}}" in latex and latex.count(r"\toprule") == 1
+    for preset in presets:
+        latex = (tmp_path / f"{script.STUDY.output}_{preset}.tex").read_text(encoding="utf-8")
+        assert rf"\label{{tab:{script.STUDY.output}}}" in latex and latex.count(r"\toprule") == 1
     assert sorted((ROOT / "results").rglob("*")) == before
 
 

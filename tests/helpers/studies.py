@@ -7,6 +7,19 @@ from experiments.cli import study_command
 from experiments.study.catalogue import extended_studies
 from tests.helpers.calling import Ended, call
 
+#: The paper's tables and figures that the committed results give, in order.
+PAPER_OUTPUTS = [
+    "main_result",
+    "paper_final_accuracy.paper",
+    "paper_final_accuracy",
+    "paper_convergence.paper",
+    "paper_convergence",
+    "paper_sparsity",
+    "paper_communication.paper",
+    "paper_communication",
+    "paper_ablation",
+]
+
 
 def run_study(script, *arguments) -> Ended:
     main = partial(study_command.run_studies, [script.STUDY, *extended_studies(script.STUDY.name)], script.__doc__)

@@ -18,6 +18,7 @@ import paper_tables
 from aldsgd.support.console import listed as shown
 from aldsgd.support.console import scripts
 from experiments.study.catalogue import paper_studies
+from tests.helpers.studies import PAPER_OUTPUTS
 from tests.helpers.user_project import CHECK_OURS, CHECK_USERS, write_project
 from tests.support.test_packaging import source_files
 
@@ -81,12 +82,12 @@ def test_the_papers_results_are_shown_in_any_folder(site, tmp_path):
     (tmp_path / "results").mkdir()  # another project's
     done = called(site, tmp_path, "-m", "aldsgd", "main_result")
     assert "Does the result reproduce? Yes." in done.stdout and "warning" not in done.stderr, done.stderr
-    six = "\n\n".join(paper_tables.render(study.output, ROOT / "results") for study in paper_studies())
+    tables = "\n\n".join(paper_tables.render(name, ROOT / "results") for name in PAPER_OUTPUTS)
     done = called(site, tmp_path, "-m", "aldsgd", "tables")
-    assert done.stdout.startswith(six) and not done.stderr, done.stderr
+    assert done.stdout.startswith(tables) and not done.stderr, done.stderr
     done = called(site, tmp_path, "-m", "aldsgd", "figures")
     drawn = [Path(line).stem for line in done.stdout.splitlines() if line.endswith(".pdf")]
-    assert done.returncode == 0 and drawn[:6] == [study.output for study in paper_studies()], done.stderr
+    assert done.returncode == 0 and drawn[: len(PAPER_OUTPUTS)] == PAPER_OUTPUTS, done.stderr
 
 
 @pytest.mark.parametrize("name", [study.name for study in paper_studies()])
