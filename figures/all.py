@@ -20,6 +20,7 @@ from aldsgd.support.commands import find, registry
 from aldsgd.support.errors import ConfigError
 from aldsgd.support.paths import user_path
 from aldsgd.theory import records
+from experiments.report.paper.full_size_curves import load_levels
 from experiments.report.worker_logs import unlisted_runs
 from experiments.study.catalogue import recorded_studies, studies_of, study_named
 from experiments.study.definition import Study
@@ -53,6 +54,7 @@ def recorded(results: Path) -> list[str]:
     # These are computed from the runs of other experiments.
     derived = {"tuning_debt": "referee" in listed, "primary": "mid" in lists(results, "final_accuracy")}
     derived["leader_effects"] = derived["group_size"] = derived["primary"]
+    derived["full_size_curves"] = bool(load_levels(results))
     return [*listed, *unlisted, *(name for name, possible in derived.items() if possible)]
 
 

@@ -2,7 +2,7 @@
 
 from collections.abc import Mapping, Sequence
 from pathlib import Path
-from typing import Any, NamedTuple
+from typing import Any
 
 from aldsgd.support.errors import amount
 from aldsgd.support.statistics import MIN_PAIRS, Interval, verdict
@@ -10,6 +10,7 @@ from experiments.report.captions import SPOKEN
 from experiments.report.cells import Table
 from experiments.report.claim_verdicts import REPRODUCED, Measures
 from experiments.report.claims import Claim
+from experiments.report.full_size_claims import Summary, summarize_full_size
 from experiments.report.paper import base_gains, main_result
 from experiments.report.primary_comparisons import ON_MATCHA, ONE, THREE, points
 from experiments.report.runs import REFERENCE, Runs
@@ -28,14 +29,8 @@ CLAIM_LINKS = {
     "C5": ("Rotation adds neighbours at no cost", SPARSE),
     "C6": ("It needs less communication", SPEED),
     "C7": ("It converges faster", SPEED),
-    "C8": ("It works on D-PSGD and MATCHA", "docs/report.md#what-the-leaders-add"),
+    "C8": ("It works on D-PSGD and MATCHA", "docs/report.md#does-al-dsgd-improve-matcha-c8"),
 }
-
-
-class Summary(NamedTuple):
-    verdict: str = "Not measured"
-    number: str = ""
-    setting: str = ""
 
 
 def announced_gain(root: Path, worker: str) -> Summary:
@@ -133,6 +128,8 @@ def summarize(claim: Claim, root: Path, runs: Mapping[str, Any]) -> Summary:
         return announced_gain(root, "mean" if claim.name == "C1" else "worst")
     if claim.name == "C4":
         return gradient_floor(root)
+    if full_size := summarize_full_size(claim.name, root):
+        return full_size
     source = runs[claim.experiment]
     if claim.name == "C3":
         return sparse_gain(root, source)

@@ -12,6 +12,7 @@ from aldsgd.support.statistics import MIN_PAIRS, Interval
 from aldsgd.support.statistics import verdict as verdict_of
 from experiments.report.captions import span
 from experiments.report.claims import Measure, judge
+from experiments.report.full_size_claims import summarize_full_size
 from experiments.report.paper import base_gains, equal_rates, main_result, wording
 from experiments.report.primary_comparisons import NO_GAIN, ON_MATCHA, ONE, THREE, points
 from experiments.report.runs import REFERENCE, Runs, experiment
@@ -308,6 +309,16 @@ def with_short_matcha_runs(finding: Finding, root: Path) -> Finding:
         "without a correction for multiple comparisons (table `sparsity.cpu`)."
     )
     return finding._replace(evidence=finding.evidence + evidence)
+
+
+def with_full_size(finding: Finding, claim: str, root: Path) -> Finding:
+    """Put the result with the paper's network, if there is one, before those of the other runs."""
+    if (summary := summarize_full_size(claim, root)) is None:
+        return finding
+    verdict, evidence = f"{summary.verdict} ({summary.setting}).", f"Paper's network, {summary.number}."
+    if finding.verdict.startswith(NOT_MEASURED):
+        return finding._replace(verdict=verdict, evidence=evidence)
+    return Finding(f"{verdict} {finding.verdict}", f"{evidence} Other runs: {finding.evidence}", finding.command)
 
 
 #: The claims that training runs decide -> (verdict, evidence) from their measures.

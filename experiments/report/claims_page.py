@@ -133,7 +133,7 @@ def verdict_table(root: Path) -> Table:
     """One row per claim, with its source and the long form of its verdict."""
     runs, rows = needed(root), []
     for claim in claims():
-        verdict, evidence, command = finding(claim, root, runs)
+        verdict, evidence, command = claim_verdicts.with_full_size(finding(claim, root, runs), claim.name, root)
         text = f"**{claim.name}.** {claim.text}"
         rows.append(
             {"Claim": text, "Source": claim.source, "Verdict": verdict, "Evidence": evidence, "Command": command}

@@ -7,7 +7,7 @@ from aldsgd.records.runs import Run
 from experiments.report.captions import listed
 from experiments.report.cells import Cell, Table
 from experiments.report.paper.communication import bytes_sent
-from experiments.report.paper.full_size import PREDICTED, accuracy_by_group_size, select_rows
+from experiments.report.paper.full_size import PREDICTED, SPARSE_BASELINE, accuracy_by_group_size, select_rows
 from experiments.report.paper.main_result import AL_DSGD, CONTROL, EVERY_EDGE
 from experiments.shared.setups.paper import islands
 from experiments.study.catalogue import load_study
@@ -42,7 +42,7 @@ def corrected_baseline_table(root: Path) -> Table:
 
 def group_size_table(root: Path) -> Table:
     """Return the predicted and the measured accuracy for each size of connected group on the sparse graph."""
-    (run,) = load_preregistered_runs(root, "final_accuracy", "D-PSGD").values()
+    (run,) = load_preregistered_runs(root, "final_accuracy", SPARSE_BASELINE).values()
     measured, groups = accuracy_by_group_size(run), islands(run.config)
     lines = [
         {

@@ -21,6 +21,8 @@ class Band(NamedTuple):
     tolerance: float
 
 
+# The labels of the four runs on the sparse graph.
+SPARSE_BASELINE, ON_DPSGD, MATCHA, ON_MATCHA = "D-PSGD", "AL-DSGD on D-PSGD", "MATCHA", "AL-DSGD on MATCHA"
 # The pre-registered thresholds, in percent or in percentage points.
 CORRECTED_YES, CORRECTED_NO = 92.4, 91.65
 SPARSE_YES, SPARSE_NO = 3.25, 2.25
@@ -49,6 +51,15 @@ def name_outcome(*, yes: bool, no: bool) -> str:
     return "Yes" if yes else "No" if no else "Undecided"
 
 
+def mean_gain(run: Run, baseline: Run) -> float:
+    """Return the gain of the mean worker, in percentage points."""
+    return 100 * (mean_worker(run) - mean_worker(baseline))
+
+
+def matcha_outcome(gain: float) -> str:
+    return name_outcome(yes=not exceeds(MATCHA_YES, gain), no=exceeds(MATCHA_NO, gain))
+
+
 def judge_corrected_baseline(corrected: Run, al_dsgd: Run) -> str:
     worst = 100 * worst_worker(corrected)
     outcome = name_outcome(yes=not exceeds(CORRECTED_YES, worst), no=exceeds(CORRECTED_NO, worst))
@@ -71,7 +82,7 @@ def judge_group_sizes(baseline: Run) -> str:
 
 
 def judge_sparse_gain(al_dsgd: Run, baseline: Run) -> str:
-    gain = 100 * (mean_worker(al_dsgd) - mean_worker(baseline))
+    gain = mean_gain(al_dsgd, baseline)
     outcome = name_outcome(yes=exceeds(gain, SPARSE_YES), no=exceeds(SPARSE_NO, gain))
     return (
         f"{outcome}. AL-DSGD minus the authors' D-PSGD is {gain:+z.2f} points for the mean worker (our run on the "
@@ -80,8 +91,8 @@ def judge_sparse_gain(al_dsgd: Run, baseline: Run) -> str:
 
 
 def judge_matcha_gain(al_dsgd: Run, matcha: Run) -> str:
-    gain = 100 * (mean_worker(al_dsgd) - mean_worker(matcha))
-    outcome = name_outcome(yes=not exceeds(MATCHA_YES, gain), no=exceeds(MATCHA_NO, gain))
+    gain = mean_gain(al_dsgd, matcha)
+    outcome = matcha_outcome(gain)
     return f"{outcome}. AL-DSGD minus MATCHA is {gain:+z.2f} points for the mean worker, including rotation."
 
 
@@ -112,9 +123,9 @@ def dense_graph_verdicts(results: Results) -> list[str]:
 
 def sparse_graph_verdicts(results: Results) -> list[str]:
     """Return the verdicts of ``final_accuracy`` from its results at preset paper."""
-    group_sizes = apply_rule(results, judge_group_sizes, "D-PSGD")
-    sparse_gain = apply_rule(results, judge_sparse_gain, "AL-DSGD on D-PSGD", "D-PSGD")
-    matcha_gain = apply_rule(results, judge_matcha_gain, "AL-DSGD on MATCHA", "MATCHA")
+    group_sizes = apply_rule(results, judge_group_sizes, SPARSE_BASELINE)
+    sparse_gain = apply_rule(results, judge_sparse_gain, ON_DPSGD, SPARSE_BASELINE)
+    matcha_gain = apply_rule(results, judge_matcha_gain, ON_MATCHA, MATCHA)
     return [
         f"Does the size of a worker's connected group predict its accuracy? {group_sizes}",
         f"Is the gain larger on the sparse graph (C3)? {sparse_gain}",

@@ -14,6 +14,7 @@ from experiments.report.paper.base_gains import STATISTICS, dataset_gains_table,
 from experiments.report.paper.engine_accuracy import engine_accuracy_table
 from experiments.report.paper.equal_rates import equal_rates_table
 from experiments.report.paper.explanation import corrected_baseline_table, group_size_table
+from experiments.report.paper.full_size_curves import curves_table
 from experiments.report.paper.leader_effects import leader_effects_table
 from experiments.report.paper.main_result import (
     AL_DSGD,
@@ -141,6 +142,7 @@ TABLES = {
     "main_accuracy": accuracy_table,
     "corrected_baseline": corrected_baseline_table,
     "group_size": group_size_table,
+    "full_size_curves": curves_table,
     "dataset_gains": dataset_gains_table,
     "sparsity_gains": sparsity_gains_table,
     "search_pairs": search_pairs_table,

@@ -1,0 +1,105 @@
+"""Speed and bytes of the runs with the paper's network (claims C6 and C7). No pre-registered rule judges them."""
+
+import math
+from dataclasses import replace
+from pathlib import Path
+from typing import NamedTuple
+
+from aldsgd.records.listings import MissingRuns
+from aldsgd.records.runs import Run
+from experiments.report.captions import listed
+from experiments.report.cells import Cell, Table
+from experiments.report.paper.communication import bytes_to_reach, target_accuracy
+from experiments.report.paper.explanation import SETTING
+from experiments.report.paper.full_size import MATCHA, ON_DPSGD, ON_MATCHA, SPARSE_BASELINE, select_rows
+from experiments.report.paper.main_result import AL_DSGD, BASELINE, CONTROL, EVERY_EDGE
+from experiments.study.catalogue import load_study
+from experiments.study.results import Row
+
+DENSE, SPARSE = "100 %", "53.8 %"
+#: Level of the graphs -> the script that trains its runs, and their labels there.
+SOURCES = {
+    DENSE: ("main_result", (BASELINE, AL_DSGD, CONTROL, EVERY_EDGE)),
+    SPARSE: ("final_accuracy", (SPARSE_BASELINE, ON_DPSGD, MATCHA, ON_MATCHA)),
+}
+#: The two scripts have different labels for the same two methods.
+COMMON_LABELS = {SPARSE_BASELINE: BASELINE, ON_DPSGD: AL_DSGD}
+
+#: Level of the graphs -> its recorded rows.
+Levels = dict[str, list[Row]]
+
+
+class Progress(NamedTuple):
+    """How fast the mean worker of a run learns. The bytes are NaN if it misses the target accuracy."""
+
+    average_accuracy: float
+    bytes_to_reach: float
+    bytes_to_stay: float
+
+
+def load_levels(root: Path) -> Levels:
+    """Return the recorded ones among the eight pre-registered runs, as rows that hold only seed 0."""
+    levels: Levels = {}
+    for level, (script, labels) in SOURCES.items():
+        for row in select_rows(load_study(script).load(root, "paper"), *labels):
+            if 0 in row.runs:
+                trial = replace(row.trial, label=COMMON_LABELS.get(row.label, row.label))
+                levels.setdefault(level, []).append(Row(trial, [0], {0: row.runs[0]}))
+    return levels
+
+
+def require_levels(root: Path) -> Levels:
+    if not (levels := load_levels(root)):
+        raise MissingRuns("the full-size curves need seed 0 of main_result or final_accuracy at preset paper")
+    return levels
+
+
+def bytes_to_stay(run: Run, target: float) -> float:
+    """Return the bytes sent until the mean worker reaches an accuracy and never falls below it again."""
+    sent = math.nan
+    for evaluation in run.curve.iloc[::-1].itertuples():
+        if not evaluation.mean_accuracy >= target:  # NaN also misses the target
+            break
+        sent = float(evaluation.logical_bytes)
+    return sent
+
+
+def measure_progress(levels: Levels) -> dict[tuple[str, str], Progress]:
+    """Return (level, label) -> the progress of that run. The first row of each level sets its target."""
+    progress = {}
+    for level, rows in levels.items():
+        target = target_accuracy(rows[0])
+        for row in rows:
+            run = row.runs[0]
+            average = 100 * float(run.curve["mean_accuracy"].mean(skipna=False))
+            progress[level, row.label] = Progress(average, bytes_to_reach(run, target), bytes_to_stay(run, target))
+    return progress
+
+
+def describe_targets(levels: Levels) -> str:
+    references = listed(dict.fromkeys(rows[0].label for rows in levels.values()))
+    targets = listed(f"{100 * target_accuracy(rows[0]):.1f} % on the {level} graphs" for level, rows in levels.items())
+    return f"The target is 95 % of the final accuracy of {references}: {targets}."
+
+
+def gigabytes_cell(sent: float) -> Cell | str:
+    return "never" if math.isnan(sent) else Cell(sent / 1e9, "{:.0f}".format)
+
+
+def curves_table(root: Path) -> Table:
+    levels = require_levels(root)
+    lines = [
+        {
+            "graphs": level,
+            "method": label,
+            "average accuracy": Cell(progress.average_accuracy, "{:.1f}".format),
+            "GB to reach the target": gigabytes_cell(progress.bytes_to_reach),
+            "GB to stay above it": gigabytes_cell(progress.bytes_to_stay),
+        }
+        for (level, label), progress in measure_progress(levels).items()
+    ]
+    subject = (
+        "The mean worker's test accuracy (%), averaged over all evaluations, and the bytes that all workers send "
+        "until it reaches a target."
+    )
+    return Table.of(f"{subject} {describe_targets(levels)} {SETTING}", lines)

@@ -1,0 +1,130 @@
+"""Claims C6 to C8 with the paper's network: the table, the figure and the rows of CLAIMS.md."""
+
+from pathlib import Path
+
+import pandas as pd
+import pytest
+
+import paper_tables
+from aldsgd.records.listings import MissingRuns
+from aldsgd.records.store import RunStore
+from experiments import final_accuracy, main_result
+from experiments.report.claims_page import render, verdict_table
+from experiments.report.full_size_claims import summarize_full_size
+from figures import full_size_curves
+
+pytestmark = pytest.mark.long
+
+RESULTS = Path(__file__).parents[2] / "results"
+#: In the order of the table.
+KEYS = {
+    "baseline": "808db88a413f",
+    "al_dsgd": "b989406a4139",
+    "control": "0188a46d9320",
+    "every_edge": "2c3a581f7e86",
+    "sparse_baseline": "6b4c5cdb07b3",
+    "sparse_al_dsgd": "2ab7b2a6733d",
+    "matcha": "1518570c26f4",
+    "on_matcha": "953571d9008c",
+}
+CONFIGS = {
+    trial.config.key: trial.config for script in (main_result, final_accuracy) for trial in script.trials("paper")
+}
+#: It sets the target to 76 %, and reaches it at epoch 150.
+USUAL_CURVE = (50, 70, 80, 80)
+
+
+def record(root, *, seed=0, **curves):
+    """Record the eight runs with 1 GB per epoch. A curve has the accuracies at four epochs; None omits the run."""
+    for name, key in KEYS.items():
+        if (curve := curves.get(name, USUAL_CURVE)) is None:
+            continue
+        with RunStore(root).writer(CONFIGS[key].but(seed=seed).record(), {}) as writer:
+            for epoch, accuracy in zip((50, 100, 150, 200), curve, strict=True):
+                columns = {f"{worker}_accuracy": accuracy / 100 for worker in ("mean", "best", "averaged")}
+                columns |= {"worst_accuracy": 0.1, "logical_bytes": epoch * 10**9}
+                writer.append([{"epoch": epoch, "step": epoch, **columns}])
+            writer.finish()
+
+
+def table_lines(root):
+    return paper_tables.table("full_size_curves", root).rows.map(str).to_numpy().tolist()
+
+
+@pytest.mark.parametrize(
+    ("curve", "cells", "verdict", "ratio"),
+    [
+        (USUAL_CURVE, ["70.0", "150", "150"], "Ahead in no comparison", "1.00"),
+        ((50, 78, 80, 80), ["72.0", "100", "100"], "Ahead only of MATCHA", "0.67"),
+        ((78, 70, 80, 80), ["77.0", "50", "150"], "Ahead in no comparison", "0.33 to 1.00"),
+        ((50, 78, 80, 72), ["70.0", "100", "never"], "Ahead in no comparison", "0.67 to inf"),
+        ((50, 50, 50, 50), ["50.0", "never", "never"], "Ahead in no comparison", "inf"),
+    ],
+)
+def test_bytes_are_saved_only_if_the_accuracy_stays_above_the_target(curve, cells, verdict, ratio, tmp_path):
+    record(tmp_path, on_matcha=curve)
+    assert table_lines(tmp_path)[-1] == ["53.8 %", "AL-DSGD on MATCHA", *cells]
+    summary = summarize_full_size("C6", tmp_path)
+    assert summary.verdict == verdict
+    assert f", {ratio} against MATCHA" in summary.number
+
+
+def test_a_method_that_misses_the_target_is_behind(tmp_path):
+    record(tmp_path, control=(50, 50, 50, 50))
+    assert summarize_full_size("C6", tmp_path).verdict == "Ahead only of the control"
+
+
+def test_speed_is_compared_at_the_same_level(tmp_path):
+    record(tmp_path, al_dsgd=(54, 70, 80, 80), every_edge=(62, 70, 80, 80), control=(54, 70, 80, 80), matcha=[67] * 4)
+    summary = summarize_full_size("C7", tmp_path)
+    assert summary.verdict == "Ahead only of the authors' D-PSGD and MATCHA"
+    assert summary.number.endswith(
+        "+1.0 against the authors' D-PSGD, -2.0 against standard D-PSGD, +3.0 against MATCHA, +0.0 against the control"
+    )
+    assert "no pre-registered rule" in summary.setting
+
+
+@pytest.mark.parametrize(("gain", "words"), [(1.5, "it improves MATCHA"), (1, "undecided"), (0.99, "is below")])
+def test_both_tables_of_verdicts_take_c8_from_the_preregistered_rule(gain, words, tmp_path):
+    record(tmp_path, on_matcha=(50, 70, 80, 80 + gain))
+    (short,) = (line for line in render(tmp_path).splitlines() if "**C8.**" in line)
+    for line in (short, " ".join(verdict_table(tmp_path).text[-1])):
+        assert words in line and f"{gain:+.2f} for the mean worker" in line
+        assert "Not measured" not in line
+
+
+def test_a_missing_run_has_no_row_and_gives_no_verdict(tmp_path):
+    record(tmp_path, matcha=None)
+    assert len(table_lines(tmp_path)) == 7
+    assert [summarize_full_size(claim, tmp_path) for claim in ("C6", "C7", "C8")] == [None] * 3
+
+
+def test_other_seeds_are_not_used(tmp_path):
+    record(tmp_path, seed=1)
+    with pytest.raises(MissingRuns, match="need seed 0"):
+        table_lines(tmp_path)
+
+
+def committed_curves():
+    """Return name -> the rows that summarize all workers, read with pandas alone."""
+    paths = {name: path for name, key in KEYS.items() for path in (RESULTS / "runs").glob(f"*-{key}.csv")}
+    return {name: pd.read_csv(path).query("worker.isna()").set_index("epoch") for name, path in paths.items()}
+
+
+def test_the_table_agrees_with_the_committed_logs():
+    expected = []
+    for name, curve in committed_curves().items():
+        accuracy, sent = curve["mean_accuracy"], curve["logical_bytes"] / 1e9
+        if name.endswith("baseline"):
+            target = 0.95 * accuracy[200]
+        # The report says that every run stays above its target from the first evaluation after epoch 100.
+        assert accuracy[accuracy < target].index.max() == 100
+        expected.append([f"{100 * accuracy.mean():.1f}", f"{sent[accuracy >= target].min():.0f}", f"{sent[105]:.0f}"])
+    assert [line[2:] for line in table_lines(RESULTS)] == expected
+
+
+def test_the_figure_draws_every_committed_curve_against_epochs_and_bytes(tmp_path):
+    full_size_curves.draw(RESULTS, tmp_path)
+    drawn = pd.read_csv(tmp_path / "full_size_curves.source.csv").groupby(["level", "method"], sort=False)
+    for (_, points), curve in zip(drawn, committed_curves().values(), strict=True):
+        assert points["value"].tolist() == pytest.approx(2 * (100 * curve["mean_accuracy"]).tolist())
