@@ -43,9 +43,10 @@ def compare_progress(levels: Levels) -> dict[str, tuple[Progress, Progress]]:
 
 def name_wins(wins: Mapping[str, bool]) -> str:
     names = [name for name, won in wins.items() if won]
-    if not names:
-        return "Ahead in no comparison"
-    return "Ahead in every comparison" if all(wins.values()) else f"Ahead only of {listed(names)}"
+    if not names or all(wins.values()):
+        return "Ahead in every comparison" if names else "Ahead in no comparison"
+    outcome = f"Mixed: ahead only of {listed(names)}"
+    return outcome if wins["the control"] else f"{outcome}; no gain found from the leaders"
 
 
 def summarize_bytes(levels: Levels) -> Summary | None:
@@ -53,10 +54,11 @@ def summarize_bytes(levels: Levels) -> Summary | None:
     for name, (ours, other) in compare_progress(levels).items():
         # The curves are noisy, so a saving must hold for both measures.
         costs = (ours.bytes_to_reach, other.bytes_to_reach), (ours.bytes_to_stay, other.bytes_to_stay)
-        ratios = sorted({round(divide_costs(*pair), 2) for pair in costs})
-        wins[name] = ratios[-1] < 1
-        numbers.append(f"{' to '.join(f'{ratio:.2f}' for ratio in ratios)} against {name}")
-    number = f"ratio of the bytes to a target accuracy: {', '.join(numbers)}"
+        reach, stay = (round(divide_costs(*pair), 2) for pair in costs)
+        wins[name] = max(reach, stay) < 1
+        remark = "" if reach == stay else f" ({reach:.2f} to first reach it)"
+        numbers.append(f"{stay:.2f} against {name}{remark}")
+    number = f"ratio of the bytes to stay above a target accuracy: {', '.join(numbers)}"
     return Summary(name_wins(wins), number, WITHOUT_RULE) if wins else None
 
 
@@ -76,7 +78,7 @@ def summarize_speed(levels: Levels) -> Summary | None:
         return None
     outcome = name_wins({name: gain > 0 for name, gain in gains.items()})
     numbers = ", ".join(f"{gain:+z.1f} against {name}" for name, gain in gains.items())
-    return Summary(outcome, f"mean worker, averaged over epochs: {numbers}", WITHOUT_RULE)
+    return Summary(outcome, f"mean worker's accuracy, averaged over epochs: {numbers}", WITHOUT_RULE)
 
 
 def summarize_matcha(levels: Levels) -> Summary | None:
@@ -85,7 +87,7 @@ def summarize_matcha(levels: Levels) -> Summary | None:
         return None
     gain = mean_gain(runs[ON_MATCHA], runs[MATCHA])
     outcome = f"Runs on both; {MATCHA_VERDICTS[matcha_outcome(gain)]}"
-    return Summary(outcome, f"{gain:+z.2f} for the mean worker", SINGLE_RUNS)
+    return Summary(outcome, f"{gain:+z.2f} for the mean worker, including rotation", SINGLE_RUNS)
 
 
 SUMMARIES: dict[str, Callable[[Levels], Summary | None]] = {

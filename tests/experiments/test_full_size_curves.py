@@ -54,30 +54,30 @@ def table_lines(root):
 @pytest.mark.parametrize(
     ("curve", "cells", "verdict", "ratio"),
     [
-        (USUAL_CURVE, ["70.0", "150", "150"], "Ahead in no comparison", "1.00"),
-        ((50, 78, 80, 80), ["72.0", "100", "100"], "Ahead only of MATCHA", "0.67"),
-        ((78, 70, 80, 80), ["77.0", "50", "150"], "Ahead in no comparison", "0.33 to 1.00"),
-        ((50, 78, 80, 72), ["70.0", "100", "never"], "Ahead in no comparison", "0.67 to inf"),
-        ((50, 50, 50, 50), ["50.0", "never", "never"], "Ahead in no comparison", "inf"),
+        (USUAL_CURVE, ["150", "150"], "Ahead in no comparison", "1.00 against MATCHA,"),
+        ((50, 78, 80, 80), ["100", "100"], "Mixed: ahead only of MATCHA;", "0.67 against MATCHA,"),
+        ((78, 70, 80, 80), ["50", "150"], "Ahead in no comparison", "1.00 against MATCHA (0.33 to first reach it)"),
+        ((50, 78, 80, 72), ["100", "never"], "Ahead in no comparison", "inf against MATCHA (0.67 to first reach it)"),
+        ((50, 50, 50, 50), ["never", "never"], "Ahead in no comparison", "inf against MATCHA,"),
     ],
 )
 def test_bytes_are_saved_only_if_the_accuracy_stays_above_the_target(curve, cells, verdict, ratio, tmp_path):
     record(tmp_path, on_matcha=curve)
-    assert table_lines(tmp_path)[-1] == ["53.8 %", "AL-DSGD on MATCHA", *cells]
+    assert table_lines(tmp_path)[-1][-2:] == cells
     summary = summarize_full_size("C6", tmp_path)
-    assert summary.verdict == verdict
-    assert f", {ratio} against MATCHA" in summary.number
+    assert summary.verdict.startswith(verdict)
+    assert ratio in summary.number
 
 
 def test_a_method_that_misses_the_target_is_behind(tmp_path):
     record(tmp_path, control=(50, 50, 50, 50))
-    assert summarize_full_size("C6", tmp_path).verdict == "Ahead only of the control"
+    assert summarize_full_size("C6", tmp_path).verdict == "Mixed: ahead only of the control"
 
 
 def test_speed_is_compared_at_the_same_level(tmp_path):
     record(tmp_path, al_dsgd=(54, 70, 80, 80), every_edge=(62, 70, 80, 80), control=(54, 70, 80, 80), matcha=[67] * 4)
     summary = summarize_full_size("C7", tmp_path)
-    assert summary.verdict == "Ahead only of the authors' D-PSGD and MATCHA"
+    assert summary.verdict == "Mixed: ahead only of the authors' D-PSGD and MATCHA; no gain found from the leaders"
     assert summary.number.endswith(
         "+1.0 against the authors' D-PSGD, -2.0 against standard D-PSGD, +3.0 against MATCHA, +0.0 against the control"
     )
@@ -119,7 +119,10 @@ def test_the_table_agrees_with_the_committed_logs():
             target = 0.95 * accuracy[200]
         # The report says that every run stays above its target from the first evaluation after epoch 100.
         assert accuracy[accuracy < target].index.max() == 100
-        expected.append([f"{100 * accuracy.mean():.1f}", f"{sent[accuracy >= target].min():.0f}", f"{sent[105]:.0f}"])
+        averages = [f"{100 * curve[f'{worker}_accuracy'].mean():.1f}" for worker in ("mean", "worst", "averaged")]
+        (path,) = (RESULTS / "runs").glob(f"*-{KEYS[name]}.csv")
+        loss = pd.read_csv(path).query("worker >= 0")["train_loss"].mean()
+        expected.append([*averages, f"{loss:.3f}", f"{sent[accuracy >= target].min():.0f}", f"{sent[105]:.0f}"])
     assert [line[2:] for line in table_lines(RESULTS)] == expected
 
 

@@ -24,6 +24,7 @@ SOURCES = {
 }
 #: The two scripts have different labels for the same two methods.
 COMMON_LABELS = {SPARSE_BASELINE: BASELINE, ON_DPSGD: AL_DSGD}
+ACCURACIES = {"mean worker": "mean_accuracy", "worst worker": "worst_accuracy", "averaged model": "averaged_accuracy"}
 
 #: Level of the graphs -> its recorded rows.
 Levels = dict[str, list[Row]]
@@ -54,6 +55,11 @@ def require_levels(root: Path) -> Levels:
     return levels
 
 
+def average_accuracy(run: Run, column: str) -> float:
+    """Return an accuracy in percent, averaged over the evaluations."""
+    return 100 * float(run.curve[column].mean(skipna=False))
+
+
 def bytes_to_stay(run: Run, target: float) -> float:
     """Return the bytes sent until the mean worker reaches an accuracy and never falls below it again."""
     sent = math.nan
@@ -71,7 +77,7 @@ def measure_progress(levels: Levels) -> dict[tuple[str, str], Progress]:
         target = target_accuracy(rows[0])
         for row in rows:
             run = row.runs[0]
-            average = 100 * float(run.curve["mean_accuracy"].mean(skipna=False))
+            average = average_accuracy(run, "mean_accuracy")
             progress[level, row.label] = Progress(average, bytes_to_reach(run, target), bytes_to_stay(run, target))
     return progress
 
@@ -79,7 +85,7 @@ def measure_progress(levels: Levels) -> dict[tuple[str, str], Progress]:
 def describe_targets(levels: Levels) -> str:
     references = listed(dict.fromkeys(rows[0].label for rows in levels.values()))
     targets = listed(f"{100 * target_accuracy(rows[0]):.1f} % on the {level} graphs" for level, rows in levels.items())
-    return f"The target is 95 % of the final accuracy of {references}: {targets}."
+    return f"The target is {targets}, which is 95 % of the final accuracy of {references}."
 
 
 def gigabytes_cell(sent: float) -> Cell | str:
@@ -87,19 +93,21 @@ def gigabytes_cell(sent: float) -> Cell | str:
 
 
 def curves_table(root: Path) -> Table:
-    levels = require_levels(root)
-    lines = [
-        {
-            "graphs": level,
-            "method": label,
-            "average accuracy": Cell(progress.average_accuracy, "{:.1f}".format),
-            "GB to reach the target": gigabytes_cell(progress.bytes_to_reach),
-            "GB to stay above it": gigabytes_cell(progress.bytes_to_stay),
-        }
-        for (level, label), progress in measure_progress(levels).items()
-    ]
+    levels, lines = require_levels(root), []
+    progress = measure_progress(levels)
+    for level, rows in levels.items():
+        for row in rows:
+            run = row.runs[0]
+            line: dict[str, Cell | str] = {"graphs": level, "method": row.label}
+            for title, column in ACCURACIES.items():
+                line[title] = Cell(average_accuracy(run, column), "{:.1f}".format)
+            line["training loss"] = Cell(float(run.workers["train_loss"].mean(skipna=False)), "{:.3f}".format)
+            line["GB to reach"] = gigabytes_cell(progress[level, row.label].bytes_to_reach)
+            line["GB to stay"] = gigabytes_cell(progress[level, row.label].bytes_to_stay)
+            lines.append(line)
     subject = (
-        "The mean worker's test accuracy (%), averaged over all evaluations, and the bytes that all workers send "
-        "until it reaches a target."
+        "Test accuracy (%) and the workers' mean training loss, averaged over the evaluations at every fifth epoch. "
+        "The bytes of all workers are counted until the mean worker first reaches a target, and until it stays "
+        "above it."
     )
     return Table.of(f"{subject} {describe_targets(levels)} {SETTING}", lines)
