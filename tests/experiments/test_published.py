@@ -270,7 +270,7 @@ def test_the_recorded_headline_and_what_is_said_of_it_follow_from_the_rows_of_th
     ends, apart, early = {}, {}, {}
     for path in (ROOT / "results" / "runs").glob("cifar10-*.json"):
         config, rows = json.loads(path.read_text())["config"], pd.read_csv(path.with_suffix(".csv"))
-        if config["epochs"] == 200 and config["graph"] == "paper:53.8":
+        if (config["model"], config["epochs"], config["graph"]) == ("resnet_small", 200, "paper:53.8"):
             assert config["lr"] == 0.4 and config["lr_drops"] == [[100, 0.1], [150, 0.1]]
             run = config["method"], config["graphs"], config["seed"]
             ends[run] = 100 * rows.query("epoch == 200 and worker >= 0")["test_accuracy"]
