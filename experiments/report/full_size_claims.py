@@ -6,7 +6,8 @@ from pathlib import Path
 from typing import NamedTuple
 
 from experiments.report.captions import listed
-from experiments.report.paper.full_size import MATCHA, MATCHA_NO, ON_MATCHA, matcha_outcome, mean_gain
+from experiments.report.paper.base_gains import ON_MATCHA
+from experiments.report.paper.full_size import MATCHA, MATCHA_NO, matcha_outcome, mean_gain
 from experiments.report.paper.full_size_curves import DENSE, SPARSE, Levels, Progress, load_levels, measure_progress
 from experiments.report.paper.main_result import AL_DSGD, BASELINE, CONTROL, EVERY_EDGE
 
@@ -42,9 +43,12 @@ def compare_progress(levels: Levels) -> dict[str, tuple[Progress, Progress]]:
 
 
 def name_wins(wins: Mapping[str, bool]) -> str:
+    """Return the verdict from the comparisons that AL-DSGD wins. Only the control isolates the leaders."""
     names = [name for name, won in wins.items() if won]
-    if not names or all(wins.values()):
-        return "Ahead in every comparison" if names else "Ahead in no comparison"
+    if not names:
+        return "Ahead in no comparison"
+    if all(wins.values()):
+        return "Ahead in every comparison"
     outcome = f"Mixed: ahead only of {listed(names)}"
     return outcome if wins["the control"] else f"{outcome}; no gain found from the leaders"
 

@@ -7,6 +7,7 @@ from typing import NamedTuple
 from aldsgd.records.runs import Run
 from experiments.report.captions import listed
 from experiments.report.paper import main_result
+from experiments.report.paper.base_gains import ON_DPSGD, ON_MATCHA
 from experiments.report.paper.communication import bytes_sent
 from experiments.report.paper.main_result import AL_DSGD, EVERY_EDGE, exceeds
 from experiments.shared.setups.paper import islands
@@ -21,8 +22,8 @@ class Band(NamedTuple):
     tolerance: float
 
 
-# The labels of the four runs on the sparse graph.
-SPARSE_BASELINE, ON_DPSGD, MATCHA, ON_MATCHA = "D-PSGD", "AL-DSGD on D-PSGD", "MATCHA", "AL-DSGD on MATCHA"
+# The labels of the two base algorithms on the sparse graph.
+SPARSE_BASELINE, MATCHA = "D-PSGD", "MATCHA"
 # The pre-registered thresholds, in percent or in percentage points.
 CORRECTED_YES, CORRECTED_NO = 92.4, 91.65
 SPARSE_YES, SPARSE_NO = 3.25, 2.25

@@ -9,9 +9,10 @@ from aldsgd.records.listings import MissingRuns
 from aldsgd.records.runs import Run
 from experiments.report.captions import listed
 from experiments.report.cells import Cell, Table
+from experiments.report.paper.base_gains import ON_DPSGD, ON_MATCHA
 from experiments.report.paper.communication import bytes_to_reach, target_accuracy
 from experiments.report.paper.explanation import SETTING
-from experiments.report.paper.full_size import MATCHA, ON_DPSGD, ON_MATCHA, SPARSE_BASELINE, select_rows
+from experiments.report.paper.full_size import MATCHA, SPARSE_BASELINE, select_rows
 from experiments.report.paper.main_result import AL_DSGD, BASELINE, CONTROL, EVERY_EDGE
 from experiments.study.catalogue import load_study
 from experiments.study.results import Row
