@@ -71,6 +71,8 @@ class Result:
         """Write this process's models, and on rank 0 also the averaged model, for ``load_model``. Return the folder."""
         hosted = zip(self.workers.hosted, self.workers.modules, strict=True)
         states = {worker: module.state_dict() for worker, module in hosted}
-        if self.average is not None:
+        about = self.about | {"workers": self.workers.n}
+        if self.average is not None:  # rank 0, which writes model.json; the other ranks may have no log rows
             states[AVERAGED] = self.average
-        return save_models(folder, self.about | {"workers": self.workers.n, "final": self.final}, states)
+            about["final"] = self.final
+        return save_models(folder, about, states)

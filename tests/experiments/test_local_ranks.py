@@ -49,6 +49,13 @@ def test_one_two_and_eight_processes_agree_and_two_equal_torchrun(tmp_path):
     assert outcome(tmp_path / "torchrun") == outcome(tmp_path / "2")
 
 
+def test_a_spread_run_saves_the_models_of_all_workers(tmp_path):
+    execution = Execution(processes=2, threads=1, save_models=str(tmp_path / "models"))
+    train_as_placed(RunStore(tmp_path), CONFIG, execution, started=None)
+    assert outcome(tmp_path)[0] == 2
+    assert len(list(tmp_path.glob("models/*/worker-*.safetensors"))) == CONFIG.workers
+
+
 def test_a_run_in_a_pool_can_be_spread_too(tmp_path):
     common = Execution(results=str(tmp_path), jobs=2)
     placement = Placement(common, {CONFIG.key: Execution(processes=2, threads=1)})

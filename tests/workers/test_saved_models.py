@@ -20,6 +20,7 @@ from experiments import run
 from experiments.running.configuration import RunConfig
 from experiments.running.one_run import train_run
 from experiments.running.options import Execution
+from tests.helpers import warm
 from tests.helpers.calling import SHORT, call
 
 ROOT = Path(__file__).resolve().parents[2]
@@ -104,6 +105,21 @@ def test_a_run_is_recorded_although_its_models_cannot_be_saved(tmp_path, monkeyp
     ended = call(run, *SHORT, "--results", tmp_path, "--save-models", tmp_path / "models")
     (recorded,) = RunStore(tmp_path).runs()
     assert ended.code == 0 and "not its models" in ended.err and f"remove {recorded.csv}" in ended.err
+
+
+@pytest.mark.long
+def test_every_rank_saves_its_models_under_torchrun(tmp_path):
+    command = "torch.distributed.run --standalone --nproc-per-node 2 -m experiments.run"
+    options = "--model mlp --method dpsgd --epochs 2 --checkpoint-every 1 --results runs --save-models models"
+    done = warm.run(f"-m {command} {options}".split(), tmp_path, PYTHONPATH=str(ROOT))
+    assert done.returncode == 0, done.stderr
+    (recorded,) = RunStore(tmp_path / "runs").runs()
+    assert recorded.meta["extra"]["processes"] == 2
+    folder, digits = tmp_path / "models" / recorded.stem, load("digits")
+    measured = {worker: accuracy(load_model(folder, worker), digits) for worker in range(8)}
+    assert measured == pytest.approx(recorded.ends("test_accuracy"))
+    assert load_model(folder).about["final"]["worst_accuracy"] == recorded.final["worst_accuracy"]
+    assert not list((tmp_path / "runs").glob("checkpoints/*"))
 
 
 def test_a_run_keeps_its_models_and_another_starts_from_them(tmp_path):
