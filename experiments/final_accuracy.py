@@ -1,4 +1,4 @@
-"""Does every worker end with a higher accuracy than with D-PSGD or MATCHA? (claims C1, C2 and C8)
+"""Does every worker end with a higher accuracy than with D-PSGD or MATCHA? (claims C1 to C3 and C8)
 
 Trains D-PSGD and MATCHA, each with and without AL-DSGD, on CIFAR-10 and CIFAR-100, with 8 workers
 on the 53.8 % graphs (total degree 7 of 13). The table shows the final test accuracy of each worker,

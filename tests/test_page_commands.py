@@ -135,13 +135,15 @@ def check_installation(command):
 
 def check_recorded_table(command):
     output = shell(f"ALDSGD_DATA=somewhere {command}")
-    name, preset = script_and_preset(command, output)
-    table = load_study(name).output
+    table = load_study(re.search(r"(?:experiments\.|aldsgd )(\w+)", command)[1]).output
+    presets = re.findall(r"--preset (\w+)", command) or ["paper", "mid"]
+    assert re.match("".join(f"Preset {preset}: {SETTINGS[preset]}\n" for preset in presets), output)
     assert "to train on" not in output and "README" not in output
     if "--methods" in command:
         assert {"D-PSGD", "AL-DSGD on D-PSGD"} == set(re.findall(r"(?m)^\| ([A-Z].*?) +\|", output))
     else:
-        assert table_rows(output) == recorded_rows(table) and Path(f"my_figures/{table}_{preset}.pdf").exists()
+        assert table_rows(output) == recorded_rows(*(f"{table}.{preset}" for preset in presets))
+        assert all(Path(f"my_figures/{table}_{preset}.pdf").exists() for preset in presets)
 
 
 def check_plan(command):
@@ -177,7 +179,7 @@ def check_change_on_digits(command):
 
 def check_preregistered_runs(command):
     rows = re.findall(r"\| `(--method .*)` \| `(\w{12})` \|", GUIDE)
-    assert len(rows) >= 3
+    assert len(rows) == 8
     for options, key in rows:
         words = command.replace("OPTIONS", options).split()[3:]
         assert configuration(run_parser("", words).parse_args(words)).key == key

@@ -36,7 +36,7 @@ class Script:
     #: False for a user's one-file study, which has no entry in the file.
     registered: bool = True
     extended: str = ""
-    readme_preset: str = ""
+    readme_presets: Sequence[str] = ()
 
 
 @cache

@@ -36,9 +36,9 @@ def print_heading(
     print(wrapped(f"Preset {preset}: {describe_runs(configs)}" if configs else f"Preset {preset}: no runs"))
     by_preset: dict[str, list[str]] = {}
     for script in map(find, dict.fromkeys(commands)):
-        if script and script.readme_preset and (script.readme_preset != preset or changed):
-            by_preset.setdefault(script.readme_preset, []).append(script.name)
-    for readme_preset, scripts in by_preset.items():
+        if script and script.readme_presets and (preset not in script.readme_presets or changed):
+            by_preset.setdefault(" or ".join(script.readme_presets), []).append(script.name)
+    for presets, scripts in by_preset.items():
         without = f" without {listed(changed)}" if changed else ""
-        print(wrapped(f"For the README's setting of {listed(scripts)}, use --preset {readme_preset}{without}."))
+        print(wrapped(f"For the README's setting of {listed(scripts)}, use --preset {presets}{without}."))
     sys.stdout.flush()

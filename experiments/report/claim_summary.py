@@ -19,14 +19,14 @@ from experiments.report.tables.theory_floor import FLOOR_TESTS, floor_cases, rec
 from experiments.shared.trials import AUTHORS
 from experiments.study.catalogue import load_study
 
-MAIN, SPARSE, SPEED = (f"docs/report.md#{name}" for name in ("the-main-result", "sparse-graphs", "speed-and-bytes"))
+MAIN, SPEED = "docs/report.md#the-main-result", "docs/report.md#speed-and-bytes"
 #: Each claim in a few words, and where its evidence is.
 CLAIM_LINKS = {
     "C1": ("The output model gains 2.1 points", MAIN),
     "C2": ("The worst worker gains 5.8 points", MAIN),
-    "C3": ("The gain is largest on sparse graphs", SPARSE),
+    "C3": ("The gain is largest on sparse graphs", "docs/report.md#is-the-gain-larger-on-the-sparse-graph-c3"),
     "C4": ("It converges at a sublinear rate", "THEORY.md#the-gradient-floor-claim-c4"),
-    "C5": ("Rotation adds neighbours at no cost", SPARSE),
+    "C5": ("Rotation adds neighbours at no cost", "docs/report.md#other-levels-of-sparsity"),
     "C6": ("It needs less communication", SPEED),
     "C7": ("It converges faster", SPEED),
     "C8": ("It works on D-PSGD and MATCHA", "docs/report.md#does-al-dsgd-improve-matcha-c8"),

@@ -12,7 +12,7 @@ from aldsgd.support.statistics import MIN_PAIRS, Interval
 from aldsgd.support.statistics import verdict as verdict_of
 from experiments.report.captions import span
 from experiments.report.claims import Measure, judge
-from experiments.report.full_size_claims import summarize_full_size
+from experiments.report.full_size_claims import COMMANDS, summarize_full_size
 from experiments.report.paper import base_gains, equal_rates, main_result, wording
 from experiments.report.primary_comparisons import NO_GAIN, ON_MATCHA, ONE, THREE, points
 from experiments.report.runs import REFERENCE, Runs, experiment
@@ -175,7 +175,7 @@ def with_all_levels(finding: Finding, root: Path) -> Finding:
     losses = sum(gain.mean < 0 for gain in equal_terms.values())
     seeds = span(gain.n for gain in (*authors.values(), *equal_terms.values()))
     verdict = (
-        "These verdicts are for the small CNN. With the small ResNet, the gain over the authors' D-PSGD is smallest at "
+        "This small network is the CNN. With the small ResNet, the gain over the authors' D-PSGD is smallest at "
         f"{smallest} for the worst worker and at {smallest_for_mean} for the mean worker. AL-DSGD is on average behind "
         f"standard D-PSGD on the same graphs at {losses} of {len(PAPER)} levels."
     )
@@ -316,9 +316,12 @@ def with_full_size(finding: Finding, claim: str, root: Path) -> Finding:
     if (summary := summarize_full_size(claim, root)) is None:
         return finding
     verdict, evidence = f"{summary.verdict} ({summary.setting}).", f"Paper's network, {summary.number}."
+    command = f"`{call(*COMMANDS[claim])}`"
     if finding.verdict.startswith(NOT_MEASURED):
-        return finding._replace(verdict=verdict, evidence=evidence)
-    return Finding(f"{verdict} {finding.verdict}", f"{evidence} Other runs: {finding.evidence}", finding.command)
+        return Finding(verdict, evidence, command)
+    return Finding(
+        f"{verdict} {finding.verdict}", f"{evidence} Other runs: {finding.evidence}", f"{command}, {finding.command}"
+    )
 
 
 #: The claims that training runs decide -> (verdict, evidence) from their measures.

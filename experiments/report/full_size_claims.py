@@ -1,4 +1,4 @@
-"""The short verdicts on claims C6 to C8 from the runs with the paper's network."""
+"""The short verdicts on claims C3 and C6 to C8 from the runs with the paper's network."""
 
 import math
 from collections.abc import Callable, Mapping
@@ -7,7 +7,7 @@ from typing import NamedTuple
 
 from experiments.report.captions import listed
 from experiments.report.paper.base_gains import ON_MATCHA
-from experiments.report.paper.full_size import MATCHA, MATCHA_NO, matcha_outcome, mean_gain
+from experiments.report.paper.full_size import MATCHA, MATCHA_NO, matcha_outcome, mean_gain, sparse_outcome
 from experiments.report.paper.full_size_curves import DENSE, SPARSE, Levels, Progress, load_levels, measure_progress
 from experiments.report.paper.main_result import AL_DSGD, BASELINE, CONTROL, EVERY_EDGE
 
@@ -17,6 +17,11 @@ COMPARISONS = {
     "standard D-PSGD": (DENSE, AL_DSGD, EVERY_EDGE),
     "MATCHA": (SPARSE, ON_MATCHA, MATCHA),
     "the control": (DENSE, AL_DSGD, CONTROL),
+}
+SPARSE_VERDICTS = {
+    "Yes": "Larger on the sparse graph, where the baseline disconnects more workers",
+    "No": "Not larger on the sparse graph",
+    "Undecided": "Undecided",
 }
 MATCHA_VERDICTS = {
     "Yes": "it improves MATCHA",
@@ -85,20 +90,39 @@ def summarize_speed(levels: Levels) -> Summary | None:
     return Summary(outcome, f"mean worker's accuracy, averaged over epochs: {numbers}", WITHOUT_RULE)
 
 
-def summarize_matcha(levels: Levels) -> Summary | None:
-    runs = {row.label: row.runs[0] for row in levels.get(SPARSE, [])}
-    if not {ON_MATCHA, MATCHA} <= runs.keys():
+def recorded_gain(levels: Levels, level: str, label: str, baseline: str) -> float | None:
+    """Return the mean worker's gain in percentage points, or None if one of the two runs is missing."""
+    runs = {row.label: row.runs[0] for row in levels.get(level, [])}
+    return mean_gain(runs[label], runs[baseline]) if {label, baseline} <= runs.keys() else None
+
+
+def summarize_sparsity(levels: Levels) -> Summary | None:
+    if (gain := recorded_gain(levels, SPARSE, AL_DSGD, BASELINE)) is None:
         return None
-    gain = mean_gain(runs[ON_MATCHA], runs[MATCHA])
+    number = f"{gain:+z.2f} for the mean worker"
+    if (dense_gain := recorded_gain(levels, DENSE, AL_DSGD, BASELINE)) is not None:
+        number += f", against {dense_gain:+z.2f} on the dense graph"
+    setting = f"{SINGLE_RUNS}, conjectured baseline, two of five levels of sparsity"
+    return Summary(SPARSE_VERDICTS[sparse_outcome(gain)], number, setting)
+
+
+def summarize_matcha(levels: Levels) -> Summary | None:
+    if (gain := recorded_gain(levels, SPARSE, ON_MATCHA, MATCHA)) is None:
+        return None
     outcome = f"Runs on both; {MATCHA_VERDICTS[matcha_outcome(gain)]}"
     return Summary(outcome, f"{gain:+z.2f} for the mean worker, including rotation", SINGLE_RUNS)
 
 
 SUMMARIES: dict[str, Callable[[Levels], Summary | None]] = {
+    "C3": summarize_sparsity,
     "C6": summarize_bytes,
     "C7": summarize_speed,
     "C8": summarize_matcha,
 }
+FINAL_ACCURACY = ("final_accuracy", "--preset", "paper", "--show")
+CURVES = ("tables", "--table", "full_size_curves")
+#: The command that prints the numbers of each summary.
+COMMANDS = {"C3": FINAL_ACCURACY, "C6": CURVES, "C7": CURVES, "C8": FINAL_ACCURACY}
 
 
 def summarize_full_size(claim: str, root: Path) -> Summary | None:

@@ -109,7 +109,7 @@ def study_named(table: str) -> Study:
 
 def paper_studies() -> list[Study]:
     """Return the paper's six studies."""
-    return [load_study(name) for name, script in registry().items() if script.readme_preset]
+    return [load_study(name) for name, script in registry().items() if script.readme_presets]
 
 
 def recorded_studies(folder: Path | str, *, paper_only: bool = False) -> list[Study]:

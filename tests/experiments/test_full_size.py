@@ -122,11 +122,12 @@ def test_each_verdict_follows_its_rule_at_the_thresholds(tmp_path, question, run
 def test_the_committed_results_have_the_independent_verdicts():
     printed = printed_verdicts(ROOT / "results")
     assert printed == verdicts_from_csvs(ROOT / "results")
+    assert "No verdict yet" not in printed.values()
     claims = (ROOT / "CLAIMS.md").read_text(encoding="utf-8")
     assert ("from reconnecting the workers" in claims) == (printed["corrected"] != "No")
 
 
-def test_the_report_gives_the_verdict_on_each_question_whose_runs_are_recorded():
+def test_the_report_gives_the_verdict_on_each_question():
     report = (ROOT / "docs" / "report.md").read_text(encoding="utf-8")
     answers = dict(re.findall(r"^### (.+\?)\n\n\*\*(\w+)", report, re.MULTILINE))
     stated = {name: answers.get(question, "No verdict yet") for name, question in QUESTIONS.items()}
@@ -241,4 +242,5 @@ def test_each_recorded_full_size_run_has_the_stored_model_of_its_worst_worker():
         for path in (ROOT / "results" / "runs").glob(f"*-{key}.csv"):
             accuracies = pd.read_csv(path).query("epoch == 200 and worker >= 0").set_index("worker")["test_accuracy"]
             expected.add(f"{path.stem}.worker-{int(accuracies.idxmin())}.safetensors")
-    assert expected and expected == {path.name for path in (ROOT / "results" / "models").iterdir()}
+    assert len(expected) >= 8
+    assert expected == {path.name for path in (ROOT / "results" / "models").iterdir()}

@@ -1,4 +1,4 @@
-"""Claims C6 to C8 with the paper's network: the table, the figure and the rows of CLAIMS.md."""
+"""Claims C3 and C6 to C8 with the paper's network: the table, the figure and the rows of CLAIMS.md."""
 
 from pathlib import Path
 
@@ -84,19 +84,36 @@ def test_speed_is_compared_at_the_same_level(tmp_path):
     assert "no pre-registered rule" in summary.setting
 
 
-@pytest.mark.parametrize(("gain", "words"), [(1.5, "it improves MATCHA"), (1, "undecided"), (0.99, "is below")])
-def test_both_tables_of_verdicts_take_c8_from_the_preregistered_rule(gain, words, tmp_path):
-    record(tmp_path, on_matcha=(50, 70, 80, 80 + gain))
-    (short,) = (line for line in render(tmp_path).splitlines() if "**C8.**" in line)
-    for line in (short, " ".join(verdict_table(tmp_path).text[-1])):
+@pytest.mark.parametrize(
+    ("claim", "run", "gain", "words"),
+    [
+        ("C3", "sparse_al_dsgd", 3.26, "Larger on the sparse graph"),
+        ("C3", "sparse_al_dsgd", 3.25, "Undecided"),
+        ("C3", "sparse_al_dsgd", 2.24, "Not larger"),
+        ("C8", "on_matcha", 1.5, "it improves MATCHA"),
+        ("C8", "on_matcha", 1, "undecided"),
+        ("C8", "on_matcha", 0.99, "is below"),
+    ],
+)
+def test_both_tables_of_verdicts_follow_the_preregistered_rules(claim, run, gain, words, tmp_path):
+    record(tmp_path, **{run: (50, 70, 80, 80 + gain)})
+    for table in (render(tmp_path).splitlines(), map(" ".join, verdict_table(tmp_path).text)):
+        (line,) = (line for line in table if f"**{claim}.**" in line)
         assert words in line and f"{gain:+.2f} for the mean worker" in line
         assert "Not measured" not in line
+    assert line.endswith("experiments.final_accuracy --preset paper --show`")  # only the long table has commands
+
+
+@pytest.mark.parametrize(("curve", "ending"), [((50, 70, 80, 81), ", against +1.00 on the dense graph"), (None, "")])
+def test_the_sparse_gain_stands_beside_the_recorded_dense_gain(curve, ending, tmp_path):
+    record(tmp_path, al_dsgd=curve, sparse_al_dsgd=(50, 70, 80, 84))
+    assert summarize_full_size("C3", tmp_path).number == f"+4.00 for the mean worker{ending}"
 
 
 def test_a_missing_run_has_no_row_and_gives_no_verdict(tmp_path):
-    record(tmp_path, matcha=None)
-    assert len(table_lines(tmp_path)) == 7
-    assert [summarize_full_size(claim, tmp_path) for claim in ("C6", "C7", "C8")] == [None] * 3
+    record(tmp_path, matcha=None, sparse_al_dsgd=None)
+    assert len(table_lines(tmp_path)) == 6
+    assert [summarize_full_size(claim, tmp_path) for claim in ("C3", "C6", "C7", "C8")] == [None] * 4
 
 
 def test_other_seeds_are_not_used(tmp_path):
@@ -124,6 +141,19 @@ def test_the_table_agrees_with_the_committed_logs():
         loss = pd.read_csv(path).query("worker >= 0")["train_loss"].mean()
         expected.append([*averages, f"{loss:.3f}", f"{sent[accuracy >= target].min():.0f}", f"{sent[105]:.0f}"])
     assert [line[2:] for line in table_lines(RESULTS)] == expected
+
+
+def test_the_reports_statements_on_speed_and_bytes_hold():
+    curves = committed_curves()
+    for ours, base in (("al_dsgd", "baseline"), ("sparse_al_dsgd", "sparse_baseline"), ("on_matcha", "matcha")):
+        difference = curves[ours] - curves[base]
+        lead = difference["mean_accuracy"]
+        assert lead.mean() > 0
+        assert (lead.loc[:100].sum() > lead.loc[105:].sum()) == (base == "matcha")
+        assert (difference["train_loss"].mean() < 0) == (base == "sparse_baseline")
+    al_dsgd, matcha = curves["sparse_al_dsgd"].loc[200], curves["matcha"].loc[200]
+    assert al_dsgd["mean_accuracy"] == pytest.approx(matcha["mean_accuracy"], abs=0.001)
+    assert al_dsgd["logical_bytes"] < matcha["logical_bytes"] / 2
 
 
 def test_the_figure_draws_every_committed_curve_against_epochs_and_bytes(tmp_path):

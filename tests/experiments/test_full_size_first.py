@@ -55,6 +55,13 @@ def test_a_script_shows_both_presets(script, both, tmp_path, monkeypatch):
 def test_a_selection_shows_one_table(options, epochs, both, tmp_path):
     out = run_study(convergence, *options, "--show", "--results", both, "--out", tmp_path).out
     assert epochs_of_tables(out) == epochs
+    assert "README" not in out
+
+
+@pytest.mark.parametrize("script", SCRIPTS, ids=lambda script: script.STUDY.name)
+def test_another_preset_points_to_both_presets_of_the_readme(script, both):
+    out = run_study(script, "--preset", "cpu", "--list", "--results", both).out
+    assert out.splitlines()[1].endswith("use --preset paper or mid.")
 
 
 @pytest.mark.parametrize(

@@ -57,6 +57,10 @@ def mean_gain(run: Run, baseline: Run) -> float:
     return 100 * (mean_worker(run) - mean_worker(baseline))
 
 
+def sparse_outcome(gain: float) -> str:
+    return name_outcome(yes=exceeds(gain, SPARSE_YES), no=exceeds(SPARSE_NO, gain))
+
+
 def matcha_outcome(gain: float) -> str:
     return name_outcome(yes=not exceeds(MATCHA_YES, gain), no=exceeds(MATCHA_NO, gain))
 
@@ -84,7 +88,7 @@ def judge_group_sizes(baseline: Run) -> str:
 
 def judge_sparse_gain(al_dsgd: Run, baseline: Run) -> str:
     gain = mean_gain(al_dsgd, baseline)
-    outcome = name_outcome(yes=exceeds(gain, SPARSE_YES), no=exceeds(SPARSE_NO, gain))
+    outcome = sparse_outcome(gain)
     return (
         f"{outcome}. AL-DSGD minus the authors' D-PSGD is {gain:+z.2f} points for the mean worker (our run on the "
         f"dense graph: +{SPARSE_NO}; predicted: +{SPARSE_PREDICTED}; the paper's public summary: +{SPARSE_ANNOUNCED})."
