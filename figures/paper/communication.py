@@ -11,6 +11,7 @@ from aldsgd.records.runs import Run
 from experiments.report.paper.communication import (
     byte_unit,
     bytes_to_reach,
+    lost_target_note,
     reference_row,
     target_accuracy,
     target_note,
@@ -80,7 +81,8 @@ def plot(results: Results) -> Figure:
         "Where a curve levels off near the target, small differences decide whether it is reached. A method that "
         "sends less per step also reaches the drops of the learning rate after fewer bytes."
     )
-    add_caption(figure, results, subject, target_note(reference), schedule, explain_comparisons(results))
+    note = target_note(reference) + lost_target_note(results, target_accuracy(reference))
+    add_caption(figure, results, subject, note, schedule, explain_comparisons(results))
     return finish_panels(figure)
 
 

@@ -4,6 +4,7 @@ import math
 from functools import partial
 
 from aldsgd.records.runs import Run
+from experiments.report.captions import listed
 from experiments.report.cells import Cell, Table
 from experiments.report.links import first_reached
 from experiments.report.paper import wording
@@ -53,6 +54,18 @@ def bytes_to_reach(run: Run, target: float) -> float:
     return math.nan if index is None else float(run.network["logical_bytes"].iloc[index])
 
 
+def lost_target_note(results: Results, target: float) -> str:
+    """Name the single runs that reach the target and then lose it. They have no interval that would show this noise."""
+    labels = []
+    for row in results.rows:
+        if len(row.runs) == 1:
+            (run,) = row.runs.values()
+            first = bytes_to_reach(run, target)
+            if (run.curve["mean_accuracy"][run.curve["logical_bytes"] > first] < target).any():
+                labels.append(row.label)
+    return f" The accuracy of {listed(dict.fromkeys(labels))} falls below it again." if labels else ""
+
+
 def target_cell(row: Row, target: float, unit_size: float) -> Cell | str:
     measure = partial(bytes_to_reach, target=target)
     if missed := sum(map(math.isnan, row.values(measure).values())):
@@ -76,5 +89,5 @@ def communication_table(results: Results) -> Table:
 
     lines = [line for rows in results.groups for line in wording.block(results, rows, [*map(line_of, rows)])]
     subject = "Bytes sent by all workers together, and test accuracy (%) after the last epoch."
-    note = "" if reference is None else target_note(reference)
+    note = "" if reference is None else target_note(reference) + lost_target_note(results, target)
     return wording.make_table(wording.caption(results, subject, note), lines)
