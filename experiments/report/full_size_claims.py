@@ -15,7 +15,8 @@ from experiments.report.paper.main_result import AL_DSGD, BASELINE, CONTROL, EVE
 COMPARISONS = {
     "the authors' D-PSGD": (DENSE, AL_DSGD, BASELINE),
     "standard D-PSGD": (DENSE, AL_DSGD, EVERY_EDGE),
-    "MATCHA": (SPARSE, ON_MATCHA, MATCHA),
+    "MATCHA": (SPARSE, AL_DSGD, MATCHA),
+    "MATCHA when added to it": (SPARSE, ON_MATCHA, MATCHA),
     "the control": (DENSE, AL_DSGD, CONTROL),
 }
 SPARSE_VERDICTS = {

@@ -62,11 +62,13 @@ def table_lines(root):
     ],
 )
 def test_bytes_are_saved_only_if_the_accuracy_stays_above_the_target(curve, cells, verdict, ratio, tmp_path):
-    record(tmp_path, on_matcha=curve)
-    assert table_lines(tmp_path)[-1][-2:] == cells
+    record(tmp_path, sparse_al_dsgd=curve)
+    assert table_lines(tmp_path)[list(KEYS).index("sparse_al_dsgd")][-2:] == cells
     summary = summarize_full_size("C6", tmp_path)
     assert summary.verdict.startswith(verdict)
     assert ratio in summary.number
+    caption = paper_tables.table("paper_communication.paper", tmp_path).caption
+    assert ("of AL-DSGD on D-PSGD falls below it again" in caption) == (cells[0] != cells[1])
 
 
 def test_a_method_that_misses_the_target_is_behind(tmp_path):
@@ -75,11 +77,13 @@ def test_a_method_that_misses_the_target_is_behind(tmp_path):
 
 
 def test_speed_is_compared_at_the_same_level(tmp_path):
-    record(tmp_path, al_dsgd=(54, 70, 80, 80), every_edge=(62, 70, 80, 80), control=(54, 70, 80, 80), matcha=[67] * 4)
+    dense = {"al_dsgd": (54, 70, 80, 80), "every_edge": (62, 70, 80, 80), "control": (54, 70, 80, 80)}
+    record(tmp_path, **dense, matcha=[67] * 4, on_matcha=[66] * 4)
     summary = summarize_full_size("C7", tmp_path)
     assert summary.verdict == "Mixed: ahead only of the authors' D-PSGD and MATCHA; no gain found from the leaders"
     assert summary.number.endswith(
-        "+1.0 against the authors' D-PSGD, -2.0 against standard D-PSGD, +3.0 against MATCHA, +0.0 against the control"
+        "+1.0 against the authors' D-PSGD, -2.0 against standard D-PSGD, +3.0 against MATCHA, "
+        "-1.0 against MATCHA when added to it, +0.0 against the control"
     )
     assert "no pre-registered rule" in summary.setting
 
