@@ -228,6 +228,7 @@ GIVEN = {
     "experiments.report.claims_page": "experiments.compat.removed",
     "experiments.report.layouts": "experiments.report.latex_tables experiments.compat.removed",
     "experiments.report.statements": "experiments.compat.removed",
+    "experiments.report.tables.cpu_engines": "experiments.compat.removed",
     "experiments.running.script": "experiments.compat.commands experiments.cli.study_command experiments.shared.scales",
     "figures.all": "figures.catalogue",
     "figures.theory_floor": "experiments.compat.removed",

@@ -1,4 +1,4 @@
-"""Constants and helpers of version 0.5 that the project no longer uses."""
+"""Constants and helpers of released versions that the project no longer uses."""
 
 from collections.abc import Mapping
 from textwrap import wrap
@@ -62,6 +62,11 @@ def section(claim: Claim, runs: Mapping[str, Any]) -> dict[str, str]:
     told = {head: column for head, column in shown.items() if set(column) != {"-"}}
     rows = "\n".join(markdown([list(told), *map(list, zip(*told.values(), strict=True))]))
     return found | {"on": on(source), "command": commands(claim, first, preset), "table": rows}
+
+
+def serial_share(speedup: float, processes: int) -> float:
+    """Solve Amdahl's law, 1 / speedup = share + (1 - share) / processes, for the share."""
+    return (1 / speedup - 1 / processes) / (1 - 1 / processes)
 
 
 def stacked(side: str, title: str, *cells: str) -> str:

@@ -3,9 +3,12 @@
 import csv
 from pathlib import Path
 
+from aldsgd.compat.names import lost
 from aldsgd.support.commands import call
 from experiments.report.captions import SPOKEN
 from experiments.report.cells import Cell, Table
+
+__getattr__ = lost(__name__)
 
 
 def read_rows(path: Path) -> list[dict[str, str]]:
@@ -36,11 +39,6 @@ def speed_table(root: Path) -> Table:
     return Table.of(caption, lines)
 
 
-def serial_share(speedup: float, processes: int) -> float:
-    """Solve Amdahl's law, 1 / speedup = share + (1 - share) / processes, for the share."""
-    return (1 / speedup - 1 / processes) / (1 - 1 / processes)
-
-
 def cores_table(root: Path) -> Table:
     """Return one row for each way to use the cores."""
     path = root / "bench" / "all_cores.csv"
@@ -49,7 +47,6 @@ def cores_table(root: Path) -> Table:
     rows = read_rows(path)
     plain, single, default, uncoupled = (float(row["milliseconds"]) for row in rows)
     machine, processes = rows[0], int(rows[0]["processes"])
-    share = serial_share(single / default, processes)
     ways = {
         f"plain PyTorch, {machine['cores']} threads": plain,
         "fused, 1 process": single,
@@ -65,13 +62,7 @@ def cores_table(root: Path) -> Table:
         }
         for way, milliseconds in ways.items()
     ]
-    caption = (
-        f"Median AL-DSGD step of the paper's network on {machine['cores']} cores of an {machine['cpu']}. By Amdahl's "
-        f"law, {100 * share:.0f} % of a step does not parallelize, and "
-        f"{100 * serial_share(single / uncoupled, processes):.0f} % if the processes only share the hardware."
-    )
-    if processes < 8 and share >= 0:
-        caption += f" Extrapolated to 8 cores, the speedup over 1 process is {1 / (share + (1 - share) / 8):.1f}."
+    caption = f"Median AL-DSGD step of the paper's network on {machine['cores']} cores of an {machine['cpu']}."
     return Table.of(caption, lines)
 
 
