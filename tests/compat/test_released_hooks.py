@@ -133,7 +133,7 @@ def test_a_hook_that_changes_nothing_gives_the_numbers_of_update(methods):
 
 
 @pytest.mark.filterwarnings("ignore")
-@pytest.mark.parametrize("commit", ["3b9a5476", "e85b3fcf"])
+@pytest.mark.parametrize("commit", ["3b9a5476", "e85b3fcf", "fb9e31a8"])
 def test_pickled_methods_and_optimizers_compute_what_they_did(methods, commit):
     stored = pickle.loads(gzip.decompress((RELEASED / commit / "methods.pickle.gz").read_bytes()))
     assert len(stored) > 50
