@@ -73,3 +73,11 @@ def test_an_oversized_file_is_rejected(server, tmp_path, monkeypatch):
     with pytest.raises(ConfigError, match="larger than any"):
         download(tmp_path)
     assert not list(tmp_path.iterdir())
+
+
+def test_a_library_without_the_unexported_function_is_an_ordinary_failure(server, tmp_path, monkeypatch):
+    """After a ConfigError, the data set comes from torchvision's source."""
+    monkeypatch.delattr("huggingface_hub.file_download.http_get")
+    with pytest.raises(ConfigError, match="http_get"):
+        download(tmp_path)
+    assert not list(tmp_path.iterdir())
