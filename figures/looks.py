@@ -50,6 +50,7 @@ def has_fixed_look(variant: str) -> bool:
     return variant in ASSIGNED or (variant in VARIANTS and VARIANTS[variant].look is not None)
 
 
+@formerly({"labels": "names"})
 def looks(names: Collection[str], configs: Mapping[str, Mapping[str, Any]] | None = None) -> dict[str, Look]:
     """Return distinct looks for the curves of one panel.
 

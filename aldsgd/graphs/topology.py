@@ -211,7 +211,8 @@ class Topology:
             shown = " ".join(str(component) for component in components[:8]) + " ..." * (len(components) > 8)
             raise ConfigError(
                 f"graph {self.name} is not connected, its {len(components)} components are {shown}: "
-                "use a connected graph, rotate several graphs, or allow disconnected graphs explicitly"
+                "use a connected graph, rotate several graphs, or allow it with --disconnected (in Python: "
+                "allow_disconnected=True)"
             )
 
     def permuted(self, perm: Sequence[int], name: str | None = None) -> "Topology":

@@ -73,7 +73,7 @@ class Gossip:
 
 @dataclass(frozen=True)
 class Metropolis:
-    """W_ij = 1 / (1 + max(d_i, d_j)) by the instantaneous degrees."""
+    """Metropolis mixing weights, W_ij = 1 / (1 + max(d_i, d_j)), where d counts a worker's edges in this exchange."""
 
     def rows(self, hood, losses, lr):
         return hood.kept(self, lambda hood: hood.gossip(1 / (1 + hood.degree.maximum(hood.own_degree))).tolist())
@@ -81,7 +81,7 @@ class Metropolis:
 
 @dataclass(frozen=True)
 class Uniform:
-    """The mean of the worker itself and of all that it hears."""
+    """Uniform mixing weights: each worker takes the mean of its own model and all that it receives."""
 
     def rows(self, hood, losses, lr):
         return hood.gossip(1 / (1 + hood.own_degree))
@@ -89,7 +89,7 @@ class Uniform:
 
 @dataclass(frozen=True)
 class Given:
-    """W as the user gives it: one tuple per worker, non-zero only for the worker itself and its neighbours."""
+    """A given mixing matrix, with one row per worker that is nonzero only for the worker and its neighbours."""
 
     matrix: tuple[tuple[float, ...], ...]
 

@@ -30,8 +30,8 @@ def add_override_options(parser: argparse.ArgumentParser) -> None:
     group = parser.add_argument_group(
         "changed settings",
         "Changing a setting trains new runs. They are stored in my_results, the table and the figure\n"
-        "name the change, and the recorded results stay as they are. Without --data or --preset\n"
-        "they are trained on the bundled digits, with three seeds. AL-DSGD's\n"
+        "name the change, and the recorded results stay as they are. Without --data, --preset,\n"
+        "$ALDSGD_DATA or a folder ./data, they are trained on the bundled digits, with three seeds. AL-DSGD's\n"
         f"{USUAL_RANGE}.",
     )
     group.add_argument(

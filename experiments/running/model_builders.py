@@ -1,14 +1,23 @@
 """Call the function or class of ``--model module:name`` with the arguments that its signature asks for."""
 
+import re
 from collections.abc import Callable
 from functools import partial
-from inspect import Parameter, signature
+from inspect import Parameter, formatannotation, signature
 from typing import Any
 
 from aldsgd.support.errors import ConfigError
 
 CLASS_COUNT_NAMES = ("num_classes", "n_classes", "nb_classes", "nclasses", "num_class", "class_num", "classes")
 DATA_NAMES = ("data", "dataset", "data_set", "samples", "ds", "d")
+#: Usual options of a model that default to None. A first parameter with any other name and this default gets the data.
+_OPTION_NAMES = (
+    *CLASS_COUNT_NAMES,
+    *("weights", "pretrained", "checkpoint", "state_dict", "device", "dtype", "seed"),
+    *("norm", "norm_layer", "activation", "act_layer", "dropout", "width", "depth", "hidden", "layers"),
+)
+#: The words of an annotation that no dataset satisfies, such as ``int | None`` or ``Optional[list[int]]``.
+_PLAIN_TYPES = {"bool", "int", "float", "str", "list", "tuple", "None", "NoneType", "Optional", "Union", "typing"}
 
 
 def bind_builder(builder: Callable[..., Any], data: Any, *, name: str) -> Callable[[], Any]:
@@ -49,7 +58,25 @@ def wants_data(first: Parameter) -> bool:
         return False
     if first.default is Parameter.empty:
         return first.name not in (*CLASS_COUNT_NAMES, "pretrained") and first.annotation not in (bool, int, float, str)
-    return first.default is None and (first.name in DATA_NAMES or "Data" in str(first.annotation))
+    if first.default is not None:
+        return False
+    return _names_data(first) or not (first.name in _OPTION_NAMES or _has_plain_type(first))
+
+
+def got_none_in_version_0_7(builder: Callable[..., Any]) -> bool:
+    """Return whether a builder receives the dataset today, and was called without it in version 0.7."""
+    first = next(iter(signature(builder).parameters.values()), None)
+    return first is not None and first.default is None and wants_data(first) and not _names_data(first)
+
+
+def _names_data(parameter: Parameter) -> bool:
+    return parameter.name in DATA_NAMES or "Data" in str(parameter.annotation)
+
+
+def _has_plain_type(parameter: Parameter) -> bool:
+    annotation = parameter.annotation
+    text = annotation if isinstance(annotation, str) else formatannotation(annotation)
+    return set(re.findall(r"\w+", text)) <= _PLAIN_TYPES
 
 
 def build_with_class_count(builder: Callable[..., Any], num_classes: int) -> Any:

@@ -4,6 +4,7 @@ Records before version 0.5.0 name no version of this package, and a commit only 
 those kinds are known by what the record itself holds.
 """
 
+import sys
 import warnings
 from collections.abc import Iterable
 
@@ -14,6 +15,7 @@ from aldsgd.records.runs import Run
 from aldsgd.support.errors import ConfigError
 from experiments.running.configuration import from_record
 from experiments.running.first_exchange import has_outer_step_from_one_model, overcharged
+from experiments.running.model_builders import got_none_in_version_0_7
 
 #: Methods with an outer step -> those inside them that ended their step only after it.
 ENDED_LATE = {
@@ -24,6 +26,8 @@ ENDED_LATE = {
 FEWER_BYTES = "did not count the bytes of lost messages that were sent again"
 #: What ``experiments.tools.recount`` corrects.
 OVERCHARGED = "charged the first outer step for averaging starting models that are equal"
+#: This changed the model only if the builder uses its argument, which a record does not show.
+_WITHOUT_DATA = "passed None instead of the dataset to the function of --model"
 
 
 def outdated(run: Run) -> str | None:
@@ -32,8 +36,17 @@ def outdated(run: Run) -> str | None:
     how = None if version else outdated_without_version(run)
     if how is None and version in (None, "0.5.0"):
         how = outdated_up_to_0_5(run, version)
+    if version == "0.7.0" and _was_built_without_data(run):
+        how = _WITHOUT_DATA
     # Whatever the version: a later one may have resumed the run from an old checkpoint.
     return how or (OVERCHARGED if overcharged(run) else None)
+
+
+def _was_built_without_data(run: Run) -> bool:
+    """Only a module that the command has loaded is inspected, so that reading a record runs no code."""
+    module, _, name = run.config["model"].rpartition(":")
+    builder = getattr(sys.modules.get(module), name, None)
+    return callable(builder) and got_none_in_version_0_7(builder)
 
 
 def outdated_up_to_0_5(run: Run, version: str | None) -> str | None:
@@ -85,7 +98,7 @@ def sent_plainly(run: Run) -> bool:
 
 def check_current(runs: Iterable[Run], refuse: bool = False) -> None:
     """Warn of outdated runs, once for each kind. refuse: raise ConfigError instead, unless they only lack the bytes of
-    lost messages."""
+    lost messages or may be unaffected."""
     found: dict[str, list[Run]] = {}
     for run in runs:
         if how := outdated(run):
@@ -96,6 +109,6 @@ def check_current(runs: Iterable[Run], refuse: bool = False) -> None:
         if how == OVERCHARGED:
             remedy = "python -m experiments.tools.recount --results DIR corrects the bytes and times without training"
         said = f"{which} trained by a version that {how}; {remedy}"
-        if refuse and how != FEWER_BYTES:
+        if refuse and how not in (FEWER_BYTES, _WITHOUT_DATA):
             raise ConfigError(said)
         warnings.warn(said, stacklevel=2)

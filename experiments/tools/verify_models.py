@@ -157,7 +157,10 @@ def main(session: Session) -> None:
         print(f"stored {store_worst_worker(store, saved_models)}")
     paths = sorted((store.root / "models").glob("*.safetensors"))
     if not paths:
-        raise ConfigError(f"{store.root / 'models'} holds no models yet; --add stores the model of a recorded run")
+        raise ConfigError(
+            f"{store.root / 'models'} holds no models yet; ours are in results/models of a clone of the repository, "
+            "not in the installed package. Give --results CLONE/results, or store the model of your own run with --add"
+        )
     execution = Execution(data=options.data, download=options.download)
     evaluations = [evaluate(store, path, execution) for path in paths]
     print_gains(evaluations)

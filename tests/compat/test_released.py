@@ -5,7 +5,7 @@
 models of a program that trains ``own_model`` with the library. 3b9a5476 has all methods of the quickstart, packed, and
 ``hooked.py``, the program of a user's method with every hook of that version, with what it left.
 e85b3fcf has the same, with ``updated.py`` as its program. e499cb71 has the quickstart and two programs,
-``interrupted.py`` and ``own_study.py``.
+``interrupted.py`` and ``own_study.py``. fb9e31a8 has the quickstart and ``own_code.py``.
 """
 
 import argparse
@@ -51,7 +51,14 @@ from tests.helpers.calling import call
 RELEASED = Path(__file__).parents[1] / "released"
 RESULTS = RELEASED.parents[1] / "results"
 #: Commit: runs that its store holds, and those of the quickstart.
-STORED = {"0a09309": (4, 2), "4e433972": (4, 2), "3b9a5476": (10, 8), "e85b3fcf": (10, 8), "e499cb71": (8, 8)}
+STORED = {
+    "0a09309": (4, 2),
+    "4e433972": (4, 2),
+    "3b9a5476": (10, 8),
+    "e85b3fcf": (10, 8),
+    "e499cb71": (8, 8),
+    "fb9e31a8": (8, 8),
+}
 COMMITS = (*STORED,)
 DATA = load("digits").subset(128, 32)
 LINE = (
@@ -203,6 +210,26 @@ def test_a_run_resumes_from_a_checkpoint_in_the_middle_of_an_epoch(tmp_path):
     same(pd.DataFrame(rows), pd.DataFrame(json.loads((kept / "rows.json").read_text())))
 
 
+def test_a_subclass_of_a_related_method_resumes_from_its_checkpoint(tmp_path):
+    kept = RELEASED / "fb9e31a8" / "own_code"
+    trainer = program("fb9e31a8", "own_code")["trainer"]()
+    rows = trainer.run(checkpoints=shutil.copytree(kept / "checkpoints", tmp_path / "kept")).rows
+    assert trainer.begun == 3
+    same(pd.DataFrame(rows), pd.DataFrame(json.loads((kept / "rows.json").read_text())))
+
+
+def test_a_run_whose_builder_got_no_dataset_is_reused_with_a_warning(tmp_path, monkeypatch):
+    released = RELEASED / "fb9e31a8"
+    monkeypatch.syspath_prepend(released)
+    command = [*import_module("own_code").COMMAND.split(), "--quiet", "--results"]
+    old = call(run, *command, shutil.copytree(released / "own_code" / "results", tmp_path / "old"))
+    assert old.code == 0 and "passed None instead of the dataset" in old.err
+    assert len(RunStore(tmp_path / "old").runs()) == 1
+    for _ in range(2):  # trained, and then reused
+        new = call(run, *command, tmp_path / "new")
+        assert new.code == 0 and "passed None" not in new.err
+
+
 def test_a_study_with_further_runs_prints_the_same_tables_from_its_archive(tmp_path, monkeypatch, capsys):
     released = RELEASED / "e499cb71"
     assert call(pack, "--results", tmp_path, "--add", released / "study" / "runs.zip").code == 0
@@ -281,6 +308,7 @@ def test_a_checkpoint_opens_in_a_later_version_under_another_python_and_torch(tm
         ("4e433972/own/models", own_model),
         ("3b9a5476/hooked/models", own_model),
         ("e499cb71/interrupted/models", lambda: nn.Sequential(nn.Flatten(), nn.Linear(64, 10))),
+        ("fb9e31a8/own_code/models", lambda: nn.Sequential(nn.Flatten(), nn.Linear(64, 10))),
         ("e85b3fcf/updated/models", lambda: nn.Sequential(nn.Flatten(), nn.Linear(64, 10))),
     ],
 )

@@ -3,11 +3,11 @@
 ``released/names.txt`` has a line for each method, graph, and function that the pages of 0a09309, 4e433972, c09ce9dd
 and 3b9a5476 name: its module, its own name, and those of its arguments. What has gone since then is listed in
 docs/upgrading.md. ``released/e85b3fcf/names.txt`` is the same list for that release. ``released/COMMIT/defined.txt``
-has a line for each module, with all the names that it defined and the parameters of its functions. It omits
-``aldsgd.compat`` and the modules that need optional packages.
+lists the public names of every module, as ``released/defined.py`` prints them.
 """
 
 import os
+import runpy
 import subprocess
 import sys
 import warnings
@@ -56,7 +56,7 @@ def test_every_name_of_a_released_version_takes_its_arguments(names):
 
 
 @pytest.mark.filterwarnings("ignore::DeprecationWarning")
-@pytest.mark.parametrize("commit", ["e85b3fcf", "e499cb71"])
+@pytest.mark.parametrize("commit", ["e85b3fcf", "e499cb71", "fb9e31a8"])
 def test_everything_that_a_release_defined_is_still_there(commit):
     problems = []
     for module, *entries in map(str.split, (NAMES.parent / commit / "defined.txt").read_text().splitlines()):
@@ -68,14 +68,20 @@ def test_everything_that_a_release_defined_is_still_there(commit):
     assert len(problems) > 1000 and list(filter(None, problems)) == []
 
 
+def test_the_list_of_released_names_leaves_out_helpers_and_imports():
+    source = "import os\nLIMIT, _SPARE = 1, 2\nsize: int = 3\ndef check(): ...\ndef _parse(): ...\nclass _Probe: ..."
+    assert runpy.run_path(str(NAMES.parent / "defined.py"))["public_names"](source) == ["LIMIT", "size", "check"]
+
+
 @pytest.mark.filterwarnings("ignore::DeprecationWarning")
 def test_old_names_keep_their_meaning(tmp_path):
     from experiments import paper_grid, sparsity
     from experiments.running import study_command, study_output
-    from figures.style import look
+    from figures.style import look, looks
 
     assert (paper_grid.CIFAR10.model, paper_grid.CIFAR10.eval_every) == ("resnet50_narrow", 1)
     assert look(label="D-PSGD") == look(variant="D-PSGD")
+    assert looks(labels=["D-PSGD"]) == {"D-PSGD": look("D-PSGD")}
     study = sparsity.STUDY
     assert (study.details.name, study.details.configurations) == ("sparsity", sparsity.configurations)
     assert list(sparsity.TABLES) == ["paper_sparsity"]

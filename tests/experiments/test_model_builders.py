@@ -18,6 +18,11 @@ DATA = SimpleNamespace(outputs=7)
         (lambda: "nothing", "nothing"),
         (lambda any_name: any_name, DATA),
         (lambda data=None: data, DATA),
+        (lambda info=None: info, DATA),
+        (lambda info=None, num_classes=3: (info, num_classes), (DATA, 3)),
+        (lambda num_classes=None: num_classes, 7),
+        (lambda norm_layer=None: norm_layer, None),
+        (lambda *, info=None: info, None),
         (lambda *arguments: arguments, (DATA,)),
         (lambda data, num_classes=3: (data, num_classes), (DATA, 3)),
         (lambda data, num_classes: (data, num_classes), (DATA, 7)),
@@ -31,6 +36,17 @@ DATA = SimpleNamespace(outputs=7)
 )
 def test_a_builder_receives_what_it_asks_for(builder, received):
     assert bind_builder(builder, DATA, name="own:build")() == received
+
+
+@pytest.mark.parametrize(
+    ("annotation", "received"),
+    [(int | None, None), ("Optional[list[int]]", None), (str, None), (object, DATA), ("Data | None", DATA)],
+)
+def test_an_optional_parameter_of_a_plain_type_is_not_the_dataset(annotation, received):
+    def build(size: annotation = None):
+        return size
+
+    assert bind_builder(build, DATA, name="own:build")() is received
 
 
 @pytest.mark.parametrize(

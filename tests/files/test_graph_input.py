@@ -76,7 +76,7 @@ def test_disconnected_graph_is_refused_by_its_components():
         paper_graph(38.5).require_connected()
     with pytest.raises(ConfigError, match=r"\[7\] \.\.\.: use") as caught:
         Topology(20, ()).require_connected()
-    assert "\n" not in str(caught.value)
+    assert "\n" not in str(caught.value) and "--disconnected" in str(caught.value)
     ring(5).require_connected()
 
 

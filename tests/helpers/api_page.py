@@ -35,7 +35,8 @@ SECTIONS = {
     "graphs.parse graphs.parse_set",
     "The paper's methods": "ALDSGD DPSGD MATCHA",
     "Your own training loop": "DecentralizedOptimizer DiLoCo LocalSGD",
-    "Custom methods": "Algorithm method.algorithm.Wrapper Step Exchange Gossip Pairs Arcs Broadcast Reduce AllReduce",
+    "Custom methods": "Algorithm method.algorithm.Wrapper Step Exchange Gossip Metropolis Uniform Given Pairs Arcs "
+    "Broadcast Reduce AllReduce",
 }
 #: Class -> its public methods and properties. Those of other classes are internal.
 MEMBERS = {

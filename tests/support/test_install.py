@@ -90,6 +90,16 @@ def test_the_papers_results_are_shown_in_any_folder(site, tmp_path):
     assert done.returncode == 0 and drawn[: len(PAPER_OUTPUTS)] == PAPER_OUTPUTS, done.stderr
 
 
+def test_the_grid_counts_the_installed_runs_and_says_where_the_models_are(site, tmp_path):
+    installed, checkout = (
+        called(place, folder, "-m", "aldsgd", "paper_grid", "--list").stdout.splitlines()[-1]
+        for place, folder in ((site, tmp_path), (ROOT, ROOT))
+    )
+    assert installed == checkout and ": 0 recorded" not in installed
+    done = called(site, tmp_path, "-m", "aldsgd", "verify_models")
+    assert done.returncode == 2 and "clone" in done.stderr
+
+
 @pytest.mark.parametrize("name", [study.name for study in paper_studies()])
 def test_every_way_to_train_and_to_report_gives_the_same_table_and_figure(name, site, tmp_path):
     outputs = []
