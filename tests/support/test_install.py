@@ -3,6 +3,7 @@
 import ast
 import os
 import re
+import shutil
 import signal
 import subprocess
 import sys
@@ -25,16 +26,13 @@ from tests.support.test_packaging import source_files
 ROOT = Path(__file__).resolve().parents[2]
 
 
-@pytest.fixture(scope="module")
-def site(tmp_path_factory) -> Path:
-    """A folder with what ``pip install .`` puts into site-packages, of this package alone."""
+def linked_source(source: Path) -> Path:
+    """Make a folder with links to what a build reads, so that the build leaves nothing in the checkout."""
     pytest.importorskip("setuptools")
-    root = tmp_path_factory.mktemp("install")
-    kept = ("aldsgd", "baselines", "experiments", "figures")
-    source = root / "source"
     source.mkdir()
+    folders = ("aldsgd", "baselines", "experiments", "figures", "results")
     for name in (
-        *kept,
+        *folders,
         "pyproject.toml",
         "README.md",
         "LICENSE",
@@ -43,9 +41,16 @@ def site(tmp_path_factory) -> Path:
         "tables.py",
     ):
         (source / name).symlink_to(ROOT / name)
+    return source
+
+
+@pytest.fixture(scope="module")
+def site(tmp_path_factory) -> Path:
+    """A folder with what ``pip install .`` puts into site-packages, of this package alone."""
+    root = tmp_path_factory.mktemp("install")
+    source = linked_source(root / "source")
     (source / "build/lib/aldsgd").mkdir(parents=True)
     (source / "build/lib/aldsgd/of_an_earlier_version.py").touch()
-    (source / "results").symlink_to(ROOT / "results")
     command = [sys.executable, "-m", "pip", "wheel", "-q", "--no-deps", "--no-build-isolation", "--no-index",
                "-w", str(root), str(source)]  # fmt: skip
     done = subprocess.run(command, capture_output=True, text=True)
@@ -74,6 +79,20 @@ def test_only_one_name_is_taken(site):
     (points,) = site.glob("*.dist-info/entry_points.txt")
     assert "aldsgd = aldsgd.support.console:main" in points.read_text()
     assert not list(site.rglob("test*.py"))
+
+
+def test_the_source_package_gives_the_same_wheel_and_no_build_warns(site, tmp_path):
+    def build(kind: str, source: Path) -> Path:
+        code = f"from setuptools import build_meta; build_meta.build_{kind}('dist')"
+        done = subprocess.run([sys.executable, "-c", code], cwd=source, capture_output=True, text=True)
+        assert done.returncode == 0 and not re.search("Warning|WARNING", done.stderr), done.stderr[-2000:]
+        (built,) = (source / "dist").iterdir()
+        return built
+
+    shutil.unpack_archive(build("sdist", linked_source(tmp_path / "source")), tmp_path / "unpacked")
+    (unpacked,) = (tmp_path / "unpacked").iterdir()
+    with zipfile.ZipFile(build("wheel", unpacked)) as rebuilt, zipfile.ZipFile(*site.parent.glob("*.whl")) as direct:
+        assert sorted(rebuilt.namelist()) == sorted(direct.namelist())
 
 
 def test_the_papers_results_are_shown_in_any_folder(site, tmp_path):
