@@ -11,6 +11,7 @@ RESULTS ?= results
 OUT    ?= $(if $(filter results,$(RESULTS)),figures/generated,$(RESULTS))
 
 THEORY := $(filter-out __init__,$(basename $(notdir $(wildcard experiments/theory/*.py))))
+THEORY_FIGURES := $(filter-out __init__ common,$(basename $(notdir $(wildcard figures/theory/*.py))))
 
 .PHONY: quickstart paper experiments theory figures tables api test test-all lint format clean
 
@@ -33,7 +34,7 @@ experiments: $(VENV)/installed
 
 theory: $(VENV)/installed
 	set -e; for script in $(THEORY); do ALDSGD_DATA=$(DATA) $(BIN)/python -m experiments.theory.$$script; done
-	$(BIN)/python -m figures.all --only $(basename $(notdir $(filter-out %_common.py,$(wildcard figures/theory_*.py))))
+	$(BIN)/python -m figures.all --only $(THEORY_FIGURES:%=theory_%)
 	$(BIN)/python theory_report.py
 
 # From the CSVs alone.

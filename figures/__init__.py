@@ -1,4 +1,4 @@
-"""One plotting script per figure, each run as ``python -m figures.<name>``, which write into ``generated/``."""
+"""One plotting script per figure, run with ``python -m``. They write into ``generated/``; README.md lists them."""
 
 import sys
 from importlib import import_module

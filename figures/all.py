@@ -65,9 +65,10 @@ def usual(results: Path) -> list[str]:
 
 
 def figures_named(name: str) -> list[Draw]:
-    """Return the functions that draw one study, or the one figure in the module ``figures.NAME``."""
-    if not find(name) and script_drawn_by(name):
-        return [import_module(f"figures.{name}").draw]
+    """Return the functions that draw one study, or the one registered figure that has this name."""
+    if not find(name) and name in _registered_figures():
+        module, _ = _registered_figures()[name]
+        return [import_module(module).draw]
     return draw_functions(study_named(name))
 
 
@@ -95,9 +96,22 @@ def figure_of(name: str) -> Draw:
     return lambda *arguments, **options: [path for function in functions for path in function(*arguments, **options)]
 
 
+def _figure_name(module: str) -> str:
+    """Return the name by which ``--only`` selects the figure that a module draws."""
+    package, _, name = module.rpartition(".")
+    return {"figures.theory": f"theory_{name}", "figures.paper": f"paper.{name}"}.get(package, name)
+
+
+def _registered_figures() -> dict[str, tuple[str, str]]:
+    """Return the name of each registered figure -> its module, and the name of the results that it draws."""
+    scripts = registry().values()
+    return {_figure_name(module): (module, script.listed_as) for script in scripts for module in script.figures}
+
+
 def script_drawn_by(module_name: str) -> str | None:
-    """Return the name of the results that the module ``figures.<module_name>`` draws, if it is registered."""
-    return next((entry.listed_as for entry in registry().values() if f"figures.{module_name}" in entry.figures), None)
+    """Return the name of the results that the figure with this name draws, if it is registered."""
+    _, results = _registered_figures().get(module_name, (None, None))
+    return results
 
 
 def selected(results: Path, request: str) -> list[Draw]:

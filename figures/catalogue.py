@@ -6,10 +6,11 @@ from functools import partial
 from importlib import import_module
 from inspect import signature
 from pathlib import Path
+from typing import Any
 
 from experiments.study.definition import Study
 from experiments.study.results import Recorded
-from figures import judges, losses, style
+from figures import style
 from figures.common import against_bytes, overview
 
 #: Takes the folder of results, the output folder and the width in inches, and returns the files written.
@@ -21,15 +22,25 @@ def delay(config: Mapping) -> str:
     return f"{config['latency'] / config['compute_seconds']:g}"
 
 
+def _draw_with(
+    module: str, results: Path, out: Path, width: float = style.PAGE_WIDTH, *, preset: str = "", **options: Any
+) -> list[Path]:
+    """Draw with the figure of another study. Its module is imported only now, because it imports this package."""
+    return import_module(module).draw(results, out, width, preset=preset, **options)
+
+
+_like_judges = partial(_draw_with, "figures.studies.judges")
+_like_losses = partial(_draw_with, "figures.studies.losses")
+
 #: Experiments that use a general plot or another experiment's. All others without a figure get ``overview``.
 ALIKE = {
     "ablation": overview,
     **dict.fromkeys(("compression", "local_steps"), against_bytes),
     **dict.fromkeys(
-        ("leaders", "leaders_cifar10", "equal_time", "proposal", "who_leads"), partial(judges.draw, lowest=-10)
+        ("leaders", "leaders_cifar10", "equal_time", "proposal", "who_leads"), partial(_like_judges, lowest=-10)
     ),
-    "heterogeneous": partial(judges.draw, lowest=-3),
-    "staleness": partial(losses.draw, value=delay, label="message delay (gradient steps)"),
+    "heterogeneous": partial(_like_judges, lowest=-3),
+    "staleness": partial(_like_losses, value=delay, label="message delay (gradient steps)"),
 }
 
 

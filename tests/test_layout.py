@@ -30,7 +30,9 @@ def imports() -> nx.DiGraph:
     def visit(module: str, node: ast.AST) -> None:
         found = []
         if isinstance(node, ast.ImportFrom) and node.level:  # one baseline imports another
-            found = [f"baselines.{node.module or alias.name}" for alias in node.names]
+            package = module.rsplit(".", node.level)[0]
+            found = [f"{package}.{node.module or alias.name}" for alias in node.names]
+            assert known.keys() >= set(found), module
         elif isinstance(node, ast.ImportFrom) and node.module:
             names = [f"{node.module}.{alias.name}" for alias in node.names]
             found = [name if name in known else node.module for name in names]
@@ -141,3 +143,10 @@ def test_the_top_level_of_experiments_stays_short():
     own_studies = {f"{script.name}.py" for script in registry().values() if not script.registered}
     entries = {path.name for path in (ROOT / "experiments").iterdir() if not path.name.startswith(".")}
     assert len(entries - own_studies - {"__pycache__"}) <= 27
+
+
+def test_the_subfolders_of_the_figures_are_imported_only_by_name():
+    """They import the shared modules at the top of the folder, so the other direction would make a cycle."""
+    at_top = [edge for edge in imports().edges if re.fullmatch(r"figures\.\w+", edge[0])]
+    subfolders = tuple(f"figures.{name}." for name in ("extended", "report", "studies", "theory"))
+    assert at_top and [edge for edge in at_top if edge[1].startswith(subfolders)] == []

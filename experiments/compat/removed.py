@@ -38,7 +38,7 @@ MOST_WORDS = 20
 # experiments.theory_floor
 LENGTH = 80
 THINNED = 4
-# figures.theory_floor
+# figures.theory.floor
 PROBLEMS = {"quadratics": "quadratics with additive noise", "logistic": "non-convex logistic regression"}
 METHODS = ("AL-DSGD on D-PSGD", "D-PSGD")
 

@@ -50,9 +50,9 @@ from experiments.studies.leader_choice.proposal import less_best
 from experiments.studies.robustness import half_rates
 from experiments.study.catalogue import script_modules
 from figures import all as figures
-from figures import baseline_audit as audit
-from figures import communication as traffic
 from figures import style
+from figures.extended import baseline_audit as audit
+from figures.extended import communication as traffic
 from tests.helpers.calling import surroundings
 
 ROOT = Path(__file__).parents[2]
@@ -135,7 +135,7 @@ def test_smoke_presets_are_small(smoke):
 
 def test_figures_and_tables_come_back_byte_for_byte(smoke, tmp_path):
     for folder in ("first", "second"):
-        for name in ("convergence", "sensitivity", "baseline_audit"):
+        for name in ("extended.convergence", "studies.sensitivity", "extended.baseline_audit"):
             importlib.import_module(f"figures.{name}").draw(smoke, tmp_path / folder)
         (tmp_path / folder / "tables.md").write_text(paper_tables.render("all", smoke), encoding="utf-8")
     assert len(list((tmp_path / "first").iterdir())) == 10  # a PDF, a PNG and a caption of each, and the tables
@@ -168,13 +168,14 @@ def test_tables_and_figures_of_some_of_the_runs_say_so(smoke, tmp_path):
         assert (
             f"2 of {len(entries)} runs are complete; the rest is not measured" in paper_tables.table(name, root).caption
         )
-        assert importlib.import_module(f"figures.{name}").draw(root, tmp_path, style.COLUMN_WIDTH)
+        (draw,) = figures.figures_named(name)
+        assert draw(root, tmp_path, style.COLUMN_WIDTH)
 
 
 def test_tables_and_figures_never_import_torch():
-    code = "import sys, paper_tables, figures.all, importlib\n" + "".join(
-        f"importlib.import_module('figures.{path.stem}')\n" for path in (ROOT / "figures").glob("[a-z]*.py")
-    )
+    paths = [path.relative_to(ROOT).with_suffix("") for path in (ROOT / "figures").rglob("[a-z]*.py")]
+    assert len(paths) > 50
+    code = "import sys, paper_tables\n" + "".join(f"import {'.'.join(path.parts)}\n" for path in paths)
     subprocess.run([sys.executable, "-c", f"{code}assert 'torch' not in sys.modules"], cwd=ROOT, check=True)
 
 

@@ -12,9 +12,10 @@ from aldsgd.records.listings import MissingRuns
 from experiments import communication, convergence, final_accuracy, main_result
 from experiments.report.paper.full_size import PREDICTED, fitted_accuracy
 from experiments.report.paper.main_result import headline_table
-from figures import explore, group_size
+from figures import explore
 from figures.paper import final_accuracy as final_accuracy_figure
 from figures.paper import main_result as main_figure
+from figures.report import group_size
 from tests.helpers.made_up_runs import write_run
 from tests.helpers.studies import run_study
 

@@ -11,7 +11,7 @@ from aldsgd.records.store import RunStore
 from experiments import final_accuracy, main_result
 from experiments.report.claims_page import render, verdict_table
 from experiments.report.full_size_claims import summarize_full_size
-from figures import full_size_curves
+from figures.report import full_size_curves
 
 pytestmark = pytest.mark.long
 

@@ -23,7 +23,7 @@ from experiments.shared import four_texts
 from experiments.shared.setups import gossip_diloco as gossip_diloco_setup
 from experiments.shared.step_times import waiting_clock
 from experiments.studies.other_methods import gossip_diloco as study
-from figures.gossip_diloco import draw
+from figures.studies.gossip_diloco import draw
 
 RESULTS = Path(__file__).parents[2] / "results"
 MODELS = ("from scratch", "fine-tuned")

@@ -34,8 +34,8 @@ from experiments.shared.claimed import (
 )
 from experiments.studies.other_methods import referee
 from experiments.studies.other_methods.referee import table as judged_claims
-from figures import referee as figure
 from figures import style
+from figures.studies import referee as figure
 from tests.helpers.calling import call
 from tests.helpers.pretended_runs import as_if_trained, record
 from tests.helpers.second import last, read, series

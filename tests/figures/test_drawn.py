@@ -4,6 +4,7 @@ import os
 import re
 import subprocess
 import sys
+from importlib import import_module
 
 import matplotlib.image
 import numpy as np
@@ -17,7 +18,8 @@ from baselines import discovery as registry
 from baselines.discovery import VARIANTS
 from experiments.report.runs import Experiment
 from figures import all as all_figures
-from figures import common, judges, quickstart, style
+from figures import common, quickstart, style
+from figures.studies import judges
 from tests.experiments.test_tables import METHODS, ROOT, learning_curves, network_row, record
 
 
@@ -157,6 +159,17 @@ def test_pngs_are_committed_for_the_figures_that_pages_show():
     pages = "".join(path.read_text(encoding="utf-8") for path in files if path.suffix == ".md")
     shown = set(re.findall(r"figures/generated/([\w.]+\.png)\)", pages))
     assert {path.name for path in files if path.suffix == ".png"} == shown
+
+
+@pytest.mark.parametrize(
+    ("name", "module"),
+    [
+        *((name, f"report.{name}") for name in ("primary", "group_size", "leader_effects", "full_size_curves")),
+        ("theory_leader_map", "theory.leader_map"),
+    ],
+)
+def test_a_figure_without_a_script_of_its_name_is_found_in_its_subfolder(name, module):
+    assert all_figures.figure_of(name) is import_module(f"figures.{module}").draw
 
 
 def test_all_figures(tmp_path, capsys):

@@ -15,9 +15,10 @@ from matplotlib.text import Annotation
 from aldsgd.records.listings import load_experiment, write_experiment
 from baselines.discovery import VARIANTS
 from experiments.report.comparison import select
-from figures import compare, style, theory_common
+from figures import compare, style
 from figures.all import SEARCHES, draw, figure_of, usual
 from figures.looks import look
+from figures.theory import common as theory_common
 from tests.experiments.test_tables import network_row, record
 
 ROOT = Path(__file__).resolve().parents[2]

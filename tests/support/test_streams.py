@@ -180,7 +180,7 @@ def test_nothing_of_a_run_is_seeded_by_hand():
                "torch.cuda.manual_seed", "random.seed", "np.random.seed")  # fmt: skip
     seeded = tuple(f"{seeder}(torch_seed(" for seeder in seeders)
     found = 0
-    for path in (*ROOT.glob("aldsgd/**/*.py"), *ROOT.glob("baselines/*.py")):
+    for path in (*ROOT.glob("aldsgd/**/*.py"), *ROOT.glob("baselines/**/*.py")):
         if path.parent.name == "theory" or path.stem in ("streams", "launch"):  # whose workers' scripts seed themselves
             continue
         for call in ast.walk(ast.parse(path.read_text(encoding="utf-8"))):

@@ -219,7 +219,7 @@ def test_a_table_that_was_altered_is_refused(results, tmp_path, capsys):
 
 @pytest.mark.parametrize("name", FIGURES)
 def test_figures_are_drawn_and_repeat(results, tmp_path, name):
-    draw = importlib.import_module(f"figures.{name}").draw
+    draw = importlib.import_module(name.replace("theory_", "figures.theory.")).draw
     written = draw(results, tmp_path)
     assert [path.name for path in written] == [f"{name}.pdf", f"{name}.png"]
     picture = written[1].read_bytes()
@@ -227,7 +227,8 @@ def test_figures_are_drawn_and_repeat(results, tmp_path, name):
 
 
 def test_reporting_and_drawing_never_load_torch():
-    names = ", ".join(["experiments.shared.theory_common", *(f"figures.{name}" for name in FIGURES)])
+    modules = [name.replace("theory_", "figures.theory.") for name in FIGURES]
+    names = ", ".join(["experiments.shared.theory_common", *modules])
     code = f"import sys, theory_report, {names}; sys.exit('torch' in sys.modules)"
     subprocess.run([sys.executable, "-c", code], check=True, cwd=Path(theory_report.__file__).parent)
 

@@ -1,0 +1,1 @@
+"""The figures of the extended studies of the paper's scripts."""

@@ -1,0 +1,1 @@
+"""The figures of docs/report.md that combine the runs of several experiments."""

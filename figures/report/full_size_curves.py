@@ -1,0 +1,47 @@
+"""Accuracy of the runs with the paper's network against epochs and bytes. python -m figures.report.full_size_curves"""
+
+from matplotlib.artist import Artist
+from matplotlib.figure import Figure
+
+from experiments.report.paper.communication import target_accuracy
+from experiments.report.paper.convergence import mean_accuracy
+from experiments.report.paper.explanation import SETTING
+from experiments.report.paper.full_size_curves import Levels, describe_targets, require_levels
+from figures import source_data, style
+from figures.common import figure, script
+from figures.paper.common import ACCURACY, finish_panels, record_curve
+from figures.paper.main_result import curve_style
+
+SUBJECT = (
+    "The mean test accuracy of 8 workers against epochs (top) and against the bytes that they have sent in total "
+    "(bottom); the 53.8 % graphs have fewer edges than the 100 % graphs. The baseline follows the D-PSGD schedule of "
+    "the authors' code, and the control is AL-DSGD without its leaders. The learning rate drops at epochs 100 and 150."
+)
+
+
+@figure("full_size_curves", lambda results, _: require_levels(results))
+def draw(levels: Levels) -> Figure:
+    drawing, panels = style.grid(2, len(levels), 5.0, 2.0, across=len(levels), sharex="row", sharey="all")
+    handles: dict[str, Artist] = {}
+    for (by_epoch, by_bytes), (level, rows) in zip(panels.T, levels.items(), strict=True):
+        target = 100 * target_accuracy(rows[0])
+        for axes, column, unit in ((by_epoch, "epoch", 1), (by_bytes, "logical_bytes", 1e9)):
+            for index, row in enumerate(rows):
+                curve = row.runs[0].curve
+                look = curve_style(row) | {"linewidth": 1.0, "markersize": 3.5, "markevery": (2 * index, 8)}
+                (line,) = axes.plot(curve[column] / unit, 100 * curve["mean_accuracy"], **look, label=row.label)
+                handles[row.label] = line
+                epochs = curve["epoch"].tolist()
+                record_curve(axes, row, mean_accuracy, epochs, scale=100, quantity=ACCURACY, worker="mean", level=level)
+            target_line = axes.axhline(target, color="0.1", linewidth=0.6, zorder=1.9, label="target")
+            source_data.record(axes, [{"quantity": "target accuracy (%)", "value": target}])
+            axes.set(title=f"{level} graphs", ylabel=f"mean {ACCURACY}")
+        style.epoch_axis(by_epoch)
+        by_bytes.set(xlabel="sent (GB)", xscale="log")
+    style.key(drawing, [*handles.values(), target_line], columns=4, handlelength=3)
+    style.caption(drawing, f"{SUBJECT} {describe_targets(levels)} {SETTING}")
+    return finish_panels(drawing)
+
+
+if __name__ == "__main__":
+    raise SystemExit(script("full_size_curves", draw))

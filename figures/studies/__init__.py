@@ -1,0 +1,1 @@
+"""The figures of our own studies, which go beyond the paper."""

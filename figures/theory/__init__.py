@@ -1,0 +1,1 @@
+"""The figures of the theory checks in experiments/theory/."""
