@@ -31,7 +31,11 @@ def entries_of(module: str) -> list[Method]:
     return [entry for entry in vars(import_module(module)).values() if isinstance(entry, Method)]
 
 
-_MODULES = pkgutil.iter_modules([str(baselines_folder())], "aldsgd.baselines.")
+# Not walk_packages, which would import every helper script of a package that a user has put here.
+_MODULES = [
+    *pkgutil.iter_modules([str(baselines_folder())], "aldsgd.baselines."),
+    *pkgutil.iter_modules([str(baselines_folder() / "related")], "aldsgd.baselines.related."),
+]
 _FILES = [found.name for found in _MODULES if found.name != __name__]
 _FOUND = [entry for module in ("aldsgd.al_dsgd_variants", *_FILES) for entry in entries_of(module)]
 METHODS: dict[str, Method] = {entry.name: entry for entry in sorted(_FOUND, key=attrgetter("place", "name"))}

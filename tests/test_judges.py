@@ -18,7 +18,7 @@ from aldsgd.support.streams import rng
 from aldsgd.training.settings import Settings
 from aldsgd.training.trainer import Trainer
 from baselines.dpsgd import DPSGD
-from baselines.local_sgd import LocalSteps
+from baselines.related.local_sgd import LocalSteps
 from tests.helpers import reference
 from tests.helpers.stepping import rule, state_of, take
 

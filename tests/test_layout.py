@@ -150,3 +150,9 @@ def test_the_subfolders_of_the_figures_are_imported_only_by_name():
     at_top = [edge for edge in imports().edges if re.fullmatch(r"figures\.\w+", edge[0])]
     subfolders = tuple(f"figures.{name}." for name in ("extended", "report", "studies", "theory"))
     assert at_top and [edge for edge in at_top if edge[1].startswith(subfolders)] == []
+
+
+def test_the_top_levels_of_the_baselines_and_the_figures_stay_short():
+    assert len(list(ROOT.glob("baselines/*.py"))) <= 7 and len(list(ROOT.glob("figures/*.py"))) <= 12
+    assert imports().has_edge("baselines.related.beer", "baselines.related.choco")
+    assert imports().has_edge("baselines.related.choco", "baselines.dpsgd")

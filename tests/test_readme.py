@@ -40,9 +40,10 @@ WRITTEN = (
     *sorted((ROOT / "docs").glob("*.md")),
 )
 PAGES = {path: path.read_text(encoding="utf-8") for path in WRITTEN}
+FOLDERS = ("baselines", "experiments", "figures", "results")
 GUIDES = {
     ROOT / name: re.sub("<!-- Generated .*", "", (ROOT / name).read_text(encoding="utf-8"))
-    for name in ("CLAIMS.md", "THEORY.md", "experiments/README.md", "results/README.md", "results/FORMAT.md")
+    for name in ("CLAIMS.md", "THEORY.md", "results/FORMAT.md", *(f"{folder}/README.md" for folder in FOLDERS))
 }
 
 

@@ -48,16 +48,28 @@ class OldNameFinder:
 
 
 def find_baseline(name: str) -> ModuleSpec | None:
-    """Return ``baselines.X`` as a second name of ``aldsgd.baselines.X``, so that no class exists twice."""
-    file = baselines_folder() / f"{name.partition('.')[2]}.py"
-    if not file.is_file():
+    """Return ``baselines.X`` as a second name of ``aldsgd.baselines.X``, so that no class exists twice.
+
+    The methods that have moved into ``baselines.related`` are also found under their old names.
+    """
+    new_name = f"aldsgd.{name}"
+    if not _baseline_file(new_name):
+        new_name = RELOCATED.get(new_name, new_name)
+    if not (file := _baseline_file(new_name)):
         return None
-    if not is_ours("baselines"):
-        if find_file(name):
-            return None
+    on_disk = find_file(name)
+    if on_disk and Path(on_disk.origin or "").resolve() != file.resolve():  # the user's module
+        return None
+    if not on_disk and not is_ours("baselines"):
         # Pickles of earlier versions name their classes like this, and must load inside any project.
-        warnings.warn(f"your package 'baselines' has no module {name}; using aldsgd.{name}", stacklevel=2)
-    return alias_spec(name, f"aldsgd.{name}", str(file))
+        warnings.warn(f"your package 'baselines' has no module {name}; using {new_name}", stacklevel=2)
+    return alias_spec(name, new_name, str(file))
+
+
+def _baseline_file(name: str) -> Path | None:
+    """Return the source file of the module or package ``aldsgd.baselines.X``, if there is one."""
+    path = baselines_folder().joinpath(*name.split(".")[2:])
+    return next((file for file in (path.with_name(f"{path.name}.py"), path / "__init__.py") if file.is_file()), None)
 
 
 def find_moved(name: str) -> ModuleSpec | None:

@@ -211,7 +211,7 @@ def exact_trajectory(
 
 def build(o: Any, s: Any, kind: Any = None) -> Any:
     """aldsgd.method.catalogue.built(LSGD, options, setting)"""
-    own = sys.modules["aldsgd.baselines.lsgd"].LSGD
+    own = sys.modules["aldsgd.baselines.related.lsgd"].LSGD
     return built(kind or own, o, s, arguments_of(own))  # a class derived from it may take *arguments
 
 

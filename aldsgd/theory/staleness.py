@@ -69,7 +69,7 @@ def led(
     """Whom a worker follows, as places in its mailbox, itself first, and the weights of W, of the best and of the one
     of largest degree.
 
-    losses, degrees, ages: of its entries. own: c1, c2, p1, p2. age, limit: as of ``baselines.async_aldsgd``.
+    losses, degrees, ages: of its entries. own: c1, c2, p1, p2. age, limit: as of ``baselines.related.async_aldsgd``.
     """
     able = [k for k in range(len(ages)) if math.isfinite(losses[k]) and (age != "bound" or ages[k] <= limit)] or [0]
     best = min(able, key=lambda k: losses[k])

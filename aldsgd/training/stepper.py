@@ -285,7 +285,7 @@ class Stepper(Steps):
             self.counted = 0
             warnings.warn(
                 f"{type(self.algorithm).__name__} takes a second gradient in a step, which the modelled time lacks; "
-                "let its step be of a class with gradients = 2, as in baselines/dfedsam.py",
+                "let its step be of a class with gradients = 2, as in baselines/related/dfedsam.py",
                 stacklevel=4,
             )
         return self.passes.again(self.network.step)

@@ -18,8 +18,8 @@ from aldsgd.method.iteration import advance, started
 from aldsgd.method.step import Step
 from aldsgd.network.one_process import LocalNetwork
 from aldsgd.workers.optimizer import LocalRule
-from baselines.d2 import matrix_of
 from baselines.discovery import METHODS, module_of
+from baselines.related.d2 import matrix_of
 from experiments.running.configuration import RunConfig
 
 #: Steps that are recorded, and steps of an epoch, of which the schedule of the rate has three.

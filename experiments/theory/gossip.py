@@ -29,13 +29,13 @@ from aldsgd.method.step import Meter
 from aldsgd.support.errors import ConfigError
 from aldsgd.theory.spectra import disagreement_part, period_contraction
 from baselines.allreduce import AllReduce
-from baselines.d2 import D2
-from baselines.decentlam import DecentLaM
 from baselines.dpsgd import DPSGD, WEIGHTS
-from baselines.exact_diffusion import ExactDiffusion
-from baselines.gradient_tracking import GradientTracking
-from baselines.momentum_tracking import MomentumTracking
-from baselines.quasi_global import QuasiGlobal
+from baselines.related.d2 import D2
+from baselines.related.decentlam import DecentLaM
+from baselines.related.exact_diffusion import ExactDiffusion
+from baselines.related.gradient_tracking import GradientTracking
+from baselines.related.momentum_tracking import MomentumTracking
+from baselines.related.quasi_global import QuasiGlobal
 from experiments.report.statements import ANY, PLAIN, RANKS, Statement, at_most, each, intervals, named
 from experiments.shared.theory_common import Frame, Frames, script
 

@@ -24,9 +24,9 @@ from aldsgd.graphs.links import LINKS
 from aldsgd.method.step import Meter
 from aldsgd.theory.landscapes import METHODS, Landscape, descend, egg_box, factorisation, wells
 from baselines.allreduce import AllReduce
-from baselines.easgd import EASGD
-from baselines.lsgd import LSGD
-from baselines.lsgd_plus import LSGDPlus
+from baselines.related.easgd import EASGD
+from baselines.related.lsgd import LSGD
+from baselines.related.lsgd_plus import LSGDPlus
 from experiments.report.statements import Statement, at_most, each, intervals, named
 from experiments.shared.theory_common import Frame, Frames, script
 

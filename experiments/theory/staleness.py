@@ -24,9 +24,9 @@ from aldsgd.support.statistics import mean_interval
 from aldsgd.theory.leaders import README
 from aldsgd.theory.quadratics import Quadratics
 from aldsgd.theory.staleness import geometric, harmonic, others_staleness, speed_up
-from baselines.async_aldsgd import AsynchronousALDSGD
-from baselines.async_server import AsynchronousServer
 from baselines.dpsgd import DPSGD
+from baselines.related.async_aldsgd import AsynchronousALDSGD
+from baselines.related.async_server import AsynchronousServer
 from experiments.report.statements import Case, Statement, at_most, by_chance, each, gaps, named, said
 from experiments.shared.theory_common import Frame, Frames, Series, script
 

@@ -7,7 +7,7 @@ import torch
 
 from aldsgd.method.algorithm import checked
 from aldsgd.support.errors import ConfigError
-from baselines.downpour import Downpour
+from baselines.related.downpour import Downpour
 from experiments.running.configuration import RunConfig
 from tests.asynchronous.test_virtual_time import trainer
 

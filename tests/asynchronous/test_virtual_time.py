@@ -24,7 +24,7 @@ from aldsgd.training.settings import Settings
 from aldsgd.training.start_run import trainer_for
 from aldsgd.training.unused_settings import undone
 from aldsgd.workers.optimizer import LocalRule
-from baselines.async_server import AsynchronousServer
+from baselines.related.async_server import AsynchronousServer
 from experiments.running.configuration import RunConfig
 from tests.helpers.crashing import crash
 

@@ -9,7 +9,7 @@ from scipy.linalg import expm
 
 from aldsgd.graphs import complete, ring
 from aldsgd.support.errors import ConfigError
-from baselines.acid import A2CiD2, constants
+from baselines.related.acid import A2CiD2, constants
 from experiments.running.configuration import RunConfig
 from tests.asynchronous.test_virtual_time import BASE, Plain, trainer
 from tests.helpers.crashing import crash

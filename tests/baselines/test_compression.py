@@ -16,14 +16,14 @@ from aldsgd.method.codecs import QSGD, RandomSparse, Sign, Sparse, SparseLevels,
 from aldsgd.method.step import Exchange, Meter, Step
 from aldsgd.support.errors import ConfigError
 from aldsgd.training.start_run import train
-from baselines.beer import BEER
-from baselines.choco import CHOCO
-from baselines.d2 import matrix_of
 from baselines.dpsgd import DPSGD, ReleasedDPSGD
-from baselines.gradient_tracking import GradientTracking
-from baselines.local_sgd import LocalSteps
-from baselines.motef import MoTEF
-from baselines.quasi_global import QuasiGlobal
+from baselines.related.beer import BEER
+from baselines.related.choco import CHOCO
+from baselines.related.d2 import matrix_of
+from baselines.related.gradient_tracking import GradientTracking
+from baselines.related.local_sgd import LocalSteps
+from baselines.related.motef import MoTEF
+from baselines.related.quasi_global import QuasiGlobal
 from experiments.running.configuration import RunConfig, from_record
 from tests.helpers.quadratics import Quadratics, end, gossip, random_graph, walk
 

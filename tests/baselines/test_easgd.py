@@ -9,7 +9,7 @@ import torch
 from aldsgd.graphs.links import LINKS, Link
 from aldsgd.method.step import Meter
 from aldsgd.support.errors import ConfigError
-from baselines.easgd import EAMSGD, EASGD
+from baselines.related.easgd import EAMSGD, EASGD
 from baselines.single import Single
 from tests.helpers.leading import Nothing, Problem, walk
 

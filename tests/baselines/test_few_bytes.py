@@ -11,11 +11,11 @@ from aldsgd.method.step import Meter
 from aldsgd.support.errors import ConfigError
 from baselines.allreduce import AllReduce
 from baselines.dpsgd import DPSGD
-from baselines.local_sgd import LocalSteps
-from baselines.outer_step import OuterStep
+from baselines.related.local_sgd import LocalSteps
+from baselines.related.outer_step import OuterStep
+from baselines.related.sparseloco import SparseLoCo
+from baselines.related.streaming_diloco import StreamingDiLoCo
 from baselines.single import Single
-from baselines.sparseloco import SparseLoCo
-from baselines.streaming_diloco import StreamingDiLoCo
 from experiments.running.configuration import RunConfig
 from tests.baselines.test_local_steps import CLOSE, SLOWLY, same
 from tests.helpers.quadratics import Quadratics, end, random_graph, walk

@@ -10,11 +10,11 @@ from aldsgd.graphs.schedules import drawn, random_matching
 from aldsgd.method.codecs import Cosines, Sparse
 from aldsgd.support.errors import ConfigError
 from baselines.allreduce import AllReduce
-from baselines.demo import DeMo
 from baselines.dpsgd import DPSGD
-from baselines.gasloc import GASLoC
-from baselines.local_sgd import LocalSteps
-from baselines.outer_step import DiLoCo, OuterStep
+from baselines.related.demo import DeMo
+from baselines.related.gasloc import GASLoC
+from baselines.related.local_sgd import LocalSteps
+from baselines.related.outer_step import DiLoCo, OuterStep
 from tests.baselines.test_few_bytes import bytes_a_step
 from tests.baselines.test_local_steps import CLOSE, SLOWLY, same
 from tests.helpers.quadratics import Quadratics, end, walk

@@ -11,19 +11,19 @@ from aldsgd.compat import identity as old_identity
 from aldsgd.graphs import Rotation, complete, paper_graph, ring
 from aldsgd.support.errors import ConfigError
 from baselines.allreduce import AllReduce
-from baselines.beer import BEER
-from baselines.d2 import D2, matrix_of
-from baselines.decentlam import DecentLaM
-from baselines.demuon import DeMuon
 from baselines.dpsgd import DPSGD
-from baselines.dsgd_ac import AdaptiveConsensus
-from baselines.exact_diffusion import ExactDiffusion
-from baselines.gradient_tracking import GradientTracking
-from baselines.kgt import KGT
-from baselines.local_sgd import LocalSteps
 from baselines.matcha import MATCHA
-from baselines.momentum_tracking import MomentumTracking
-from baselines.quasi_global import QuasiGlobal
+from baselines.related.beer import BEER
+from baselines.related.d2 import D2, matrix_of
+from baselines.related.decentlam import DecentLaM
+from baselines.related.demuon import DeMuon
+from baselines.related.dsgd_ac import AdaptiveConsensus
+from baselines.related.exact_diffusion import ExactDiffusion
+from baselines.related.gradient_tracking import GradientTracking
+from baselines.related.kgt import KGT
+from baselines.related.local_sgd import LocalSteps
+from baselines.related.momentum_tracking import MomentumTracking
+from baselines.related.quasi_global import QuasiGlobal
 from baselines.single import Single
 from experiments.running.configuration import RunConfig
 from tests.helpers import reference

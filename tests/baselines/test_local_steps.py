@@ -16,16 +16,16 @@ from aldsgd.support.errors import ConfigError
 from aldsgd.training.start_run import train
 from aldsgd.training.trainer import Trainer
 from baselines.allreduce import AllReduce
-from baselines.decentlam import DecentLaM
-from baselines.dfedsam import DFedSAM
 from baselines.dpsgd import DPSGD
-from baselines.dsgd_ac import AdaptiveConsensus
-from baselines.exact_diffusion import ExactDiffusion
-from baselines.kgt import KGT
-from baselines.local_sgd import LocalSteps
-from baselines.noloco import NoLoCo
-from baselines.outer_step import DiLoCo, OuterStep
-from baselines.quasi_global import QuasiGlobal
+from baselines.related.decentlam import DecentLaM
+from baselines.related.dfedsam import DFedSAM
+from baselines.related.dsgd_ac import AdaptiveConsensus
+from baselines.related.exact_diffusion import ExactDiffusion
+from baselines.related.kgt import KGT
+from baselines.related.local_sgd import LocalSteps
+from baselines.related.noloco import NoLoCo
+from baselines.related.outer_step import DiLoCo, OuterStep
+from baselines.related.quasi_global import QuasiGlobal
 from baselines.single import Single
 from experiments import run
 from experiments.running.configuration import RunConfig, from_record

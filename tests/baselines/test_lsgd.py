@@ -10,10 +10,10 @@ from aldsgd.graphs.links import LINKS, Broadcast
 from aldsgd.method.algorithm import Algorithm, checked
 from aldsgd.method.step import Exchange, Gossip, Meter, Step
 from aldsgd.support.errors import ConfigError
-from baselines.lgd import LGD
-from baselines.lsgd import LSGD
-from baselines.lsgd_plus import LSGDPlus
-from baselines.lsgd_released import ReleasedLSGD
+from baselines.related.lgd import LGD
+from baselines.related.lsgd import LSGD
+from baselines.related.lsgd_plus import LSGDPlus
+from baselines.related.lsgd_released import ReleasedLSGD
 from baselines.single import Single
 from tests.helpers.leading import Nothing, Problem, spread, walk
 

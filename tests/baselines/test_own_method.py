@@ -18,7 +18,7 @@ from aldsgd.method.catalogue import Setting
 from aldsgd.network.one_process import LocalNetwork
 from aldsgd.records.store import RunStore
 from baselines.discovery import from_class, look
-from baselines.outer_step import DiLoCo
+from baselines.related.outer_step import DiLoCo
 from tests.helpers import warm
 from tests.helpers.stepping import rule, state_of, take
 

@@ -11,7 +11,7 @@ from aldsgd.method.step import Exchange, Gossip, Meter, Step
 from aldsgd.support.errors import ConfigError
 from baselines.allreduce import AllReduce
 from baselines.dpsgd import DPSGD
-from baselines.sgp import PushSum
+from baselines.related.sgp import PushSum
 from experiments.running.configuration import RunConfig
 from tests.helpers.quadratics import Quadratics, end, random_graph, walk
 

@@ -10,7 +10,7 @@ from aldsgd.graphs import Topology, line, paper_graph, paper_set, ring, star
 from aldsgd.support.errors import ConfigError
 from baselines.allreduce import AllReduce
 from baselines.dpsgd import DPSGD
-from baselines.relaysgd import RelaySGD, spanning_tree
+from baselines.related.relaysgd import RelaySGD, spanning_tree
 from experiments.running.configuration import RunConfig
 from tests.baselines.test_local_steps import CLOSE, SLOWLY, spent
 from tests.helpers.quadratics import Quadratics, end, walk

@@ -9,11 +9,11 @@ import pytest
 from aldsgd.graphs.links import LINKS
 from aldsgd.method.step import Meter
 from aldsgd.support.errors import ConfigError
-from baselines.dppf import DPPF
-from baselines.grawa import GRAWA
-from baselines.lsgd import LSGD
+from baselines.related.dppf import DPPF
+from baselines.related.grawa import GRAWA
+from baselines.related.lsgd import LSGD
+from baselines.related.wasgd import WASGD
 from baselines.single import Single
-from baselines.wasgd import WASGD
 from experiments.running.configuration import RunConfig
 from tests.helpers.leading import Nothing, Problem, spread, walk
 

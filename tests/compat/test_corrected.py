@@ -20,7 +20,7 @@ from aldsgd.records.store import RunStore
 from aldsgd.records.writer import CLOCK_COLUMNS
 from aldsgd.support.choices import STARTS
 from aldsgd.workers.models import for_data
-from baselines.outer_step import OuterStep
+from baselines.related.outer_step import OuterStep
 from experiments import paper_grid, run
 from experiments.running.outdated import FEWER_BYTES, OVERCHARGED, check_current, outdated
 from experiments.tools import compare, pack, recount

@@ -14,7 +14,7 @@ import paper_tables
 from aldsgd.graphs import schedules as known
 from aldsgd.graphs.links import COUNTED, Link
 from aldsgd.support.errors import ConfigError
-from baselines.d2 import matrix_of
+from baselines.related.d2 import matrix_of
 from experiments.report.links import mean_at, seconds_on
 from experiments.report.runs import Experiment
 from experiments.report.tables.field import LINKS

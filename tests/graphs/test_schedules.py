@@ -12,13 +12,13 @@ from aldsgd.network.one_process import LocalNetwork
 from aldsgd.records.store import RunStore
 from aldsgd.support.errors import ConfigError
 from baselines.allreduce import AllReduce
-from baselines.d2 import matrix_of
 from baselines.dpsgd import DPSGD
-from baselines.epidemic import EpidemicLearning
-from baselines.exact_diffusion import ExactDiffusion
-from baselines.gradient_tracking import GradientTracking
-from baselines.quasi_global import QuasiGlobal
-from baselines.teleportation import Teleportation
+from baselines.related.d2 import matrix_of
+from baselines.related.epidemic import EpidemicLearning
+from baselines.related.exact_diffusion import ExactDiffusion
+from baselines.related.gradient_tracking import GradientTracking
+from baselines.related.quasi_global import QuasiGlobal
+from baselines.related.teleportation import Teleportation
 from experiments import run
 from experiments.running.configuration import RunConfig
 from tests.helpers.calling import SHORT, call

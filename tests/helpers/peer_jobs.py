@@ -13,8 +13,8 @@ from aldsgd.graphs.topology import Topology
 from aldsgd.network.processes import ProcessNetwork
 from aldsgd.network.world import World
 from aldsgd.training.start_run import trainer_for
-from baselines.adpsgd import ADPSGD
-from baselines.async_server import AsynchronousServer
+from baselines.related.adpsgd import ADPSGD
+from baselines.related.async_server import AsynchronousServer
 from experiments.running.configuration import RunConfig
 from tests.helpers.crashing import crash
 

@@ -18,6 +18,13 @@ from aldsgd import GradientTracking, DPSGD
 from aldsgd.graphs import ring
 assert GradientTracking(DPSGD(ring(4))).n == 4
 """
+#: Code that passes if the old and new names of a moved method lead to one class, also in pickles.
+CHECK_MOVED = """
+import aldsgd, pickle
+for package in ("baselines", "baselines.related", "aldsgd.baselines", "aldsgd.baselines.related"):
+    assert pickle.loads(f"c{package}.choco\\nCHOCO\\n.".encode()) is aldsgd.CHOCO, package
+assert aldsgd.CHOCO.__module__ == "aldsgd.baselines.related.choco"
+"""
 
 
 def write_project(folder: Path, with_init: bool = True) -> Path:

@@ -24,11 +24,11 @@ from aldsgd.training.start_run import train
 from aldsgd.training.trainer import Trainer
 from baselines.allreduce import AllReduce
 from baselines.dpsgd import DPSGD
-from baselines.easgd import EASGD
-from baselines.gradient_tracking import GradientTracking
-from baselines.local_sgd import LocalSteps
-from baselines.lsgd import LSGD
-from baselines.outer_step import DiLoCo
+from baselines.related.easgd import EASGD
+from baselines.related.gradient_tracking import GradientTracking
+from baselines.related.local_sgd import LocalSteps
+from baselines.related.lsgd import LSGD
+from baselines.related.outer_step import DiLoCo
 from experiments.running.configuration import RunConfig, from_record
 from experiments.running.one_run import prepare, train_run
 from experiments.running.options import Execution

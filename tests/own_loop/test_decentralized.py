@@ -15,10 +15,10 @@ from aldsgd.graphs import line, ring
 from aldsgd.method.algorithm import Algorithm
 from aldsgd.network.processes import ProcessNetwork
 from aldsgd.network.world import World
-from baselines.dfedsam import DFedSAM
-from baselines.easgd import EASGD
-from baselines.quasi_global import QuasiGlobal
-from baselines.wasgd import WASGD
+from baselines.related.dfedsam import DFedSAM
+from baselines.related.easgd import EASGD
+from baselines.related.quasi_global import QuasiGlobal
+from baselines.related.wasgd import WASGD
 from tests.helpers import launched, warm
 from tests.helpers.own_loop import CASES
 from tests.helpers.processes import ROOT, launch

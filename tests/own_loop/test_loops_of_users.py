@@ -22,7 +22,7 @@ from aldsgd.method.step import Exchange, Step
 from aldsgd.own_loop.frameworks import ToldOptimizer, told
 from aldsgd.own_loop.one_worker import Alone
 from aldsgd.workers.torch_optimizer import followed
-from baselines.exact_diffusion import ExactDiffusion
+from baselines.related.exact_diffusion import ExactDiffusion
 from tests.helpers import launched
 from tests.training.test_plain_torch import INPUTS, LABELS
 
@@ -354,7 +354,7 @@ import torch
 import torch.distributed as dist
 from aldsgd import DPSGD, DecentralizedOptimizer
 from aldsgd.graphs import line
-from baselines.gradient_tracking import GradientTracking
+from baselines.related.gradient_tracking import GradientTracking
 
 dist.init_process_group("gloo")
 rank = dist.get_rank()

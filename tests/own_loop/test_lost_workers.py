@@ -17,8 +17,8 @@ from aldsgd.network.processes import ProcessNetwork
 from aldsgd.network.world import PeerError, World
 from aldsgd.own_loop import launch
 from aldsgd.own_loop import membership as elastic
-from baselines.gradient_tracking import GradientTracking
-from baselines.quasi_global import QuasiGlobal
+from baselines.related.gradient_tracking import GradientTracking
+from baselines.related.quasi_global import QuasiGlobal
 from experiments.tools.lost_workers import CSV, at_random, summary, table
 from tests.helpers import warm
 from tests.helpers.processes import ROOT

@@ -15,7 +15,7 @@ from aldsgd.data.arrays import held_out
 from aldsgd.data.shards import shards_of
 from aldsgd.files.tables import Table
 from aldsgd.graphs import line
-from baselines.gradient_tracking import GradientTracking
+from baselines.related.gradient_tracking import GradientTracking
 from tests.helpers import launched
 from tests.test_readme import listing
 

@@ -20,7 +20,7 @@ from aldsgd.support.console import listed as shown
 from aldsgd.support.console import scripts
 from experiments.study.catalogue import paper_studies
 from tests.helpers.studies import PAPER_OUTPUTS
-from tests.helpers.user_project import CHECK_OURS, CHECK_USERS, write_project
+from tests.helpers.user_project import CHECK_MOVED, CHECK_OURS, CHECK_USERS, write_project
 from tests.support.test_packaging import source_files
 
 ROOT = Path(__file__).resolve().parents[2]
@@ -212,6 +212,30 @@ assert sys.path == before
 """
     done = called(f"{site}{os.pathsep}{tmp_path}", tmp_path, "-c", program)
     assert done.returncode == 0, done.stderr
+
+
+@pytest.mark.parametrize("beside_users_packages", [False, True])
+def test_pickles_and_checkpoints_from_before_the_move_open(beside_users_packages, site, tmp_path):
+    project = write_project(tmp_path) if beside_users_packages else tmp_path
+    shutil.copytree(ROOT / "tests" / "released" / "fb9e31a8", project, dirs_exist_ok=True)
+    program = f"""{CHECK_MOVED}
+import gzip, own_code
+for pickled, _ in pickle.load(gzip.open("methods.pickle.gz")).values():
+    assert type(pickle.loads(pickled)).__module__.startswith("aldsgd.")
+trainer = own_code.trainer()
+trainer.run(checkpoints="own_code/checkpoints")
+assert trainer.begun == 3
+"""
+    done = called(f"{site}{os.pathsep}{project}", project, "-c", program)
+    assert done.returncode == 0, done.stderr
+
+
+def test_a_moved_figure_is_drawn_under_its_old_command(site, tmp_path):
+    command = "import aldsgd, runpy; runpy.run_module('figures.group_size', run_name='__main__')"
+    for place, words in ((ROOT, ("-m", "figures.group_size")), (site, ("-c", command))):
+        out = tmp_path / place.name
+        done = called(place, tmp_path, *words, "--results", str(ROOT / "results"), "--out", str(out))
+        assert done.returncode == 0 and (out / "group_size.pdf").is_file(), done.stderr
 
 
 def test_worker_processes_of_a_command_find_our_packages_and_the_users_method(site, tmp_path):

@@ -40,9 +40,9 @@ def test_type_checkers_see_the_objects_that_programs_get():
 
 
 def test_the_table_of_methods_has_every_method_of_the_baselines():
-    modules = [import_module(f"baselines.{found.name}") for found in pkgutil.iter_modules(baselines.__path__)]
+    modules = [import_module(found.name) for found in pkgutil.walk_packages(baselines.__path__, "baselines.")]
     defined = {
-        name: module.__name__.rpartition(".")[2]
+        name: module.__name__.removeprefix("aldsgd.baselines.")
         for module in modules
         for name, cls in inspect.getmembers(module, inspect.isclass)
         if cls.__module__ == module.__name__ and issubclass(cls, aldsgd.Algorithm | Asynchronous)

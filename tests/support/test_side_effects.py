@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.helpers.user_project import CHECK_OURS, CHECK_USERS, write_project
+from tests.helpers.user_project import CHECK_MOVED, CHECK_OURS, CHECK_USERS, write_project
 
 ROOT = Path(__file__).resolve().parents[2]
 
@@ -62,6 +62,32 @@ assert pickle.loads(b"cbaselines.dpsgd\\nDPSGD\\n.") is aldsgd.DPSGD
 assert baselines.registry.METHODS["dpsgd"] is dpsgd.METHOD
 """
     python(tmp_path, "-c", program)
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("package", ["baselines", "baselines.related", "aldsgd.baselines", "aldsgd.baselines.related"])
+def test_no_moved_class_exists_twice(package, tmp_path):
+    python(tmp_path, "-c", f"import {package}.choco\n{CHECK_MOVED}")
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("with_init", [True, False])
+def test_a_moved_method_is_found_beside_the_users_baselines(with_init, tmp_path):
+    python(write_project(tmp_path, with_init), "-c", CHECK_MOVED + CHECK_USERS)
+
+
+def test_a_moved_module_is_an_attribute_of_its_old_package(tmp_path):
+    program = "import aldsgd.baselines, baselines\n"
+    program += "assert baselines.choco.CHOCO is aldsgd.CHOCO and aldsgd.baselines.lsgd.LSGD is aldsgd.LSGD"
+    python(tmp_path, "-c", program)
+
+
+@pytest.mark.long
+def test_a_users_method_may_have_the_old_name_of_a_moved_one(tmp_path):
+    project = write_project(tmp_path)
+    (project / "baselines" / "fedavg.py").rename(project / "baselines" / "choco.py")
+    short = ("--train-images", "64", "--test-images", "20", "--epochs", "1", "--batch", "4", "--seeds", "0")
+    python(project, "-m", "aldsgd", "run", "--method", "baselines.choco:FedAvg", "--rounds", "3", *short)
 
 
 def test_an_old_pickle_loads_beside_the_users_baselines_with_a_warning(tmp_path):

@@ -16,7 +16,7 @@ from aldsgd.theory import records
 from aldsgd.theory.gossip import Unlike, left, moved, products, rest
 from aldsgd.theory.many_workers import one_run
 from baselines.dpsgd import DPSGD
-from baselines.exact_diffusion import ExactDiffusion
+from baselines.related.exact_diffusion import ExactDiffusion
 from experiments.report.statements import CONFIRMED, REFUTED, UNTESTED
 from experiments.shared import theory_common
 from experiments.study.catalogue import script_modules

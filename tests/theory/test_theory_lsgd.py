@@ -8,8 +8,8 @@ import pytest
 
 from aldsgd.theory import records
 from aldsgd.theory.landscapes import descend, egg_box, factorisation, wells
-from baselines.easgd import EASGD
-from baselines.lgd import LGD
+from baselines.related.easgd import EASGD
+from baselines.related.lgd import LGD
 from experiments.shared import theory_common
 from experiments.theory import lsgd as theory_lsgd
 from experiments.theory.lsgd import statements as lsgd_statements

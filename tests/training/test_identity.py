@@ -20,11 +20,11 @@ from aldsgd.training.checkpoint import Checkpoints
 from aldsgd.training.identity import common_of, method_of
 from aldsgd.training.settings import Settings
 from aldsgd.training.trainer import Trainer
-from baselines.choco import CHOCO
 from baselines.dpsgd import DPSGD, ReleasedDPSGD
-from baselines.local_sgd import LocalSteps
 from baselines.matcha import MATCHA
-from baselines.quasi_global import QuasiGlobal
+from baselines.related.choco import CHOCO
+from baselines.related.local_sgd import LocalSteps
+from baselines.related.quasi_global import QuasiGlobal
 from baselines.single import Single
 from tests.training.test_training import small_digits
 

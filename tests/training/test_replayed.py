@@ -22,23 +22,23 @@ from aldsgd.training.settings import Settings
 from aldsgd.training.trainer import Trainer
 from aldsgd.workers import models
 from baselines.allreduce import AllReduce
-from baselines.choco import CHOCO
-from baselines.demuon import DeMuon
-from baselines.dfedsam import DFedSAM
 from baselines.discovery import METHODS, VARIANTS
 from baselines.dpsgd import DPSGD, ReleasedDPSGD
-from baselines.dsgd_ac import AdaptiveConsensus
-from baselines.kgt import KGT
 from baselines.matcha import MATCHA
-from baselines.momentum_tracking import MomentumTracking
-from baselines.motef import MoTEF
-from baselines.outer_step import OuterStep
-from baselines.quasi_global import QuasiGlobal
-from baselines.relaysgd import RelaySGD
-from baselines.sgp import PushSum
+from baselines.related.choco import CHOCO
+from baselines.related.demuon import DeMuon
+from baselines.related.dfedsam import DFedSAM
+from baselines.related.dsgd_ac import AdaptiveConsensus
+from baselines.related.kgt import KGT
+from baselines.related.momentum_tracking import MomentumTracking
+from baselines.related.motef import MoTEF
+from baselines.related.outer_step import OuterStep
+from baselines.related.quasi_global import QuasiGlobal
+from baselines.related.relaysgd import RelaySGD
+from baselines.related.sgp import PushSum
+from baselines.related.sparseloco import SparseLoCo
+from baselines.related.streaming_diloco import StreamingDiLoCo
 from baselines.single import Single
-from baselines.sparseloco import SparseLoCo
-from baselines.streaming_diloco import StreamingDiLoCo
 from experiments.cli.paper_plan import SMOKE
 from tests.helpers.pretended_gpu import GPU, aside
 

@@ -17,10 +17,10 @@ from aldsgd import ALDSGD, ConfigError, Settings, Trainer, load, train
 from aldsgd.graphs import ring
 from aldsgd.training.watching import WIDTH, Lines, TensorBoard, divergence, duration, short, size
 from aldsgd.workers import models
-from baselines.choco import CHOCO
 from baselines.dpsgd import DPSGD
-from baselines.local_sgd import LocalSteps
-from baselines.quasi_global import QuasiGlobal
+from baselines.related.choco import CHOCO
+from baselines.related.local_sgd import LocalSteps
+from baselines.related.quasi_global import QuasiGlobal
 from experiments import run
 from tests.helpers.calling import SHORT, call
 from tests.helpers.crashing import crash

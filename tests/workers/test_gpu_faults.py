@@ -16,7 +16,7 @@ from aldsgd.network.nonfinite import finite_rows
 from aldsgd.support.tf32 import tf32_allowed, tf32_switches
 from aldsgd.workers.precision import prepare_device
 from aldsgd.workers.virtual_workers import Workers
-from baselines.adsgd import ADSGD
+from baselines.related.adsgd import ADSGD
 from experiments.running.configuration import RunConfig
 from tests.helpers.pretended_gpu import pretended
 

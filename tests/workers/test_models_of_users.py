@@ -13,9 +13,9 @@ from torch.nn import functional as F
 from aldsgd import DPSGD, AllReduce, ConfigError, Data, Topology, load_model, train
 from aldsgd.asynchronous.clocks import Clock
 from aldsgd.workers.virtual_workers import Workers
-from baselines.adpsgd import ADPSGD
-from baselines.lgd import LGD
-from baselines.quasi_global import QuasiGlobal
+from baselines.related.adpsgd import ADPSGD
+from baselines.related.lgd import LGD
+from baselines.related.quasi_global import QuasiGlobal
 from baselines.single import Single
 
 DRAW = torch.Generator().manual_seed(0)

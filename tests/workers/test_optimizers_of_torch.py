@@ -7,7 +7,7 @@ import torch
 from torch import nn
 
 from aldsgd import DPSGD, AllReduce, ConfigError, DecentralizedOptimizer, Topology
-from baselines.exact_diffusion import ExactDiffusion
+from baselines.related.exact_diffusion import ExactDiffusion
 
 listed = pytest.importorskip("torch.testing._internal.common_optimizers", reason="needs expecttest")
 # Its import forbids every test of this process to set torch's flags.

@@ -2,7 +2,7 @@
 
     python -m experiments.studies.leader_choice.equal_time --data DIR
 
-With fading leaders (this repository's rule, ``baselines.fading_leaders``), each worker evaluates
+With fading leaders (this repository's rule, ``baselines.related.fading_leaders``), each worker evaluates
 every neighbour's model by a forward pass. The rule is compared with D-PSGD, all-reduce and the
 paper's AL-DSGD, which all train for twice as many epochs. These runs take about the same modelled
 time (10 ms per step, a third of that per forward pass, 10 Gb/s) and send twice the bytes. The

@@ -2,7 +2,7 @@
 
     python -m experiments.studies.leader_choice.proposal --data DIR
 
-With fading leaders (``baselines.fading_leaders``), each worker evaluates its neighbours on its own
+With fading leaders (``baselines.related.fading_leaders``), each worker evaluates its neighbours on its own
 batch, and the coefficients decay with the learning rate. They are compared with D-PSGD, DSGD-AC
 with equal and with Metropolis weights, all-reduce, and the paper's AL-DSGD. The presets, conditions
 and learning rates are those of ``who_leads``. Preset cpu uses seeds 20 to 29, which were used

@@ -23,8 +23,8 @@ from aldsgd.graphs import paper_graph
 from aldsgd.method.codecs import QSGD, RandomSparse, Sign, Sparse, largest, only_, uniform
 from aldsgd.training.settings import Settings
 from baselines.dpsgd import DPSGD
-from baselines.gradient_tracking import GradientTracking
-from baselines.quasi_global import QuasiGlobal
+from baselines.related.gradient_tracking import GradientTracking
+from baselines.related.quasi_global import QuasiGlobal
 from experiments.running.command import command
 from experiments.running.options import Parser, positive
 from experiments.tools.bench.common import Steps, batches, measure, medians, model_of, place, row

@@ -24,7 +24,7 @@ from aldsgd.network.processes import ProcessNetwork
 from aldsgd.network.world import join
 from aldsgd.support.errors import ConfigError
 from aldsgd.training.start_run import trainer_for
-from baselines.adpsgd import ADPSGD
+from baselines.related.adpsgd import ADPSGD
 from experiments.running.command import Session, command
 from experiments.running.configuration import RunConfig
 from experiments.running.options import Parser, positive
