@@ -304,6 +304,7 @@ GIVEN = {
     "aldsgd.support.commands": "aldsgd.compat.commands",
     "experiments.all": "experiments.compat.commands experiments.compat.removed aldsgd.training.watching",
     "experiments.report.claims_page": "experiments.compat.removed",
+    "experiments.report.full_size_claims": "experiments.compat.full_size_claims",
     "experiments.report.layouts": "experiments.report.latex_tables experiments.compat.removed",
     "experiments.report.statements": "experiments.compat.removed",
     "experiments.report.tables.cpu_engines": "experiments.compat.removed",

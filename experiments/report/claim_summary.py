@@ -8,7 +8,7 @@ from aldsgd.support.errors import amount
 from aldsgd.support.statistics import MIN_PAIRS, Interval, verdict
 from experiments.report.captions import SPOKEN
 from experiments.report.cells import Table
-from experiments.report.claim_verdicts import REPRODUCED, Measures
+from experiments.report.claim_verdicts import Measures
 from experiments.report.claims import Claim
 from experiments.report.full_size_claims import Summary, summarize_full_size
 from experiments.report.paper import base_gains, main_result
@@ -19,6 +19,7 @@ from experiments.report.tables.theory_floor import FLOOR_TESTS, floor_cases, rec
 from experiments.shared.trials import AUTHORS
 from experiments.study.catalogue import load_study
 
+_MATCHES = {"yes": "The gain matches", "partly": "The gain partly matches", "no": "The gain does not match"}
 MAIN, SPEED = "docs/report.md#the-main-result", "docs/report.md#speed-and-bytes"
 #: Each claim in a few words, and where its evidence is.
 CLAIM_LINKS = {
@@ -38,11 +39,11 @@ def announced_gain(root: Path, worker: str) -> Summary:
     rows = main_result.preregistered_rows(load_study("main_result").load(root, "paper"))
     if (gains := main_result.preregistered_gains(rows)) is None:
         return Summary()
-    outcome, source = REPRODUCED[main_result.reproduction_verdict(gains)], main_result.source_verdict(gains) or ""
-    if source.startswith("from"):
+    outcome = f"{_MATCHES[main_result.reproduction_verdict(gains)]} under the baseline that we infer"
+    if (source := main_result.source_verdict(gains) or "").startswith("from"):
         outcome += f"; it comes {source}"
     number = f"{getattr(gains, worker):+.2f} for the {worker} worker"
-    return Summary(outcome, number, "paper's network, 1 seed, conjectured baseline")
+    return Summary(outcome, number, "paper's network, 1 seed")
 
 
 def sparse_gain(root: Path, runs: Runs) -> Summary:

@@ -1,24 +1,21 @@
 """The short verdicts on claims C3 and C6 to C8 from the runs with the paper's network."""
 
 import math
-from collections.abc import Callable, Mapping
+from collections.abc import Callable
 from pathlib import Path
 from typing import NamedTuple
 
-from experiments.report.captions import listed
+from aldsgd.compat.names import lost
 from experiments.report.paper.base_gains import ON_MATCHA
 from experiments.report.paper.full_size import MATCHA, MATCHA_NO, matcha_outcome, mean_gain, sparse_outcome
 from experiments.report.paper.full_size_curves import DENSE, SPARSE, Levels, Progress, load_levels, measure_progress
-from experiments.report.paper.main_result import AL_DSGD, BASELINE, CONTROL, EVERY_EDGE
+from experiments.report.paper.main_result import AL_DSGD, BASELINE, CONTROL
 
-#: What AL-DSGD is compared with -> the level of the graphs, and the labels of AL-DSGD and of the other method.
-COMPARISONS = {
-    "the authors' D-PSGD": (DENSE, AL_DSGD, BASELINE),
-    "standard D-PSGD": (DENSE, AL_DSGD, EVERY_EDGE),
-    "MATCHA": (SPARSE, AL_DSGD, MATCHA),
-    "MATCHA when added to it": (SPARSE, ON_MATCHA, MATCHA),
-    "the control": (DENSE, AL_DSGD, CONTROL),
-}
+__getattr__ = lost(__name__)
+
+#: The level of the graphs, and the labels of AL-DSGD and of its base algorithm.
+_BASE_PAIRS = ((DENSE, AL_DSGD, BASELINE), (SPARSE, AL_DSGD, BASELINE), (SPARSE, ON_MATCHA, MATCHA))
+_CONTROL_PAIR = (DENSE, AL_DSGD, CONTROL)
 SPARSE_VERDICTS = {
     "Yes": "Larger on the sparse graph, where the baseline disconnects more workers",
     "No": "Not larger on the sparse graph",
@@ -39,37 +36,28 @@ class Summary(NamedTuple):
     setting: str = ""
 
 
-def compare_progress(levels: Levels) -> dict[str, tuple[Progress, Progress]]:
-    """Return the progress of AL-DSGD and of the other method in each comparison; nothing if a run is missing."""
-    recorded = {(level, row.label) for level, rows in levels.items() for row in rows}
-    if any((level, label) not in recorded for level, *labels in COMPARISONS.values() for label in labels):
-        return {}
+def _measure_pairs(levels: Levels, *pairs: tuple[str, str, str]) -> list[tuple[Progress, Progress]]:
+    """Return the progress of both runs of each pair, or nothing if a run is missing."""
     progress = measure_progress(levels)
-    return {name: (progress[level, ours], progress[level, other]) for name, (level, ours, other) in COMPARISONS.items()}
-
-
-def name_wins(wins: Mapping[str, bool]) -> str:
-    """Return the verdict from the comparisons that AL-DSGD wins. Only the control isolates the leaders."""
-    names = [name for name, won in wins.items() if won]
-    if not names:
-        return "Ahead in no comparison"
-    if all(wins.values()):
-        return "Ahead in every comparison"
-    outcome = f"Mixed: ahead only of {listed(names)}"
-    return outcome if wins["the control"] else f"{outcome}; no gain found from the leaders"
+    if any((level, label) not in progress for level, *labels in pairs for label in labels):
+        return []
+    return [(progress[level, ours], progress[level, other]) for level, ours, other in pairs]
 
 
 def summarize_bytes(levels: Levels) -> Summary | None:
-    wins, numbers = {}, []
-    for name, (ours, other) in compare_progress(levels).items():
-        # The curves are noisy, so a saving must hold for both measures.
-        costs = (ours.bytes_to_reach, other.bytes_to_reach), (ours.bytes_to_stay, other.bytes_to_stay)
-        reach, stay = (round(divide_costs(*pair), 2) for pair in costs)
-        wins[name] = max(reach, stay) < 1
-        remark = "" if reach == stay else f" ({reach:.2f} to first reach it)"
-        numbers.append(f"{stay:.2f} against {name}{remark}")
-    number = f"ratio of the bytes to stay above a target accuracy: {', '.join(numbers)}"
-    return Summary(name_wins(wins), number, WITHOUT_RULE) if wins else None
+    if not (pairs := _measure_pairs(levels, *_BASE_PAIRS)):
+        return None
+    reach = [round(divide_costs(ours.bytes_to_reach, base.bytes_to_reach), 2) for ours, base in pairs]
+    stay = [round(divide_costs(ours.bytes_to_stay, base.bytes_to_stay), 2) for ours, base in pairs]
+    # The curves are noisy, so a saving must hold for both measures.
+    savings = sum(max(ratios) < 1 for ratios in zip(reach, stay, strict=True))
+    if savings:
+        outcome = f"It needs fewer bytes than its base algorithm in {savings} of {len(pairs)} comparisons"
+    else:
+        outcome = "No saving: the same bytes as its base algorithm" if set(stay) == {1} else "No saving"
+    ratio = " to ".join(dict.fromkeys(f"{each:.2f}" for each in (min(stay), max(stay))))
+    number = f"{ratio} times as many bytes until the accuracy stays above a target"
+    return Summary(outcome, number, WITHOUT_RULE)
 
 
 def divide_costs(ours: float, other: float) -> float:
@@ -80,15 +68,13 @@ def divide_costs(ours: float, other: float) -> float:
 
 
 def summarize_speed(levels: Levels) -> Summary | None:
-    gains = {
-        name: round(ours.average_accuracy - other.average_accuracy, 1)
-        for name, (ours, other) in compare_progress(levels).items()
-    }
-    if not gains:
+    if not (pairs := _measure_pairs(levels, _CONTROL_PAIR)):
         return None
-    outcome = name_wins({name: gain > 0 for name, gain in gains.items()})
-    numbers = ", ".join(f"{gain:+z.1f} against {name}" for name, gain in gains.items())
-    return Summary(outcome, f"mean worker's accuracy, averaged over epochs: {numbers}", WITHOUT_RULE)
+    ((ours, control),) = pairs
+    gain = round(ours.average_accuracy - control.average_accuracy, 1)
+    outcome = "The leaders speed up training" if gain > 0 else "No speed-up from the leaders"
+    number = f"{gain:+z.1f} against the control, in the mean worker's accuracy averaged over all of training"
+    return Summary(outcome, number, WITHOUT_RULE)
 
 
 def recorded_gain(levels: Levels, level: str, label: str, baseline: str) -> float | None:
@@ -103,7 +89,7 @@ def summarize_sparsity(levels: Levels) -> Summary | None:
     number = f"{gain:+z.2f} for the mean worker"
     if (dense_gain := recorded_gain(levels, DENSE, AL_DSGD, BASELINE)) is not None:
         number += f", against {dense_gain:+z.2f} on the dense graph"
-    setting = f"{SINGLE_RUNS}, conjectured baseline, two of five levels of sparsity"
+    setting = f"{SINGLE_RUNS}, the baseline that we infer, two of five levels of sparsity"
     return Summary(SPARSE_VERDICTS[sparse_outcome(gain)], number, setting)
 
 
@@ -111,7 +97,7 @@ def summarize_matcha(levels: Levels) -> Summary | None:
     if (gain := recorded_gain(levels, SPARSE, ON_MATCHA, MATCHA)) is None:
         return None
     outcome = f"Runs on both; {MATCHA_VERDICTS[matcha_outcome(gain)]}"
-    return Summary(outcome, f"{gain:+z.2f} for the mean worker, including rotation", SINGLE_RUNS)
+    return Summary(outcome, f"{gain:+z.2f} for the mean worker, including rotation", f"{SINGLE_RUNS}, {SPARSE} graphs")
 
 
 SUMMARIES: dict[str, Callable[[Levels], Summary | None]] = {

@@ -11,6 +11,7 @@ from aldsgd.records.store import RunStore
 from experiments import final_accuracy, main_result
 from experiments.report.claims_page import render, verdict_table
 from experiments.report.full_size_claims import summarize_full_size
+from experiments.report.named import Numbers
 from figures.report import full_size_curves
 
 pytestmark = pytest.mark.long
@@ -54,37 +55,39 @@ def table_lines(root):
 @pytest.mark.parametrize(
     ("curve", "cells", "verdict", "ratio"),
     [
-        (USUAL_CURVE, ["150", "150"], "Ahead in no comparison", "1.00 against MATCHA,"),
-        ((50, 78, 80, 80), ["100", "100"], "Mixed: ahead only of MATCHA;", "0.67 against MATCHA,"),
-        ((78, 70, 80, 80), ["50", "150"], "Ahead in no comparison", "1.00 against MATCHA (0.33 to first reach it)"),
-        ((50, 78, 80, 72), ["100", "never"], "Ahead in no comparison", "inf against MATCHA (0.67 to first reach it)"),
-        ((50, 50, 50, 50), ["never", "never"], "Ahead in no comparison", "inf against MATCHA,"),
+        (USUAL_CURVE, ["150", "150"], "No saving: the same bytes", "1.00 times"),
+        (
+            (50, 78, 80, 80),
+            ["100", "100"],
+            "It needs fewer bytes than its base algorithm in 1 of 3",
+            "0.67 to 1.00 times",
+        ),
+        ((78, 70, 80, 80), ["50", "150"], "No saving: the same bytes", "1.00 times"),
+        ((50, 78, 80, 72), ["100", "never"], "No saving", "1.00 to inf times"),
+        ((50, 50, 50, 50), ["never", "never"], "No saving", "1.00 to inf times"),
     ],
 )
 def test_bytes_are_saved_only_if_the_accuracy_stays_above_the_target(curve, cells, verdict, ratio, tmp_path):
     record(tmp_path, sparse_al_dsgd=curve)
     assert table_lines(tmp_path)[list(KEYS).index("sparse_al_dsgd")][-2:] == cells
     summary = summarize_full_size("C6", tmp_path)
-    assert summary.verdict.startswith(verdict)
-    assert ratio in summary.number
+    assert summary.verdict.startswith(verdict) and ("same" in summary.verdict) == ("same" in verdict)
+    assert summary.number.startswith(ratio)
     caption = paper_tables.table("paper_communication.paper", tmp_path).caption
     assert ("of AL-DSGD on D-PSGD falls below it again" in caption) == (cells[0] != cells[1])
 
 
-def test_a_method_that_misses_the_target_is_behind(tmp_path):
-    record(tmp_path, control=(50, 50, 50, 50))
-    assert summarize_full_size("C6", tmp_path).verdict == "Mixed: ahead only of the control"
+def test_a_base_algorithm_that_misses_the_target_is_behind(tmp_path):
+    record(tmp_path, matcha=(50, 50, 50, 50))
+    assert "fewer bytes" in summarize_full_size("C6", tmp_path).verdict
 
 
-def test_speed_is_compared_at_the_same_level(tmp_path):
-    dense = {"al_dsgd": (54, 70, 80, 80), "every_edge": (62, 70, 80, 80), "control": (54, 70, 80, 80)}
-    record(tmp_path, **dense, matcha=[67] * 4, on_matcha=[66] * 4)
+@pytest.mark.parametrize(("first", "gain", "faster"), [(46, "+2.0", True), (54, "+0.0", False), (62, "-2.0", False)])
+def test_speed_is_compared_with_the_control(first, gain, faster, tmp_path):
+    record(tmp_path, al_dsgd=(54, 70, 80, 80), control=(first, 70, 80, 80))
     summary = summarize_full_size("C7", tmp_path)
-    assert summary.verdict == "Mixed: ahead only of the authors' D-PSGD and MATCHA; no gain found from the leaders"
-    assert summary.number.endswith(
-        "+1.0 against the authors' D-PSGD, -2.0 against standard D-PSGD, +3.0 against MATCHA, "
-        "-1.0 against MATCHA when added to it, +0.0 against the control"
-    )
+    assert summary.number.startswith(f"{gain} against the control")
+    assert summary.verdict.startswith("No speed-up") != faster
     assert "no pre-registered rule" in summary.setting
 
 
@@ -115,8 +118,8 @@ def test_the_sparse_gain_stands_beside_the_recorded_dense_gain(curve, ending, tm
 
 
 def test_a_missing_run_has_no_row_and_gives_no_verdict(tmp_path):
-    record(tmp_path, matcha=None, sparse_al_dsgd=None)
-    assert len(table_lines(tmp_path)) == 6
+    record(tmp_path, control=None, matcha=None, sparse_al_dsgd=None)
+    assert len(table_lines(tmp_path)) == 5
     assert [summarize_full_size(claim, tmp_path) for claim in ("C3", "C6", "C7", "C8")] == [None] * 4
 
 
@@ -145,6 +148,16 @@ def test_the_table_agrees_with_the_committed_logs():
         loss = pd.read_csv(path).query("worker >= 0")["train_loss"].mean()
         expected.append([*averages, f"{loss:.3f}", f"{sent[accuracy >= target].min():.0f}", f"{sent[105]:.0f}"])
     assert [line[2:] for line in table_lines(RESULTS)] == expected
+
+
+def test_the_late_gains_are_averages_over_the_last_ten_evaluations():
+    curves, numbers = committed_curves(), Numbers(RESULTS)
+    for name, ours, other, column in (
+        ("late gain over the control", "al_dsgd", "control", "worst_accuracy"),
+        ("late gain over MATCHA", "on_matcha", "matcha", "mean_accuracy"),
+    ):
+        gains = 100 * (curves[ours] - curves[other]).loc[list(range(155, 201, 5)), column]
+        assert numbers.text(name) == f"{gains.mean():+.2f}"
 
 
 def test_the_reports_statements_on_speed_and_bytes_hold():
