@@ -73,7 +73,7 @@ def summarize_speed(levels: Levels) -> Summary | None:
     ((ours, control),) = pairs
     gain = round(ours.average_accuracy - control.average_accuracy, 1)
     outcome = "The leaders speed up training" if gain > 0 else "No speed-up from the leaders"
-    number = f"{gain:+z.1f} against the control, in the mean worker's accuracy averaged over all of training"
+    number = f"{gain:+z.1f} points against the control, in the mean worker's accuracy averaged over all of training"
     return Summary(outcome, number, WITHOUT_RULE)
 
 
@@ -97,7 +97,11 @@ def summarize_matcha(levels: Levels) -> Summary | None:
     if (gain := recorded_gain(levels, SPARSE, ON_MATCHA, MATCHA)) is None:
         return None
     outcome = f"Runs on both; {MATCHA_VERDICTS[matcha_outcome(gain)]}"
-    return Summary(outcome, f"{gain:+z.2f} for the mean worker, including rotation", f"{SINGLE_RUNS}, {SPARSE} graphs")
+    return Summary(
+        outcome,
+        f"{gain:+z.2f} for the mean worker, from the leaders and rotation together",
+        f"{SINGLE_RUNS}, {SPARSE} graphs",
+    )
 
 
 SUMMARIES: dict[str, Callable[[Levels], Summary | None]] = {

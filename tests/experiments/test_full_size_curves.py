@@ -86,7 +86,7 @@ def test_a_base_algorithm_that_misses_the_target_is_behind(tmp_path):
 def test_speed_is_compared_with_the_control(first, gain, faster, tmp_path):
     record(tmp_path, al_dsgd=(54, 70, 80, 80), control=(first, 70, 80, 80))
     summary = summarize_full_size("C7", tmp_path)
-    assert summary.number.startswith(f"{gain} against the control")
+    assert summary.number.startswith(f"{gain} points against the control")
     assert summary.verdict.startswith("No speed-up") != faster
     assert "no pre-registered rule" in summary.setting
 
