@@ -14,7 +14,7 @@ DATA_NAMES = ("data", "dataset", "data_set", "samples", "ds", "d")
 _OPTION_NAMES = (
     *CLASS_COUNT_NAMES,
     *("weights", "pretrained", "checkpoint", "state_dict", "device", "dtype", "seed"),
-    *("norm", "norm_layer", "activation", "act_layer", "dropout", "width", "depth", "hidden", "layers"),
+    *("norm", "norm_layer", "act", "activation", "act_layer", "dropout", "width", "depth", "hidden", "layers"),
 )
 #: The words of an annotation that no dataset satisfies, such as ``int | None`` or ``Optional[list[int]]``.
 _PLAIN_TYPES = {"bool", "int", "float", "str", "list", "tuple", "None", "NoneType", "Optional", "Union", "typing"}
@@ -63,8 +63,8 @@ def wants_data(first: Parameter) -> bool:
     return _names_data(first) or not (first.name in _OPTION_NAMES or _has_plain_type(first))
 
 
-def got_none_in_version_0_7(builder: Callable[..., Any]) -> bool:
-    """Return whether a builder receives the dataset today, and was called without it in version 0.7."""
+def gets_data_by_position(builder: Callable[..., Any]) -> bool:
+    """Return whether an optional first parameter gets the dataset without being named or annotated for it."""
     first = next(iter(signature(builder).parameters.values()), None)
     return first is not None and first.default is None and wants_data(first) and not _names_data(first)
 

@@ -36,6 +36,7 @@ from aldsgd.workers.virtual_workers import drawing
 from baselines import discovery as registry
 from experiments.running.configuration import RunConfig
 from experiments.running.forecast import Pace, Stopwatch
+from experiments.running.model_builders import gets_data_by_position
 from experiments.running.options import Execution
 from experiments.running.samples import samples_of
 
@@ -61,11 +62,14 @@ def check(config: RunConfig, execution: Execution) -> None:
     with warnings.catch_warnings(action="ignore"):  # made again where the run is trained, the method warns then
         build, data, algorithm = parts(config, execution)
     own = ":" in config.model
+    failure = f"--model {config.model} fails on {config.dataset}"
+    if own and gets_data_by_position(registry.imported(config.model)):
+        failure += " when its first parameter gets the dataset; put a * before that parameter to keep its default"
     with (
         warnings.catch_warnings(action="ignore"),  # of weights that are loaded into a model without any, too
         torch.random.fork_rng(devices=[]),
         torch.device("cpu" if own else "meta"),
-        registry.of_the_user(f"--model {config.model} fails on {config.dataset}"),
+        registry.of_the_user(failure),
     ):
         checked_model(build())
     checked(algorithm)

@@ -15,7 +15,7 @@ from aldsgd.records.runs import Run
 from aldsgd.support.errors import ConfigError
 from experiments.running.configuration import from_record
 from experiments.running.first_exchange import has_outer_step_from_one_model, overcharged
-from experiments.running.model_builders import got_none_in_version_0_7
+from experiments.running.model_builders import gets_data_by_position
 
 #: Methods with an outer step -> those inside them that ended their step only after it.
 ENDED_LATE = {
@@ -46,7 +46,7 @@ def _was_built_without_data(run: Run) -> bool:
     """Only a module that the command has loaded is inspected, so that reading a record runs no code."""
     module, _, name = run.config["model"].rpartition(":")
     builder = getattr(sys.modules.get(module), name, None)
-    return callable(builder) and got_none_in_version_0_7(builder)
+    return callable(builder) and gets_data_by_position(builder)
 
 
 def outdated_up_to_0_5(run: Run, version: str | None) -> str | None:

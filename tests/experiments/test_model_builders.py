@@ -6,8 +6,10 @@ from unittest.mock import patch
 import pytest
 
 from aldsgd import ConfigError
+from experiments import run
 from experiments.running.configuration import RunConfig
 from experiments.running.model_builders import bind_builder
+from tests.helpers.calling import SHORT, call
 
 DATA = SimpleNamespace(outputs=7)
 
@@ -62,3 +64,10 @@ def test_a_torchvision_model_gets_the_number_of_classes_and_downloads_nothing():
     with patch("torchvision.models.WeightsEnum.get_state_dict") as download:
         model = RunConfig(model="torchvision.models:resnet18").build(DATA)()
     assert model.fc.out_features == 7 and not download.called
+
+
+def test_a_builder_that_fails_on_the_dataset_is_told_how_to_keep_its_default(tmp_path, monkeypatch):
+    (tmp_path / "configured.py").write_text("def build(config=None):\n    return (config or {'model': 1})['model']\n")
+    monkeypatch.syspath_prepend(tmp_path)
+    ended = call(run, *SHORT, "--model", "configured:build", "--results", tmp_path)
+    assert ended.code == 2 and "put a * before" in ended.err
