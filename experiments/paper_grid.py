@@ -34,7 +34,7 @@ from experiments.cli.paper_plan import PRESETS, SCRIPT_STAGES, SCRIPTS, STAGES, 
 from experiments.report.paper.grid import comparison, listing
 from experiments.running.command import Session, command
 from experiments.running.options import Execution, Parser, execution, parser
-from experiments.study.catalogue import RESULTS, default_folder, paper_studies
+from experiments.study.catalogue import RESULTS, default_folder
 from experiments.study.lookup import Planned, as_stored
 
 __getattr__ = lost(__name__)
@@ -116,8 +116,8 @@ def main(session: Session) -> None:
         lines = [line for line in lines if line[2].seed in options.seeds]
     if not lines:
         raise ConfigError("no run of the grid has these stages and seeds; see --list")
-    if (options.list or options.compare) and not options.results and folder == RESULTS:
-        folder = default_folder(paper_studies(), options.preset)  # an installation brings the recorded runs
+    if options.list and not options.results and folder == RESULTS:
+        folder = default_folder()  # an installation brings the recorded runs
     if options.prepare:
         return prepare(lines, how)
     if options.compare:

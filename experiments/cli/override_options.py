@@ -31,8 +31,8 @@ def add_override_options(parser: argparse.ArgumentParser) -> None:
         "changed settings",
         "Changing a setting trains new runs. They are stored in my_results, the table and the figure\n"
         "name the change, and the recorded results stay as they are. Without --data, --preset,\n"
-        "$ALDSGD_DATA or a folder ./data, they are trained on the bundled digits, with three seeds. AL-DSGD's\n"
-        f"{USUAL_RANGE}.",
+        "$ALDSGD_DATA or a folder ./data, they are trained on the bundled digits, with three seeds.\n"
+        f"AL-DSGD's {USUAL_RANGE}.",
     )
     group.add_argument(
         "--methods",
