@@ -96,6 +96,7 @@ def test_an_unsupported_model_is_rejected_before_any_run(tmp_path):
 
 @needs_compiler
 @pytest.mark.parametrize("cause", ["needs a C++ compiler", "differs from torch"])
+@pytest.mark.long
 def test_a_failing_engine_costs_one_line_and_gives_the_result_of_plain_pytorch(cause, tmp_path, monkeypatch):
     monkeypatch.setattr(placement, "LONG_SECONDS", 0.0)
     if "compiler" in cause:
