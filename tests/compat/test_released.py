@@ -28,6 +28,7 @@ import pandas as pd
 import pytest
 import torch
 from aldsgd.algorithm import AVERAGE
+from baselines.gradient_tracking import GradientTracking
 from torch import nn
 
 import paper_tables
@@ -41,7 +42,6 @@ from aldsgd.records.listings import load_experiment
 from aldsgd.support import commands
 from aldsgd.training import checkpoint
 from aldsgd.training.checkpoint import Checkpoints
-from baselines.gradient_tracking import GradientTracking
 from experiments import quickstart, run
 from experiments.running.configuration import RunConfig
 from experiments.tools import pack

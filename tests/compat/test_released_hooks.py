@@ -8,14 +8,14 @@ from pathlib import Path
 
 import pytest
 import torch
-
-from aldsgd import ALDSGD, DPSGD, ConfigError, DiLoCo, Step, al_dsgd, load, train
-from aldsgd.graphs import ring
-from aldsgd.method.algorithm import Wrapper
 from baselines.dsgd_ac import AdaptiveConsensus
 from baselines.gasloc import GASLoC
 from baselines.momentum_tracking import MomentumTracking
 from baselines.quasi_global import QuasiGlobal
+
+from aldsgd import ALDSGD, DPSGD, ConfigError, DiLoCo, Step, al_dsgd, load, train
+from aldsgd.graphs import ring
+from aldsgd.method.algorithm import Wrapper
 
 GOSSIP = DPSGD(ring(4))
 RELEASED = Path(__file__).parents[1] / "released"

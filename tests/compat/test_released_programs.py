@@ -298,7 +298,6 @@ def test_what_a_method_a_run_and_a_trainer_were_made_with_can_be_read():
 
 def test_options_of_ones_own_extend_those_that_there_were():
     from aldsgd.leaders import Coefficients
-
     from baselines.beer import BeerOptions
 
     @dataclass(frozen=True)
