@@ -18,7 +18,7 @@ def check_cells(table: Table) -> None:
     harmless: set[int] = set()
     for line, words in table.rows:
         for column, word in enumerate(words):
-            if column not in harmless and (error := ERROR_CELL.search(word)):
+            if ("#" in word or "Err:" in word) and column not in harmless and (error := ERROR_CELL.search(word)):
                 if not _only_describes_edges(table, column):
                     raise ConfigError(
                         f"line {line} of {table.shown} holds the spreadsheet error {brief(error[0])}, so part of the "

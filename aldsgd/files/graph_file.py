@@ -20,16 +20,19 @@ from aldsgd.files.cells import Asked, same
 from aldsgd.files.encodings import content_of, text_of
 from aldsgd.files.graph_damage import check_cells, check_names
 from aldsgd.files.graph_layouts import read_table
-from aldsgd.files.graph_matrix import Weights, as_plain_rows, weights_of_printed, weights_of_table
+from aldsgd.files.graph_matrix import Weights, weights_of_printed
 from aldsgd.files.graph_printed import holds_groups, parse_printed, read_matchings
 from aldsgd.files.graph_reading import NONE, Link, Reading, as_number, graph_of
 from aldsgd.files.graph_table import BY_LINE_HEADING, HEADING, NoLinkError, table_of, table_of_items
 from aldsgd.files.stored_arrays import NPY, load_archive, load_npy, to_numpy
 from aldsgd.files.text_rows import SEPARATORS
+from aldsgd.files.weights_text import parse_weights, weights_of_text
 from aldsgd.graphs.matchings import MOST_EDGES, Edge, edge_count, worker_count
 from aldsgd.support.errors import ConfigError, brief, one_line, plain
 
 MOST_BYTES = 32 * MOST_EDGES
+#: numpy.savetxt writes 1,000 steps of 100 workers in 250 MB.
+MOST_WEIGHT_BYTES = 2**28
 
 
 def read_edges(path: str | Path) -> tuple[int | None, dict[int, Edge], tuple[str, ...]]:
@@ -68,22 +71,28 @@ def read_graph(path: str | Path) -> Reading:
     return reading
 
 
-def read_weights(path: str | Path) -> Weights:
+def read_weights(path: str | Path, key: str | None = None, on_note: Callable[[str], object] = warnings.warn) -> Weights:
     """Read a matrix, or a sequence of matrices, with its weights. ``read_graph`` keeps only the edges of such a file.
+
+    ``key`` chooses one of the named arrays in a JSON, .npz or .pt file. If one was chosen without it, ``on_note`` gets
+    a sentence that says which.
 
     Raises ConfigError for a file that cannot be read, or holds something other than numbers and labels.
     """
-    shown, content = plain(str(path)), _load(Path(path), allow_pipe=True)
-    if not isinstance(content, str):
-        return Weights(content)
+    shown, content = plain(str(path)), _load(Path(path), of_weights=True)
     with encodings.reading(Path(path)):
-        if content.lstrip().lower().startswith("%%matrixmarket"):
-            return Weights(to_numpy(_matrix_market(content)))
-        if (printed := parse_printed(content, shown)) is not None:
-            return weights_of_printed(printed, shown)
-        table = table_of(as_plain_rows(content), shown)
-        check_cells(table)
-        return weights_of_table(table)
+        if isinstance(content, str):
+            if re.match(r"\s*%%matrixmarket", content, re.I):
+                content = to_numpy(_matrix_market(content))
+            elif (printed := parse_weights(content, shown)) is not None:
+                content = printed
+        if key is not None and not isinstance(content, dict):
+            raise ConfigError(f"{shown} has no named arrays: leave out :{plain(key)}")
+        if isinstance(content, str):
+            return weights_of_text(content, shown)
+        if isinstance(content, list | dict):
+            return weights_of_printed(content, shown, key, on_note)
+        return Weights(content)
 
 
 def _read_printed(text: str, shown: str) -> Reading | None:
@@ -128,17 +137,22 @@ def _as_rows(array: np.ndarray, shown: str) -> str:
     return pd.DataFrame(array + 0).to_csv(index=False, header=False)
 
 
-def _load(path: Path, *, allow_pipe: bool = False) -> str | np.ndarray:
-    """Return the array in a binary file, or the text of a file. A table in another format becomes CSV."""
-    if (array := load_archive(path, MOST_BYTES)) is not None:
-        return array
-    if allow_pipe and path.is_fifo():
+def _load(path: Path, *, of_weights: bool = False) -> Any:
+    """Return the array in a binary file, or the text of a file. A table in another format becomes CSV.
+
+    A file of weights may be larger than a graph's, may be a pipe, and may give a dictionary of named arrays.
+    """
+    most_bytes = MOST_WEIGHT_BYTES if of_weights else MOST_BYTES
+    if (stored := load_archive(path, most_bytes, keep_names=of_weights)) is not None:
+        return stored
+    if of_weights and path.is_fifo():
         with encodings.reading(path), open(path, "rb") as pipe:
-            content = pipe.read(MOST_BYTES + 1)
+            content = pipe.read(most_bytes + 1)
     else:
-        content = content_of(path, MOST_BYTES + 1)
-    if len(content) > MOST_BYTES:
-        raise ConfigError(f"{path} is too large: {MOST_BYTES // 2**20} MB and {MOST_EDGES} edges are supported")
+        content = content_of(path, most_bytes + 1)
+    if len(content) > most_bytes:
+        limit = f"{most_bytes // 2**20} MB" + ("" if of_weights else f" and {MOST_EDGES} edges")
+        raise ConfigError(f"{path} is too large: {limit} are supported")
     if content.startswith(NPY):
         return load_npy(content, path)
     if not content.startswith(tuple(table_formats.FORMATS)):
@@ -156,6 +170,14 @@ def _matrix_market(text: str) -> Any:
     from scipy.io import mmread
     from scipy.sparse import coo_array
 
+    # mmread allocates the declared size at once, and crashes if the last line has a blank but no line break.
+    text = text.strip() + "\n"
+    sizes = re.search(r"^[ \t]*([0-9]+)[ \t]+([0-9]+)(?:[ \t]+([0-9]+))?[ \t]*$", text, re.M)
+    if sizes is None:
+        raise ValueError("no line gives the size of the matrix")
+    worker_count(max(int(sizes[1]), int(sizes[2])))
+    if int(sizes[3] or 0) > text.count("\n"):
+        raise ValueError(f"it declares {sizes[3]} entries, but has fewer lines")
     return coo_array(mmread(io.BytesIO(text.encode())))
 
 
@@ -163,6 +185,13 @@ def _of_matrix(text: str) -> Reading:
     """A square matrix, whose entries off the diagonal are edges."""
     graph = nx.from_scipy_sparse_array(_matrix_market(text), create_using=nx.DiGraph)
     return graph_of(graph, [(a, b, data) for a, b, data in graph.edges(data=True) if a != b and data["weight"]], True)
+
+
+def _of_graph6(text: str) -> Reading:
+    """Read graph6 or sparse6. A few bytes may declare billions of nodes, which networkx would create."""
+    kind, _, data = text.strip().encode().partition(b"<<")
+    worker_count(nx.readwrite.graph6.data_to_n([byte - 63 for byte in data.removeprefix(b":")[:8]])[0])
+    return _of_networkx(nx.from_sparse6_bytes(data) if b"sparse" in kind else nx.from_graph6_bytes(data))
 
 
 def _of_gml(text: str) -> Reading:
@@ -317,8 +346,7 @@ FORMATS: dict[str, Callable[[str], Reading | None] | str] = {
     r"\A\s*<(?!NA>)": _of_xml,
     r"\A\s*\{": _of_json,
     r"^\s*\*vertices": _of_pajek,
-    r"\A>>graph6<<": lambda text: _of_networkx(nx.from_graph6_bytes(text.strip().encode())),
-    r"\A>>sparse6<<": lambda text: _of_networkx(nx.from_sparse6_bytes(text.strip().encode())),
+    r"\A>>(?:graph|sparse)6<<": _of_graph6,
     r"^\s*graph\s*\[": _of_gml,
     r"^\s*(?:strict\s+)?(?:di)?graph\b[^\n]*\{": "DOT is not read; Graphviz's gv2gml makes GML of it",
     r"\A\s*dl\s+(?:n|nr|nm|format)\s*=": "UCINET's DL is not read; keep only the links or the matrix below DATA",

@@ -2,6 +2,8 @@
 
 import re
 import warnings
+from collections.abc import Callable
+from contextlib import suppress
 from typing import Any, NamedTuple
 
 import numpy as np
@@ -9,12 +11,16 @@ import numpy as np
 from aldsgd.files.cells import GAPS, number
 from aldsgd.files.graph_reading import ERROR_CELL, LINK, NONE, is_name
 from aldsgd.files.graph_table import Table
+from aldsgd.files.named_arrays import choose_matrices
+from aldsgd.graphs.matchings import worker_count
 from aldsgd.support.errors import ConfigError, brief
 
 #: What entries mean, beside numbers; and letters, where names above and beside a matrix tell that it is one.
 MARKS = dict.fromkeys(NONE | GAPS | {"inf", "infinity", "∞"}, 0.0) | dict.fromkeys(LINK | {"✓", "✔"}, 1.0)
 LETTERS = {"x": 1.0, "y": 1.0, "t": 1.0, "n": 0.0, "f": 0.0}
 WORD = re.compile(r"[^\s,;]+")
+#: A label such as "gpu#1", "Pump #1" or "gpu[0]", whose signs are neither a comment nor the brackets of a row.
+_SIGNED_LABEL = r"(?<![\w.:/-])[^\W\d][\w.:/-]*+(?:#\w+| #\d+|\[\w+\])+"
 
 
 class Weights(NamedTuple):
@@ -76,6 +82,9 @@ def weights_of_table(table: Table) -> Weights:
         names, cells = (names, [row[1:] for row in cells]) if has_index else ([], cells)
     elif not _are_labels(names):  # a matrix with a row too many
         names, cells = [], table.cells
+    with suppress(ValueError):  # plain numbers, many times faster
+        if np.isfinite(numbers := np.array(cells, dtype=float)).all() and "_" not in "".join(map("".join, cells)):
+            return Weights(numbers, tuple(names))
     values = {cell: parse_entry(cell or "0") for cell in set().union(*cells)}
     for (line, _), row in zip(table.rows[-len(cells) :], cells, strict=True):
         place = f"line {line} of {table.shown}"
@@ -92,22 +101,40 @@ def _are_labels(cells: list[str]) -> bool:
     return distinct and all(cell.isdecimal() or parse_entry(cell) is None for cell in cells)
 
 
-def weights_of_printed(value: list | dict, shown: str) -> Weights:
-    """Read nested lists, a dictionary of rows or matrices, or the JSON of a pandas table."""
+def weights_of_printed(
+    value: list | dict, shown: str, key: str | None = None, on_note: Callable[[str], object] = warnings.warn
+) -> Weights:
+    """Read nested lists, a dictionary of rows or matrices, or the JSON of a pandas table.
+
+    ``key`` chooses an entry of the dictionary. If another was chosen without it, ``on_note`` gets a sentence on that.
+    """
     if isinstance(value, list):
         if value and all(isinstance(row, dict) and row.keys() == value[0].keys() for row in value):
-            return Weights([[row[key] for key in value[0]] for row in value], tuple(map(str, value[0])))
+            return Weights([[row[name] for name in value[0]] for row in value], tuple(map(str, value[0])))
         return Weights(value)
-    if value.keys() >= {"columns", "data"}:
-        return Weights(value["data"], tuple(map(str, value["columns"])))
-    if value and all(isinstance(column, dict) and column.keys() <= value.keys() for column in value.values()):
+    if key is None and value.keys() >= {"columns", "data"}:
+        return _weights_of_split_table(value)
+    is_table = all(isinstance(column, dict) and column.keys() <= value.keys() for column in value.values())
+    if key is None and value and is_table:
+        worker_count(len(value))  # a short dictionary of edges can stand for a huge matrix
         matrix = np.array([[value[j].get(i, 0) for j in value] for i in value])
         if (matrix != matrix.T).any():
             warnings.warn(f"the outer keys of {shown} are read as columns, as pandas writes them", stacklevel=2)
         return Weights(matrix, tuple(map(str, value)))
-    value = {key: item for key, item in value.items() if isinstance(item, list | tuple)}  # without "n" or "name"
-    keys = sorted(value, key=int) if all(str(key).isdecimal() for key in value) else list(value)
-    return Weights(value[keys[0]] if len(keys) == 1 else [value[key] for key in keys])
+    matrices, notes = choose_matrices(value, shown, key)
+    for note in notes:
+        on_note(note)
+    return Weights(matrices)
+
+
+def _weights_of_split_table(table: dict) -> Weights:
+    """Read what pandas writes with orient="split". Its rows may be in another order than its columns."""
+    names, rows = tuple(map(str, table["columns"])), table["data"]
+    index = [str(label) for label in table.get("index", ())]
+    if len(index) == len(rows) and sorted(index) == sorted(names):
+        by_label = dict(zip(index, rows, strict=True))
+        rows = [by_label[name] for name in names]
+    return Weights(rows, names)
 
 
 def as_plain_rows(text: str) -> str:
@@ -116,8 +143,8 @@ def as_plain_rows(text: str) -> str:
         text = re.sub(r"^[ \t]*\w+[ \t]*=", "", text)
         if "\n" not in text.strip():
             text = text.replace(";", "\n")
-        text = re.sub(r"[\[\]]", " ", text)
-    lines = [line if ERROR_CELL.search(line) else line.partition("#")[0].strip(" ") for line in text.split("\n")]
+        text = re.sub(rf"({_SIGNED_LABEL})|[\[\]]", lambda found: found[1] or " ", text)
+    lines = [_without_comment(line) for line in text.split("\n")]
     rows = [line for line in lines if line.strip()]
     if _is_loosely_separated(rows):
         table = "\n".join(",".join(WORD.findall(line)) for line in lines)
@@ -128,6 +155,12 @@ def as_plain_rows(text: str) -> str:
     if all(re.search(r"[\d.] *[,;\t]$", row[-40:]) for row in rows[:-1]):
         lines = [line.rstrip(",;\t ") for line in lines]
     return "\n".join(lines)
+
+
+def _without_comment(line: str) -> str:
+    if ERROR_CELL.search(line):
+        return line
+    return (re.sub(rf"({_SIGNED_LABEL})|#.*", r"\1", line) if "#" in line else line).strip(" ")
 
 
 def _is_loosely_separated(rows: list[str]) -> bool:

@@ -7,6 +7,7 @@ import ast
 import json
 import math
 import re
+from collections.abc import Callable
 from contextlib import suppress
 from itertools import chain
 from typing import Any
@@ -22,8 +23,11 @@ WRAPPERS = re.compile(r"array|matrix|tensor|list|tuple|(frozen)?set|\w*[dD]ict\w
 CONSTANTS = {"nan": math.nan, "inf": math.inf, "true": True, "false": False, "null": None}
 
 
-def parse_printed(text: str, shown: str) -> list | dict | None:
-    """Return the list or dictionary that ``text`` spells in JSON or Python, or None if it spells none."""
+def parse_printed(text: str, shown: str, check_size: Callable[[], object] | None = None) -> list | dict | None:
+    """Return the list or dictionary that ``text`` spells in JSON or Python, or None if it spells none.
+
+    ``check_size`` raises ConfigError if the text is too long to parse as Python. The default is a graph's limit.
+    """
     text = re.sub(r"(?<=defaultdict\()(?:<class '\w+'>|\w+),", "", text.strip())
     if not START.match(text):
         return None
@@ -31,7 +35,10 @@ def parse_printed(text: str, shown: str) -> list | dict | None:
         return json.loads(text)
     if re.search(r"[\s\[]\.\.\.[\s,\]]", text):
         raise ConfigError(f"'...' in {shown} stands for entries that were not printed: save all, as numpy.savetxt does")
-    edge_count(text.count(",") // 4)  # before the syntax tree is built, which is large
+    if check_size is None:  # before the syntax tree is built, which is large
+        edge_count(text.count(",") // 4)
+    else:
+        check_size()
     if "," not in text:  # NumPy prints arrays without commas
         text = re.sub(r"(?<=[\w.\]'])\s++(?=[-\w.\['])", ",", text)
     try:

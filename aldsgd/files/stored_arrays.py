@@ -4,9 +4,10 @@ import io
 import math
 import zipfile
 from pathlib import Path
-from typing import Any
+from typing import IO, Any
 
 import numpy as np
+from numpy.lib import format as npy_format
 
 from aldsgd.files.encodings import reading
 from aldsgd.graphs.matchings import MOST_WORKERS
@@ -14,55 +15,109 @@ from aldsgd.support.errors import ConfigError
 from aldsgd.support.paths import user_path
 
 NPY = b"\x93NUMPY"
+#: The limit on the entries of all arrays in a file or a list.
+MOST_ENTRIES = MOST_WORKERS**2
+_ENTRIES = f"{MOST_ENTRIES:,} entries"
+_DEEPEST_NESTING = 16
 
 
 def to_numpy(value: Any) -> Any:
-    """Replace tensors, sparse matrices and solved cvxpy variables, also inside lists, by NumPy arrays."""
+    """Replace tensors, sparse matrices and solved cvxpy variables, also inside lists, by NumPy arrays.
+
+    Raises ConfigError, before any conversion, if they have too many entries in total.
+    """
+    _count_entries(value, depth=0)
+    return _converted(value)
+
+
+def _is_row_of_numbers(items: list | tuple) -> bool:
+    return {float, int}.issuperset(map(type, items))
+
+
+def _count_entries(value: Any, depth: int) -> int:
+    """Count up to the limit. A small file may describe a huge sparse matrix, or refer to one array many times."""
+    if not isinstance(value, list | tuple):
+        count = math.prod(getattr(value, "shape", ()))
+        if count > MOST_ENTRIES:
+            raise ConfigError(f"an array of shape {tuple(value.shape)} is too large: the limit is {_ENTRIES}")
+        return max(count, 1)
+    if depth > _DEEPEST_NESTING:
+        raise ConfigError("the lists are nested too deeply: a matrix is a list of rows of numbers")
+    count = 0
+    for part in [len(value)] if _is_row_of_numbers(value) else (_count_entries(item, depth + 1) for item in value):
+        count += max(part, 1)
+        if count > MOST_ENTRIES:
+            raise ConfigError(f"the matrices are too large: the limit is {_ENTRIES} in total")
+    return count
+
+
+def _converted(value: Any) -> Any:
     if isinstance(value, list | tuple):
-        return [to_numpy(item) for item in value]
+        return list(value) if _is_row_of_numbers(value) else [_converted(item) for item in value]
     if type(value).__module__.startswith("cvxpy"):
         return value.value
-    if not (hasattr(value, "detach") or hasattr(value, "toarray")):
-        return value
-    if math.prod(value.shape) > MOST_WORKERS**2:
-        raise ConfigError(f"an array of shape {tuple(value.shape)} is too large")
     if hasattr(value, "toarray"):
         return value.toarray()
+    if not hasattr(value, "detach"):
+        return value
     dense = value.detach().cpu().to_dense()
     return (dense.double() if dense.is_floating_point() else dense).numpy()
 
 
 def load_npy(content: bytes, path: Path) -> np.ndarray:
     with reading(path):
+        _check_declared_size(io.BytesIO(content), path)
         return np.load(io.BytesIO(content), allow_pickle=False)
 
 
-def load_archive(path: Path, most_bytes: int) -> np.ndarray | None:
-    """Return the array of an .npz or .pt file, or its arrays stacked in their stored order. None for other files."""
+def _check_declared_size(file: IO[bytes], path: Path) -> None:
+    """Check the header of an .npy file, because NumPy allocates what it declares before it reads the data."""
+    is_version_1 = npy_format.read_magic(file) == (1, 0)
+    read_header = npy_format.read_array_header_1_0 if is_version_1 else npy_format.read_array_header_2_0
+    shape, _, dtype = read_header(file)
+    if math.prod(shape) * max(dtype.itemsize // 16, 1) > MOST_ENTRIES:
+        raise ConfigError(f"{path} holds an array of shape {shape}, which is too large: the limit is {_ENTRIES}")
+
+
+def load_archive(path: Path, most_bytes: int, *, keep_names: bool = False) -> Any:
+    """Return the array of an .npz or .pt file, or its arrays stacked in their stored order. None for other files.
+
+    With ``keep_names``, arrays that have names are returned as a dictionary instead of being stacked.
+    """
     path = user_path(path)
     with reading(path):
-        if not (path.is_file() and zipfile.is_zipfile(path)):
+        value = _load_zipped(path, most_bytes)
+        if value is None:
             return None
-        with zipfile.ZipFile(path) as archive:
-            names, size = archive.namelist(), sum(member.file_size for member in archive.infolist())
+        arrays = to_numpy(list(value.values()) if isinstance(value, dict) else value)
+        if keep_names and isinstance(value, dict):
+            return dict(zip(value, arrays, strict=True))
+        if isinstance(arrays, list) and len({np.shape(item) for item in arrays}) > 1:
+            raise ConfigError(f"{path} holds arrays of different shapes: save only the matrices")
+        array = np.asarray(arrays)
+        return array[0] if array.ndim > 2 and len(array) == 1 else array
+
+
+def _load_zipped(path: Path, most_bytes: int) -> Any:
+    if not (path.is_file() and zipfile.is_zipfile(path)):
+        return None
+    with zipfile.ZipFile(path) as archive:
+        names = archive.namelist()
         of_torch = any(name.endswith("/data.pkl") for name in names)
         if not (of_torch or names and all(name.endswith(".npy") for name in names)):
             return None
-        if size > most_bytes:
+        if sum(member.file_size for member in archive.infolist()) > most_bytes:
             raise ConfigError(f"{path} is too large: up to {most_bytes // 2**20} MB are supported")
-        if of_torch:
-            import torch
+        for name in [] if of_torch else names:
+            with archive.open(name) as member:
+                _check_declared_size(member, path)
+    if of_torch:
+        import torch
 
-            value = torch.load(path, map_location="cpu", weights_only=True)
-        elif "format.npy" in names:
-            from scipy.sparse import load_npz
+        return torch.load(path, map_location="cpu", weights_only=True)
+    if "format.npy" in names:
+        from scipy.sparse import load_npz
 
-            value = load_npz(path)
-        else:
-            with np.load(path, allow_pickle=False) as arrays:
-                value = dict(arrays)
-        value = to_numpy(list(value.values()) if isinstance(value, dict) else value)
-        if isinstance(value, list) and len({np.shape(item) for item in value}) > 1:
-            raise ConfigError(f"{path} holds arrays of different shapes: save only the matrices")
-        array = np.asarray(value)
-        return array[0] if array.ndim > 2 and len(array) == 1 else array
+        return load_npz(path)
+    with np.load(path, allow_pickle=False) as arrays:
+        return dict(arrays)

@@ -2,6 +2,7 @@
 
 import json
 import os
+import zipfile
 from functools import partial
 
 import numpy as np
@@ -105,6 +106,8 @@ def test_the_same_file_gives_its_edges_as_a_graph(tmp_path, name):
         "[0.75, 0.25;\n 0, 1]",
         "75%,25%\n0%,100%",
         ",b,a\na,0.25,0.75\nb,1,0",
+        "%%MatrixMarket matrix coordinate real general\n2 2 3\n1 1 0.75\n1 2 0.25\n2 2 1 ",
+        '{"columns": ["a", "b"], "index": ["b", "a"], "data": [[0, 1], [0.75, 0.25]]}',
     ],
 )
 def test_typed_matrices(tmp_path, content, encoding):
@@ -141,9 +144,116 @@ def test_the_released_reader_still_reads_a_pipe():
         (str(np.eye(50)), "were not printed"),
         ("[]", "must be square"),
         ("", "no numbers"),
+        ("worker,gate,roof\ngate,1,0\nrofo,0,1", "'rofo' labels a row .* 'roof' labels a column"),
+        (",gate,gate\ngate,1,0\ngate,0,1", "have the label 'gate'"),
+        ('{"columns": ["a", "b", "c"], "data": [[1, 0], [0, 1]]}', "2 workers, but 3 different labels"),
+        ("[" * 100 + "1" + "]" * 100, "nested too deeply"),
+        ("[" * 5000 + "1" + "]" * 5000, "nested too deeply"),
+        ("%%MatrixMarket matrix coordinate real general\n99999999 99999999 1\n1 2 1", "limit is 4096"),
+        ("%%MatrixMarket matrix coordinate real general\n2 2 99999999999\n1 2 1", "fewer lines"),
+        (json.dumps({str(worker): {} for worker in range(5000)}), "limit is 4096"),
     ],
+    ids=lambda text: text[:30],
 )
 def test_the_cause_of_a_rejection_is_named(tmp_path, content, message):
     (tmp_path / "w").write_text(content)
     with pytest.raises(ConfigError, match=message):
         as_sequence(tmp_path / "w")
+
+
+@pytest.mark.parametrize("names", [("gate", "roof"), ("gpu#1", "gpu#2"), ("gpu[0]", "gpu[1]"), ("Pump #1", "Pump #2")])
+@pytest.mark.parametrize(
+    "layout",
+    [
+        ",{a},{b}\n{a},0.75,0.25\n{b},0,1\n",
+        "{a},{b}\n0.75,0.25\n0,1\n",
+        "# weights\nworker,{a},{b},\n{a},0.75,0.25,\n{b},0,1,\n",
+        "worker;{b};{a};;\n{a};0,25;0,75;;\n{b};1;;;\n",
+        "\t{a}\t{b}\n0\t0.75\t0.25\n1\t0\t1\n",
+        '"","{a}","{b}"\n"1",0.75,0.25\n"2",0,1\n',
+        ",0,1\n{a},0.75,0.25\n{b},0,1\n",
+        ",worker,{a},{b}\n0,{a},0.75,0.25\n1,{b},0,1\n",
+        "{a},0.75,0.25\n{b},0,1\n",
+        ",{B},{A}\n{a},0.25,0.75\n{b},1,0\n",
+    ],
+)
+def test_labels_stay_as_they_are_written(tmp_path, layout, names):
+    a, b = names
+    (tmp_path / "w").write_text(layout.format(a=a, b=b, A=a.upper(), B=b.upper()))
+    sequence = as_sequence(tmp_path / "w")
+    assert sequence.names == names and sequence.matrices.tolist() == [[[0.75, 0.25], [0, 1]]]
+
+
+ADJACENCY = np.ones((3, 3)) - np.eye(3)
+STEPS = [directed_ring(3), np.eye(3)]
+NAMED = {
+    "json": text(lambda arrays: json.dumps({name: np.asarray(value).tolist() for name, value in arrays.items()})),
+    "npz": lambda file, arrays: np.savez(file, **arrays),
+    "pt": lambda file, arrays: torch.save({name: torch.tensor(value) for name, value in arrays.items()}, file),
+}
+
+
+@pytest.fixture(params=NAMED)
+def with_names(request, tmp_path):
+    def write(**arrays):
+        with open(tmp_path / "w", "wb") as file:
+            NAMED[request.param](file, arrays)
+        return tmp_path / "w"
+
+    return write
+
+
+@pytest.mark.parametrize(
+    "arrays, expected, chosen",
+    [
+        ({"links": ADJACENCY, "pi": np.eye(3), "size": 3}, [np.eye(3)], "'pi'"),
+        ({"L": (2 * np.eye(3) - ADJACENCY) / 3, "all": np.array(STEPS)}, STEPS, "'all'"),
+        ({"arr_0": ADJACENCY, "arr_1": np.eye(3)}, [np.eye(3)], "'arr_1'"),
+        ({"A0": ADJACENCY, "W1": STEPS[1], "W0": STEPS[0]}, STEPS, "'W0', 'W1'"),
+        ({"step_10": STEPS[1], "step_9": STEPS[0]}, STEPS, ""),
+        ({"odd": STEPS[1], "even": STEPS[0]}, STEPS, ""),
+        ({"degrees": [2, 2, 2], "W": STEPS[0]}, STEPS[:1], ""),
+    ],
+)
+def test_named_arrays_are_steps_only_if_their_names_say_so(with_names, arrays, expected, chosen):
+    for source in (with_names(**arrays), arrays):
+        sequence = as_sequence(source)
+        assert np.array_equal(sequence.matrices, expected)
+        assert [chosen in note for note in sequence.notes] == [True] * bool(chosen)
+
+
+@pytest.mark.parametrize(
+    "arrays",
+    [
+        {"ring": STEPS[0], "alone": STEPS[1]},
+        {"seed_0": STEPS[0], "seed_1": STEPS[1]},
+        {"normalised": ADJACENCY / 2, "leaking": 0.5 * np.eye(3)},
+    ],
+)
+def test_the_user_chooses_among_several_possible_matrices(with_names, arrays):
+    path, (first, second) = with_names(**arrays), arrays
+    with pytest.raises(ConfigError, match=f"'{first}', '{second}'"):
+        as_sequence(path)
+    assert np.array_equal(as_sequence([f"{path}:{first}", f"{path}:{second}"]).matrices, list(arrays.values()))
+    with pytest.raises(ConfigError, match="has no array other"):
+        as_sequence(f"{path}:other")
+
+
+@pytest.mark.parametrize("name", ["commas", "savetxt", "pandas", "no index", "no header", "json"])
+def test_a_long_text_gives_the_same_matrix(tmp_path, name):
+    matrix = np.random.default_rng(0).integers(1, 64, (220, 220)) / 64
+    assert np.array_equal(as_sequence(written(tmp_path, name, matrix)).matrices, [matrix])
+
+
+def test_declared_sizes_are_rejected_before_they_are_allocated(tmp_path):
+    with open(tmp_path / "w.npy", "wb") as file:
+        np.lib.format.write_array_header_1_0(file, {"descr": "<f8", "fortran_order": False, "shape": (10**6, 10**6)})
+    with zipfile.ZipFile(tmp_path / "w.npz", "w") as archive:
+        archive.write(tmp_path / "w.npy", "w.npy")
+    torch.save([torch.ones(1).expand(1000, 1000)] * 1000, tmp_path / "w.pt")
+    for name in ("w.npy", "w.npz", "w.pt"):
+        with pytest.raises(ConfigError, match="too large"):
+            as_sequence(tmp_path / name)
+    (tmp_path / "g.s6").write_text(">>sparse6<<:~~?~~~~~")
+    with pytest.raises(ConfigError, match="limit is 4096"):
+        Topology.from_file(tmp_path / "g.s6")
