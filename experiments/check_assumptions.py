@@ -1,7 +1,8 @@
 """Check a mixing schedule, and the assumptions of the convergence theory.
 
-The output first says whether the workers are connected, which edges are unused, whether the mean is preserved, and how
-fast the workers reach consensus. THEORY.md explains the table below that.
+The summary says whether the workers are connected, which edges are unused, whether the mean is preserved, and how
+fast the workers reach consensus. A table on AL-DSGD's leaders and on the convergence bound may follow; THEORY.md
+explains it.
 
 Without options, this checks the paper's setting: the 100 % graphs A and B, the authors' D-PSGD schedule and the
 coefficients from the authors' README. With --graph or --matrix, the defaults are one graph and standard D-PSGD.
@@ -10,6 +11,7 @@ Examples:
     python -m experiments.check_assumptions
     python -m experiments.check_assumptions --graph paper:100:A --base authors
     python -m experiments.check_assumptions --matrix even.csv --matrix odd.csv --graph ring
+    python -m experiments.check_assumptions --probe my_code:setup --workers 8 --strict
     python -m experiments.check_assumptions --graph one_peer --workers 8
     python -m experiments.check_assumptions --method my_module:MyMethod --graph ring --workers 12
     python -m experiments.check_assumptions --graph paper:100:A --model mlp --dataset digits --lr 0.1
@@ -20,18 +22,36 @@ Examples:
 import argparse
 import shutil
 import sys
+from collections.abc import Mapping, Sequence
 from dataclasses import fields, replace
 from pathlib import Path
+from typing import Any
 
 if not __package__:  # started by its path instead of with python -m
     sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
 
 from aldsgd.graphs import KNOWN, schedules
+from aldsgd.network.cluster import current_task
 from aldsgd.support.errors import ConfigError
-from aldsgd.theory.assumptions import check_assumptions
+from aldsgd.theory.assumptions import Check, check_assumptions
 from aldsgd.theory.setting import MOST_WORKERS, Setting
-from experiments.cli.checker_inputs import add_network_options, estimate_from_network, matrix_source, method_option
-from experiments.report.assumptions_table import FIGURE_FORMATS, as_csv, as_text, draw_rate_map, spell_symbols
+from experiments.cli.checker_inputs import (
+    add_network_options,
+    estimate_from_network,
+    matrix_source,
+    method_option,
+    run_probe,
+)
+from experiments.report.assumptions_summary import paper_verdict
+from experiments.report.assumptions_table import (
+    FIGURE_FORMATS,
+    as_csv,
+    as_labelled_lines,
+    as_text,
+    draw_rate_map,
+    save_figure,
+    spell_symbols,
+)
 from experiments.running.command import Session, command
 from experiments.running.options import Parser
 
@@ -61,9 +81,16 @@ def build_parser() -> Parser:
         nargs="+",
         metavar="FILE",
         help="a file with a mixing matrix W or a sequence of them (text, CSV, JSON, .npy, .npz or .pt), where W[i, j] "
-        "is the weight that worker i gives to worker j; several files are used in turn; module:name stands for a list "
-        "or a function of the step in your code",
+        "is the weight that worker i gives to worker j; several files are used in turn; FILE:NAME chooses one array "
+        "of a file; module:name stands for a list or a function of the step in your code",
     )
+    add(
+        "--probe",
+        metavar="MODULE:SETUP",
+        help="read the matrices off your own code: setup(rank, workers) runs on each rank, and returns a function "
+        "average(x, step) that uses torch.distributed, or mpi4py if you start this command with mpirun (docs/probe.md)",
+    )
+    add("--timeout", type=float, metavar="S", help="seconds without progress after which a probe ends (default: 60)")
     add("--method", metavar="NAME", help="a synchronous method by name, or your own as module:Class")
     add(
         "--method-option",
@@ -73,8 +100,9 @@ def build_parser() -> Parser:
         metavar="NAME=VALUE",
         help="an option of that method, such as tau=4; may be repeated",
     )
-    add("--period", type=int, metavar="N", help="steps after which a function or method repeats (default: detected)")
+    add("--period", type=int, metavar="N", help="steps after which the schedule repeats (default: detected)")
     add("--zero-below", type=float, metavar="X", help="smaller weights are not edges (default: detected)")
+    add("--exact-weights", action="store_true", help="check the weights as they are, without correcting rounded ones")
 
     add = parser.add_argument_group("graph").add_argument
     add(
@@ -128,7 +156,13 @@ def build_parser() -> Parser:
         choices=("lr", "one"),
         help="whether the printed order multiplies the pull by the learning rate (default: lr)",
     )
-    bound.add_argument("--steps", type=int, metavar="K", help=f"number of steps (default: {Setting.steps}, 200 epochs)")
+    bound.add_argument(
+        "--steps",
+        type=int,
+        metavar="K",
+        help=f"number of steps (default: {Setting.steps}, 200 epochs); with --probe, the number of steps to record "
+        "(default: 256)",
+    )
 
     add_network_options(parser)
 
@@ -140,48 +174,112 @@ def build_parser() -> Parser:
         help="csv has unrounded numbers and one column per option (default: table)",
     )
     add(
+        "--full",
+        action="store_true",
+        help="for your own schedule, show the leaders and the bound in a terminal too; a coefficient or a constant "
+        "implies this, and a pipe always gets them",
+    )
+    add(
         "--figure",
         nargs="?",
         type=Path,
-        const=Path("contraction_rate.png"),
+        const=True,
         default=None,
         metavar="FILE",
-        help="also draw the contraction rate over alpha and the leaders' weight (default file: contraction_rate.png)",
+        help="draw the groups of workers for --matrix, --probe or --method (default file: groups.png); otherwise, and "
+        "with --full, draw the contraction rate over alpha and the leaders' weight (contraction_rate.png)",
+    )
+    add(
+        "--strict",
+        action="store_true",
+        help="exit with code 1 unless the workers are shown to be connected and to reach consensus",
     )
     return parser
+
+
+def _asks_about_leaders(options: Mapping[str, Any]) -> bool:
+    """Return whether the options concern more than the user's own schedule."""
+    names = {name for _, name, _ in (*COEFFICIENTS, *CONSTANTS)} | {"order", "force_scale", "steps"}
+    is_own_schedule = bool(options.keys() & {"matrix", "method", "graph"})
+    return not is_own_schedule or bool(options.keys() & names) or options.get("method") == "aldsgd"
+
+
+def _print_csv(
+    setting: Setting, checks: Mapping[str, Check], notes: Sequence[str], files: Sequence[str], probe: str | None
+) -> None:
+    encoding = sys.stdout.encoding or "utf-8"
+    if setting.probed is not None and setting.probed.fault:
+        print(setting.probed.fault, file=sys.stderr)
+    for note in (*setting.notes, *notes):
+        print(spell_symbols(f"assumed: {note}", encoding), file=sys.stderr)
+    print(spell_symbols(as_csv(setting, checks, "; ".join(files), probe=probe), encoding), end="", flush=True)
+
+
+def _print_text(
+    setting: Setting, checks: Mapping[str, Check], notes: Sequence[str], *, summary_only: bool, with_verdict: bool
+) -> None:
+    encoding = sys.stdout.encoding or "utf-8"
+    width = min(max(shutil.get_terminal_size((120, 24)).columns, 70), 160)
+    if with_verdict:
+        print(as_labelled_lines(paper_verdict(checks).items(), width, encoding))
+    print(
+        as_text(setting, checks, width, notes=notes, encoding=encoding, summary_only=summary_only), end="", flush=True
+    )
+
+
+def _draw(setting: Setting, checks: Mapping[str, Check], path: Path | None, *, with_leaders: bool) -> None:
+    if setting.probed is not None and setting.probed.fault:
+        print("No figure was drawn, because no mixing matrix describes the code.", file=sys.stderr)
+        return
+    if with_leaders or (setting.sequence is None and setting.method is None):
+        path = path or Path("contraction_rate.png")
+        draw_rate_map(setting, checks, path)
+    else:
+        from figures.paper.graph import plot_groups  # which imports matplotlib
+
+        path = path or Path("groups.png")
+        save_figure(plot_groups(setting), path)
+    print(f"Wrote {path}", file=sys.stderr)
 
 
 def main(_session: Session | None = None, arguments: list[str] | None = None) -> None:
     options = vars(build_parser().parse_args(arguments))
     output_format, figure = options.pop("format"), options.pop("figure")
-    if figure is not None and figure.suffix.lower() not in FIGURE_FORMATS:
+    full, strict = options.pop("full", False), options.pop("strict", False)
+    probe, timeout = options.pop("probe", None), options.pop("timeout", None)
+    if isinstance(figure, Path) and figure.suffix.lower() not in FIGURE_FORMATS:
         raise ConfigError(f"the file for --figure must end in one of {', '.join(FIGURE_FORMATS)}")
+    if timeout is not None and probe is None:
+        raise ConfigError("--timeout only applies to --probe")
+    network = {name: options.pop(name) for name in set(options) - {field.name for field in fields(Setting)}}
     files = options.get("matrix", [])
-    if files:
+    if probe is not None:
+        options = run_probe(probe, options, timeout=timeout)
+        if (task := current_task()) and task.rank > 0:
+            return
+    elif files:
         options["matrix"] = matrix_source(files)
     if "method_options" in options:
         options["method_options"] = dict(options["method_options"])
-    network = {name: options.pop(name) for name in set(options) - {field.name for field in fields(Setting)}}
-    setting = Setting(**options)
-    workers, notes = setting.topologies[0].n, []
+
+    setting, notes = Setting(**options), []
     if network:
-        constants, note = estimate_from_network(network, workers=workers, given=options)
+        constants, note = estimate_from_network(network, workers=setting.worker_count, given=options)
         setting, notes = replace(setting, **constants), [note]
-    checks = check_assumptions(setting)
-    if checks["bound"].method != "none" and not network and "smoothness" not in options:
-        notes.append("L = 1 in the bound is a placeholder. --model and --dataset estimate L, σ and ζ.")
-    encoding = sys.stdout.encoding or "utf-8"
+    with_leaders = full or bool(network) or _asks_about_leaders(options)
+    summary_only = output_format == "table" and not with_leaders and sys.stdout.isatty()
+    checks = check_assumptions(setting, leaders=not summary_only or (figure is not None and setting.sequence is None))
+
     if output_format == "csv":
-        for note in (*setting.notes, *(notes if network else ())):
-            print(spell_symbols(f"assumed: {note}", encoding), file=sys.stderr)
-        output = spell_symbols(as_csv(setting, checks, "; ".join(files)), encoding)
+        _print_csv(setting, checks, notes, files, probe)
     else:
-        width = min(max(shutil.get_terminal_size((120, 24)).columns, 70), 160)
-        output = as_text(setting, checks, width, notes=notes, encoding=encoding)
-    print(output, end="", flush=True)
+        if checks["bound"].method != "none" and not (summary_only or network or "smoothness" in options):
+            notes.append("L = 1 in the bound is a placeholder. --model and --dataset estimate L, σ and ζ.")
+        _print_text(setting, checks, notes, summary_only=summary_only, with_verdict=not (options or network))
     if figure is not None:
-        draw_rate_map(setting, checks, figure)
-        print(f"Wrote {figure}", file=sys.stderr)
+        _draw(setting, checks, figure if isinstance(figure, Path) else None, with_leaders=with_leaders)
+    if strict and not (checks["connected"].holds and checks["base_rate"].holds):
+        sys.exit(1)
 
 
 if __name__ == "__main__":

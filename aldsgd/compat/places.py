@@ -3,6 +3,7 @@
 #: Module or package that was moved as a whole -> its name today. Both names give the same module object, and
 #: ``python -m OLD_NAME`` runs the new one. The submodules of a package move with it.
 RELOCATED: dict[str, str] = {
+    "experiments.running.pool": "aldsgd.support.pool",
     "aldsgd.baselines.acid": "aldsgd.baselines.related.acid",
     "aldsgd.baselines.adpsgd": "aldsgd.baselines.related.adpsgd",
     "aldsgd.baselines.adsgd": "aldsgd.baselines.related.adsgd",

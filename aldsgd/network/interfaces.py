@@ -42,6 +42,14 @@ def loopback(address: str) -> bool:
     return ipaddress.ip_address(address.partition("%")[0]).is_loopback
 
 
+def loopback_interface() -> str:
+    """Return the name of the interface that reaches only this machine. Raises OSError if there is none."""
+    for _, name in socket.if_nameindex():
+        if name in ("lo", "lo0"):
+            return name
+    raise OSError("no loopback interface was found")
+
+
 def outward(routes: Sequence[Route]) -> list[str]:
     """The address of each rank for the other hosts; nothing where all are on one host, or a way is not known.
 

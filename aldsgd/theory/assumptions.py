@@ -5,7 +5,7 @@
 
 import math
 import warnings
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from typing import Any, NamedTuple
 
 import numpy as np
@@ -24,7 +24,7 @@ from aldsgd.theory.contraction import BELOW_ONE, Contraction, Range
 from aldsgd.theory.mixing import can_list_outcomes, distinct
 from aldsgd.theory.orders import CORE
 from aldsgd.theory.rounding import in_full, round_inward, round_up
-from aldsgd.theory.setting import Setting
+from aldsgd.theory.setting import MOST_LED_WORKERS, Setting
 
 #: Sums and mirrored entries may differ by this much, so that a W written with seven digits passes.
 TOLERANCE = 1e-6
@@ -67,6 +67,10 @@ SLOW_ROWS = (
     "weight_range",
 )
 MOST_WORKER_STEPS, LONGEST_PERIOD = 512, 32
+#: The rates are left out if the period times the cube of the number of workers exceeds this limit.
+MOST_RATE_WORK = 2**32
+_TOO_LARGE = "the sequence is too large for this check"
+_TOO_FEW_STEPS = "too few steps were read"
 
 
 class Check(NamedTuple):
@@ -100,12 +104,13 @@ class _Result(NamedTuple):
     method: str = "exact"
 
 
-def check_assumptions(setting: Setting | None = None, **options: Any) -> dict[str, Check]:
+def check_assumptions(setting: Setting | None = None, *, leaders: bool = True, **options: Any) -> dict[str, Check]:
     """Check every assumption of the theory for one configuration.
 
     Args:
         setting: the configuration. Alternatively, pass the arguments of ``Setting`` as keywords, for example
             ``check_assumptions(graph="ring", workers=12, alpha=0.3, w_n=0.1)``. The default is the paper's setting.
+        leaders: whether to compute the rows on AL-DSGD's leaders and on the range of alpha, which take the longest.
 
     Returns:
         The checks by key, in the order of ``ASSUMPTIONS``.
@@ -121,29 +126,70 @@ def check_assumptions(setting: Setting | None = None, **options: Any) -> dict[st
         setting = Setting(**options)
         for note in setting.notes:  # the caller has no Setting from which to read them
             warnings.warn(f"assumed: {note}", stacklevel=2)
-    results = _check_gossip(setting) | {"connected": _check_connectivity(setting), "edges_used": _check_edges(setting)}
-    if setting.sequence is not None and setting.sequence.drifts and len(setting.groups.sources) == 1:
-        results |= dict.fromkeys(SPEED_ROWS, _undefined("the schedule changes over time", None))
-    elif results["w_rows"].holds:
-        results |= _check_speed(setting, setting.matrices)
-        results |= _check_window(setting, results["base_rate"])
-    elif results["w_columns"].holds and setting.groups.connected:
-        # Push-sum converges as fast as the transposed product does.
-        gap = _check_speed(setting, setting.matrices[::-1].transpose(0, 2, 1))["spectral_gap"]
-        results["spectral_gap"] = gap._replace(value=f"{gap.value}, with push-sum")
-    if reason := _reason_to_skip_leaders(setting):
-        results |= dict.fromkeys(SLOW_ROWS, _undefined(reason, None))
-    else:
-        results |= _check_sums(setting)
-        if results["w_rows"].holds:
-            results |= _check_consensus(setting, results["base_rate"])
-    results |= _check_bound(setting, results)
-    checks = {}
+    results, checks = _check_all(setting, leaders=leaders), {}
     for key, (assumption, consequence) in ASSUMPTIONS.items():
         value, holds, low, high, method = results.get(key, _undefined("the rows of W do not sum to 1", None))
         value += " (estimate)" if method == "estimate" else ""
         checks[key] = Check(assumption, value, holds, consequence, low, low if high is None else high, method)
     return checks
+
+
+def _check_all(setting: Setting, *, leaders: bool) -> dict[str, _Result]:
+    if setting.probed is not None and setting.probed.fault:
+        return dict.fromkeys(ASSUMPTIONS, _undefined("no mixing matrix describes the code", None))
+    results = _check_gossip(setting) | {"connected": _check_connectivity(setting), "edges_used": _check_edges(setting)}
+    results |= _check_rates(setting, results)
+    if reason := _reason_to_skip_leaders(setting) if leaders else "the leaders were left out":
+        results |= dict.fromkeys(SLOW_ROWS, _undefined(reason, None))
+    else:
+        results |= _check_sums(setting)
+        if results["w_rows"].holds:
+            results |= _check_consensus(setting, results["base_rate"])
+    return results | _check_bound(setting, results)
+
+
+def _check_rates(setting: Setting, results: dict[str, _Result]) -> dict[str, _Result]:
+    """The rows on the speed of consensus without leaders, as far as the sums of W give them a meaning."""
+    sequence = setting.sequence
+    if _is_inconclusive(setting):
+        return dict.fromkeys(SPEED_ROWS, _undefined(_TOO_FEW_STEPS, None))
+    if sequence is not None and sequence.drifts and len(setting.groups.sources) == 1:
+        return dict.fromkeys(SPEED_ROWS, _undefined("the schedule changes over time", None))
+    if _rates_are_too_expensive(setting):
+        return _check_consensus_without_rates(setting, results) if results["w_rows"].holds else {}
+    if results["w_rows"].holds:
+        speed = _check_speed(setting, setting.matrices)
+        return speed | _check_window(setting, speed["base_rate"])
+    if results["w_columns"].holds and setting.groups.connected:
+        # Push-sum converges as fast as the transposed product does.
+        gap = _check_speed(setting, setting.matrices[::-1].transpose(0, 2, 1))["spectral_gap"]
+        return {"spectral_gap": gap._replace(value=f"{gap.value}, with push-sum")}
+    return {}
+
+
+def _is_inconclusive(setting: Setting) -> bool:
+    return setting.sequence is not None and setting.sequence.is_inconclusive
+
+
+def _rates_are_too_expensive(setting: Setting) -> bool:
+    if setting.sequence is not None and setting.sequence.is_abridged:
+        return True
+    is_beyond_limit = len(setting.matrices) * setting.worker_count**3 > MOST_RATE_WORK
+    return is_beyond_limit and setting.worker_count > MOST_LED_WORKERS
+
+
+def _check_consensus_without_rates(setting: Setting, results: dict[str, _Result]) -> dict[str, _Result]:
+    """Decide on consensus from the groups, where that is possible.
+
+    If every worker keeps a share of its own model and no weight is negative, one group that reaches all others is
+    enough (Moreau, 2005). Without the first condition, the models may oscillate.
+    """
+    rows = dict.fromkeys(SPEED_ROWS, _undefined(_TOO_LARGE, None))
+    if len(setting.groups.sources) > 1:
+        rows |= dict.fromkeys(SPEED_ROWS, _undefined("the workers do not reach consensus", False))
+    elif results["w_nonnegative"].holds and (setting.matrices.diagonal(axis1=1, axis2=2) > 0).all():
+        rows["base_rate"] = _Result("r < 1", True, 0.0, 1.0, "bounds")
+    return rows
 
 
 def _undefined(reason: str, holds: bool | None) -> _Result:
@@ -159,7 +205,7 @@ def _number(value: float) -> str:
     return f"{value:.{digits}g}"
 
 
-def _largest_error(differences: Sequence[np.ndarray]) -> _Result:
+def _largest_error(differences: Iterable[np.ndarray]) -> _Result:
     error = max(float(np.abs(difference).max()) for difference in differences)
     return _Result(f"largest error {_number(error)}", error <= TOLERANCE, error)
 
@@ -168,28 +214,34 @@ def _check_gossip(setting: Setting) -> dict[str, _Result]:
     # MATCHA's W has its smallest entry when every matching is active, and the same sums for all active sets.
     matrices = setting.matrices
     smallest = float(matrices.min(initial=0 if setting.is_random else math.inf))
+    return {
+        "w_symmetric": _largest_error(w - w.T for w in matrices),
+        "w_rows": _largest_error([matrices.sum(axis=2) - 1]),
+        "w_columns": _largest_error([matrices.sum(axis=1) - 1]),
+        "w_nonnegative": _Result(f"smallest entry {_number(smallest)}", smallest > -1e-12, smallest),
+        "rho": _undefined(_TOO_LARGE, None) if _rates_are_too_expensive(setting) else _check_rho(setting),
+    }
+
+
+def _check_rho(setting: Setting) -> _Result:
+    matrices = setting.matrices
     if setting.is_random:
         rho = max(step.rho for step in distinct(setting.schedule))
     elif _looks_independent(setting):
         rho = float(np.linalg.norm((matrices.transpose(0, 2, 1) @ matrices).mean(axis=0) - 1 / matrices.shape[1], 2))
     else:
-        rho = max(float(np.linalg.norm(w.T @ w - 1 / len(w), 2)) for w in matrices)
+        rho = max(float(np.abs(np.linalg.eigvalsh(w.T @ w - 1 / len(w))).max()) for w in matrices)
     if len(setting.groups.sources) > 1 and rho > BELOW_ONE:
         rho = max(rho, 1.0)
-    return {
-        "w_symmetric": _largest_error([w - w.T for w in matrices]),
-        "w_rows": _largest_error([w.sum(axis=1) - 1 for w in matrices]),
-        "w_columns": _largest_error([w.sum(axis=0) - 1 for w in matrices]),
-        "w_nonnegative": _Result(f"smallest entry {_number(smallest)}", smallest > -1e-12, smallest),
-        "rho": _Result(f"ρ = {_number(rho)}", rho < BELOW_ONE, rho, method=_method_of(setting)),
-    }
+    return _Result(f"ρ = {_number(rho)}", rho < BELOW_ONE, rho, method=_method_of(setting))
 
 
 def _check_connectivity(setting: Setting) -> _Result:
-    graph = setting.topologies[0]
+    if _is_inconclusive(setting):
+        return _undefined(_TOO_FEW_STEPS, None)
     groups = setting.groups.members
     if len(groups) == 1:
-        return _Result(f"one group of {graph.n} workers", True, 1)
+        return _Result(f"one group of {setting.worker_count} workers", True, 1)
     if setting.groups.has_one_way_edges:
         return _Result(setting.groups.describe(setting.worker_names), False, len(groups))
     largest = max(groups, key=len)
@@ -206,11 +258,16 @@ def _check_edges(setting: Setting) -> _Result:
     if not setting.intended_graphs:
         return _undefined("no graph was given", None)
     total = len({edge for graph in setting.intended_graphs for edge in graph.edges})
+    unused, outside = setting.unused_edges, setting.outside_edges
+    text = f"{len(unused)} of {total} unused" + (f": {_name_edges(setting, unused)}" if unused else "")
+    if outside:
+        text += f"; {len(outside)} used but NOT in the graph: {_name_edges(setting, outside)}"
+    return _Result(text, not (unused or outside), len(unused))
+
+
+def _name_edges(setting: Setting, edges: list[tuple[int, int]]) -> str:
     names = [plain(name) for name in setting.worker_names]
-    unused = [f"{names[i]}-{names[j]}" for i, j in setting.unused_edges]
-    if not unused:
-        return _Result(f"0 of {total} unused", True, 0)
-    return _Result(f"{len(unused)} of {total} unused: {join_first(unused, 64)}", False, len(unused))
+    return join_first([f"{names[i]}-{names[j]}" for i, j in edges], 64)
 
 
 def _looks_independent(setting: Setting) -> bool:
@@ -226,7 +283,8 @@ def _check_speed(setting: Setting, matrices: np.ndarray) -> dict[str, _Result]:
     if setting.is_random:
         rate, steps = _check_rate(Contraction(setting.schedule), CORE.weights), None
     else:
-        value, steps = contraction_rate(matrices), steps_to_exact_consensus(matrices)
+        value = contraction_rate(matrices)
+        steps = None if value else steps_to_exact_consensus(matrices)
         if _method_of(setting) == "estimate" and value < BELOW_ONE:
             value, steps = sampled_rate(matrices), None
         rate = _Result(f"r = {_number(value)}", value < BELOW_ONE, value, method=_method_of(setting))
@@ -248,6 +306,8 @@ def _check_window(setting: Setting, base_rate: _Result) -> dict[str, _Result]:
     """The assumption for time-varying graphs: contraction over tau steps instead of one."""
     if not base_rate.holds:
         return dict.fromkeys(("tau", "tau_factor"), _undefined("the workers do not reach consensus", False))
+    if setting.sequence is not None and setting.sequence.is_short:
+        return dict.fromkeys(("tau", "tau_factor"), _undefined(_TOO_FEW_STEPS, None))
     if setting.is_random:
         means, deviations = zip(*(step.mean_and_deviations() for step in setting.schedule), strict=True)
         tau, factor = shortest_contracting_window(np.array(means), deviations)
@@ -262,13 +322,17 @@ def _check_window(setting: Setting, base_rate: _Result) -> dict[str, _Result]:
 
 
 def _reason_to_skip_leaders(setting: Setting) -> str | None:
+    if setting.worker_count > MOST_LED_WORKERS:
+        return f"this check takes up to {MOST_LED_WORKERS} workers"
     if setting.sequence is None:
         return None
+    if setting.sequence.is_inconclusive:
+        return _TOO_FEW_STEPS
     period, workers = setting.matrices.shape[:2]
     if len(setting.groups.sources) == workers and not setting.intended_graphs:
         return "there are no edges"
-    if period > LONGEST_PERIOD or period * workers > MOST_WORKER_STEPS:
-        return "the sequence is too large for this check"
+    if period > LONGEST_PERIOD or period * workers > MOST_WORKER_STEPS or setting.sequence.is_abridged:
+        return _TOO_LARGE
     return None
 
 
@@ -362,9 +426,11 @@ def _as_inequality(symbol: str, interval: Range, current: float, digits: int) ->
 def _check_bound(setting: Setting, results: dict[str, _Result]) -> dict[str, _Result]:
     if not all(results[key].holds for key in ("w_symmetric", "w_rows", "w_columns")):
         return dict.fromkeys(("step_size", "bound"), _undefined("it needs a symmetric W with sums of 1", False))
+    if results["rho"].holds is None and (_is_inconclusive(setting) or _rates_are_too_expensive(setting)):
+        return dict.fromkeys(("step_size", "bound"), results["rho"])
     if not (results["rho"].holds and results["connected"].holds):
         return dict.fromkeys(("step_size", "bound"), _undefined("it needs ρ < 1", False))
-    rho, workers = results["rho"].low, setting.topologies[0].n
+    rho, workers = results["rho"].low, setting.worker_count
     limit = largest_step(setting.smoothness, rho)
     _, printed_limit = round_inward(0.0, limit, setting.lr, 3)
     allowed = bool(setting.lr <= limit)

@@ -5,7 +5,7 @@ All functions take one period as an array (T, n, n) whose rows sum to 1. Factors
 
 import math
 from collections.abc import Sequence
-from itertools import cycle, islice
+from itertools import cycle, islice, takewhile
 from typing import NamedTuple
 
 import numpy as np
@@ -34,12 +34,18 @@ def steps_to_exact_consensus(matrices: np.ndarray) -> int | None:
         product = part @ product / np.linalg.norm(product)
         if np.linalg.norm(product) < 1e-12:
             return steps
+        if steps == len(parts) and abs(np.trace(product)) > 1e-6:  # so no power of the period's product is zero
+            break
     return None
 
 
 def contraction_rate(matrices: np.ndarray) -> float:
     """Return r, the factor per step in the long run."""
-    rate = mean_square_radius(list(disagreement_part(matrices)[::-1])) ** 2
+    parts = disagreement_part(matrices)
+    if len(matrices) == 1 and np.allclose(matrices[0], matrices[0].T, rtol=0, atol=1e-15):  # several times faster
+        rate = float(np.abs(np.linalg.eigvalsh(parts[0])).max()) ** 2
+    else:
+        rate = mean_square_radius(list(parts[::-1])) ** 2
     if len(groups_of_matrices(matrices).sources) > 1 or rate > 1 - 1e-13:
         return max(rate, 1.0)
     return 0.0 if steps_to_exact_consensus(matrices) else rate
@@ -86,6 +92,8 @@ def shortest_contracting_window(
             break
         blocks = moments.mean(axis=0, keepdims=True) if is_sample else moments[:: math.gcd(tau, period)]
         largest_first = np.argsort(-np.trace(blocks, axis1=1, axis2=2))
-        if all(np.linalg.eigvalsh(blocks[k])[-1] < BELOW_ONE for k in largest_first):
-            return Window(tau, max(float(np.linalg.eigvalsh(blocks).max()), 0.0))
+        factors = (float(np.linalg.eigvalsh(blocks[k])[-1]) for k in largest_first)
+        contracting = list(takewhile(lambda factor: factor < BELOW_ONE, factors))
+        if len(contracting) == len(blocks):
+            return Window(tau, max(0.0, *contracting))
     return Window(tau, math.inf)

@@ -10,7 +10,7 @@ import numpy as np
 from aldsgd.graphs import KNOWN, Topology, parse, schedules
 from aldsgd.support.errors import ConfigError, brief, plain
 from aldsgd.support.paths import user_path
-from aldsgd.theory.sequence import MixingSequence, check_worker_count
+from aldsgd.theory.sequence import MixingSequence, check_worker_count, order_by_name
 
 #: The graph names in KNOWN. A name that takes arguments ends in a colon, such as "torus:".
 GRAPH_NAMES = frozenset(re.findall(r"(?:^|, )([a-z_]+:?)", KNOWN))
@@ -70,17 +70,16 @@ def graphs_of_method(method: Any) -> tuple[Topology, ...]:
 
 
 def match_to_matrices(graphs: tuple[Topology, ...], sequence: MixingSequence) -> tuple[Topology, ...]:
-    """Put named workers into the order of the matrices. Raises ConfigError for a weight without an edge."""
+    """Put the workers of the graphs into the order of the matrices' labels, if the labels name them."""
     if len(graphs) > len(sequence.matrices):
         raise ConfigError("a matrix W belongs to one graph: give at most one --graph for each matrix")
-    if sequence.names and set(sequence.names) == set(graphs[0].workers):
-        order = [graphs[0].workers.index(name) for name in sequence.names]
-        graphs = tuple(graph.permuted(order) for graph in graphs)
-    has_edge = np.any([graph.laplacian for graph in graphs], axis=0)
-    for i, j in np.argwhere(sequence.matrices.any(axis=0) & ~has_edge):
-        if i != j:
-            raise ConfigError(f"W has a weight between workers {i} and {j}, but the graph has no edge there")
-    return graphs
+    names = graphs[0].workers
+    if not names and all(name.isdecimal() for name in sequence.names):
+        names = tuple(sorted(sequence.names, key=int))
+    order = order_by_name(names, sequence.names)
+    if not order or order == sorted(order):
+        return graphs
+    return tuple(graph.permuted(order) for graph in graphs)
 
 
 def inspect_file(graph: Topology) -> tuple[list[int], bool]:

@@ -1,28 +1,47 @@
-"""Convert arrays, lists, files and functions of the step into one period of mixing matrices.
+"""Convert arrays, lists, files, functions of the step and a probe's results into one period of mixing matrices.
 
 W[i, j] is the weight that worker i gives to the model of worker j, so a step is X <- W X.
 """
 
 import os
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import suppress
-from itertools import chain, count, islice
+from itertools import count, islice
 from typing import Any, NamedTuple
 
 import numpy as np
 
+from aldsgd.files.stored_arrays import MOST_ENTRIES as MOST_ENTRIES
 from aldsgd.files.stored_arrays import to_numpy
 from aldsgd.graphs.weights import square
-from aldsgd.support.errors import ConfigError, plain
-from aldsgd.theory.spectra import groups_of_matrices
+from aldsgd.support.errors import ConfigError, amount, plain
+from aldsgd.support.paths import user_path
+from aldsgd.theory.recordings import Excerpt, Recording, judge_list, judge_long_read, judge_short_read
 
-MOST_WORKERS = 256
+MOST_WORKERS = 1024
 #: This limit on a weight keeps every product within the range of floats.
 LARGEST_WEIGHT = 1e3
-#: The limits on the length of a sequence, and on the entries of all its matrices.
-MOST_STEPS, MOST_ENTRIES = 8192, 2**23
+#: The limit on the length of a sequence. ``MOST_ENTRIES`` limits the entries of all its matrices.
+MOST_STEPS = 8192
 #: This many steps of a function or a method are read to find its period.
 SAMPLED_STEPS = 1024
+#: A probe computes in float32, so steps that agree in this many decimals are the same.
+_PROBED_DECIMALS = 5
+
+
+class ProbeResult(NamedTuple):
+    """What ``aldsgd.theory.probe.probe`` observed. Pass it to ``check_assumptions`` as ``matrix``.
+
+    Attributes:
+        matrices: W for each step, (steps, n, n).
+        fault: Why no matrices describe the code, such as "the averaging has a memory: ...". It is empty if they do.
+        is_push_sum: Whether the steps move the mean model, but the workers still converge to it, as in push-sum after
+            the division by its weights. None if more steps are needed to see that.
+    """
+
+    matrices: np.ndarray
+    fault: str = ""
+    is_push_sum: bool | None = False
 
 
 class MixingSequence(NamedTuple):
@@ -34,6 +53,12 @@ class MixingSequence(NamedTuple):
         notes: a sentence for each assumption that was made.
         is_sample: whether the matrices are only a sample of a schedule that does not repeat.
         drifts: whether that sample changes over time, so that it says nothing about the long run.
+        is_short: whether that sample is too short to count as independent random draws.
+        is_inconclusive: whether it is too short even to show which workers are connected.
+        is_abridged: whether the period is too long to be stored, so that each of its matrices is given only once.
+        may_be_recording: whether the matrices are a list of which nobody has said that it repeats.
+        first_step: the number of the first matrix among the steps that were read.
+        is_after_split: whether the steps before that one connect more workers.
     """
 
     matrices: np.ndarray
@@ -41,11 +66,17 @@ class MixingSequence(NamedTuple):
     notes: tuple[str, ...] = ()
     is_sample: bool = False
     drifts: bool = False
+    is_short: bool = False
+    is_inconclusive: bool = False
+    is_abridged: bool = False
+    may_be_recording: bool = False
+    first_step: int = 0
+    is_after_split: bool = False
 
     @property
     def looks_independent(self) -> bool:
         """Whether a sample may count as independent draws. Steps without an exchange suggest a fixed rhythm."""
-        return self.is_sample and not self.drifts and bool(_movement(self.matrices).all())
+        return self.is_sample and not (self.drifts or self.is_short) and bool(_movement(self.matrices).all())
 
 
 def _movement(matrices: np.ndarray) -> np.ndarray:
@@ -73,15 +104,57 @@ def as_sequence(source: Any, period: int | None = None) -> MixingSequence:
         return sample_steps(_call_for_each_step(source), period)
     if isinstance(source, Iterator):
         return sample_steps(source, period)
+    sequence = _convert_list(source.matrices if isinstance(source, ProbeResult) else source)
     if period is not None:
-        raise ConfigError("the given matrices are one period already: leave out --period")
+        return _first_period(sequence, period)
+    if isinstance(source, ProbeResult):
+        recording = Recording(sequence.matrices, decimals=_PROBED_DECIMALS)
+        judge = judge_long_read if len(recording) >= SAMPLED_STEPS else judge_short_read
+        return _as_excerpt(recording, judge(recording), advice="--steps probes more of them.")
+    return sequence._replace(may_be_recording=True)
+
+
+def without_warm_up(sequence: MixingSequence) -> MixingSequence:
+    """Leave out the first steps of a list if only they connect the workers, and note what is assumed of the rest."""
+    if not sequence.may_be_recording or len(sequence.matrices) == 1:
+        return sequence
+    excerpt = judge_list(Recording(sequence.matrices))
+    return sequence._replace(
+        matrices=sequence.matrices[excerpt.steps.start :],
+        notes=(*sequence.notes, excerpt.note) if excerpt.note else sequence.notes,
+        is_sample=excerpt.is_sample,
+        drifts=excerpt.drifts,
+        first_step=excerpt.steps.start,
+        is_after_split=excerpt.is_after_split,
+    )
+
+
+def _convert_list(source: Any) -> MixingSequence:
     if isinstance(source, str | os.PathLike):
         return _read_file(os.fspath(source))
     if isinstance(source, list | tuple) and any(isinstance(item, str | os.PathLike) for item in source):
-        return _concatenate([as_sequence(item) for item in source])
-    if isinstance(source, Mapping):  # by step
-        source = [source[step] for step in sorted(source)]
+        return _concatenate(source)
+    if isinstance(source, Mapping):
+        return _choose_from_mapping(source)
     return MixingSequence(_stack(source, "W"))
+
+
+def _choose_from_mapping(arrays: Mapping[Any, Any]) -> MixingSequence:
+    from aldsgd.files.named_arrays import choose_matrices
+
+    converted = dict(zip(arrays, to_numpy(list(arrays.values())), strict=True))
+    values, notes = choose_matrices(converted, None)
+    return MixingSequence(_stack(values, "W"), notes=notes)
+
+
+def _first_period(sequence: MixingSequence, period: int) -> MixingSequence:
+    matrices = sequence.matrices
+    if period > len(matrices):
+        raise ConfigError(f"the sequence has only {amount(len(matrices), 'step')}: leave out --period, or correct it")
+    for step in range(period, len(matrices)):
+        if not np.allclose(matrices[step], matrices[step % period], rtol=10.0**-_PROBED_DECIMALS, atol=0):
+            raise ConfigError(f"step {step} differs from step {step % period}, so the period is not {period}")
+    return sequence._replace(matrices=matrices[:period])
 
 
 def _call_for_each_step(function: Callable[[int], Any]) -> Iterator[Any]:
@@ -103,19 +176,33 @@ def _stack(values: Any, name: str) -> np.ndarray:
             raise ConfigError(f"{name} has the shape {values.shape}: put the steps first, as in (steps, n, n)")
         _check_length(len(values), len(values[0]))
         matrices = [square(matrix, f"step {t} of {name}") for t, matrix in enumerate(values)]
-    check_worker_count(len(matrices[0]))
     for t, matrix in enumerate(matrices):
-        if len(matrix) != len(matrices[0]):
-            raise ConfigError(f"step {t} of {name} has {len(matrix)} workers, but step 0 has {len(matrices[0])}")
-        if not (np.abs(matrix) <= LARGEST_WEIGHT).all():
-            raise ConfigError(f"every entry of {name} must be a number from -{LARGEST_WEIGHT:g} to {LARGEST_WEIGHT:g}")
+        _check_step(matrix, t, name, workers=len(matrices[0]))
     return np.array(matrices)
 
 
-def _read_file(path: str) -> MixingSequence:
+def _check_step(matrix: np.ndarray, t: int, name: str, *, workers: int) -> None:
+    check_worker_count(workers)
+    if len(matrix) != workers:
+        raise ConfigError(f"step {t} of {name} has {len(matrix)} workers, but step 0 has {workers}")
+    if not -LARGEST_WEIGHT <= matrix.min() <= matrix.max() <= LARGEST_WEIGHT:
+        raise ConfigError(f"every entry of {name} must be a number from -{LARGEST_WEIGHT:g} to {LARGEST_WEIGHT:g}")
+
+
+def split_array_name(text: str) -> tuple[str, str | None]:
+    """Split "FILE:NAME" into an existing file and the name of an array in it. Any other text has no such name."""
+    path, colon, key = text.rpartition(":")
+    names_array = colon and not os.path.exists(user_path(text)) and os.path.isfile(user_path(path))
+    return (path, key) if names_array and not path.endswith(".py") else (text, None)
+
+
+def _read_file(text: str) -> MixingSequence:
     from aldsgd.files.graph_file import read_weights  # which imports networkx and pandas
 
-    values, names = read_weights(path)
+    path, key = split_array_name(text)
+    notes: list[str] = []
+    values, names = read_weights(path, key, notes.append)
+    values = to_numpy(values)
     with suppress(ValueError, TypeError):  # _stack names what is wrong with the numbers
         values = np.asarray(values)
     if isinstance(values, np.ndarray) and values.ndim == 2 and values.dtype.kind in "fiu":
@@ -124,66 +211,92 @@ def _read_file(path: str) -> MixingSequence:
             raise ConfigError(f"{plain(path)} looks like a list of edges, not like a matrix: pass it as --graph")
         if rows > columns > 1 and rows % columns == 0:  # several matrices, one below the other
             values = values.reshape(-1, columns, columns)
-    return MixingSequence(_stack(values, plain(path)), names)
+    matrices = _stack(values, plain(text))
+    if names and not len(names) == len(set(names)) == matrices.shape[1]:
+        workers = matrices.shape[1]
+        raise ConfigError(f"{plain(path)} has {workers} workers, but {amount(len(set(names)), 'different label')}")
+    return MixingSequence(matrices, names, tuple(notes))
 
 
-def _concatenate(parts: list[MixingSequence]) -> MixingSequence:
+def order_by_name(names: Sequence[str], wanted: Sequence[str]) -> list[int] | None:
+    """Return the place in ``names`` of each wanted worker, or None if they differ by more than letter case."""
+    for key in (str, str.casefold):
+        places = {key(name): place for place, name in enumerate(names)}
+        if len(places) == len(names) == len(wanted) and places.keys() == set(map(key, wanted)):
+            return [places[key(name)] for name in wanted]
+    return None
+
+
+def _concatenate(sources: Sequence[Any]) -> MixingSequence:
     """Join sequences. Labelled workers are put into the order of the first labelled part."""
-    names = next((part.names for part in parts if part.names), ())
+    names: tuple[str, ...] = ()
     matrices: list[np.ndarray] = []
-    for part in parts:
-        if part.names and set(part.names) != set(names):
+    notes: list[str] = []
+    for part in map(as_sequence, sources):
+        _check_length(len(matrices) + len(part.matrices), part.matrices.shape[1])
+        names = names or part.names
+        order = order_by_name(part.names, names) if part.names else slice(None)
+        if order is None:
             raise ConfigError("the matrices label their workers differently: use the same labels in all files")
-        order = [part.names.index(name) for name in names] if part.names else slice(None)
         matrices.extend(part.matrices[:, order][:, :, order])
-    return MixingSequence(_stack(matrices, "the sequence"), names)
+        notes += part.notes
+    return MixingSequence(_stack(matrices, "the sequence"), names, tuple(notes))
 
 
 def sample_steps(steps: Iterator[Any], period: int | None = None) -> MixingSequence:
     """Read the first steps of an endless schedule and find its period, unless that is given."""
-    # Each matrix is copied, because a function may return the same array with new entries.
-    copies = (square(to_numpy(matrix), f"the matrix of step {t}").copy() for t, matrix in enumerate(steps))
-    first = next(copies, None)
+    matrices, recording = _validated(steps), Recording()
+    first = next(matrices, None)
     if first is None:
         raise ConfigError("the sequence holds no matrix")
     _check_length(period or 1, len(first))
-    length = period or min(SAMPLED_STEPS, most_steps(len(first)))
-    matrices = _stack(list(islice(chain([first], copies), length)), "the sequence")
-    if period is not None or len(matrices) < length:
-        return MixingSequence(matrices)
-    return _find_period(matrices)
+    recording.append(first)
+    most_distinct = most_steps(len(first))
+
+    def read_until(length: int) -> bool:
+        """Return False if the different matrices reach the limit on memory before that."""
+        for matrix in islice(matrices, length - len(recording)):
+            recording.append(matrix)
+            if len(recording.distinct) == most_distinct and len(recording) < length:
+                return False
+        return True
+
+    advice = "--period sets a period."
+    if not read_until(period or SAMPLED_STEPS):
+        return _as_excerpt(recording, judge_short_read(recording, is_cut_short=True), advice=advice)
+    if period is not None or len(recording) < SAMPLED_STEPS:  # a list that has ended
+        whole = _as_excerpt(recording, Excerpt(range(len(recording))))
+        return whole._replace(may_be_recording=period is None and not whole.is_abridged)
+    if suspected := recording.suspected_period():
+        read_until(2 * suspected)
+    return _as_excerpt(recording, judge_long_read(recording), advice=advice)
 
 
-def _find_period(matrices: np.ndarray) -> MixingSequence:
-    """Return the period of the second half of the steps, because a warm-up would hide a later disconnection."""
-    known: dict[bytes, int] = {}
-    ids = np.array([known.setdefault((matrix.round(12) + 0.0).tobytes(), len(known)) for matrix in matrices])
-    length, half = len(ids), len(ids) // 2
-    for start in (0, half):
-        for period in range(1, (length - start) // 2 + 1):
-            if np.array_equal(ids[start + period :], ids[start:-period]):
-                note = f"The period of {period} that was found in steps {start} to {length - 1} continues."
-                note += " Earlier steps differ and are left out." if start else ""
-                if groups_of_matrices(matrices).connected and not groups_of_matrices(matrices[start:]).connected:
-                    note += " They do connect all workers, which suffices if they recur with a longer period."
-                first = start + -start % period
-                return MixingSequence(matrices[first : first + period], notes=(f"{note} --period sets another.",))
-    return _as_sample(matrices[half:], first=half)
+def _validated(steps: Iterator[Any]) -> Iterator[np.ndarray]:
+    workers = 0
+    for t, values in enumerate(steps):
+        matrix = square(to_numpy(values), f"the matrix of step {t}")
+        workers = workers or len(matrix)
+        _check_step(matrix, t, "the sequence", workers=workers)
+        yield matrix
 
 
-def _as_sample(matrices: np.ndarray, first: int) -> MixingSequence:
-    """Take steps without a period as a sample of a random schedule, unless its quarters differ."""
-    notes = [f"No period was found, so the results describe steps {first} to {first + len(matrices) - 1}."]
-    quarters = np.array_split(np.arange(len(matrices)), 4)
-    early, *_, late = (_movement(matrices[steps]).sum() for steps in quarters)
-    if max(early, late) > 1.5 * min(early, late):
-        notes.append(f"The weights {'shrink' if late < early else 'grow'} over these steps.")
-    if groups_of_matrices(matrices).connected:
-        for steps in reversed(quarters):
-            if not (groups := groups_of_matrices(matrices[steps])).connected:
-                notes.append(f"Steps {first + steps[0]} to {first + steps[-1]} leave {groups.describe(most=16)}.")
-                break
-    sample = MixingSequence(matrices, is_sample=True, drifts=len(notes) > 1)
-    if sample.looks_independent:
-        notes.append("They count as independent random draws.")
-    return sample._replace(notes=(" ".join([*notes, "--period sets a period."]),))
+def _as_excerpt(recording: Recording, excerpt: Excerpt, *, advice: str = "") -> MixingSequence:
+    """Collect the chosen steps. ``advice`` ends the note on a sample."""
+    ids = [recording.ids[step] for step in excerpt.steps]
+    is_abridged = len(ids) > most_steps(len(recording.distinct[0]))
+    sequence = MixingSequence(
+        np.array([recording.distinct[index] for index in (dict.fromkeys(ids) if is_abridged else ids)]),
+        is_sample=excerpt.is_sample,
+        drifts=excerpt.drifts,
+        is_short=excerpt.is_short,
+        is_inconclusive=excerpt.is_inconclusive,
+        is_abridged=is_abridged,
+        first_step=excerpt.steps.start,
+        is_after_split=excerpt.is_after_split,
+    )
+    sentences = [excerpt.note]
+    if sequence.looks_independent and not is_abridged:
+        sentences.append("They count as independent random draws.")
+    sentences.append(advice if excerpt.is_sample else "--period sets another.")
+    return sequence._replace(notes=(" ".join(sentences),) if excerpt.note else ())

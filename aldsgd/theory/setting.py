@@ -26,7 +26,16 @@ from aldsgd.theory.graph_input import (
 from aldsgd.theory.mixing import BaseStep, base_schedule, distinct
 from aldsgd.theory.orders import Leading
 from aldsgd.theory.rounding import in_full
-from aldsgd.theory.sequence import LARGEST_WEIGHT, MixingSequence, as_sequence, check_worker_count
+from aldsgd.theory.sequence import (
+    LARGEST_WEIGHT,
+    MixingSequence,
+    ProbeResult,
+    as_sequence,
+    check_worker_count,
+    most_steps,
+    order_by_name,
+    without_warm_up,
+)
 from aldsgd.theory.sequence import MOST_WORKERS as MOST_WORKERS
 from aldsgd.theory.spectra import groups_of_matrices
 from aldsgd.theory.written_weights import clean_weights
@@ -35,6 +44,8 @@ __getattr__ = lost(__name__)
 
 #: This limit on the constants of the bound keeps every product within the range of floats.
 LARGEST_CONSTANT = 1e15
+#: The limit on the workers for MATCHA's optimisation, and for the checks that involve leaders.
+MOST_LED_WORKERS = 256
 BASES = {"dpsgd": "D-PSGD", "authors": "the authors' D-PSGD schedule", "matcha": "MATCHA"}
 #: The methods whose random matrices have a known distribution, so that no sample of their steps is needed.
 MODELLED_METHODS = ("dpsgd", "dpsgd_released", "matcha", "aldsgd")
@@ -56,12 +67,14 @@ class Setting:
             "dpsgd" if ``graph``, ``matrix`` or ``method`` is given.
         budget: MATCHA's communication budget in (0, 1]; 0.5 by default.
         alpha: the weight of an edge in W = I - alpha * Laplacian. The default is the value that training uses.
-        matrix: a custom W instead of ``alpha``, or a sequence of them: an array, a file, a list of these, or a function
-            of the step. Without ``graph``, the nonzero entries define the edges.
+        matrix: a custom W instead of ``alpha``, or a sequence of them: an array, a file, a list of these, a function
+            of the step, or the result of a probe. Without ``graph``, the nonzero entries define the edges.
         method: a synchronous method whose matrices are checked: a name, "module:Class" or an ``Algorithm``.
         method_options: the options of a method that is given by name, such as {"tau": 4}.
-        period: the number of steps after which a function or a method repeats. By default, it is detected.
+        period: the number of steps after which the matrices repeat. By default, it is detected.
         zero_below: weights below this size are not edges. By default, a solver's near-zeros are detected.
+        exact_weights: whether to check the weights as they are, without correcting rounded ones or detecting
+            near-zeros. A probe's weights are always checked in this way.
         w_n, w_tau: the averaging weights of the lowest-loss leader and the highest-degree leader.
         lambda_n, lambda_tau: the strengths of the pull toward these leaders.
         order: "released" (average, then pull, as in the authors' code) or "printed" (pull, then average).
@@ -85,6 +98,7 @@ class Setting:
     method_options: Mapping[str, Any] | None = None
     period: int | None = None
     zero_below: float | None = None
+    exact_weights: bool = False
     w_n: float = 0.3
     w_tau: float = 0.1
     lambda_n: float = 0.2
@@ -134,8 +148,10 @@ class Setting:
             raise ConfigError("only AL-DSGD has a --base: leave it out, or use --method-option core=NAME")
         if self._has_sequence and (self.alpha is not None or self.base_name != "dpsgd"):
             raise ConfigError("these matrices replace alpha and the base algorithm: leave out --alpha and --base")
-        if not self._has_sequence and self._given("period", "zero_below"):
-            raise ConfigError("the matrices of this base algorithm are known: leave out --period and --zero-below")
+        if not self._has_sequence and (self._given("period", "zero_below") or self.exact_weights):
+            raise ConfigError(
+                "the matrices of this base algorithm are known: leave out --period, --zero-below and --exact-weights"
+            )
 
     def _check_number(self, name: str, least: float, most: float) -> None:
         value = getattr(self, name)
@@ -186,6 +202,7 @@ class Setting:
         given = [default] if self.graph is None else self._listed_graphs
         graphs = as_graphs([load_graph(graph, workers) for graph in given], allow_disconnected=True)
         count = self.graphs or (2 if self._uses_default_graph else len(graphs))
+        self._check_size(count, graphs[0].n)
         if count == len(graphs):
             return graphs
         if len(graphs) > 1:
@@ -193,6 +210,15 @@ class Setting:
         if isinstance(given[0], str) and given[0].startswith("paper:"):
             return parse_set(given[0], count)
         return dynamic_set(graphs[0], count)
+
+    def _check_size(self, graphs: int, workers: int) -> None:
+        if workers <= MOST_LED_WORKERS:
+            return
+        if self.base_name == "matcha" or self.method == "matcha":
+            raise ConfigError(f"the check of MATCHA needs 2 to {MOST_LED_WORKERS} workers, not {workers}")
+        most_graphs = most_steps(workers) // (2 if self.base_name == "authors" else 1)
+        if graphs > most_graphs:
+            raise ConfigError(f"the check takes up to {most_graphs} rotating graphs of {workers} workers, not {graphs}")
 
     @cached_property
     def _algorithm(self) -> Algorithm:
@@ -234,8 +260,21 @@ class Setting:
             sequence = sequence_of_method(self._algorithm, lr=self.lr, period=period)
         if self.workers not in (None, sequence.matrices.shape[1]):
             raise ConfigError(f"W has {sequence.matrices.shape[1]} workers, not {self.workers}")
-        matrices, notes = clean_weights(sequence.matrices, self.zero_below)
-        return sequence._replace(matrices=matrices, notes=(*sequence.notes, *notes))
+        matrices, notes = clean_weights(sequence.matrices, self.zero_below, exact=self._has_exact_weights)
+        return without_warm_up(sequence._replace(matrices=matrices, notes=(*sequence.notes, *notes)))
+
+    @property
+    def probed(self) -> ProbeResult | None:
+        """What a probe observed, if the matrices come from one."""
+        return self.matrix if isinstance(self.matrix, ProbeResult) else None
+
+    @property
+    def _has_exact_weights(self) -> bool:
+        return self.exact_weights or self.probed is not None
+
+    @property
+    def worker_count(self) -> int:
+        return self.topologies[0].n if self.sequence is None else self.sequence.matrices.shape[1]
 
     @property
     def custom_matrix(self) -> np.ndarray | None:
@@ -271,7 +310,7 @@ class Setting:
                 alpha=self.alpha,
             )
         steps = {}
-        is_fixed = self.matrix is not None and len(self.matrices) == 1
+        is_fixed = self.matrix is not None and len(self.matrices) == 1 and not self.outside_edges
         for key, matrix in {matrix.tobytes(): matrix for matrix in self.matrices}.items():
             graph = self.topologies[0] if is_fixed else graph_of_weights(matrix)
             steps[key] = BaseStep(graph, (1.0,) * len(graph.matchings), 1.0, matrix)
@@ -292,17 +331,43 @@ class Setting:
         return groups_of_matrices(self.matrices)
 
     @cached_property
+    def _is_used(self) -> np.ndarray:
+        """For each pair i < j, whether either of the two ever gives the other a weight."""
+        used = self.matrices.any(axis=0)
+        return np.triu(used | used.T, 1)
+
+    @cached_property
+    def _is_intended(self) -> np.ndarray:
+        return np.triu(np.any([graph.laplacian != 0 for graph in self.intended_graphs], axis=0), 1)
+
+    @cached_property
+    def used_edges(self) -> list[tuple[int, int]]:
+        """The pairs of workers with a weight in at least one direction."""
+        return _pairs(self._is_used)
+
+    @cached_property
     def unused_edges(self) -> list[tuple[int, int]]:
         """The edges of the graphs that never have a weight in either direction."""
-        used = np.abs(self.matrices).sum(axis=0)
-        return sorted({(i, j) for graph in self.intended_graphs for i, j in graph.edges if not used[i, j] + used[j, i]})
+        return _pairs(self._is_intended & ~self._is_used) if self.intended_graphs else []
+
+    @cached_property
+    def outside_edges(self) -> list[tuple[int, int]]:
+        """The pairs of workers that have a weight in ``matrix`` although none of the graphs has this edge."""
+        is_claimed = self.matrix is not None and self.intended_graphs
+        return _pairs(self._is_used & ~self._is_intended) if is_claimed else []
 
     @cached_property
     def notes(self) -> list[str]:
         """A sentence for each assumption that was made about the input."""
+        if self.probed is not None and self.probed.fault:
+            return []
         notes = [] if self.sequence is None else list(self.sequence.notes)
-        if self.matrix is None and any(inspect_file(graph)[1] for graph in self.topologies):
+        if self.matrix is None and any(inspect_file(graph)[1] for graph in self.intended_graphs):
             notes.append("Only the edges of the graph's file count. To check its weights, pass the matrix as --matrix.")
+        labels = self.sequence.names if self.sequence is not None and self.matrix is not None else ()
+        names = self.intended_graphs[0].workers if self.intended_graphs else ()
+        if labels and names and order_by_name(names, labels) is None:
+            notes.append("The matrix and the graph name their workers differently, so they are matched by position.")
         if self.method == "aldsgd":
             notes.append(
                 "W is the base algorithm's matrix. AL-DSGD's own averaging is not a fixed sequence of matrices, "
@@ -320,9 +385,11 @@ class Setting:
     @cached_property
     def worker_names(self) -> tuple[str, ...]:
         """The workers' names or numbers, as the first graph or its file gives them."""
-        graph = self.topologies[0]
-        if self.sequence is not None and len(self.sequence.names) == graph.n:
+        if self.sequence is not None and len(self.sequence.names) == self.worker_count:
             return self.sequence.names
+        if not self.intended_graphs:
+            return tuple(map(str, range(self.worker_count)))
+        graph = self.intended_graphs[0]
         return graph.workers or tuple(map(str, inspect_file(graph)[0] or range(graph.n)))
 
     @property
@@ -337,7 +404,7 @@ class Setting:
     def _graph_names(self) -> list[str]:
         if (schedule := self._named_schedule) is not None:
             return [schedule if isinstance(schedule, str) else schedule.name]
-        return [graph.name for graph in self.topologies]
+        return [graph.name for graph in self.intended_graphs] or ["given by W"]
 
     def as_columns(self) -> dict[str, str | float]:
         """Return the options by name, with every default filled in. An option that does not apply is empty."""
@@ -345,9 +412,9 @@ class Setting:
         constants = ("lr", "steps", "smoothness", "sigma", "zeta", "gap")
         return {
             "graph": "; ".join(self._graph_names),
-            "workers": self.topologies[0].n,
-            "graphs": len(self.topologies),
-            "rotation": self.rotation_name if len(self.topologies) > 1 else "",
+            "workers": self.worker_count,
+            "graphs": max(len(self.intended_graphs), 1),
+            "rotation": self.rotation_name if len(self.intended_graphs) > 1 else "",
             "base": self.base_name,
             "budget": self.matcha_budget if self.base_name == "matcha" else "",
             "alpha": "; ".join(alphas),
@@ -359,12 +426,13 @@ class Setting:
             "method_options": "; ".join(f"{name}={value}" for name, value in (self.method_options or {}).items()),
             "period": len(self.matrices),
             "zero_below": "" if self.zero_below is None else self.zero_below,
+            "exact_weights": "yes" if self._has_exact_weights else "",
         }
 
     def _describe_graphs(self) -> str:
-        graphs = self.topologies
-        edge_counts = [len(graph.edges) for graph in graphs]
-        facts = [amount(graphs[0].n, "worker")]
+        graphs = self.intended_graphs  # building a graph from a dense W would take longer than the whole check
+        edge_counts = [len(graph.edges) for graph in graphs] or [int(self._is_used.sum())]
+        facts = [amount(self.worker_count, "worker")]
         if all(name.isdecimal() for name in self.worker_names):
             first = min(self.worker_names, key=int)
             facts[0] += f" numbered from {first}" if first != "0" else ""
@@ -400,3 +468,7 @@ class Setting:
             f"Bound:    η = {in_full(self.lr)}, K = {self.steps}, L = {self.smoothness:g}, σ = {self.sigma:g}, "
             f"ζ = {self.zeta:g}, Δ = {self.gap:g}",
         ]
+
+
+def _pairs(is_edge: np.ndarray) -> list[tuple[int, int]]:
+    return [(i, j) for i, j in np.argwhere(is_edge).tolist()]

@@ -11,9 +11,11 @@ from typing import Any
 
 import numpy as np
 from scipy.linalg import helmert
+from scipy.sparse import csr_array
+from scipy.sparse.csgraph import connected_components
 
 from aldsgd.graphs import Topology
-from aldsgd.graphs.groups import Groups, find_groups
+from aldsgd.graphs.groups import Groups
 from aldsgd.graphs.weights import square
 from aldsgd.support.errors import ConfigError
 
@@ -121,7 +123,10 @@ def period_contraction(matrices: np.ndarray | Sequence[np.ndarray]) -> dict:
 def groups_of_matrices(matrices: np.ndarray | Sequence[np.ndarray]) -> Groups:
     """Group the workers by the nonzero entries of some matrices, where W[i, j] carries the model of j to i."""
     used = np.any(matrices, axis=0)
-    return find_groups(len(used), ((int(sender), int(receiver)) for receiver, sender in np.argwhere(used)))
+    count, labels = connected_components(csr_array(used), connection="strong")
+    receives = (used & (labels[:, None] != labels)).any(axis=1)
+    members = sorted(np.flatnonzero(labels == label).tolist() for label in range(count))
+    return Groups(members, [group for group in members if not receives[group].any()])
 
 
 def union_components(n: int, edge_sets: Sequence) -> list[list[int]]:

@@ -15,32 +15,50 @@ EXACT = 1e-13
 FLOAT32_UNIT = 2.0**-22
 
 
-def clean_weights(matrices: np.ndarray, zero_below: float | None = None) -> tuple[np.ndarray, list[str]]:
+def clean_weights(
+    matrices: np.ndarray, zero_below: float | None = None, *, exact: bool = False
+) -> tuple[np.ndarray, list[str]]:
     """Return the matrices (T, n, n) without near-zeros and rounding errors, and a sentence for each assumption.
 
     ``zero_below`` is the size below which an entry is not an edge. By default, it is chosen from the entries.
+    With ``exact``, nothing is chosen, and only sums that are within ``SMALL_ERROR`` of 1 are corrected. Otherwise the
+    last bit of a float32 could decide whether a contraction rate is below 1.
     """
-    sizes, notes = np.abs(matrices), []
-    is_noise = (sizes > 0) & (sizes < (_noise_limit(sizes) if zero_below is None else zero_below))
-    removed = np.where(is_noise, sizes, 0.0)
-    if removed.max() > 1e-15 or is_noise[:, ~np.eye(matrices.shape[1], dtype=bool)].any():
+    values, notes = np.unique(matrices[matrices != 0]), []
+    if zero_below is None:
+        zero_below = 0.0 if exact else _noise_limit(np.unique(np.abs(values)), matrices)
+    is_noise = (matrices != 0) & (matrices < zero_below) & (matrices > -zero_below)
+    largest_noise = float(np.abs(matrices[is_noise]).max(initial=0.0))
+    if largest_noise > 1e-15 or is_noise[:, ~np.eye(matrices.shape[1], dtype=bool)].any():
         notes.append(
             f"Tiny weights are a solver's zeros, not edges ({amount(int(is_noise.sum()), 'weight')} of at most "
-            f"{removed.max():.1e}). --zero-below 0 keeps them."
+            f"{largest_noise:.1e}). --zero-below 0 keeps them."
         )
-    matrices = np.where(is_noise, 0.0, matrices)
-    slack = SMALL_ERROR + removed.max() * matrices.shape[1]
-    unit = _rounding_unit(np.unique(matrices))
-    restored = np.array([_undo_rounding(matrix, unit, slack) for matrix in matrices])
-    if (change := np.abs(restored - matrices).max()) > 1e-11:
+    restored, change, error = np.where(is_noise, 0.0, matrices), 0.0, 0.0
+    slack = SMALL_ERROR + largest_noise * matrices.shape[1]
+    unit = _rounding_unit(values[np.abs(values) >= zero_below])
+    for matrix in restored:
+        corrected = _undo_rounding(matrix, min(unit, FLOAT32_UNIT) if exact else unit, slack, exact=exact)
+        if corrected is not matrix:
+            change = max(change, float(np.abs(corrected - matrix).max()))
+            error = max(error, *(float(np.abs((corrected - matrix).sum(axis)).max()) for axis in (0, 1)))
+            matrix[:] = corrected
+    if change > 1e-11 and not exact:
         notes.append(f"The weights were rounded. They were corrected by at most {change:.1e}, so that they sum to 1.")
+        if error > slack:
+            notes.append(
+                f"As written, their sums are off by up to {error:.1e}. --exact-weights checks them as they are."
+            )
     return restored, notes
 
 
-def _noise_limit(sizes: np.ndarray) -> float:
-    """Return the smallest real weight if a clear gap separates it from tiny ones, and otherwise 0."""
-    values = np.unique(sizes[sizes > 0])
-    largest_edge = sizes[:, ~np.eye(sizes.shape[1], dtype=bool)].max()
+def _noise_limit(values: np.ndarray, matrices: np.ndarray) -> float:
+    """Return the smallest real weight if a clear gap separates it from tiny ones, and otherwise 0.
+
+    ``values`` are the different sizes of the nonzero entries, in ascending order.
+    """
+    sizes = np.maximum(matrices.max(axis=0), -matrices.min(axis=0))
+    largest_edge = sizes[~np.eye(len(sizes), dtype=bool)].max()
     gaps = (values[:-1] < NEAR_ZERO) & (values[1:] >= GAP * values[:-1]) & (values[1:] <= largest_edge)
     return float(values[1:][gaps].max(initial=0.0))
 
@@ -68,12 +86,12 @@ def _sum_error(matrix: np.ndarray, axes: list[int]) -> float:
     return max(float(np.abs(matrix.sum(axis) - 1).max()) for axis in axes)
 
 
-def _undo_rounding(matrix: np.ndarray, unit: float, slack: float) -> np.ndarray:
+def _undo_rounding(matrix: np.ndarray, unit: float, slack: float, *, exact: bool) -> np.ndarray:
     """Make the sums of the rows, of the columns or of both equal to 1, as far as rounding explains their errors."""
     axes = []
     for axis in (1, 0):
         explained = np.minimum(np.count_nonzero(matrix, axis) * unit * 0.5, LARGEST_ERROR) + slack
-        if (np.abs(matrix.sum(axis) - 1) <= explained).all():
+        if (np.abs(matrix.sum(axis) - 1) <= (slack if exact else explained)).all():
             axes.append(axis)
     if not axes or unit > 0.002 and _sum_error(matrix, axes[:1]) < EXACT:
         return matrix
@@ -111,5 +129,6 @@ def _balance(matrix: np.ndarray) -> np.ndarray:
     size = np.abs(matrix)
     system = np.block([[np.diag(size.sum(axis=1)), size], [size.T, np.diag(size.sum(axis=0))]])
     errors = np.concatenate([1 - matrix.sum(axis=1), 1 - matrix.sum(axis=0)])
-    u, v = np.split(np.linalg.lstsq(system, errors, rcond=1e-12)[0], 2)
+    # The system is singular, because adding a constant to u and subtracting it from v changes nothing.
+    u, v = np.split(np.linalg.solve(system + 1e-12 * np.eye(len(system)), errors), 2)
     return matrix + size * (u[:, None] + v)

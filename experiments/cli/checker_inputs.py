@@ -8,7 +8,14 @@ import sys
 from collections.abc import Collection
 from typing import Any
 
+import numpy as np
+
+from aldsgd.network.cluster import current_task
 from aldsgd.support.errors import ConfigError, plain
+from aldsgd.theory.probe import probe
+from aldsgd.theory.sequence import split_array_name
+from aldsgd.theory.setting import Setting
+from aldsgd.training.signals import signals_as_exceptions
 
 #: Each constant of the bound, as its field of ``Setting``, its symbol and its field of ``Constants``.
 ESTIMATED = (("smoothness", "L", "smoothness"), ("sigma", "σ", "sigma"), ("zeta", "ζ", "zeta"), ("gap", "Δ", "loss"))
@@ -29,12 +36,16 @@ def method_option(text: str) -> tuple[str, Any]:
 def matrix_source(arguments: list[str]) -> Any:
     """Return the files that --matrix names, or the objects that it names as module:name."""
     sources = [
-        _import_source(text) if re.fullmatch(r"[\w./]+:\w+", text) and not os.path.exists(text) else text
+        _import_source(text) if _names_python_object(text) else text
         for text in (argument.removeprefix("file:") for argument in arguments)
     ]
     if len(sources) > 1 and any(map(callable, sources)):
         raise ConfigError("a function of the step is a whole schedule: give no other --matrix beside it")
     return sources[0] if len(sources) == 1 else sources
+
+
+def _names_python_object(text: str) -> bool:
+    return bool(re.fullmatch(r"[\w./]+:\w+", text)) and not os.path.isfile(split_array_name(text)[0])
 
 
 def _import_source(name: str) -> Any:
@@ -50,6 +61,29 @@ def _import_source(name: str) -> Any:
             return source(t)
 
     return matrix_at
+
+
+def run_probe(setup: str, options: dict[str, Any], *, timeout: float | None) -> dict[str, Any]:
+    """Probe the user's code, and return the options of ``Setting`` that check the result.
+
+    --steps is the number of steps to record here, instead of the length of the run in the bound.
+    """
+    if "matrix" in options or "method" in options:
+        raise ConfigError("--probe reads the matrices off your code: leave out --matrix and --method")
+    options = dict(options)
+    steps, workers = options.pop("steps", None), options.get("workers")
+    Setting(**options, matrix=np.eye(2))  # wrong options should not have to wait for the ranks
+    if workers is None and (task := current_task()):
+        workers = task.size
+    if "graph" in options:
+        workers = Setting(graph=options["graph"], workers=workers).worker_count
+    if steps is None and "period" in options:
+        steps = 2 * options["period"]
+    with signals_as_exceptions():
+        result = probe(setup, workers, steps=steps, **({} if timeout is None else {"timeout": timeout}))
+    if result.fault:
+        options.pop("period", None)
+    return options | {"matrix": result}
 
 
 def add_network_options(parser: argparse.ArgumentParser) -> None:

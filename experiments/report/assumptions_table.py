@@ -4,20 +4,25 @@ import csv
 import io
 import math
 import re
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from functools import partial
-from itertools import zip_longest
+from itertools import chain, zip_longest
 from pathlib import Path
 from textwrap import wrap
+from typing import TYPE_CHECKING
 
 import numpy as np
 
 from aldsgd.support.cache import replace_file
-from aldsgd.support.errors import ConfigError, amount, plain, writing
+from aldsgd.support.errors import ConfigError, writing
 from aldsgd.theory.assumptions import Check
 from aldsgd.theory.contraction import BELOW_ONE, Contraction, with_total
 from aldsgd.theory.orders import CORE
 from aldsgd.theory.setting import Setting
+from experiments.report.assumptions_summary import describe_input, summarise
+
+if TYPE_CHECKING:
+    from matplotlib.figure import Figure
 
 VERDICTS = {True: "yes", False: "NO", None: "unknown"}
 HEADINGS = ("Assumption", "Value", "Holds", "Consequence")
@@ -45,20 +50,27 @@ def as_text(
     *,
     notes: Sequence[str] = (),
     encoding: str = "utf-8",
+    summary_only: bool = False,
 ) -> str:
     """Format the answer, the setting and the table of assumptions in lines of at most ``width`` characters.
 
     ``notes`` are further sentences on what was assumed. Symbols that ``encoding`` lacks are spelled out.
     """
     wrapped = partial(_wrap, encoding=encoding)
-    answer = [*_answer(setting, checks).items(), *(("Assumed", note) for note in (*setting.notes, *notes))]
+    summary = summarise(setting, checks, with_leaders=not summary_only)
+    answer = [*summary.items(), *(("Assumed", note) for note in (*setting.notes, *notes))]
+    if setting.probed is not None and setting.probed.fault:
+        return as_labelled_lines(answer, width, encoding)
+    if summary_only:
+        checked = f"{describe_input(setting)}. --full adds AL-DSGD's leaders and the convergence bound."
+        return as_labelled_lines([*answer, ("Checked", checked)], width, encoding)
     legend = [LEGEND]
     if setting.sequence is None or not setting.sequence.is_sample:
         legend += [ESTIMATE_NOTE] * any(check.method == "estimate" for check in checks.values())
     if checks["worst_rate"].holds is None and checks["worst_rate"].method != "none":
         legend.append(UNKNOWN_NOTE)
     blocks = [
-        [line for label, text in answer for line in wrapped(f"{label + ':':16}{text}", width, indent=16)],
+        as_labelled_lines(answer, width, encoding).splitlines(),
         [line for topic in setting.describe() for line in wrapped(topic, width, indent=10)],
         _table(setting, checks, width, encoding),
         wrapped(" ".join(legend), width, indent=0),
@@ -66,57 +78,10 @@ def as_text(
     return "\n\n".join("\n".join(block) for block in blocks) + "\n"
 
 
-def _answer(setting: Setting, checks: Mapping[str, Check]) -> dict[str, str]:
-    """Answer the main questions, first about W alone and then about AL-DSGD's leaders."""
-    edges, gap, tau, leaders = (checks[key] for key in ("edges_used", "spectral_gap", "tau", "random_rate"))
-    groups, columns = setting.groups, checks["w_columns"]
-    answer = {
-        "Connected": "yes" if groups.connected else f"NO, there are {groups.describe(setting.worker_names)}",
-        "Edges": "add --graph to find unused edges" if edges.holds is None else edges.value,
-        "Mean preserved": "yes" if columns.holds else f"NO, {_worst_sum(setting, 'column')}",
-        "Consensus": _consensus(setting, checks),
-    }
-    if edges.holds is None and setting.graph is not None:  # a schedule has no other edges than its own
-        del answer["Edges"]
-    if gap.holds:
-        answer["Spectral gap"] = gap.value
-    if tau.holds:
-        answer["Contraction"] = f"{checks['tau_factor'].value} over each block of τ = {amount(int(tau.low), 'step')}"
-    elif tau.holds is None and checks["base_rate"].holds:
-        answer["Contraction"] = f"unknown, because {tau.value.removeprefix('none: ')}"
-    if leaders.holds is not None and setting.leading != CORE and len(groups.sources) == 1:
-        answer["With leaders"] = (
-            f"if AL-DSGD runs on top, {leaders.value} with random leaders and {checks['worst_rate'].value} in the "
-            "worst case" + ("" if checks["mixing_columns"].holds else "; the mean is not preserved")
-        )
-    return answer
-
-
-def _worst_sum(setting: Setting, line: str) -> str:
-    """Name the row or the column whose sum is furthest from 1."""
-    sums = setting.matrices.sum(axis=1 if line == "column" else 2)
-    step, worker = np.unravel_index(np.abs(sums - 1).argmax(), sums.shape)
-    when = f" at step {step}" if len(sums) > 1 else ""
-    return f"{line} {plain(setting.worker_names[worker])} of W sums to {sums[step, worker]:.7g}{when}"
-
-
-def _consensus(setting: Setting, checks: Mapping[str, Check]) -> str:
-    rate, exact, groups = checks["base_rate"], checks["exact_consensus"], setting.groups
-    if len(groups.sources) > 1:
-        return "NO, because the groups keep separate models"
-    if rate.holds is None and checks["spectral_gap"].holds:
-        return "only with push-sum, because the columns of W sum to 1 and its rows do not; for X W, transpose W"
-    if setting.sequence is not None and setting.sequence.drifts:
-        return "unknown, because the schedule changes over time"
-    if rate.holds is None and checks["w_columns"].holds and not groups.connected:
-        return "NO: the rows of W do not sum to 1, and push-sum needs connected workers"
-    if rate.holds is None:
-        hint = "; pass an adjacency matrix as --graph" if np.isin(setting.matrices, (0, 1)).all() else ""
-        return f"not computed, because {_worst_sum(setting, 'row')}{hint}"
-    if not rate.holds:
-        return f"NO, the differences {'grow' if rate.low > 1 + 1e-9 else 'oscillate or persist'} ({rate.value})"
-    speed = exact.value if exact.holds else f"with the contraction rate {rate.value}"
-    return f"yes, {speed}" + ("" if groups.connected else ", but only on the model of the group that receives nothing")
+def as_labelled_lines(lines: Iterable[tuple[str, str]], width: int = 120, encoding: str = "utf-8") -> str:
+    """Format pairs of a label and a text, with the texts aligned."""
+    wrapped = (_wrap(f"{label + ':':16}{text}", width, indent=16, encoding=encoding) for label, text in lines)
+    return "".join(f"{line}\n" for line in chain.from_iterable(wrapped))
 
 
 def _table(setting: Setting, checks: Mapping[str, Check], width: int, encoding: str) -> list[str]:
@@ -142,6 +107,8 @@ def _consequence(setting: Setting, checks: Mapping[str, Check], key: str) -> str
     sentence = checks[key].consequence
     if key == "mixing_columns" and setting.leading != CORE:
         return f"NO is expected with leaders. {sentence}"
+    if key == "w_columns" and setting.probed is not None and setting.probed.is_push_sum:
+        return "NO is expected with push-sum, which has a bound of its own."
     if key == "bound" and not checks["rho"].holds and checks["tau"].holds and checks["w_columns"].holds:
         return f"{sentence} Analyses of time-varying graphs need contraction only over τ steps, which holds."
     return sentence
@@ -163,12 +130,15 @@ def _wrap(text: str, width: int, indent: int, encoding: str) -> list[str]:
     return [line.replace("\N{NO-BREAK SPACE}", " ") for line in lines]
 
 
-def as_csv(setting: Setting, checks: Mapping[str, Check], matrix_file: str | None = None) -> str:
+def as_csv(
+    setting: Setting, checks: Mapping[str, Check], matrix_file: str | None = None, *, probe: str | None = None
+) -> str:
     """Format the checks as CSV with unrounded numbers. A missing number is an empty cell.
 
     Every row ends with the setting, so that the rows of several calls can be combined into one table.
     """
     options = setting.as_columns() | ({"matrix": f"file:{matrix_file}"} if matrix_file else {})
+    options |= {"matrix": f"probe:{probe}"} if probe else {}
     text = io.StringIO()
     writer = csv.writer(text, lineterminator="\n")
     writer.writerow(["key", *Check._fields, *options])
@@ -229,6 +199,10 @@ def draw_rate_map(setting: Setting, checks: Mapping[str, Check], path: Path) -> 
     about = [line for topic in setting.describe()[:3] for line in wrap(" ".join(topic.split()), 90, max_lines=2)]
     title = "\n".join([f"Contraction rate with random leaders{estimated}", *about])
     axes.set_title(title, fontsize=9, loc="left", parse_math=False)
+    save_figure(figure, path)
+
+
+def save_figure(figure: "Figure", path: Path) -> None:
     picture = io.BytesIO()
     figure.savefig(picture, format=path.suffix[1:].lower(), dpi=150)
     with writing(path, ": choose another file for --figure"):

@@ -14,7 +14,8 @@ from aldsgd.theory.assumptions import check_assumptions
 from aldsgd.theory.leaders import README, pulls
 from aldsgd.theory.rounding import round_down
 from aldsgd.theory.setting import Setting
-from experiments.report.assumptions_table import as_text
+from experiments.report.assumptions_summary import paper_verdict
+from experiments.report.assumptions_table import as_labelled_lines, as_text
 from experiments.report.captions import listed
 from experiments.report.cells import markdown
 from experiments.report.pages import filled, template
@@ -168,7 +169,8 @@ def assumptions(frames: Mapping[str, Frames], limits: dict[tuple[str, str], Inte
 def default_check() -> str:
     """The output of ``experiments.check_assumptions`` without options."""
     setting = Setting()
-    return as_text(setting, check_assumptions(setting))
+    checks = check_assumptions(setting)
+    return f"{as_labelled_lines(paper_verdict(checks).items())}\n{as_text(setting, checks)}"
 
 
 @cache
@@ -177,7 +179,7 @@ def example_check() -> str:
     steps = np.array([np.eye(4), np.eye(4)])
     steps[0, :2, :2] = steps[1, 2:, 2:] = 0.5
     setting = Setting(matrix=steps, graph="ring")
-    return as_text(setting, check_assumptions(setting)).partition("\n\n")[0]
+    return as_text(setting, check_assumptions(setting), summary_only=True).rstrip()
 
 
 def network_constants(rows: pd.DataFrame) -> str:

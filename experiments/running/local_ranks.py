@@ -7,7 +7,6 @@ a file in a private folder, and exchange models over the loopback interface.
 import multiprocessing
 import os
 import shutil
-import socket
 import sys
 import tempfile
 import threading
@@ -21,13 +20,13 @@ from unittest.mock import patch
 import torch
 import torch.distributed as dist
 
-from aldsgd.network.interfaces import INTERFACE
+from aldsgd.network.interfaces import INTERFACE, loopback_interface
 from aldsgd.network.patience import LONGEST
 from aldsgd.network.world import ENDING, PeerError, World, connected
 from aldsgd.support.errors import ConfigError, one_line
+from aldsgd.support.pool import POLL_SECONDS, Pool
 from aldsgd.training.signals import Stopped, StopRequest, TimeUp, deferred_signals, raise_stop
 from experiments.running.options import TIMEOUT, Execution
-from experiments.running.pool import POLL_SECONDS, Pool
 
 #: Seconds in which processes that have all started must connect.
 CONNECT_SECONDS = 60.0
@@ -57,8 +56,10 @@ def local_world(train: Callable[[World], object], execution: Execution, request:
 
 @contextmanager
 def _running_ranks(train: Callable[[World], object], execution: Execution, request: StopRequest) -> Iterator[World]:
+    if not dist.is_available() or dist.is_initialized():
+        raise RuntimeError("torch.distributed is missing or in use")
     with ExitStack() as stack:
-        stack.enter_context(patch.dict(os.environ, {INTERFACE: _loopback_interface()}))
+        stack.enter_context(patch.dict(os.environ, {INTERFACE: loopback_interface()}))
         folder = Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="aldsgd-", ignore_cleanup_errors=True)))
         leaving = stack.enter_context(ExitStack())  # after the others have ended, so that it waits for nobody
         multiprocessing.current_process().daemon = False  # or a process of a pool could start no others
@@ -74,15 +75,6 @@ def _running_ranks(train: Callable[[World], object], execution: Execution, reque
             raise_stop(request.pending() or stop.number, stop.saved)
         except PeerError as error:
             raise _reported_error(pool) or error from None
-
-
-def _loopback_interface() -> str:
-    if not dist.is_available() or dist.is_initialized():
-        raise RuntimeError("torch.distributed is missing or in use")
-    for _, name in socket.if_nameindex():
-        if name in ("lo", "lo0"):
-            return name
-    raise OSError("no loopback interface was found")
 
 
 def _assign_ranks(pool: Pool, request: StopRequest) -> None:

@@ -15,6 +15,7 @@ from aldsgd.files.data_names import own_data
 from aldsgd.records.store import RunStore
 from aldsgd.records.writer import Busy
 from aldsgd.support.errors import ConfigError
+from aldsgd.support.pool import Pool
 from aldsgd.training.signals import Stopped, TimeUp, raise_stop, signals_as_exceptions
 from aldsgd.training.watching import WIDTH, duration
 from experiments.running.command import plain_warnings
@@ -30,7 +31,6 @@ from experiments.running.estimate import cores
 from experiments.running.forecast import Forecast, Pace, Planned
 from experiments.running.options import Execution
 from experiments.running.placement import Placement
-from experiments.running.pool import Pool
 
 #: Without a terminal, the progress is printed at this interval.
 LINE_SECONDS = 60.0

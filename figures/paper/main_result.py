@@ -7,7 +7,6 @@ from dataclasses import replace
 from typing import Any
 
 from matplotlib.axes import Axes
-from matplotlib.collections import LineCollection
 from matplotlib.figure import Figure
 from matplotlib.lines import Line2D
 
@@ -35,6 +34,7 @@ from figures.paper.common import (
     record_curve,
     record_gain,
 )
+from figures.paper.graph import MARKED, OTHERS, UNUSED_EDGE, USED_EDGE, draw_edges, draw_workers
 from figures.paper.workers import plot_final_workers
 
 PAPER_GRAPH = "paper:100"
@@ -45,10 +45,6 @@ POSITIONS = {
 }
 #: The authors' schedule uses this many matchings of a graph.
 USED_MATCHINGS = 2
-MARKED: dict[str, Any] = {"color": style.ALERT, "markeredgecolor": style.ALERT, "markeredgewidth": 0.8}
-OTHERS: dict[str, Any] = {"color": "0.1", "markerfacecolor": "white", "markeredgecolor": "0.1", "markeredgewidth": 0.8}
-USED_EDGE: dict[str, Any] = {"color": "0.1", "linewidth": 1.6, "linestyle": "-"}
-UNUSED_EDGE: dict[str, Any] = {"color": "0.6", "linewidth": 0.8, "linestyle": ":"}
 #: Label of a row -> the sentence of the caption that defines it.
 DEFINITIONS = {
     CONTROL: "The control is AL-DSGD without its leaders, which is D-PSGD on both graphs.",
@@ -81,18 +77,11 @@ def rows_to_draw(results: Results) -> list[Row]:
 
 def plot_graph(axes: Axes, graph: str = PAPER_GRAPH, index: int = 0) -> None:
     """Draw graph A (index 0) or graph B, with the workers marked that graph A disconnects."""
-    marked = disconnected_workers(graph)
-    for number, matching in enumerate(parse_set(graph, index + 1, len(POSITIONS))[index].matchings):
-        segments = [[POSITIONS[worker] for worker in edge] for edge in matching]
-        axes.add_collection(
-            LineCollection(segments, zorder=1, **(USED_EDGE if number < USED_MATCHINGS else UNUSED_EDGE))
-        )
-    for worker, position in POSITIONS.items():
-        axes.plot(*position, "o", markersize=11, clip_on=False, **(MARKED if worker in marked else OTHERS))
-        ink = "white" if worker in marked else "0.1"
-        axes.text(*position, str(worker), color=ink, ha="center", va="center_baseline", fontsize=7)
-    axes.set(title=f"Graph {'AB'[index]}", xlim=(-1.2, 1.2), ylim=(-1.2, 1.2), xticks=[], yticks=[])
-    axes.set_axis_off()
+    matchings = parse_set(graph, index + 1, len(POSITIONS))[index].matchings
+    for number, matching in enumerate(matchings):
+        draw_edges(axes, POSITIONS, matching, USED_EDGE if number < USED_MATCHINGS else UNUSED_EDGE)
+    draw_workers(axes, POSITIONS, disconnected_workers(graph))
+    axes.set_title(f"Graph {'AB'[index]}")
 
 
 def plot_final(axes: Axes, results: Results, rows: Sequence[Row], marked: Collection[int]) -> None:

@@ -22,13 +22,13 @@ from aldsgd.graphs.links import Pairs
 from aldsgd.method.neighbourhood import Neighbourhood
 from aldsgd.records.store import RunStore, key
 from aldsgd.support.errors import ConfigError
+from aldsgd.support.pool import Pool
 from baselines.discovery import VARIANTS
 from experiments import all as runner
 from experiments.running.configuration import RunConfig
 from experiments.running.estimate import run_seconds
 from experiments.running.one_run import check
 from experiments.running.options import Execution
-from experiments.running.pool import Pool
 from experiments.running.side_by_side import refuse_failed, work
 from experiments.shared.scales import CPU_CIFAR10, EVERY
 from experiments.shared.setups.heterogeneous import spread_rates

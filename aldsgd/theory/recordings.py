@@ -1,0 +1,205 @@
+"""Decide which steps of a recorded schedule describe its long run, and whether there are enough of them.
+
+A warm-up such as one initial all-reduce can hide a permanent split, so the first steps never count by themselves.
+"""
+
+import hashlib
+from collections.abc import Iterable
+from itertools import pairwise
+from typing import NamedTuple
+
+import numpy as np
+
+from aldsgd.graphs.groups import Groups
+from aldsgd.support.errors import amount
+from aldsgd.theory.spectra import groups_of_matrices
+
+#: A split must last the first number of steps, and the second unless the separate groups form again and again.
+_SHORTEST_SPLIT, _LONG_SPLIT = 8, 32
+#: Steps without a period must form their groups this many times before anything is concluded from them.
+_FEWEST_BLOCKS = 3
+#: The first steps count as recurring if this many of them are found again.
+_OPENING_STEPS = 64
+
+
+class Excerpt(NamedTuple):
+    """The steps that are checked.
+
+    Attributes:
+        steps: Their numbers.
+        note: What was assumed in choosing them.
+        is_sample: Whether they are a sample of a schedule without a known period.
+        drifts: Whether that sample changes over time, so that it says nothing about the long run.
+        is_short: Whether the sample is too short to count as independent random draws.
+        is_inconclusive: Whether it is too short even to show the groups.
+        is_after_split: Whether the steps before them connect more workers.
+    """
+
+    steps: range
+    note: str = ""
+    is_sample: bool = False
+    drifts: bool = False
+    is_short: bool = False
+    is_inconclusive: bool = False
+    is_after_split: bool = False
+
+
+class Recording:
+    """The matrices of consecutive steps. Matrices with the same edges and equal ``decimals`` are stored once."""
+
+    def __init__(self, matrices: Iterable[np.ndarray] = (), *, decimals: int = 12) -> None:
+        self.distinct: list[np.ndarray] = []
+        self.ids: list[int] = []
+        self._decimals = decimals
+        self._known: dict[bytes, int] = {}
+        for matrix in matrices:
+            self.append(matrix)
+
+    def __len__(self) -> int:
+        return len(self.ids)
+
+    def append(self, matrix: np.ndarray) -> None:
+        used = matrix != 0
+        weights = matrix[used].round(self._decimals) + 0.0  # which turns -0.0 into 0.0
+        key = hashlib.sha1(np.packbits(used).tobytes() + weights.tobytes(), usedforsecurity=False).digest()
+        if key not in self._known:
+            self._known[key] = len(self.distinct)
+            self.distinct.append(matrix.copy())  # a function may return the same array with new entries
+        self.ids.append(self._known[key])
+
+    def groups(self, steps: range) -> Groups:
+        used = np.zeros(self.distinct[0].shape, dtype=bool)
+        for index in {self.ids[step] for step in steps}:
+            used |= self.distinct[index] != 0
+        return groups_of_matrices([used])
+
+    def period(self, start: int = 0) -> int | None:
+        """Return the shortest period that the steps from ``start`` on show at least twice."""
+        ids = np.array(self.ids[start:])
+        return next((p for p in range(1, len(ids) // 2 + 1) if np.array_equal(ids[p:], ids[:-p])), None)
+
+    def suspected_period(self) -> int | None:
+        """Return a period that is too long to have been seen twice, if the last steps repeat the first ones."""
+        longer = range(len(self) // 2 + 1, len(self) - _OPENING_STEPS + 1)
+        return None if self.period() else next((p for p in longer if self.ids[p:] == self.ids[:-p]), None)
+
+    def blocks(self, start: int = 0) -> list[range]:
+        """Cut the steps from ``start`` on into the shortest blocks that each form the same groups as all of them do.
+
+        The steps after the last block connect fewer workers.
+        """
+        steps, blocks = range(start, len(self)), []
+        whole, used = self.groups(steps), np.eye(len(self.distinct[0]), dtype=bool)
+        for step in steps:
+            edges = self.distinct[self.ids[step]] != 0
+            if step > start and not (edges & ~used).any():
+                continue
+            used |= edges
+            if groups_of_matrices([used]) == whole:
+                blocks.append(range(start, step + 1))
+                start, used = step + 1, np.eye(len(used), dtype=bool)
+        return blocks
+
+    def movement_by_quarter(self, steps: range) -> list[float]:
+        """Return how far the matrices in each quarter of the steps are from the identity, in total."""
+        identity = np.eye(len(self.distinct[0]))
+        movement = [float(np.abs(matrix - identity).sum()) for matrix in self.distinct]
+        return [sum(movement[self.ids[step]] for step in quarter) for quarter in _quarters(steps)]
+
+
+def _quarters(steps: range) -> list[range]:
+    ends = np.cumsum([0, *map(len, np.array_split(steps, 4))])
+    return [steps[start:end] for start, end in pairwise(ends)]
+
+
+def _named(steps: range) -> str:
+    return f"step {steps[0]}" if len(steps) == 1 else f"steps {steps[0]} to {steps[-1]}"
+
+
+def _late_split(recording: Recording, blocks: list[range]) -> range | None:
+    """Return the last steps, if they keep workers apart for much longer than any earlier steps did."""
+    rest = range(blocks[-1].stop, len(recording))
+    if len(rest) < _SHORTEST_SPLIT or len(rest) <= 2 * max(map(len, blocks)):
+        return None
+    # In one period of the one-peer exponential graph, only the first step connects all workers, too.
+    return rest if len(rest) >= _LONG_SPLIT or len(recording.blocks(rest.start)) >= _FEWEST_BLOCKS else None
+
+
+def _fades(recording: Recording) -> bool:
+    movement = recording.movement_by_quarter(range(len(recording)))
+    shrinks = all(earlier > later for earlier, later in pairwise(movement))
+    return len(recording) >= 2 * _SHORTEST_SPLIT and shrinks and movement[0] > 1.5 * movement[-1]
+
+
+def judge_list(recording: Recording) -> Excerpt:
+    """Choose the steps of a list that may be one period, or the recording of a run."""
+    length, blocks = len(recording), recording.blocks()
+    everything, if_period = range(length), f"If they are one period, add --period {length}."
+    if rest := _late_split(recording, blocks):
+        note = (
+            f"The {length} matrices are a recording that does not repeat, so its warm-up, {_named(range(rest.start))}, "
+            f"is left out. {if_period}"
+        )
+        return Excerpt(rest, note, is_after_split=True)
+    if _fades(recording):
+        note = f"The {length} matrices are a recording whose weights shrink over time. {if_period}"
+        return Excerpt(everything, note, is_sample=True, drifts=True)
+    if length >= 3 * blocks[-1].stop and len(blocks) == 1:
+        note = f"The {length} matrices repeat. The groups that they form depend on {_named(blocks[0])}."
+        return Excerpt(everything, note)
+    if length > _SHORTEST_SPLIT and recording.period() is None:
+        return Excerpt(everything, f"The rates take the {length} matrices as one period. They show no shorter one.")
+    return Excerpt(everything)
+
+
+def judge_long_read(recording: Recording) -> Excerpt:
+    """Choose the period of an endless schedule, or else take its second half as a sample of a random one."""
+    if periodic := _find_period(recording):
+        return periodic
+    steps = range(len(recording) // 2, len(recording))
+    notes = [f"No period was found, so the results describe {_named(steps)}."]
+    early, *_, late = recording.movement_by_quarter(steps)
+    if max(early, late) > 1.5 * min(early, late):
+        notes.append(f"The weights {'shrink' if late < early else 'grow'} over these steps.")
+    if recording.groups(steps).connected:
+        for quarter in reversed(_quarters(steps)):
+            if not (groups := recording.groups(quarter)).connected:
+                notes.append(f"Steps {quarter[0]} to {quarter[-1]} leave {groups.describe(most=16)}.")
+                break
+    return Excerpt(steps, " ".join(notes), is_sample=True, drifts=len(notes) > 1)
+
+
+def judge_short_read(recording: Recording, *, is_cut_short: bool = False) -> Excerpt:
+    """Choose the steps of an endless schedule of which few were read.
+
+    ``is_cut_short`` says that the limit on memory ended the reading, and not a number of steps that the user chose.
+    """
+    everything, blocks = range(len(recording)), recording.blocks()
+    groups, periodic = recording.groups(everything), _find_period(recording)
+    may_connect_later = not groups.connected and (is_cut_short or len(recording) < _SHORTEST_SPLIT)
+    if periodic and recording.groups(periodic.steps) == groups and not may_connect_later:
+        return periodic
+    if rest := _late_split(recording, blocks):
+        note = f"The warm-up, {_named(range(rest.start))}, does not recur in later steps, and is left out."
+        return Excerpt(rest, note, is_sample=True, is_short=True, is_after_split=True)
+    if len(blocks) < _FEWEST_BLOCKS or may_connect_later:
+        note = f"The reading ended after {amount(len(recording), 'step')}, which is too early to see the long run."
+        return Excerpt(everything, note, is_sample=True, is_short=True, is_inconclusive=True)
+    fades = _fades(recording)
+    note = f"No period was found, so the results describe {_named(everything)}."
+    note += " The weights shrink over these steps." if fades else ""
+    return Excerpt(everything, note, is_sample=True, drifts=fades, is_short=True)
+
+
+def _find_period(recording: Recording) -> Excerpt | None:
+    """Return one period of all steps, or else of the second half."""
+    length = len(recording)
+    for start in (0, length // 2):
+        if period := recording.period(start):
+            note = f"The period of {period} that was found in steps {start} to {length - 1} continues."
+            note += " Earlier steps differ and are left out." if start else ""
+            if recording.groups(range(length)).connected and not recording.groups(range(start, length)).connected:
+                note += " They do connect all workers, which suffices if they recur with a longer period."
+            first = start + -start % period
+            return Excerpt(range(first, first + period), note)
+    return None

@@ -1,0 +1,141 @@
+"""The first lines of ``experiments.check_assumptions``: the answers about a schedule, and the verdict on the paper."""
+
+from collections.abc import Mapping
+
+import numpy as np
+
+from aldsgd.support.errors import amount, plain
+from aldsgd.theory.assumptions import Check, check_assumptions
+from aldsgd.theory.orders import CORE
+from aldsgd.theory.sequence import ProbeResult
+from aldsgd.theory.setting import Setting
+
+
+def paper_verdict(checks: Mapping[str, Check]) -> dict[str, str]:
+    """Return a reviewer's four questions about the paper, with the answers from the checks of its setting."""
+    baseline = check_assumptions(Setting(graph="paper:100:A", base="authors"), leaders=False)["connected"]
+    schedule, bound = checks["connected"], checks["bound"]
+    connection = "connects all workers" if schedule.holds else f"leaves groups: {schedule.value}"
+    keeps_mean = checks["mixing_columns"].holds
+    return {
+        "Baseline": f"In the authors' D-PSGD on graph A, which we infer to be the paper's baseline, {baseline.value}.",
+        "AL-DSGD": f"Its schedule rotates graphs A and B, and {connection}.",
+        "Its mixing": f"With leaders, it {'preserves' if keeps_mean else 'does not preserve'} the mean model.",
+        "Convergence": f"The standard bound {'applies' if bound.holds and keeps_mean else 'does not apply'}.",
+    }
+
+
+def summarise(setting: Setting, checks: Mapping[str, Check], *, with_leaders: bool = True) -> dict[str, str]:
+    """Answer the main questions, first about W alone and then about AL-DSGD's leaders."""
+    answer = {} if setting.probed is None else {"Probe": _probe(setting.probed)}
+    if setting.probed is not None and setting.probed.fault:
+        return answer | dict.fromkeys(
+            ("Connected", "Consensus"), "unknown, because no mixing matrix describes the code"
+        )
+    edges, gap, tau, leaders = (checks[key] for key in ("edges_used", "spectral_gap", "tau", "random_rate"))
+    answer |= {
+        "Connected": _connected(setting, checks),
+        "Edges": "add --graph to find unused edges" if edges.holds is None else edges.value,
+        "Mean preserved": _mean_preserved(setting, checks),
+        "Consensus": _consensus(setting, checks),
+    }
+    if edges.holds is None and setting.graph is not None:  # a schedule has no other edges than its own
+        del answer["Edges"]
+    if gap.holds:
+        answer["Spectral gap"] = gap.value
+    if tau.holds:
+        answer["Contraction"] = f"{checks['tau_factor'].value} over each block of τ = {amount(int(tau.low), 'step')}"
+    elif tau.holds is None and checks["base_rate"].holds:
+        answer["Contraction"] = _unknown(tau)
+    if with_leaders and leaders.holds is not None and setting.leading != CORE and len(setting.groups.sources) == 1:
+        answer["With leaders"] = (
+            f"if AL-DSGD runs on top, {leaders.value} with random leaders and {checks['worst_rate'].value} in the "
+            "worst case" + ("" if checks["mixing_columns"].holds else "; the mean is not preserved")
+        )
+    return answer
+
+
+def describe_input(setting: Setting) -> str:
+    """Say in a few words what was checked."""
+    if setting.sequence is None:
+        graph, base = (line.split(maxsplit=1)[1] for line in setting.describe()[:2])
+        return f"{base}, on {graph}"
+    return f"{amount(len(setting.matrices), 'step')} of {setting.worker_count} workers"
+
+
+def _unknown(check: Check) -> str:
+    return f"unknown, because {check.value.removeprefix('none: ')}"
+
+
+def _probe(result: ProbeResult) -> str:
+    if result.fault:
+        return result.fault
+    steps, workers, _ = result.matrices.shape
+    if np.allclose(result.matrices, np.eye(workers), rtol=0, atol=1e-7):
+        return (
+            f"the averaging changes nothing in {amount(steps, 'step')}; check that it writes its result back to the "
+            "model, and that it starts within so many steps"
+        )
+    return f"the averaging is linear and has no memory, over {amount(steps, 'step')} on {workers} ranks"
+
+
+def _connected(setting: Setting, checks: Mapping[str, Check]) -> str:
+    groups, sequence = setting.groups, setting.sequence
+    if checks["connected"].holds is None:
+        seen = "connect all workers" if groups.connected else f"leave {groups.describe(setting.worker_names, most=16)}"
+        return f"{_unknown(checks['connected'])}; they {seen}"
+    if groups.connected:
+        return "yes"
+    text = f"NO, there are {groups.describe(setting.worker_names)}"
+    if sequence is not None and sequence.is_after_split:
+        first = "step connects" if sequence.first_step == 1 else f"{sequence.first_step} steps connect"
+        text += f"; only the first {first} more workers"
+    return text
+
+
+def _mean_preserved(setting: Setting, checks: Mapping[str, Check]) -> str:
+    if checks["w_columns"].holds:
+        return "yes"
+    is_push_sum = setting.probed is not None and setting.probed.is_push_sum
+    if is_push_sum:
+        return "yes in the limit, as in push-sum: single steps move the mean, but the workers converge to the first one"
+    if is_push_sum is None:
+        return f"unknown: {_worst_sum(setting, 'column')}, which is no fault in push-sum; more --steps would decide"
+    return f"NO, {_worst_sum(setting, 'column')}"
+
+
+def _worst_sum(setting: Setting, line: str) -> str:
+    """Name the row or the column whose sum is furthest from 1."""
+    sums, sequence = setting.matrices.sum(axis=1 if line == "column" else 2), setting.sequence
+    step, worker = np.unravel_index(np.abs(sums - 1).argmax(), sums.shape)
+    first = sequence.first_step if sequence is not None and (sequence.is_sample or sequence.is_after_split) else 0
+    when = f" at step {first + step}" if len(sums) > 1 and not (sequence and sequence.is_abridged) else ""
+    return f"{line} {plain(setting.worker_names[worker])} of W sums to {sums[step, worker]:.7g}{when}"
+
+
+def _consensus(setting: Setting, checks: Mapping[str, Check]) -> str:
+    rate, exact, groups = checks["base_rate"], checks["exact_consensus"], setting.groups
+    if checks["connected"].holds is None:
+        return _unknown(rate)
+    if len(groups.sources) > 1:
+        return "NO, because the groups keep separate models"
+    if setting.sequence is not None and setting.sequence.drifts:
+        return "unknown, because the schedule changes over time"
+    if not checks["w_rows"].holds:
+        return _consensus_with_wrong_rows(setting, checks)
+    if rate.holds is None:
+        return _unknown(rate)
+    if not rate.holds:
+        return f"NO, the differences {'grow' if rate.low > 1 + 1e-9 else 'oscillate or persist'} ({rate.value})"
+    speed = exact.value if exact.holds else f"with the contraction rate {rate.value}"
+    return f"yes, {speed}" + ("" if groups.connected else ", but only on the model of the group that receives nothing")
+
+
+def _consensus_with_wrong_rows(setting: Setting, checks: Mapping[str, Check]) -> str:
+    if checks["spectral_gap"].holds:
+        return "only with push-sum, because the columns of W sum to 1 and its rows do not; for X W, transpose W"
+    if checks["w_columns"].holds and not setting.groups.connected:
+        return "NO: the rows of W do not sum to 1, and push-sum needs connected workers"
+    is_adjacency = setting.probed is None and np.isin(setting.matrices, (0, 1)).all()
+    hint = "; pass an adjacency matrix as --graph" if is_adjacency else ""
+    return f"not computed, because {_worst_sum(setting, 'row')}{hint}"

@@ -1,0 +1,258 @@
+"""The probe: what it concludes from the results, and real ranks under gloo and under MPI."""
+
+import importlib.util
+import json
+import os
+import re
+import shutil
+import signal
+import subprocess
+import sys
+import time
+from pathlib import Path
+
+import numpy as np
+import pytest
+
+from aldsgd import ConfigError
+from aldsgd.theory.assumptions import check_assumptions
+from aldsgd.theory.probe import probe
+from aldsgd.theory.probe.vectors import input_vectors, read_matrices
+from aldsgd.theory.sequence import ProbeResult
+from aldsgd.theory.setting import Setting
+from experiments.check_assumptions import main
+from experiments.report.assumptions_summary import summarise
+
+ROOT = Path(__file__).parents[2]
+CODE = "tests.helpers.communicators"
+CHECK = [sys.executable, "-m", "experiments.check_assumptions"]
+MPIRUN = ["mpirun", "--allow-run-as-root", "--oversubscribe", "--mca", "btl", "self,vader"]
+HYPERCUBE = np.array([(np.eye(4) + np.eye(4)[np.arange(4) ^ bit]) / 2 for bit in (1, 2)])
+needs_mpi = pytest.mark.skipif(
+    not (shutil.which("mpirun") and importlib.util.find_spec("mpi4py")), reason="needs Open MPI and mpi4py"
+)
+
+
+def simulated(average, steps=40, workers=4):
+    """Probe a function of all ranks' vectors, without processes."""
+    return read_matrices(np.array([average(input_vectors(workers, t), t) for t in range(steps)], dtype=np.float32))
+
+
+def summary(result):
+    setting = Setting(matrix=result)
+    return summarise(setting, check_assumptions(setting, leaders=False))
+
+
+def delayed(delay):
+    return lambda x, t: (x + np.roll(input_vectors(4, max(t - delay, 0)), 1, 0)) / 2
+
+
+@pytest.mark.parametrize(
+    "average, cause",
+    [
+        (delayed(1), "memory"),
+        (delayed(5), "memory"),
+        (lambda x, t: x + (np.roll(x, 1, 0) - x).clip(-1, 1) / 2, "not linear"),
+        (lambda x, t: HYPERCUBE[0] @ x.astype(np.float16), "not linear"),
+        (lambda x, t: HYPERCUBE[0] @ x + np.random.default_rng(t).normal(0, 0.01, x.shape), "not linear"),
+        (lambda x, t: np.hstack([(HYPERCUBE[0] @ x)[:, :-8], x[:, -8:]]), "not linear"),
+        (lambda x, t: x + (np.nan if t == 7 else 0), "not finite"),
+    ],
+)
+def test_code_without_a_matrix_gets_its_cause_and_no_verdict(average, cause):
+    result = simulated(average)
+    assert cause in result.fault
+    assert {check.holds for check in check_assumptions(Setting(matrix=result)).values()} == {None}
+
+
+def test_the_weights_are_judged_as_they_are():
+    ring = np.eye(4) + np.roll(np.eye(4), 1, 0) + np.roll(np.eye(4), -1, 0)
+    leaking = check_assumptions(Setting(matrix=simulated(lambda x, t: 0.33 * ring @ x)))
+    assert leaking["w_columns"].low == pytest.approx(0.01, rel=1e-4) and leaking["w_columns"].holds is False
+    assert check_assumptions(Setting(matrix=simulated(lambda x, t: ring @ x / 3)))["rho"].low == pytest.approx(1 / 9)
+
+
+def test_the_last_bit_of_float32_does_not_turn_an_oscillation_into_consensus():
+    sides = np.kron([[0, 1], [1, 0]], np.tile([0.7, 0.2, 0.1], (3, 1)))
+    assert check_assumptions(Setting(matrix=simulated(lambda x, t: sides @ x, workers=6)))["base_rate"].holds is False
+
+
+def test_a_biased_average_is_not_taken_for_push_sum():
+    biased = np.array([[0.9, 0.1, 0, 0], [0.5, 0.25, 0.25, 0], [0, 0.5, 0.25, 0.25], [0, 0, 0.5, 0.5]])
+    for first in (biased, np.full((4, 4), 0.25)):
+        result = simulated(lambda x, t, first=first: (biased if t else first) @ x)
+        assert summary(result)["Mean preserved"].startswith("NO")
+
+
+@pytest.mark.parametrize("steps, connected", [(1, None), (2, None), (4, True), (16, True)])
+def test_too_few_steps_give_no_verdict(steps, connected):
+    checks = check_assumptions(Setting(matrix=simulated(lambda x, t: HYPERCUBE[t % 2] @ x, steps)))
+    assert checks["connected"].holds is checks["base_rate"].holds is connected
+
+
+def test_a_change_of_graph_in_a_short_recording_is_no_split():
+    checks = check_assumptions(Setting(matrix=simulated(lambda x, t: HYPERCUBE[t // 8] @ x, 16)))
+    assert checks["connected"].holds is None
+
+
+@pytest.mark.parametrize("dimensions, connected", [(3, True), (2, False)])
+def test_random_peers_get_their_groups_but_no_block_length(dimensions, connected):
+    def average(x, t):
+        return (x + x[np.arange(8) ^ 1 << np.random.default_rng(t).integers(dimensions)]) / 2
+
+    checks = check_assumptions(Setting(matrix=simulated(average, 256, workers=8)))
+    assert checks["connected"].holds is checks["base_rate"].holds is connected and not checks["tau"].holds
+
+
+@pytest.mark.parametrize(
+    "arguments, message",
+    [
+        ("--probe my_code --workers 4", "module:function"),
+        ("--probe my_code:setup", "--workers"),
+        ("--probe my_code:setup --workers 1", "2 to 1024 workers"),
+        ("--probe my_code:setup --workers 1000 --steps 100", "up to 16 steps"),
+        ("--probe my_code:setup --workers 4 --steps 0", "steps = 0"),
+        ("--probe my_code:setup --workers 4 --timeout nan", "positive number"),
+        ("--probe my_code:setup --workers 4 --graph paper:100", "8 workers"),
+        ("--probe my_code:setup --workers 4 --alpha 0.1", "leave out --alpha"),
+        ("--probe my_code:setup --method gt", "leave out --matrix and --method"),
+        ("--timeout 5", "only applies to --probe"),
+    ],
+)
+def test_wrong_options_are_rejected_before_any_process_starts(arguments, message):
+    with pytest.raises(ConfigError, match=message):
+        main(arguments=arguments.split())
+
+
+def test_ranks_that_do_not_fit_into_memory_are_not_started(monkeypatch):
+    monkeypatch.setattr("aldsgd.theory.probe.local_ranks.available_memory", lambda: 2**30)
+    with pytest.raises(ConfigError, match="free memory"):
+        probe("my_code:setup", 64)
+
+
+def check_finding(name, result):
+    answer = summary(result)
+    if name == "correct":
+        assert np.array_equal(result.matrices, np.tile(HYPERCUBE, (len(result.matrices) // 2, 1, 1)))
+        assert answer["Connected"] == answer["Mean preserved"] == "yes" and "exact" in answer["Consensus"]
+    elif name == "disconnecting":
+        assert answer["Connected"].startswith("NO, there are 2 groups: {0, 1}, {2, 3}; only the first step")
+    elif name == "not_writing_back":
+        assert "changes nothing" in answer["Probe"] and answer["Consensus"].startswith("NO")
+    elif name == "push_sum":
+        assert result.is_push_sum and not np.allclose(result.matrices.sum(axis=1), 1)
+        assert all(answer[line].startswith("yes") for line in ("Connected", "Mean preserved", "Consensus"))
+        assert summary(read_first_steps(result, 4))["Mean preserved"].startswith("unknown")
+    else:
+        assert {"stale": "memory", "compressing": "not linear"}[name] in answer["Probe"]
+        assert answer["Connected"].startswith("unknown")
+
+
+def read_first_steps(result, steps):
+    return simulated(lambda x, t: result.matrices[t] @ x, steps)
+
+
+FINDINGS = ("correct", "disconnecting", "not_writing_back", "stale", "compressing", "push_sum")
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("name", FINDINGS)
+def test_findings_with_gloo(name, capfd):
+    check_finding(name, probe(f"{CODE}:{name}", 4, steps=64))
+    assert capfd.readouterr().out == ""
+
+
+@pytest.mark.long
+@needs_mpi
+def test_findings_with_mpi():
+    program = f"""
+import json
+from mpi4py import MPI
+from aldsgd.theory.probe import probe
+results = [probe("{CODE}:" + name, steps=64) for name in {FINDINGS}]
+if MPI.COMM_WORLD.rank == 1:
+    print(json.dumps([(result.matrices.tolist(), *result[1:]) for result in results]))
+"""
+    done = subprocess.run([*MPIRUN, "-n", "4", sys.executable, "-c", program], cwd=ROOT, stdout=subprocess.PIPE)
+    assert done.returncode == 0
+    for name, (matrices, *rest) in zip(FINDINGS, json.loads(done.stdout), strict=True):
+        check_finding(name, ProbeResult(np.array(matrices), *rest))
+
+
+@pytest.fixture
+def processes(tmp_path, monkeypatch):
+    """A function that returns the recorded processes which still run, after giving them a moment to end."""
+    monkeypatch.setenv("PROCESS_FOLDER", str(tmp_path))
+
+    def is_running(number):
+        try:
+            return Path(f"/proc/{number}/stat").read_text().rpartition(")")[2].split()[0] != "Z"
+        except OSError:
+            return False
+
+    def running():
+        numbers, deadline = [path.name for path in tmp_path.iterdir()], time.monotonic() + 5
+        assert numbers
+        while any(map(is_running, numbers)) and time.monotonic() < deadline:
+            time.sleep(0.05)
+        return [*filter(is_running, numbers)]
+
+    return running
+
+
+@pytest.mark.long
+@pytest.mark.parametrize(
+    "launcher, name, cause",
+    [
+        ([], "hanging", "hangs at step 2"),
+        ([], "failing", "rank 1 failed at step 3"),
+        ([], "crashing", "rank 1 ended with signal SIGABRT"),
+        pytest.param([*MPIRUN, "-n", "2"], "hanging", "hangs at step 2", marks=needs_mpi),
+        pytest.param([*MPIRUN, "-n", "2"], "failing", "rank 1 failed at step 3", marks=needs_mpi),
+    ],
+)
+def test_a_rank_that_fails_or_hangs_ends_the_command(launcher, name, cause, processes):
+    options = ["--probe", f"{CODE}:{name}", "--workers", "2", "--timeout", "3" if name == "hanging" else "60"]
+    done = subprocess.run([*launcher, *CHECK, *options], cwd=ROOT, capture_output=True, text=True, timeout=120)
+    (error,) = [line for line in done.stderr.splitlines() if line.startswith("error:")]
+    assert done.returncode == 2 and cause in error and done.stdout == "" and "Traceback" not in done.stderr
+    assert name == "crashing" or "communicators.py, line" in error
+    assert processes() == []
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("number", [signal.SIGINT, signal.SIGKILL])
+def test_no_rank_outlives_a_stopped_command(number, processes, tmp_path):
+    with subprocess.Popen([*CHECK, "--probe", f"{CODE}:hanging", "--workers", "2"], cwd=ROOT) as command:
+        while len(os.listdir(tmp_path)) < 4 and command.poll() is None:
+            time.sleep(0.1)
+        command.send_signal(number)
+    assert command.returncode in (130, -signal.SIGKILL) and processes() == []
+
+
+@pytest.mark.long
+@needs_mpi
+def test_the_command_under_mpirun_prints_one_verdict_and_fails_if_strict():
+    options = ["--probe", f"{CODE}:disconnecting", "--graph", "ring", "--steps", "16", "--strict"]
+    done = subprocess.run([*MPIRUN, "-n", "4", *CHECK, *options], cwd=ROOT, capture_output=True, text=True, timeout=120)
+    assert done.returncode == 1 and done.stdout.count("Connected:") == 1 and "2 of 4 unused: 0-3, 1-2" in done.stdout
+
+
+@pytest.mark.long
+@needs_mpi
+def test_code_for_mpi_without_mpirun_is_not_said_to_change_nothing(tmp_path, monkeypatch):
+    code = "from mpi4py import MPI\ndef setup(rank, workers):\n    return lambda x, step: MPI.COMM_WORLD.allreduce(x)"
+    (tmp_path / "for_mpi.py").write_text(code)
+    monkeypatch.chdir(tmp_path)
+    with pytest.raises(ConfigError, match="mpirun -n 2"):
+        probe("for_mpi:setup", 2, steps=2)
+
+
+@pytest.mark.long
+def test_the_first_probe_of_the_guide_prints_what_the_guide_shows(tmp_path, monkeypatch):
+    blocks = re.findall(r"```\w+\n(.*?)```", (ROOT / "docs/probe.md").read_text(encoding="utf-8"), re.DOTALL)
+    code, line, shown = blocks[:3]
+    (tmp_path / "my_code.py").write_text(code)
+    monkeypatch.setenv("PYTHONPATH", str(tmp_path))
+    done = subprocess.run([sys.executable, *line.split()[1:]], cwd=ROOT, capture_output=True, text=True, check=True)
+    assert done.stdout.startswith(shown)
