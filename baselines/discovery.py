@@ -19,6 +19,7 @@ from typing import Annotated, Any, get_args
 from aldsgd.graphs.schedules import KINDS
 from aldsgd.method.algorithm import Wrapper
 from aldsgd.method.catalogue import Look, Method, Option, Options, Variant, arguments_of
+from aldsgd.support import source
 from aldsgd.support.errors import ConfigError, checked_choice
 from aldsgd.support.installation import PACKAGE, baselines_folder, folder
 from aldsgd.support.shared_names import SHARED_PACKAGES, find_users_module, is_ours
@@ -168,17 +169,23 @@ def source_hash(name: str) -> str:
     return known[1]
 
 
+def adopt_source_hash(name: str, found: str) -> None:
+    """Use another process's hash for "module:NAME". Their files are the same, except perhaps for their line endings."""
+    module = sys.modules[name.partition(":")[0]]
+    _SOURCES[module.__name__] = module.__spec__, found
+
+
 def sources(file: Path, name: str) -> dict[Path, bytes]:
     """The file of a module, and those that it imports from the folder in which its name begins, with all of theirs;
     what is installed does not count."""
     package = file.name == "__init__.py"
     root = file.parents[name.count(".") + package]
-    found, left = {file: file.read_bytes()}, [file]
+    found, left = {file: source.read(file)}, [file]
     while left:
         for one in sorted(set(imports(left.pop(), found, root))):
             ours = "-packages" in str(one) or any(map(one.is_relative_to, OURS))
-            if one not in found and one.is_file() and not ours:
-                found[one] = one.read_bytes()
+            if one not in found and not ours and source.exists(one):
+                found[one] = source.read(one)
                 left.append(one)
     return found
 

@@ -110,7 +110,7 @@ def build_parser() -> Parser:
         action="append",
         metavar="NAME",
         help=f"the path of a graph file, one of {KNOWN}, or one of the schedules {schedules.KNOWN}; "
-        "repeat the option to rotate several graphs",
+        "FILE:NAME chooses one array of a file; repeat the option to rotate several graphs",
     )
     add("--workers", type=int, metavar="N", help=f"number of workers for a graph such as ring (2 to {MOST_WORKERS})")
     add(
@@ -177,7 +177,7 @@ def build_parser() -> Parser:
         "--full",
         action="store_true",
         help="for your own schedule, show the leaders and the bound in a terminal too; a coefficient or a constant "
-        "implies this, and a pipe always gets them",
+        "implies this, and a pipe gets them anyway, except with --probe",
     )
     add(
         "--figure",
@@ -267,7 +267,7 @@ def main(_session: Session | None = None, arguments: list[str] | None = None) ->
         constants, note = estimate_from_network(network, workers=setting.worker_count, given=options)
         setting, notes = replace(setting, **constants), [note]
     with_leaders = full or bool(network) or _asks_about_leaders(options)
-    summary_only = output_format == "table" and not with_leaders and sys.stdout.isatty()
+    summary_only = output_format == "table" and not with_leaders and (sys.stdout.isatty() or probe is not None)
     checks = check_assumptions(setting, leaders=not summary_only or (figure is not None and setting.sequence is None))
 
     if output_format == "csv":

@@ -354,6 +354,9 @@ class ProcessNetwork(LocalNetwork):
     def compare(self, own, said):
         self.world.compare(own(), said)
 
+    def compare_source(self, digests):
+        self.world.compare_source(digests)
+
     def agree(self, number):
         return int(self._sum(torch.tensor(number if self.rank == 0 else 0, device=self.device)).item())
 

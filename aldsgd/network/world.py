@@ -21,6 +21,7 @@ from typing import Any, TypeVar
 import torch
 import torch.distributed as dist
 
+from aldsgd.graphs.groups import join_first
 from aldsgd.network.interfaces import Route, choose, outward, route
 from aldsgd.network.launcher import first_line, in_words, launched, launchers_store, meet, own_device
 from aldsgd.network.patience import Patient, limit_of
@@ -81,6 +82,7 @@ class World:
 
     def __exit__(self, _kind, error, _trace) -> None:
         if error is None:
+            self._wait_for_readers()
             self.leave()
         else:
             error.world = self
@@ -122,6 +124,40 @@ class World:
         def check() -> None:
             if (here := json.loads(json.dumps(own))) != first:
                 raise ConfigError(said.format(difference(here, first, ("here", "there"))))
+
+        self.together(check)
+
+    def compare_source(self, digests: Callable[[], dict[str, str]]) -> None:
+        """Raise ConfigError on every rank unless all run the same source as rank 0.
+
+        ``digests`` returns a hash for each file. A file that only one of two ranks knows is no difference.
+        """
+        if self.size == 1:
+            return
+        # A key beside the numbered texts, so that an older version, which skips this comparison, can be recognised.
+        prefix, own = f"source/{self._texts}", dict[str, str]()
+
+        def tell() -> None:
+            own.update(digests())
+            with self.names(lambda: ALL):
+                self._store.set(
+                    f"{prefix}/{self.rank}", json.dumps([socket.gethostname(), own if self.rank == 0 else {}])
+                )
+
+        self.together(tell)
+        with self.names(lambda: ALL):
+            keys = [f"{prefix}/{rank}" for rank in range(self.size)]
+            if not self._store.check(keys):
+                older = in_words([rank for rank, key in enumerate(keys) if not self._store.check([key])])
+                raise ConfigError(f"an older version of this package runs on {older}; install the same on all machines")
+            first_host, first = json.loads(self._store.get(keys[0]))
+
+        def check() -> None:
+            if differing := [name for name in own if first.get(name, own[name]) != own[name]]:
+                raise ConfigError(
+                    f"the source on {socket.gethostname()} differs from that of rank 0 on {first_host}, in "
+                    f"{join_first(differing, 3)}; give all machines the same files, and start the job again"
+                )
 
         self.together(check)
 
@@ -264,6 +300,16 @@ class World:
             self._beats.join(self.timeout)
             if self.steps and not hasattr(sys, "last_value"):  # else an error ended this process, and not its loop
                 self._tell_end()
+
+    def _wait_for_readers(self) -> None:
+        """Keep rank 0, which may host the store, until every rank has read its last text. The work is done by now."""
+        if self.size == 1:
+            return
+        with suppress(RuntimeError):
+            self._store.set(f"done/{self.rank}", "1")
+            deadline, keys = time.monotonic() + self.timeout, [f"done/{rank}" for rank in range(self.size)]
+            while self.rank == 0 and not self._store.check(keys) and time.monotonic() < deadline:
+                time.sleep(0.005)
 
     def leave(self) -> None:
         """Part from the other processes after the last exchange."""

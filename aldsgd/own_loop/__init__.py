@@ -34,6 +34,7 @@ from aldsgd.own_loop.model_row import Trained, begun, chosen, looks
 from aldsgd.own_loop.one_worker import GO_ON, Alone, OneWorkerNetwork, meet
 from aldsgd.own_loop.wrapped_optimizer import Move, OptimizerProxy, check_unwrapped, check_wrapped, fitting, pretended
 from aldsgd.support.errors import ConfigError
+from aldsgd.support.source_digests import source_digests
 from aldsgd.training.identity import method_of
 from aldsgd.training.repeatable import attributes, warn_of_changed
 from aldsgd.workers.evaluation import Evaluation as Evaluation
@@ -165,6 +166,7 @@ class DecentralizedOptimizer(OptimizerProxy):
         self._network = LocalNetwork(1, self.world.device) if n == 1 else OneWorkerNetwork(self.world, self.exchanged)
 
     def _compare(self) -> None:
+        self.world.compare_source(lambda: source_digests([self.algorithm]))
         self.world.compare(
             {
                 **method_of(self.algorithm),

@@ -9,6 +9,7 @@ from importlib import metadata
 from pathlib import Path
 
 import aldsgd
+from aldsgd.support import source
 
 PACKAGES = ("torch", "torchvision", "numpy", "scipy", "pandas", "networkx", "cvxpy", "scikit-learn")
 
@@ -22,7 +23,8 @@ def environment(device_name: str | None = None, threads: int | None = None) -> d
 
     Returns:
         ``versions`` (None where not installed), ``hardware``, ``commit`` (None outside a git checkout of this
-        repository) and ``clean`` (nothing outside ``results/`` and ``figures/`` differs from it).
+        repository) and ``clean`` (nothing outside ``results/`` and ``figures/`` differs from it, on disk or in the code
+        that this process has loaded).
     """
     versions: dict[str, str | None] = {"python": platform.python_version(), "aldsgd": aldsgd.__version__}
     versions |= {package: _version(package) for package in PACKAGES}
@@ -34,7 +36,7 @@ def environment(device_name: str | None = None, threads: int | None = None) -> d
         "device": device_name,
         "threads": threads,
     }
-    commit, clean = _git_state(Path(__file__).resolve().parents[2])
+    commit, clean = _state_of_loaded_code()
     return {"versions": versions, "hardware": hardware, "commit": commit, "clean": clean}
 
 
@@ -52,6 +54,17 @@ def _cpu_model() -> str | None:
             if line.startswith("model name"):
                 return line.partition(":")[2].strip()
     return platform.processor() or None
+
+
+def _state_of_loaded_code() -> tuple[str | None, bool | None]:
+    """A command keeps its source, and so also keeps the answer that it got first."""
+    if "git" in source.facts:
+        return source.facts["git"]
+    commit, clean = _git_state(Path(__file__).resolve().parents[2])
+    state = commit, clean and not source.differs_from_disk()
+    if source.is_frozen():
+        source.facts["git"] = state
+    return state
 
 
 def _git_state(root: Path) -> tuple[str | None, bool | None]:

@@ -1,7 +1,9 @@
-"""The cores and the memory that this process may use, within the limits of a container or a Slurm job."""
+"""The cores and the memory that this process may use, within the limits of a container or a batch job."""
 
 import os
+import platform
 import re
+from collections import Counter
 from collections.abc import Iterator
 from contextlib import suppress
 from pathlib import Path
@@ -17,10 +19,9 @@ MEMORY_FILES = (
 
 
 def available_cores() -> int:
-    """Return the smallest of the CPU affinity, the container's CPU quota and Slurm's allocation."""
+    """Return the smallest of the CPU affinity, the container's CPU quota and a batch system's allocation."""
     limits = [len(os.sched_getaffinity(0)) if hasattr(os, "sched_getaffinity") else os.cpu_count() or 1]
-    if allocated := _slurm_cores():
-        limits.append(allocated)
+    limits += filter(None, (_slurm_cores(), _grid_engine_cores(), _lsf_cores(), _pbs_cores()))
     for group in _control_groups("cpu"):
         quota = _read(group / "cpu.max") or f"{_read(group / 'cpu.cfs_quota_us')} {_read(group / 'cpu.cfs_period_us')}"
         if match := re.fullmatch(r"(\d+) ([1-9]\d*)", quota):
@@ -43,6 +44,38 @@ def available_memory() -> int:
 
 def _slurm_cores() -> int:
     return _variable("SLURM_CPUS_PER_TASK") or _variable("SLURM_CPUS_ON_NODE")
+
+
+def _grid_engine_cores() -> int:
+    """NSLOTS counts the slots on all hosts. Each line of the host file has a host and its slots."""
+    lines = map(str.split, _file_named_by("PE_HOSTFILE").splitlines())
+    return _on_this_host([(words[0], _number(words[1])) for words in lines if len(words) > 1]) or _variable("NSLOTS")
+
+
+def _lsf_cores() -> int:
+    words = os.environ.get("LSB_MCPU_HOSTS", "").split()  # such as "node1 4 node2 4"
+    slots = _on_this_host(list(zip(words[::2], map(_number, words[1::2]), strict=False)))
+    slots = slots or _on_this_host([(host, 1) for host in os.environ.get("LSB_HOSTS", "").split()])
+    return slots or _variable("LSB_DJOB_NUMPROC")
+
+
+def _pbs_cores() -> int:
+    """PBS Professional sets NCPUS, which other programs use too. Torque sets PBS_NUM_PPN."""
+    is_job = any(name in os.environ for name in ("PBS_JOBID", "PBS_ENVIRONMENT", "PBS_NODEFILE"))
+    cores = (_variable("NCPUS") if is_job else 0) or _variable("PBS_NUM_PPN")
+    return cores or _on_this_host([(host, 1) for host in _file_named_by("PBS_NODEFILE").split()]) or _variable("PBS_NP")
+
+
+def _on_this_host(slots: list[tuple[str, int]]) -> int:
+    """Add up the slots of this host. If the list calls it by another name, it is the first, where jobs start."""
+    by_host: Counter[str] = Counter()
+    for host, count in slots:
+        by_host[host.partition(".")[0].lower()] += count
+    return by_host[platform.node().partition(".")[0].lower()] or next(iter(by_host.values()), 0)
+
+
+def _file_named_by(variable: str) -> str:
+    return _read(Path(os.environ[variable])) if os.environ.get(variable) else ""
 
 
 def _half_of_physical_memory() -> int:

@@ -6,10 +6,30 @@ import signal
 import threading
 from collections.abc import Callable, Iterator, Sequence
 from multiprocessing.connection import wait
+from pathlib import Path
 from typing import Any
+
+from aldsgd.support import source
 
 #: Seconds between two looks at whether the pool has to stop.
 POLL_SECONDS = 0.1
+#: What is said of a process that SIGKILL has ended.
+KILLED = "was killed, most likely by the system because the memory ran out"
+
+
+def describe_exit(code: int) -> str:
+    """Complete the sentence "the process ..." for an exit code, which is negative after a signal."""
+    if code >= 0:
+        return f"ended with exit code {code}"
+    return KILLED if code == -9 else f"was ended by signal {-code} ({signal.strsignal(-code)})"
+
+
+def avoid_tqdm_semaphore() -> None:
+    """Give tqdm a lock for threads. Its default is a semaphore, which a killed process would leak with a warning."""
+    with contextlib.suppress(ImportError):
+        from tqdm import tqdm
+
+        tqdm.set_lock(threading.RLock())
 
 
 @contextlib.contextmanager
@@ -35,6 +55,7 @@ class Pool:
 
     def __init__(self, jobs: int, work: Callable, *arguments):
         self.context, self.work, self.arguments = multiprocessing.get_context("spawn"), work, arguments
+        self._source_files: list[Path] = []
         self.workers = [self._start() for _ in range(jobs)]
         #: Tasks that have not been handed out, the next one last. Clearing it lets the running ones be the last.
         self.waiting: list = []
@@ -42,7 +63,8 @@ class Pool:
     def _start(self):
         ours, theirs = self.context.Pipe()
         process = self.context.Process(target=self.work, args=(theirs, *self.arguments), daemon=True)
-        with ignoring_ctrl_c():
+        with ignoring_ctrl_c(), source.passed_on() as file:
+            self._source_files += [file] if file else []
             process.start()
         theirs.close()
         return ours, process
@@ -80,7 +102,7 @@ class Pool:
                     answer = connection.recv()
                 except (EOFError, ConnectionError):
                     process.join()
-                    answer = 0.0, f"its process ended with exit code {process.exitcode}"
+                    answer = 0.0, f"its process {describe_exit(process.exitcode)}"
                 if isinstance(answer, tuple):
                     yield busy.pop(place), *answer
                 else:
@@ -99,3 +121,5 @@ class Pool:
             process.kill()
             process.join()
             connection.close()
+        for file in self._source_files:
+            file.unlink(missing_ok=True)

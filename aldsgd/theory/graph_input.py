@@ -3,6 +3,7 @@
 import os
 import re
 import warnings
+from dataclasses import replace
 from typing import Any
 
 import numpy as np
@@ -10,7 +11,7 @@ import numpy as np
 from aldsgd.graphs import KNOWN, Topology, parse, schedules
 from aldsgd.support.errors import ConfigError, brief, plain
 from aldsgd.support.paths import user_path
-from aldsgd.theory.sequence import MixingSequence, check_worker_count, order_by_name
+from aldsgd.theory.sequence import MixingSequence, as_sequence, check_worker_count, order_by_name, split_array_name
 
 #: The graph names in KNOWN. A name that takes arguments ends in a colon, such as "torus:".
 GRAPH_NAMES = frozenset(re.findall(r"(?:^|, )([a-z_]+:?)", KNOWN))
@@ -47,12 +48,24 @@ def _as_topology(graph: Any, workers: int | None) -> Topology:
         )
     if "".join(graph.partition(":")[:2]) in GRAPH_NAMES:
         return parse(graph, workers)
+    path, key = split_array_name(graph)
+    if key is not None:
+        return _graph_of_named_array(graph)
     if not os.path.exists(user_path(graph)):
         raise ConfigError(
             f"{brief(graph)} is neither an existing file, nor one of the graphs {KNOWN}, nor one of the schedules "
             f"{schedules.KNOWN}"
         )
-    return Topology.from_file(graph, workers)
+    try:
+        return Topology.from_file(graph, workers)
+    except ConfigError as error:
+        if not path.endswith((".json", ".npz", ".pt")):
+            raise
+        raise ConfigError(f"{error}; {plain(path)}:NAME would choose an adjacency matrix in this file") from None
+
+
+def _graph_of_named_array(text: str) -> Topology:
+    return replace(graph_of_weights(np.abs(as_sequence(text).matrices).sum(axis=0)), name=f"file:{text}")
 
 
 def graph_of_weights(matrix: np.ndarray) -> Topology:

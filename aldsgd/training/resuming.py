@@ -55,6 +55,7 @@ def restore_counters(trainer: Any, progress: dict) -> None:
     trainer.spent = sum(progress["seconds"])
     trainer.network.wire_bytes, trainer.stepper.diverged = progress["wire_bytes"], progress["diverged"]
     trainer.unsound = {int(worker): first for worker, first in progress.get("unsound", {}).items()}
+    trainer.earlier_sources = [str(digest) for digest in progress.get("sources", ["unknown"])]
     trainer.stepper.restore(progress)
 
 

@@ -1,4 +1,4 @@
-"""Turn Ctrl-C, SIGTERM and SIGUSR1 into a request to stop, so that a run can write a checkpoint first.
+"""Turn Ctrl-C, SIGTERM, SIGUSR1 and SIGHUP into a request to stop, so that a run can write a checkpoint first.
 
 Handlers are installed only inside a ``with`` block, only in the main thread, and only for signals that the program
 neither handles nor ignores itself. This module does not import torch.
@@ -17,12 +17,16 @@ from typing import Any, NoReturn
 from aldsgd.support import attempt
 from aldsgd.support.errors import one_line
 
-#: Windows has no SIGUSR1, and sends SIGBREAK for Ctrl-Break.
+#: A closed terminal sends SIGHUP. Windows has neither that nor SIGUSR1, and sends SIGBREAK for Ctrl-Break.
 STOP_SIGNALS = tuple(
-    getattr(signal, name) for name in ("SIGINT", "SIGTERM", "SIGUSR1", "SIGBREAK") if hasattr(signal, name)
+    getattr(signal, name) for name in ("SIGINT", "SIGTERM", "SIGUSR1", "SIGHUP", "SIGBREAK") if hasattr(signal, name)
 )
 #: A second Ctrl-C within so many seconds counts as the same one: wrappers forward what the terminal has sent already.
 REPEAT_SECONDS = 1.0
+
+#: Seconds after which a signal that came during the import of a library is tried again.
+_RETRY_SECONDS = 0.05
+_received: set[int] = set()
 
 Handler = Callable[[int, FrameType | None], None]
 
@@ -84,6 +88,7 @@ class StopRequest:
         self._number, self._time = 0, 0.0
 
     def __call__(self, number: int, _frame: FrameType | None) -> None:
+        _received.add(number)
         if not self._number:
             self._number, self._time = number, time.monotonic()
             if number == signal.SIGINT and os.isatty(2):
@@ -97,8 +102,30 @@ class StopRequest:
         return self._number or attempt.received_signal() or (signal.SIGTERM if self.cancelled() else 0)
 
 
-def _stop_now(number: int, _frame: FrameType | None) -> None:
-    raise_stop(number)
+def has_hung_up() -> bool:
+    """Return whether one of these handlers has received SIGHUP."""
+    return getattr(signal, "SIGHUP", None) in _received
+
+
+def _is_importing_library(frame: FrameType | None) -> bool:
+    while frame is not None and frame.f_back is not None:
+        is_import = frame.f_code.co_name == "<module>" and "importlib" in frame.f_back.f_code.co_filename
+        if is_import and "-packages" in frame.f_code.co_filename:
+            return True
+        frame = frame.f_back
+    return False
+
+
+def _stop_now(number: int, frame: FrameType | None) -> None:
+    _received.add(number)
+    if _is_importing_library(frame):  # C++ code such as torch's aborts on an exception while it initialises
+        retry = threading.Timer(_RETRY_SECONDS, signal.raise_signal, [number])
+        retry.daemon = True
+        retry.start()
+    elif number == signal.SIGINT:
+        raise KeyboardInterrupt
+    else:
+        raise_stop(number)
 
 
 @contextmanager
@@ -118,9 +145,12 @@ def _handling(handler: Handler, numbers: Iterable[int] = STOP_SIGNALS) -> Iterat
 
 
 @contextmanager
-def signals_as_exceptions() -> Iterator[None]:
-    """Within the block, a signal raises ``Stopped`` at once instead of killing the process. Ctrl-C raises anyway."""
-    with _handling(_stop_now, set(STOP_SIGNALS) - {signal.SIGINT}):
+def signals_as_exceptions(numbers: Iterable[int] = STOP_SIGNALS) -> Iterator[None]:
+    """Within the block, a signal raises ``Stopped`` instead of killing the process, and Ctrl-C raises as usual.
+
+    This happens at once, or as soon as the library that is being imported has loaded.
+    """
+    with _handling(_stop_now, numbers):
         yield
 
 

@@ -23,6 +23,7 @@ from aldsgd.method.algorithm import Algorithm, checked, warn_of_two_momenta
 from aldsgd.network.cluster import independence_hint
 from aldsgd.network.nonfinite import name_unsound
 from aldsgd.network.one_process import LocalNetwork
+from aldsgd.support.source_digests import project_digest, source_digests
 from aldsgd.training.checkpoint import Checkpoints, Snapshot
 from aldsgd.training.checkpointer import Checkpointer, CheckpointPolicy
 from aldsgd.training.file_order import data_for_checkpoint
@@ -113,6 +114,8 @@ class Trainer(Earlier):
         self.begun_steps, self.resumed = 0, ""
         #: Whether ``run`` continues with plain PyTorch if the fused engine fails its check, instead of raising.
         self.may_fall_back = False
+        #: A hash of this project's source for each earlier part of a resumed run; "unknown" if it was not noted.
+        self.earlier_sources: list[str] = []
         self._control: StopControl | None = None
         self._timed_since = 0.0, 0.0
 
@@ -284,9 +287,9 @@ class Trainer(Earlier):
     ) -> Result:
         """Train all epochs, resuming from the newest checkpoint if there is one.
 
-        With checkpoints, Ctrl-C, SIGTERM and SIGUSR1 stop the run within a few steps: it writes a checkpoint and raises
-        KeyboardInterrupt or SystemExit (``aldsgd.training.signals``). Signals that the program handles or ignores
-        itself are left alone, and no handler remains after the call.
+        With checkpoints, Ctrl-C, SIGTERM, SIGUSR1 and SIGHUP stop the run within a few steps: it writes a checkpoint
+        and raises KeyboardInterrupt or SystemExit (``aldsgd.training.signals``). Signals that the program handles or
+        ignores itself are left alone, and no handler remains after the call.
 
         Args:
             on_record: called on rank 0 with the rows of each evaluated epoch. A resumed run first calls it with the
@@ -349,7 +352,8 @@ class Trainer(Earlier):
         return store, rows
 
     def _check_processes_agree(self, policy: CheckpointPolicy) -> None:
-        """Raise ConfigError unless all processes have the same data, settings and model."""
+        """Raise ConfigError unless all processes have the same source, data, settings and model."""
+        self.network.compare_source(lambda: source_digests(self._users_code()))
         common = {
             "checkpoint_every": None if policy.folder is None else policy.epochs,
             "a deadline": policy.deadline is not None,
@@ -363,6 +367,11 @@ class Trainer(Earlier):
             lambda: self.workers.fingerprint,
             "build gives another model in this process than in the first; fix what else it draws from or reads",
         )
+
+    def _users_code(self) -> list[object]:
+        """Return the objects of this run that the user may have written."""
+        methods = [self.algorithm, *vars(self.algorithm).get("made_with", {}).values()]
+        return [*methods, self.build, *self.workers.modules[0].modules(), self.task.loss, self.settings.schedule]
 
     @contextmanager
     def _watching_for_stops(self, policy: CheckpointPolicy) -> Iterator[StopControl | None]:
@@ -446,6 +455,8 @@ class Trainer(Earlier):
             "diverged": self.diverged,
             "unsound": self.unsound,
             "cpu_engine": self.workers.engine if self.workers.device.type == "cpu" else None,
+            "cpu_layout": [self.network.size, torch.get_num_threads()] if self.workers.device.type == "cpu" else None,
+            "sources": sorted({*self.earlier_sources, project_digest()}),
             **self.stepper.progress(),
         }
 

@@ -36,6 +36,7 @@ def summarise(setting: Setting, checks: Mapping[str, Check], *, with_leaders: bo
     answer |= {
         "Connected": _connected(setting, checks),
         "Edges": "add --graph to find unused edges" if edges.holds is None else edges.value,
+        **_direction(setting),
         "Mean preserved": _mean_preserved(setting, checks),
         "Consensus": _consensus(setting, checks),
     }
@@ -60,7 +61,9 @@ def describe_input(setting: Setting) -> str:
     if setting.sequence is None:
         graph, base = (line.split(maxsplit=1)[1] for line in setting.describe()[:2])
         return f"{base}, on {graph}"
-    return f"{amount(len(setting.matrices), 'step')} of {setting.worker_count} workers"
+    steps = amount(len(setting.matrices), "step")
+    is_period = not (setting.sequence.is_sample or setting.sequence.is_after_split or setting.sequence.is_abridged)
+    return f"{'a period of ' if is_period else ''}{steps} on {setting.worker_count} workers"
 
 
 def _unknown(check: Check) -> str:
@@ -91,6 +94,15 @@ def _connected(setting: Setting, checks: Mapping[str, Check]) -> str:
         first = "step connects" if sequence.first_step == 1 else f"{sequence.first_step} steps connect"
         text += f"; only the first {first} more workers"
     return text
+
+
+def _direction(setting: Setting) -> dict[str, str]:
+    """A graph is undirected, so an edge that carries models one way counts as used, although that may be a mistake."""
+    if setting.matrix is None or not setting.intended_graphs:
+        return {}
+    receives = np.count_nonzero(setting.matrices, axis=0) > 0
+    one_way = int((receives & ~receives.T).sum())
+    return {"Direction": f"models pass in one direction only on {amount(one_way, 'edge')}"} if one_way else {}
 
 
 def _mean_preserved(setting: Setting, checks: Mapping[str, Check]) -> str:

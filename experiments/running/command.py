@@ -2,16 +2,19 @@
 
 import io
 import os
+import signal
 import sys
 import warnings
 from collections.abc import Callable, Mapping
+from contextlib import suppress
 from dataclasses import dataclass, field
 from typing import Any, TextIO
 
 from aldsgd.network.cluster import adopt_task, current_task, under_torchrun
 from aldsgd.support import attempt
 from aldsgd.support.errors import ConfigError, DisconnectedWarning
-from aldsgd.training.signals import Stopped, TimeUp
+from aldsgd.support.terminal import survive_closed_terminal
+from aldsgd.training.signals import Stopped, TimeUp, has_hung_up, signals_as_exceptions
 from experiments.running.wrapping import wrapped
 
 RESUME = "complete runs are kept; run the same command again to continue"
@@ -46,7 +49,8 @@ class Session:
         if not self.shared:
             sys.exit(code)
         for stream in (sys.stdout, sys.stderr, sys.__stderr__):
-            stream.flush()
+            with suppress(OSError):  # the terminal may be gone
+                stream.flush()
         self.world.abandon()
         os._exit(code)
 
@@ -102,9 +106,11 @@ def command(main: Callable[[Session], object]) -> None:
     for stream in (sys.stdout, sys.stderr):
         if isinstance(stream, io.TextIOWrapper):  # a terminal may lack letters that data have
             stream.reconfigure(errors="backslashreplace")
+    survive_closed_terminal(has_hung_up)
     plain_warnings()
     try:
-        main(session)
+        with signals_as_exceptions([signal.SIGINT]):
+            main(session)
         if session.shared:
             session.end(0)
     except ConfigError as error:

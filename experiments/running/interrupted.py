@@ -1,13 +1,26 @@
-"""Read how far an interrupted run got, and with which engine, without importing torch."""
+"""Read how far an interrupted run got, and with which engine, processes and threads, without importing torch."""
 
 import json
 import os
 import re
 from contextlib import suppress
+from typing import NamedTuple
 
 from aldsgd.records.store import RunStore
 from aldsgd.support.choices import ENGINES
+from aldsgd.support.errors import amount
 from experiments.running.configuration import RunConfig
+
+
+class Layout(NamedTuple):
+    """The number of processes of a run, and of threads in each. Both change its rounding."""
+
+    processes: int
+    threads: int
+
+    def __str__(self) -> str:
+        processes = "1 process" if self.processes == 1 else f"{self.processes} processes"
+        return f"{processes} with {amount(self.threads, 'thread')}"
 
 
 def checkpointed_epochs(store: RunStore, config: RunConfig) -> int | None:
@@ -24,10 +37,23 @@ def checkpointed_engine(store: RunStore, config: RunConfig) -> str | None:
 
     Versions up to 0.6 did not note the engine. Their runs get "auto", the library's default, as they did then.
     """
+    state = _newest_state(store, config)
+    engine = None if state is None else state.get("cpu_engine", "auto")
+    return engine if engine in ENGINES else None
+
+
+def checkpointed_layout(store: RunStore, config: RunConfig) -> Layout | None:
+    """Return how a run's newest checkpoint was trained on a CPU; None if that is not known, as before version 0.8."""
+    match (_newest_state(store, config) or {}).get("cpu_layout"):
+        case [int(processes), int(threads)] if processes > 0 and threads > 0:
+            return Layout(processes, threads)
+    return None
+
+
+def _newest_state(store: RunStore, config: RunConfig) -> dict | None:
     folder = store.root / "checkpoints" / store.stem(config.record())
     with suppress(OSError):
         for path in sorted(folder.glob("epoch-*/state.json"), reverse=True):
-            with suppress(OSError, ValueError, LookupError, TypeError, AttributeError, RecursionError):
-                engine = json.loads(path.read_bytes())["state"].get("cpu_engine", "auto")
-                return engine if engine in ENGINES else None
+            with suppress(OSError, ValueError, LookupError, TypeError, RecursionError):
+                return dict(json.loads(path.read_bytes())["state"])
     return None

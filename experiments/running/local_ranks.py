@@ -13,7 +13,7 @@ import threading
 import warnings
 from collections.abc import Callable, Iterator
 from contextlib import ExitStack, contextmanager, suppress
-from multiprocessing.connection import Connection
+from multiprocessing.connection import Connection, wait
 from pathlib import Path
 from unittest.mock import patch
 
@@ -24,7 +24,7 @@ from aldsgd.network.interfaces import INTERFACE, loopback_interface
 from aldsgd.network.patience import LONGEST
 from aldsgd.network.world import ENDING, PeerError, World, connected
 from aldsgd.support.errors import ConfigError, one_line
-from aldsgd.support.pool import POLL_SECONDS, Pool
+from aldsgd.support.pool import KILLED, POLL_SECONDS, Pool, avoid_tqdm_semaphore, describe_exit
 from aldsgd.training.signals import Stopped, StopRequest, TimeUp, deferred_signals, raise_stop
 from experiments.running.options import TIMEOUT, Execution
 
@@ -74,16 +74,20 @@ def _running_ranks(train: Callable[[World], object], execution: Execution, reque
         except Stopped as stop:  # the others know only that they were asked to stop, and not by which signal
             raise_stop(request.pending() or stop.number, stop.saved)
         except PeerError as error:
-            raise _reported_error(pool) or error from None
+            raise _reported_error(pool) or _lost_process(pool) or error from None
 
 
 def _assign_ranks(pool: Pool, request: StopRequest) -> None:
     """Wait until all processes have started, and then give each its rank."""
-    for connection, _ in pool.workers:
+    for connection, process in pool.workers:
         while not connection.poll(POLL_SECONDS):
             if number := request.pending():
                 raise_stop(number)
-        connection.recv()
+        try:
+            connection.recv()
+        except EOFError:
+            process.join()
+            raise RuntimeError(f"one {describe_exit(process.exitcode)}") from None
     for rank, (connection, _) in enumerate(pool.workers, start=1):
         connection.send(rank)
 
@@ -115,6 +119,20 @@ def _reported_error(pool: Pool) -> Exception | None:
     return None
 
 
+def _lost_process(pool: Pool) -> PeerError | None:
+    """Explain the end of a process that a signal has killed, and that could therefore not report anything."""
+    processes = [process for _, process in pool.workers]
+    ended = wait([process.sentinel for process in processes], timeout=1)
+    for rank, process in enumerate(processes, start=1):
+        if process.sentinel in ended:
+            process.join()  # its connections close a moment before it has an exit code
+        if process.exitcode is not None and process.exitcode < 0:
+            cause = describe_exit(process.exitcode)
+            advice = "; with --jobs 1 it trains in one process, which needs less memory" if cause == KILLED else ""
+            return PeerError(f"rank {rank} of the run's {len(processes) + 1} processes {cause}; {ENDING}{advice}")
+    return None
+
+
 @contextmanager
 def _forwarding_stops(pool: Pool, request: StopRequest) -> Iterator[None]:
     """Pass a request to stop on at once. The ranks vote between steps, but not within a long evaluation."""
@@ -143,10 +161,7 @@ def _serve_as_rank(
     watchdog = threading.Thread(target=_exit_with_parent, args=(folder,), daemon=True)
     watchdog.start()
     torch.set_num_threads(execution.threads or 1)
-    with suppress(ImportError):
-        from tqdm import tqdm
-
-        tqdm.set_lock(threading.RLock())  # its default lock is a semaphore, which a killed process would leak
+    avoid_tqdm_semaphore()
     connection.send("started")
     with deferred_signals() as request, _joined(folder, connection.recv(), execution) as world:
         request.cancelled = connection.poll

@@ -1,8 +1,11 @@
 """One configuration from its options to its record: checked, made, trained."""
 
 import contextlib
+import os
+import socket
 import time
 import warnings
+from collections import defaultdict
 from collections.abc import Callable
 from functools import cache
 from pathlib import Path
@@ -24,6 +27,7 @@ from aldsgd.records.store import RunStore
 from aldsgd.records.writer import AlreadyComplete
 from aldsgd.support import attempt
 from aldsgd.support.errors import ConfigError
+from aldsgd.support.source_digests import project_digest
 from aldsgd.training.checkpoint import Checkpoints
 from aldsgd.training.result import Result
 from aldsgd.training.samples import Samples
@@ -32,10 +36,12 @@ from aldsgd.training.trainer import Trainer
 from aldsgd.training.unused_settings import undone
 from aldsgd.training.watching import Lines, TensorBoard, everyone
 from aldsgd.workers.flat_models import checked_model
+from aldsgd.workers.saved_models import file_of
 from aldsgd.workers.virtual_workers import drawing
 from baselines import discovery as registry
 from experiments.running.configuration import RunConfig
 from experiments.running.forecast import Pace, Stopwatch
+from experiments.running.interrupted import Layout, checkpointed_layout
 from experiments.running.model_builders import gets_data_by_position
 from experiments.running.options import Execution
 from experiments.running.samples import samples_of
@@ -134,10 +140,14 @@ def train_run(
             return store.load(record)
         stopwatch = Stopwatch(config.epochs * trainer.steps, on_pace, lambda: trainer.seconds_evaluation)
 
+        earlier_layout, layout = checkpointed_layout(store, config), Layout(world.size, torch.get_num_threads())
+
         @cache  # said once, at the first step or the first rows
         def report_resuming() -> None:
             if trainer.resumed:
                 say(f"resuming from the checkpoint {trainer.resumed}")
+                if earlier_layout not in (None, layout) and world.device == "cpu":
+                    say(f"the rounding will differ: this run began in {earlier_layout}, and resumes in {layout}")
 
         def after_step(step: int, _losses: object) -> None:
             report_resuming()
@@ -167,6 +177,8 @@ def train_run(
         faults = distrust.report(trainer.stepper.distrust, result.rows, next(iter(trainer.task.metrics)))
         seconds = trainer.spent + time.perf_counter() - began
         extra = {"processes": world.size, "wire_bytes": wire_bytes, "seconds_total": seconds}
+        if writer is not None and made["clean"] and set(trainer.earlier_sources) - {project_digest()}:
+            writer.environment["clean"] = False  # other code has trained a part of this run
         run = None if writer is None else writer.finish(told(trainer, execution, faults) | extra)
         attempt.record_progress()
         if execution.save_models:
@@ -202,11 +214,30 @@ def save(result: Result, folder: Path, world: World, run: Run | None) -> None:
     """Keep the models of a run that is recorded, which it stays where they cannot be written."""
     try:
         world.together(lambda: result.save(folder))
+        places = world.everyone([socket.gethostname(), os.path.abspath(folder), list(result.workers.hosted)])
         if world.rank == 0:
-            print(f"saved the models in {folder}", flush=True)
+            _report_saved(folder, places)
     except ConfigError as error:
         where = f"; to get them, remove {run.csv} and run the command again" if run else ""
         warnings.warn(f"the run is recorded, but not its models: {error}{where}", stacklevel=2)
+
+
+def _report_saved(folder: Path, places: list[list]) -> None:
+    """Say where the models are. ``places`` has the machine, the folder and the workers of each rank."""
+    present, elsewhere = set(os.listdir(folder)), defaultdict(list)
+    for host, path, workers in places:
+        for worker in workers:
+            if file_of(worker) not in present:
+                elsewhere[f"{path} on {host}"].append(str(worker))
+    if not elsewhere:
+        print(f"saved the models in {folder}", flush=True)
+        return
+    others = "; ".join(f"workers {', '.join(workers)} in {place}" for place, workers in elsewhere.items())
+    warnings.warn(
+        f"the machines do not share a folder, so the models are saved in several places: {others}; the rest in "
+        f"{places[0][1]} on {places[0][0]}. Copy them into that folder",
+        stacklevel=2,
+    )
 
 
 def checkpoints_of(store: RunStore, config: RunConfig) -> Checkpoints:

@@ -5,6 +5,7 @@ The choices follow from estimates and never from timings, so the load of the pro
 
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
+from functools import partial
 
 from aldsgd.files.data_names import own_data
 from aldsgd.records.store import RunStore
@@ -12,7 +13,7 @@ from aldsgd.support.machine import available_memory
 from experiments.running import estimate
 from experiments.running.configuration import RunConfig
 from experiments.running.estimate import Workload
-from experiments.running.interrupted import checkpointed_engine, checkpointed_epochs
+from experiments.running.interrupted import Layout, checkpointed_engine, checkpointed_epochs, checkpointed_layout
 from experiments.running.options import Execution, launched
 
 #: A run is long if plain PyTorch needs this many seconds for it on one core.
@@ -25,21 +26,28 @@ WORTHWHILE = 1.15
 FUSED_THREADS = 4
 
 
+def _has_custom_data(config: RunConfig) -> bool:
+    """A user's function may return other samples in another process."""
+    return ":" in config.dataset and not own_data(config.dataset)
+
+
 @dataclass(frozen=True)
 class Job:
-    """A run that is to be trained: its workload, the share of it that is left, and the engine of its checkpoint."""
+    """A run to train: its workload, the share that is left, and the engine and layout of its checkpoint."""
 
     config: RunConfig
     workload: Workload
     left: float = 1.0
     engine: str | None = None
+    layout: Layout | None = None
 
     @classmethod
     def from_store(cls, store: RunStore, config: RunConfig) -> "Job":
         workload, epochs = estimate.tabulated_workload(config), checkpointed_epochs(store, config)
         if epochs is None:
             return cls(config, workload)
-        return cls(config, workload, 1 - epochs / config.epochs, checkpointed_engine(store, config))
+        engine, layout = checkpointed_engine(store, config), checkpointed_layout(store, config)
+        return cls(config, workload, 1 - epochs / config.epochs, engine, layout)
 
     @property
     def is_long(self) -> bool:
@@ -47,10 +55,22 @@ class Job:
 
     @property
     def can_be_spread(self) -> bool:
+        return self.is_long and self._allows_processes
+
+    @property
+    def _allows_processes(self) -> bool:
         """A custom method may assume that it sees all workers, and asynchronous runs fix their number of processes."""
         config = self.config
         custom = ":" in config.method or ":" in str(config.options.get("core", ""))
-        return self.is_long and not (custom or config.in_virtual_time or config.real)
+        return not (custom or config.in_virtual_time or config.real or _has_custom_data(config))
+
+    def as_begun(self, execution: Execution) -> Execution | None:
+        """Return the execution with the layout of this run's checkpoint, or None if there is none to keep."""
+        if self.layout is None or self.config.workers % self.layout.processes:
+            return None
+        if self.layout.processes > 1 and not self._allows_processes:
+            return None
+        return with_engine(self, replace(execution, processes=self.layout.processes, threads=self.layout.threads))
 
     def seconds(self, execution: Execution) -> float:
         training = self.left * estimate.run_seconds(self.config, execution, self.workload)
@@ -117,20 +137,30 @@ def place(jobs: Sequence[Job], execution: Execution) -> Placement:
         seconds = estimate.total_seconds(list(map(Job.seconds, jobs, each)), common.jobs)
         return Placement(common, dict(zip(keys, each, strict=True)), seconds)
 
-    as_given = placement(execution, [with_engine(job, execution) for job in jobs])
-    # A user's function may return other samples in another process.
-    custom_data = any(":" in job.config.dataset and not own_data(job.config.dataset) for job in jobs)
-    if not execution.all_cores or execution.device != "cpu" or custom_data or as_given.seconds < 3 * START_SECONDS:
+    if not execution.all_cores or execution.device != "cpu":
+        return placement(execution, [with_engine(job, execution) for job in jobs])
+    cores, memory = estimate.cores(), available_memory()
+
+    def kept(job: Job, common: Execution, at_once: int) -> Execution | None:
+        """A resumed run keeps its layout, and so its rounding, if that fits into its share of the machine."""
+        begun = job.as_begun(common)
+        if begun is None or begun.processes * (begun.threads or 1) > cores // at_once:
+            return None
+        return begun if begun.processes == 1 or job.memory(begun) <= memory / at_once else None
+
+    as_given = placement(execution, [kept(job, execution, 1) or with_engine(job, execution) for job in jobs])
+    if any(_has_custom_data(job.config) for job in jobs) or as_given.seconds < 3 * START_SECONDS:
         return as_given
 
-    cores, memory = estimate.cores(), available_memory()
     fitting = int(memory // max(job.memory(execution) for job in jobs))
     most = max(1, min(cores, len(jobs), fitting))
     candidates = []
     for at_once in sorted({min(most, cores // share) for share in range(1, cores + 1)}, reverse=True):
         common = replace(execution, jobs=at_once)
-        each = [with_cores(job, common, cores=cores // at_once, memory=memory / at_once) for job in jobs]
-        candidates.append(placement(common, each))
+        if all(kept(job, common, at_once) or not kept(job, execution, 1) for job in jobs):
+            fastest_way = partial(with_cores, execution=common, cores=cores // at_once, memory=memory / at_once)
+            each = [kept(job, common, at_once) or fastest_way(job) for job in jobs]
+            candidates.append(placement(common, each))
     # Runs side by side never wait for each other, so they are preferred unless spreading is clearly faster.
     fastest = min(candidate.seconds for candidate in candidates)
     return next(candidate for candidate in candidates if candidate.seconds <= WORTHWHILE * fastest)

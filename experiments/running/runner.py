@@ -19,6 +19,7 @@ from aldsgd.files.data_names import own_data
 from aldsgd.graphs import parse
 from aldsgd.network.cluster import independence_hint
 from aldsgd.records.listings import check_experiment, write_experiment
+from aldsgd.records.provenance import environment
 from aldsgd.records.store import RunStore, check_folder
 from aldsgd.records.writer import Busy
 from aldsgd.support import attempt
@@ -40,6 +41,7 @@ from experiments.running.estimate import cores
 from experiments.running.forecast import Forecast, Planned, announce
 from experiments.running.options import Execution
 from experiments.running.placement import Placement, place
+from experiments.running.same_source import agree_on_source
 from experiments.running.side_by_side import train_in_pool
 from experiments.running.wrapping import wrapped
 
@@ -90,6 +92,7 @@ def train_missing(
     isolate: use a worker process even for one job, so that a failed run does not stop the others.
     prior: returns the expected seconds of a run.
     """
+    environment()  # notes the commit now, before the user edits the checkout
     listed = [*listed, (name, preset)] if preset is not None else listed
     store, forecast = RunStore(execution.results), announce(name, entries, execution, session.presets, prior)
     if select is not None and len(selected := select(entries, execution)) < len(entries):
@@ -111,6 +114,7 @@ def train_missing(
         with join(execution.device, execution.timeout) as world:
             session.world = world
             world.together(lambda: prepare_process(execution, world))
+            agree_on_source((config for _, _, config in entries), world)
             world.together(lambda: [config.hold() for _, _, config in entries])  # on every rank
             different = "the processes were started with different options: {}; give all the same command"
             world.compare(digest(entries), different + independence_hint())

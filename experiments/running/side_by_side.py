@@ -15,8 +15,10 @@ from aldsgd.files.data_names import own_data
 from aldsgd.records.store import RunStore
 from aldsgd.records.writer import Busy
 from aldsgd.support.errors import ConfigError
-from aldsgd.support.pool import Pool
-from aldsgd.training.signals import Stopped, TimeUp, raise_stop, signals_as_exceptions
+from aldsgd.support.pool import KILLED, Pool, avoid_tqdm_semaphore
+from aldsgd.support.source_digests import require_inherited_source
+from aldsgd.support.terminal import survive_closed_terminal
+from aldsgd.training.signals import Stopped, TimeUp, has_hung_up, raise_stop, signals_as_exceptions
 from aldsgd.training.watching import WIDTH, duration
 from experiments.running.command import plain_warnings
 from experiments.running.dispatch import (
@@ -97,9 +99,10 @@ def refuse_failed(ended: list[tuple[Planned, str | None]]) -> None:
     """Raise ConfigError where one of the runs that ended has an error."""
     failed = [f"{named(entry)} ({error})" for entry, error in ended if error]
     if failed:
+        less_memory = ", with --jobs 1 to use less memory" if any(KILLED in run for run in failed) else ""
         raise ConfigError(
             f"{len(failed)} of {len(ended)} runs failed; first {failed[0]}. All others are complete; run the same "
-            "command again to retry the failed ones"
+            f"command again to retry the failed ones{less_memory}"
         )
 
 
@@ -176,7 +179,9 @@ def work(
     from experiments.running.samples import content
 
     signal.signal(signal.SIGINT, signal.SIG_IGN)  # Ctrl-C reaches the whole group; the runner stops its workers
+    survive_closed_terminal(has_hung_up)
     plain_warnings()
+    avoid_tqdm_semaphore()
     alone = execution.all_cores and execution.jobs == 1
     torch.set_num_threads(min(torch.get_num_threads(), cores()) if alone else execution.threads or 1)
     prepare_device(execution.device, execution.deterministic)
@@ -193,6 +198,7 @@ def work(
             began, name = time.perf_counter(), config.dataset
             error: str | BaseException | None = None
             try:
+                require_inherited_source()
                 if samples is not None and content(config, execution) != samples:
                     raise ConfigError(
                         f"{name} gives other samples in each process; seed the random numbers in its module"

@@ -1,18 +1,19 @@
 """Stress test: kill many short runs at random, and check that no record is lost, duplicated or wrong.
 
-    python -m experiments.tools.soak --runs 500 --results DIR
+    python -m experiments.tools.soak --runs 120 --results DIR
 
-The runs have a random method, graph, number of workers, optimizer, faults, defences and number of
-processes. Each is started as from the command line. Some are killed after a random time (SIGKILL,
-SIGTERM or SIGINT) and restarted until they finish.
+The runs have a random method, graph, number of workers, optimizer and faults. Each is started as
+from the command line: in one process, in two of a launcher, or in two that the command starts by
+itself. It gets one or two signals (SIGKILL, SIGTERM, SIGINT or SIGHUP), during its start-up or soon
+after a checkpoint, and is restarted until it finishes.
 
 Each record must then exist exactly once, with the rows of all its epochs and workers, a correct
-checksum, and no leftover checkpoint. Some runs are repeated in one process without interruption.
-Their rows must be identical if the original used one process, and equal up to rounding otherwise.
+checksum, and no leftover checkpoint. Its rows must equal those of an uninterrupted run bit for bit.
+Some runs with two processes are also repeated in one, and must then be equal up to rounding.
 
 Target: no lost, duplicated or wrong record, and no run that hangs.
 
-Cost: two CPU cores. Each run trains on 64 digit images and takes at most a second.
+Cost: two CPU cores. Each run trains on 64 digit images, and takes about a second without its start-up.
 """
 
 import json
@@ -24,10 +25,12 @@ import tempfile
 import time
 import warnings
 from collections import Counter
+from contextlib import suppress
 from importlib import import_module
 from itertools import product
 from multiprocessing import get_context
 from pathlib import Path
+from typing import TYPE_CHECKING
 
 import numpy as np
 
@@ -45,9 +48,12 @@ from experiments.running.options import Parser, positive
 from experiments.running.run_options import configuration, run_parser
 from experiments.tools.bench.ranks import meeting
 
+if TYPE_CHECKING:
+    from torch import nn
+
 #: Options of ``experiments.run``: those of every run, and those of which one is drawn.
 BASE = (
-    "--model logistic --train-images 64 --test-images 16 --batch 4 --lr 0.05 --epochs 3 --precision float64 "
+    "--model logistic --train-images 64 --test-images 16 --batch 4 --lr 0.05 --epochs 12 --precision float64 "
     "--bn-images 16 --quiet --checkpoint-every 1 --threads 1"
 )
 METHODS = (
@@ -58,26 +64,45 @@ GRAPHS = ("ring", "line", "complete", "star")
 WORKERS = (4, 6, 8)
 OPTIMIZERS = ("", "--momentum 0.9 --nesterov", "--optimizer adam --lr 0.005", "--schedule cosine")
 FAULTS = ("", "", "", "--fault nan --faulty 0", "--fault noise --faulty 1 --lies")
-SIGNALS = tuple(getattr(signal, name) for name in ("SIGKILL", "SIGTERM", "SIGINT") if hasattr(signal, name))
+SIGNALS = tuple(getattr(signal, name) for name in ("SIGKILL", "SIGTERM", "SIGINT", "SIGHUP") if hasattr(signal, name))
 #: Seconds after which a run counts as one that hangs.
 HANG = 300
-#: Latest seconds at which a start is killed.
-LATEST = 0.7
-#: One of so many runs is made once more without a kill.
+#: Latest seconds at which a start is killed, counted from its beginning or from a checkpoint.
+LATEST, _LATEST_AFTER_CHECKPOINT = 0.7, 0.05
+#: One of so many runs is also compared with a run in one process.
 AGAIN = 10
 #: What is counted beside the records that are wrong.
-COUNTED = ("R = 1", "R = 2", "starts", "kills", "failed", "hangs", "compared")
+COUNTED = ("R = 1", "R = 2", "spread", "interrupted", "resumed", "starts", "kills", "failed", "hangs", "compared")
+
+
+def _seemingly_costly_model() -> "nn.Module":
+    """Return a tiny model that a command takes for a large one, so that it spreads the run over processes."""
+    import torch
+    from torch import nn
+
+    def count_operations(_model: nn.Module, inputs: tuple[torch.Tensor]) -> None:
+        torch.empty(len(inputs[0]), 10**5, device="meta") @ torch.empty(10**5, 10**5, device="meta")
+
+    model = nn.Sequential(nn.Flatten(), nn.Linear(64, 10))
+    model.register_forward_pre_hook(count_operations)
+    return model
 
 
 def drawn(seed: int, number: int) -> tuple[list[str], int]:
-    """(options, number of processes R) of a run; its seed is its number, so that all differ."""
+    """(options, number of processes R) of a run; its seed is its number, so that all differ.
+
+    Without --threads among the options, the command starts these processes by itself.
+    """
     draws = rng("soak", seed, number)
     pick = lambda among: among[int(draws.integers(len(among)))]  # noqa: E731
     text = f"{BASE} --workers {pick(WORKERS)} --method {pick(METHODS)} {pick(OPTIMIZERS)} {pick(FAULTS)}"
-    words = [*text.split(), "--seeds", str(number)]
-    if configured(words).uses_graph:
-        words += ["--graph", pick(GRAPHS)]
-    return words, 1 if draws.random() < 0.8 else 2
+    if configured([*text.split(), "--seeds", "0"]).uses_graph:
+        text += f" --graph {pick(GRAPHS)}"
+    kind = pick(("alone", "alone", "alone", "launched", "spread"))
+    if kind == "spread":
+        text = text.replace("--model logistic", "--model experiments.tools.soak:_seemingly_costly_model")
+        text = text.replace("--threads 1", "--engine loop")
+    return [*text.split(), "--seeds", str(number)], 1 if kind == "alone" else 2
 
 
 def configured(words: list[str]) -> RunConfig:
@@ -92,6 +117,7 @@ class Start:
 
     def __init__(self, words: list[str], processes: int):
         self.said = tempfile.TemporaryFile("w+")
+        processes = processes if "--threads" in words else 1
         given = words, meeting(processes) if processes > 1 else {}
         self.ranks = [get_context("fork").Process(target=self._work, args=(rank, *given)) for rank in range(processes)]
         for process in self.ranks:
@@ -104,6 +130,12 @@ class Start:
             os.environ |= launcher | {"RANK": str(rank), "LOCAL_RANK": str(rank)}
         signal.signal(signal.SIGINT, signal.default_int_handler)
         signal.signal(signal.SIGTERM, signal.SIG_DFL)
+        signal.signal(signal.SIGHUP, signal.SIG_DFL)  # which nohup has turned off
+        os.setpgid(0, 0)
+        # As in a batch job with two cores, whose user has said nothing about threads.
+        os.environ["SLURM_CPUS_PER_TASK"] = "2"
+        for name in ("OMP_NUM_THREADS", "MKL_NUM_THREADS"):
+            os.environ.pop(name, None)
         sys.argv = ["experiments.run", *words]
         runpy.run_module("experiments.run", run_name="__main__")
 
@@ -114,11 +146,20 @@ class Start:
             process.join(max(0.0, until - time.monotonic()))
         return not any(process.is_alive() for process in self.ranks)
 
+    def wait_for_checkpoint(self, folder: Path) -> None:
+        """Return when a new checkpoint is in the folder, or all processes have ended."""
+        before, until = set(folder.glob("epoch-*")), time.monotonic() + HANG
+        while not self.wait(0.005) and time.monotonic() < until:
+            with suppress(OSError):  # the folder is removed at the end of the run
+                if set(folder.glob("epoch-*")) - before:
+                    return
+
     def kill(self, sign: int) -> None:
-        """Send a signal to all its processes that are left."""
+        """Send a signal to all its processes that are left. A terminal's signals also reach those that they started."""
         for process in self.ranks:
-            if process.is_alive():
-                os.kill(process.pid, sign)
+            with suppress(ProcessLookupError):
+                if process.is_alive():
+                    (os.killpg if sign in (signal.SIGINT, signal.SIGHUP) else os.kill)(process.pid, sign)
 
     def text(self) -> str:
         """What it has said."""
@@ -126,13 +167,27 @@ class Start:
         return self.said.read()
 
 
-def trained(words: list[str], processes: int, results: Path, kills: list[tuple[float, int]], counts: Counter) -> None:
+def trained(
+    words: list[str],
+    processes: int,
+    results: Path,
+    kills: list[tuple[float, int]],
+    counts: Counter,
+    *,
+    after_checkpoint: bool = False,
+) -> None:
     """Start a run until one start ends by itself; each of ``kills``, (seconds, signal), ends a start if it comes in
-    time. One killed after its record was complete is started again too: that clears away what it had no time to."""
+    time. One killed after its record was complete is started again too: that clears away what it had no time to.
+
+    With ``after_checkpoint``, the seconds count from the first checkpoint that a start writes.
+    """
     config = configured(words)
+    checkpoints = results / "checkpoints" / RunStore(results).stem(config.record())
     for delay, sign in [*kills, (None, None)]:
         start = Start([*words, "--results", str(results)], processes)
         counts["starts"] += 1
+        if after_checkpoint and delay is not None:
+            start.wait_for_checkpoint(checkpoints)
         ended = start.wait(HANG if delay is None else delay)
         if not ended:
             counts["hangs" if delay is None else "kills"] += 1
@@ -144,6 +199,7 @@ def trained(words: list[str], processes: int, results: Path, kills: list[tuple[f
         elif any(codes := [process.exitcode for process in start.ranks]):
             counts["failed"] += 1
             print(f"run {config.seed}: exit codes {codes}: {start.text()[-300:]}", flush=True)
+        counts["resumed"] += "resuming from the checkpoint" in start.text()
         start.said.close()
         if ended and RunStore(results).load(config.record()) is not None:
             return
@@ -163,10 +219,10 @@ def wrong(config: RunConfig, results: Path) -> str | None:
 
 
 def differs(config: RunConfig, processes: int, results: Path, again: Path) -> bool:
-    """Whether a run that nobody killed, in one process, has other rows."""
-    runs = (RunStore(root).load(config.record()) for root in (results, again))
+    """Whether a run that nobody killed has other rows. Rounding may differ only if its number of processes does."""
+    runs = [RunStore(root).load(config.record()) for root in (results, again)]
     one, other = (run.rows.drop(columns=list(CLOCK_COLUMNS)).astype(float) for run in runs)
-    if processes == 1 and "choco" != config.method:
+    if runs[1].meta["extra"]["processes"] == processes:
         return not one.equals(other)
     return one.shape != other.shape or not np.allclose(one, other, rtol=1e-6, atol=1e-9, equal_nan=True)
 
@@ -175,11 +231,14 @@ def differs(config: RunConfig, processes: int, results: Path, again: Path) -> bo
 SAID = {
     "runs": "runs",
     "R = 2": "of them on two processes",
+    "spread": "of these, spread over processes by the command",
+    "interrupted": "runs that were interrupted",
     "starts": "starts",
     "kills": "starts killed",
+    "resumed": "starts that resumed from a checkpoint",
     "failed": "starts that failed by themselves",
     "hangs": "starts that hung",
-    "compared": "runs made once more without a kill, and compared row by row",
+    "compared": "runs made once more without a kill, and compared bit for bit",
     "wrong": "records lost, doubled or wrong",
 }
 
@@ -189,8 +248,8 @@ def soak(root: Path) -> Table:
     path = root / "bench" / "soak.json"
     try:
         found = json.loads(path.read_text(encoding="utf-8"))
-        counts = {"wrong": sum(found["wrong"].values())} | {name: found[name] for name in SAID if name != "wrong"}
-        rows = [{"what": said, "count": str(counts[name])} for name, said in SAID.items()]
+        counts = {"wrong": sum(found["wrong"].values())} | {name: found[name] for name in found if name != "wrong"}
+        rows = [{"what": said, "count": str(counts[name])} for name, said in SAID.items() if name in counts]
         minutes, hardware = found["minutes"], found["environment"]["hardware"]
         machine = f"{hardware['cores']} cores of {hardware['cpu']}"
     except (OSError, ValueError, KeyError, TypeError, AttributeError) as error:
@@ -203,9 +262,33 @@ def soak(root: Path) -> Table:
 TABLES = {"soak": soak}
 
 
+def _interrupt_and_check(
+    words: list[str], processes: int, root: Path, counts: Counter, draws: np.random.Generator
+) -> str | None:
+    """Train one run with interruptions and once without, and return what is wrong with it."""
+    config, after_checkpoint, kills_before = configured(words), draws.random() < 0.75, counts["kills"]
+    latest = _LATEST_AFTER_CHECKPOINT if after_checkpoint else LATEST
+    kills = [(draws.uniform(0, latest), SIGNALS[draws.integers(len(SIGNALS))]) for _ in range(draws.integers(1, 3))]
+    trained(words, processes, root, kills, counts, after_checkpoint=after_checkpoint)
+    counts["interrupted"] += counts["kills"] > kills_before
+    if fault := wrong(config, root):
+        counts[f"R = {processes}"] += 1
+        return fault
+    trained(words, processes, root / "again", [], Counter())
+    processes = RunStore(root / "again").load(config.record()).meta["extra"]["processes"]  # 1 on a single core
+    counts.update([f"R = {processes}", "compared"])
+    counts["spread"] += processes > 1 and "--threads" not in words
+    if differs(config, processes, root, root / "again"):
+        return "differs"
+    if processes > 1 and config.seed % AGAIN == 0:
+        trained([*words, "--threads", "1"], 1, root / "in_one_process", [], Counter())
+        return "differs" if differs(config, processes, root, root / "in_one_process") else None
+    return None
+
+
 def main(_session: Session) -> None:
     p = Parser(description=__doc__)
-    p.add_argument("--runs", type=positive, default=500, help="number of runs (default: 500)")
+    p.add_argument("--runs", type=positive, default=120, help="number of runs (default: 120)")
     p.add_argument("--seed", type=int, default=0, help="seed of all random choices (default: 0)")
     p.add_argument("--results", required=True, metavar="DIR", help="an empty folder for the runs and soak.json")
     options = p.parse_args()
@@ -221,17 +304,8 @@ def main(_session: Session) -> None:
     made_with = environment()
     counts, bad, began = Counter(dict.fromkeys(COUNTED, 0)), Counter(), time.perf_counter()
     for number in range(options.runs):
-        (words, processes), draws = drawn(options.seed, number), rng("soak", options.seed, number, 1)
-        kills = [
-            (float(draws.uniform(0.05, LATEST)), SIGNALS[int(draws.integers(3))]) for _ in range(draws.integers(0, 3))
-        ]
-        trained(words, processes, root, kills, counts)
-        counts[f"R = {processes}"] += 1
-        fault = wrong(config := configured(words), root)
-        if fault is None and number % AGAIN == 0:
-            trained(words, 1, root / "again", [], counts)
-            counts["compared"] += 1
-            fault = "differs" if differs(config, processes, root, root / "again") else None
+        words, processes = drawn(options.seed, number)
+        fault = _interrupt_and_check(words, processes, root, counts, rng("soak", options.seed, number, 1))
         if fault:
             bad[fault] += 1
             print(f"run {number}: {fault}: {' '.join(words)} --results {root}", flush=True)

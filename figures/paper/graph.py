@@ -79,12 +79,11 @@ def _draw_arrowheads(axes: Axes, positions: Positions, setting: Setting) -> None
 
 
 def plot_groups(setting: Setting) -> Figure:
-    """Draw the workers of a schedule by group. As in the main figure, those outside the largest group are marked."""
+    """Draw the workers of a schedule by group. As in the main figure, those in smaller groups are marked."""
     groups = setting.groups.members
     angles = _angles(groups)
     positions = {worker: (math.sin(angle), math.cos(angle)) for worker, angle in angles.items()}
-    largest = max(groups, key=len)
-    marked = set(positions).difference(largest)
+    marked = {worker for group in groups if len(group) < max(map(len, groups)) for worker in group}
     kinds = {
         "used": (sorted(set(setting.used_edges) - set(setting.outside_edges)), USED_EDGE),
         "unused": (setting.unused_edges, UNUSED_EDGE),
@@ -97,9 +96,10 @@ def plot_groups(setting: Setting) -> Figure:
             if edges:
                 draw_edges(axes, positions, edges, look)
                 handles.append(Line2D([], [], label=f"{amount(len(edges), 'edge')} {label}", **look))
-        if marked:
+        if len(groups) > 1:
             _shade_groups(axes, groups, angles)
-            handles.append(Line2D([], [], label="outside the largest group", marker="o", linestyle="none", **MARKED))
+        if marked:
+            handles.append(Line2D([], [], label="in a smaller group", marker="o", linestyle="none", **MARKED))
         _draw_arrowheads(axes, positions, setting)
         draw_workers(axes, positions, marked, setting.worker_names)
         is_inconclusive = setting.sequence is not None and setting.sequence.is_inconclusive

@@ -15,7 +15,6 @@ import pytest
 from aldsgd.records.store import RunStore
 from aldsgd.records.writer import Busy
 from aldsgd.support.machine import available_cores
-from experiments.running import local_ranks
 from experiments.running.configuration import RunConfig
 from experiments.running.dispatch import train_as_placed
 from experiments.running.options import Execution
@@ -69,7 +68,7 @@ def test_a_run_that_another_command_trains_is_reported_as_busy(tmp_path):
 
 
 def test_without_loopback_the_run_stays_in_one_process(tmp_path, monkeypatch):
-    monkeypatch.setattr(local_ranks.socket, "if_nameindex", lambda: [])
+    monkeypatch.setattr("socket.if_nameindex", lambda: [])
     with pytest.warns(UserWarning, match="training in one process"):
         assert train(tmp_path, 2)[0] == 1
 

@@ -14,6 +14,7 @@ from baselines import discovery
 from experiments import run
 from experiments.running import estimate, placement, workloads
 from experiments.running.configuration import RunConfig
+from experiments.running.interrupted import Layout
 from experiments.running.options import Execution, may_use_all_cores
 from experiments.running.placement import Job, place
 from experiments.shared.scales import MID, PAPER_CIFAR10, SMOKE
@@ -114,3 +115,22 @@ def test_a_failing_engine_costs_one_line_and_gives_the_result_of_plain_pytorch(c
     assert fallen_back.meta["extra"]["engine"] == "loop"
     for column in ("train_loss", "mean_accuracy", "averaged_loss"):
         assert fallen_back.final[column] == plain.final[column]
+
+
+@pytest.mark.parametrize(
+    ("layout", "left", "runs", "cores", "expected"),
+    [
+        (Layout(2, 1), 0.5, 8, 2, (1, 2, 1)),
+        (Layout(2, 1), 0.5, 8, 8, (4, 2, 1)),
+        (Layout(4, 2), 1e-9, 1, 8, (1, 4, 2)),
+        (Layout(1, 1), 0.5, 1, 8, (1, 1, 1)),
+        (Layout(8, 1), 0.5, 1, 2, (1, 2, 1)),
+    ],
+)
+def test_a_resumed_run_keeps_its_processes_and_threads_if_they_fit(layout, left, runs, cores, expected, monkeypatch):
+    monkeypatch.setattr(estimate, "cores", lambda: cores)
+    monkeypatch.setattr(placement, "available_memory", lambda: 64e9)
+    jobs = [job_of(PAPER_CIFAR10, left=left, engine="fused", layout=layout)]
+    jobs += [job_of(PAPER_CIFAR10.but(seed=seed)) for seed in range(1, runs)]
+    chosen = place(jobs, Execution(all_cores=True))
+    assert (chosen.common.jobs, chosen.of(PAPER_CIFAR10).processes, chosen.of(PAPER_CIFAR10).threads) == expected

@@ -15,7 +15,7 @@ ROOT = Path(__file__).parents[2]
 
 @pytest.fixture(scope="module")
 def soaked(tmp_path_factory):
-    """Two runs, the first made once more."""
+    """Two runs, each made once more."""
     folder = tmp_path_factory.mktemp("soak") / "results"
     done = warm.run(["-m", "experiments.tools.soak", "--runs", "2", "--seed", "3", "--results", folder], ROOT)
     assert done.returncode == 0, done.stdout + done.stderr
@@ -28,13 +28,13 @@ def test_runs_of_every_kind_are_drawn():
         words, processes = drawn(0, number)
         config = configured(words)
         assert config.seed == number and ("--graph" in words) == config.uses_graph, number
-        seen.add((config.method, processes))
-    assert len(seen) > 15 and {processes for _, processes in seen} == {1, 2}
+        seen.add((config.method, (processes, "--threads" in words)))
+    assert len(seen) > 15 and {kind for _, kind in seen} == {(1, True), (2, True), (2, False)}
 
 
 def test_what_is_counted_stands_in_the_table(soaked, tmp_path):
     found = json.loads((soaked / "soak.json").read_text())
-    assert found["runs"] == found["R = 1"] + found["R = 2"] == 2 and found["starts"] >= 2 and found["compared"] == 1
+    assert found["runs"] == found["R = 1"] + found["R = 2"] == 2 and found["starts"] >= 2 and found["compared"] == 2
     assert len(list((soaked / "runs").glob("*.json"))) == 2 and found["wrong"] == {} and found["hangs"] == 0
     (tmp_path / "bench").mkdir()
     with pytest.raises(ConfigError, match="experiments.tools.soak writes such a file"):

@@ -206,7 +206,7 @@ def processes(tmp_path, monkeypatch):
     [
         ([], "hanging", "hangs at step 2"),
         ([], "failing", "rank 1 failed at step 3"),
-        ([], "crashing", "rank 1 ended with signal SIGABRT"),
+        ([], "crashing", "rank 1 was ended by signal 6"),
         pytest.param([*MPIRUN, "-n", "2"], "hanging", "hangs at step 2", marks=needs_mpi),
         pytest.param([*MPIRUN, "-n", "2"], "failing", "rank 1 failed at step 3", marks=needs_mpi),
     ],

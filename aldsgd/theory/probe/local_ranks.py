@@ -19,7 +19,7 @@ import numpy as np
 from aldsgd.network.interfaces import INTERFACE, loopback_interface
 from aldsgd.support.errors import ConfigError, one_line
 from aldsgd.support.machine import available_memory
-from aldsgd.support.pool import POLL_SECONDS, Pool
+from aldsgd.support.pool import POLL_SECONDS, Pool, describe_exit
 from aldsgd.theory.probe.supervision import Setup, Status, supervise
 
 #: The memory of a process that has imported torch, without the libraries that all processes share.
@@ -96,8 +96,7 @@ class _LocalRanks:
             time.sleep(POLL_SECONDS)  # a process that has crashed is the cause, and the others' errors only follow
         for rank, (_, process) in enumerate(self._pool.workers):
             if (code := process.exitcode) is not None:
-                cause = f"signal {signal.Signals(-code).name}" if code < 0 else f"exit code {code}"
-                raise ConfigError(f"the process of rank {rank} ended with {cause}")
+                raise ConfigError(f"the process of rank {rank} {describe_exit(code)}")
         return self.statuses, time.monotonic()
 
     def end(self) -> None:

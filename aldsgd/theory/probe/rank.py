@@ -59,9 +59,9 @@ class ProbedRank:
         setup, length = _load(self._setup), vector_length(self._workers)
         model = torch.nn.Linear(length // WIDTH - 1, WIDTH) if _takes_model(setup) else None
         average = setup(self._rank, self._workers, **({} if model is None else {"model": model}))
-        if not callable(average):
+        if not _takes_two_arguments(average):
             form = "average(x, step)" if model is None else "average(model, step)"
-            raise ConfigError(f"setup must return a function {form}, not {brief(average)}")
+            raise ConfigError(f"setup must return a function {form}, not {_describe(average)}")
         outputs = np.empty((self._steps, length), dtype=np.float32)
         for step in range(self._steps):
             self._status = Status(step)
@@ -85,13 +85,30 @@ def _takes_model(setup: Setup) -> bool:
     return "model" in inspect.signature(setup).parameters
 
 
+def _takes_two_arguments(function: Any) -> bool:
+    try:
+        inspect.signature(function).bind(None, 0)
+    except TypeError:
+        return False
+    except ValueError:  # a compiled function does not show its signature
+        pass
+    return True
+
+
+def _describe(value: Any) -> str:
+    if inspect.isroutine(value):
+        return f"{value.__name__}{inspect.signature(value)}"
+    if hasattr(value, "shape"):
+        return f"an array of shape {tuple(value.shape)}"
+    return "None" if value is None else f"a {type(value).__name__}"
+
+
 def _average_vector(average: Callable[..., Any], x: torch.Tensor, step: int) -> np.ndarray:
     length, result = len(x), average(x, step)
     if result is None:  # it has changed x in place
         result = x
     if not isinstance(result, torch.Tensor | np.ndarray) or np.prod(result.shape) != length:
-        found = f"an array of shape {tuple(result.shape)}" if hasattr(result, "shape") else brief(result)
-        raise ConfigError(f"average must return a vector of {length} entries, or None if it changes x, not {found}")
+        raise ConfigError(f"average must return a vector like x, or None if it changes x, not {_describe(result)}")
     return torch.as_tensor(result).detach().float().reshape(-1).numpy()
 
 
@@ -108,7 +125,7 @@ def _users_line(frames: list[traceback.FrameSummary]) -> str:
     for frame in reversed(frames):
         if frame.filename == __file__:
             break
-        if not frame.filename.startswith("<") and not any(map(Path(frame.filename).is_relative_to, _LIBRARIES)):
+        if frame.filename.endswith(".py") and not any(map(Path(frame.filename).is_relative_to, _LIBRARIES)):
             return f"{frame.filename}, line {frame.lineno}"
     return ""
 

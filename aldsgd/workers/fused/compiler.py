@@ -8,9 +8,11 @@ import shlex
 import shutil
 import subprocess
 import tempfile
+from contextlib import suppress
 from functools import cache
 from pathlib import Path
 
+from aldsgd.support import source
 from aldsgd.support.cache import cache_dir, replace_file
 from aldsgd.support.errors import ConfigError
 
@@ -35,12 +37,30 @@ def describe_processor() -> str:
     return "\n".join([platform.system(), platform.machine(), *(fields or [platform.node()])])
 
 
+def _source_files() -> dict[str, bytes]:
+    """Return the C++ sources by name. In a command, they are those with which it started."""
+    return {path.name: source.read(path) for path in sorted([*SOURCES.glob("*.h"), *SOURCES.glob("*.cpp")])}
+
+
 def library_name(flags: tuple[str, ...]) -> str:
     """Return a file name that changes with the sources, the flags and the processor."""
     digest = hashlib.sha256("\n".join([describe_processor(), *flags]).encode())
-    for source in sorted([*SOURCES.glob("*.h"), *SOURCES.glob("*.cpp")]):
-        digest.update(source.read_bytes())
+    for content in _source_files().values():
+        digest.update(content)
     return f"fused-{digest.hexdigest()[:16]}.so"
+
+
+def _seal(library: Path, content: bytes) -> Path:
+    """Return the empty file which says that a library with this content was built whole."""
+    return library.with_suffix(f".{hashlib.sha256(content).hexdigest()[:16]}.whole")
+
+
+def is_intact(library: Path) -> bool:
+    """Return whether a cached library is as it was built. Loading a truncated one would crash the process."""
+    try:
+        return _seal(library, library.read_bytes()).exists()
+    except OSError:
+        return False
 
 
 def find_compiler() -> list[str]:
@@ -75,7 +95,7 @@ def library_path(flags: tuple[str, ...] = FLAGS) -> Path:
     try:
         version = _run_compiler("--version")
     except ConfigError:
-        if built := list(folder.glob(f"*/{name}")):
+        if built := list(filter(is_intact, folder.glob(f"*/{name}"))):
             return max(built, key=os.path.getmtime)
         raise
     compiler = repr([version.args, version.stdout.partition("\n")[0]])
@@ -85,12 +105,15 @@ def library_path(flags: tuple[str, ...] = FLAGS) -> Path:
 def compile_library(target: Path, flags: tuple[str, ...]) -> None:
     """Compile the sources into the shared library ``target``."""
     portable = [flag for flag in flags if flag != "-march=native"]
-    for target_flags in TARGET_FLAGS if "-march=native" in flags else [()]:
-        result = _run_compiler(*portable, *target_flags, str(SOURCES / "trunk.cpp"), "-o", str(target))
-        if result.returncode == 0:
-            return
-        if "native" not in result.stderr:  # another failure must not leave a slow build in the cache
-            break
+    with tempfile.TemporaryDirectory(ignore_cleanup_errors=True) as folder:
+        for name, content in _source_files().items():
+            Path(folder, name).write_bytes(content)
+        for target_flags in TARGET_FLAGS if "-march=native" in flags else [()]:
+            result = _run_compiler(*portable, *target_flags, str(Path(folder, "trunk.cpp")), "-o", str(target))
+            if result.returncode == 0:
+                return
+            if "native" not in result.stderr:  # another failure must not leave a slow build in the cache
+                break
     lines = result.stderr.strip().splitlines() or [f"exit code {result.returncode}"]
     cause = next((line for line in lines if "error" in line), lines[-1])
     raise ConfigError(
@@ -111,14 +134,14 @@ def load_library(lanes: int | None = None) -> ctypes.CDLL:
     """
     flags = FLAGS if lanes is None else (*FLAGS, f"-DFUSED_LANES={lanes}")
     cached = library_path(flags)
-    try:
-        return ctypes.CDLL(str(cached.absolute()))
-    except OSError:
-        pass  # not compiled yet, or not a library
+    if is_intact(cached):
+        with suppress(OSError):
+            return ctypes.CDLL(str(cached.absolute()))
     with tempfile.TemporaryDirectory(ignore_cleanup_errors=True) as folder:
         compiled = Path(folder) / cached.name
         compile_library(compiled, flags)
         try:
+            replace_file(_seal(cached, compiled.read_bytes()), Path.touch)
             replace_file(cached, lambda temporary: shutil.copy(compiled, temporary))
             return ctypes.CDLL(str(cached.absolute()))
         except OSError:

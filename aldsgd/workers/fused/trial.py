@@ -11,9 +11,11 @@ from contextlib import suppress
 import torch
 from torch import Tensor, fx, nn
 
+from aldsgd.support import source
 from aldsgd.support.errors import ConfigError, one_line
+from aldsgd.support.pool import KILLED, describe_exit
 from aldsgd.support.streams import FIXED_SEED, torch_seed
-from aldsgd.workers.fused.compiler import library_path
+from aldsgd.workers.fused.compiler import is_intact, library_path
 from aldsgd.workers.fused.runner import FusedRunner, WorkerModel, head_input_size
 from aldsgd.workers.fused.structure import Unsupported, read_structure
 
@@ -40,16 +42,10 @@ def run_trial(model: nn.Module, images: Tensor) -> None:
     case = hashlib.sha256(f"{traced} {images.shape} {torch.__version__}".encode()).hexdigest()[:16]
     passed = library.with_suffix(f".{case}.passed")
     with suppress(OSError):
-        if passed.stat().st_mtime >= library.stat().st_mtime:
+        if passed.stat().st_mtime >= library.stat().st_mtime and is_intact(library):
             return
     try:
-        result = subprocess.run(
-            [sys.executable, "-P", "-m", __name__],
-            input=pickle.dumps((traced, images)),
-            capture_output=True,
-            env=os.environ | {"PYTHONPATH": os.pathsep.join(map(os.path.abspath, sys.path))},
-            timeout=TIMEOUT_SECONDS,
-        )
+        result = _run_in_new_process(pickle.dumps((traced, images)))
     except Exception as error:  # a layer that cannot be pickled may raise anything
         raise ConfigError(f"the fused engine could not be tried ({one_line(error)}); use engine='loop'") from None
     if result.returncode == 0:
@@ -59,10 +55,27 @@ def run_trial(model: nn.Module, images: Tensor) -> None:
     message = result.stderr.decode(errors="replace").strip().rpartition("\n")[2]
     if result.returncode == 2 and message:
         raise ConfigError(message)
+    if describe_exit(result.returncode) == KILLED:
+        raise ConfigError(f"the trial of the fused engine {KILLED}; use a smaller batch, or engine='loop'")
     cause = signal.strsignal(-result.returncode) if result.returncode < 0 else message or result.returncode
     raise ConfigError(
         f"the fused engine crashed in a trial ({cause}); set CXX to another compiler, or use engine='loop'"
     )
+
+
+def _run_in_new_process(case: bytes) -> subprocess.CompletedProcess[bytes]:
+    with source.passed_on() as file:
+        try:
+            return subprocess.run(
+                [sys.executable, "-P", "-m", __name__],
+                input=case,
+                capture_output=True,
+                env=os.environ | {"PYTHONPATH": os.pathsep.join(map(os.path.abspath, sys.path))},
+                timeout=TIMEOUT_SECONDS,
+            )
+        finally:
+            if file is not None:
+                file.unlink(missing_ok=True)
 
 
 def _try_model(model: nn.Module, images: Tensor) -> None:

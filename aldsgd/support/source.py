@@ -1,0 +1,195 @@
+"""Keep the source with which a command started, so that editing the checkout does not change a running command.
+
+Python reads a file when it is first imported, and a new process reads all files again. A command therefore *freezes*
+its source: it reads this project's files at once, and the user's when they are first used, and from then on imports
+from these copies. The processes that it starts inherit the copies. A program that only imports the library is never
+frozen.
+"""
+
+import marshal
+import os
+import sys
+import sysconfig
+import tempfile
+import time
+from collections.abc import Iterator, Sequence
+from contextlib import contextmanager, suppress
+from functools import cache
+from importlib.machinery import ModuleSpec, PathFinder, SourceFileLoader
+from importlib.util import spec_from_file_location
+from pathlib import Path
+from types import CodeType, ModuleType
+from typing import Any
+
+from aldsgd.support import installation
+
+#: Names the file from which a new process takes its parent's copies.
+_INHERITED = "ALDSGD_INHERITED_SOURCE"
+_SUFFIXES = (".py", ".h", ".cpp")
+_IMPORTED_AT = time.time()
+
+#: The contents of source files, by their absolute paths.
+_copies: dict[str, bytes] = {}
+#: Files that this process had to load before it could use its parent's copies, and that differ from those.
+_loaded_too_early: list[str] = []
+#: What a frozen process has found out about its source, such as its commit. It is inherited with the copies.
+facts: dict[str, Any] = {}
+
+
+def is_frozen() -> bool:
+    return _CopyFinder in sys.meta_path
+
+
+def freeze_if_command() -> None:
+    """Freeze the source of a command, or take over that of the process which started this one."""
+    if inherited := os.environ.pop(_INHERITED, None):
+        _inherit(inherited)
+    elif installation.is_command():
+        project_files()
+    else:
+        return
+    if not is_frozen():
+        sys.meta_path.insert(sys.meta_path.index(PathFinder), _CopyFinder)
+
+
+def _inherit(path: str) -> None:
+    with suppress(OSError, EOFError):  # the parent has ended; the ranks of a run compare their source in any case
+        copies, known = marshal.loads(Path(path).read_bytes())
+        os.unlink(path)
+        _copies.update(copies)
+        facts.update(known)
+        _loaded_too_early.extend(file for file in _loaded_files() if file in _copies and _is_edited(file))
+
+
+@contextmanager
+def passed_on() -> Iterator[Path | None]:
+    """Let one process that starts within the block inherit the copies.
+
+    Yields the file that holds them, or None if none can be written. The process deletes it, unless it ends too early.
+    """
+    project_files()
+    path = None
+    with suppress(OSError), tempfile.NamedTemporaryFile(prefix="aldsgd-source-", delete=False) as file:
+        path = Path(file.name)
+        marshal.dump((_copies, facts), file.file)
+        file.flush()
+        os.environ[_INHERITED] = file.name
+    try:
+        yield path
+    finally:
+        os.environ.pop(_INHERITED, None)
+
+
+def uninherited_file() -> str | None:
+    """Return a file of which this process runs another version than its parent, if there is one."""
+    return next(iter(_loaded_too_early), None)
+
+
+@cache
+def project_files() -> dict[str, str]:
+    """Return the paths of this project's source files by their names in a checkout, and keep a copy of each."""
+    folders = {name: installation.folder() / name for name in ("experiments", "figures")}
+    folders |= {"aldsgd": installation.PACKAGE, "baselines": installation.baselines_folder()}
+    paths, searched_apart = {}, (installation.INSTALLED, folders["baselines"])  # an installation nests them
+    for package, folder in folders.items():
+        for parent, subfolders, names in os.walk(folder):
+            subfolders[:] = [name for name in subfolders if Path(parent, name) not in searched_apart]
+            for path in (Path(parent, name) for name in names if name.endswith(_SUFFIXES)):
+                with suppress(OSError):  # an editor's lock file may be a link to nowhere
+                    kept(path)
+                    paths[f"{package}/{path.relative_to(folder).as_posix()}"] = str(path)
+    with suppress(OSError):
+        if main := getattr(sys.modules.get("__main__"), "__file__", None):
+            kept(main)
+    return paths
+
+
+def kept(path: str | Path) -> bytes:
+    """Return a file's contents as this process first saw them."""
+    name = os.path.abspath(path)
+    if name not in _copies:
+        _copies[name] = Path(name).read_bytes()
+    return _copies[name]
+
+
+def read(path: str | Path) -> bytes:
+    """Return what an import of this file would now execute."""
+    if not is_frozen():
+        _copies.pop(os.path.abspath(path), None)
+    return kept(path)
+
+
+def exists(path: str | Path) -> bool:
+    """Return whether ``read`` would find this file."""
+    return os.path.isfile(path) or is_frozen() and os.path.abspath(path) in _copies
+
+
+def is_users_file(path: str) -> bool:
+    """Return whether a Python file belongs neither to this project, nor to Python or an installed package."""
+    return path.endswith(".py") and not _is_installed(path) and path not in _project_paths()
+
+
+@cache
+def _project_paths() -> frozenset[str]:
+    return frozenset(project_files().values())
+
+
+@cache
+def _standard_library() -> str:
+    return sysconfig.get_path("stdlib") + os.sep
+
+
+def _is_installed(path: str) -> bool:
+    return "site-packages" in path or "dist-packages" in path or path.startswith(_standard_library())
+
+
+def _loaded_files() -> list[str]:
+    modules = [module for module in list(sys.modules.values()) if isinstance(module, ModuleType)]
+    files = (object.__getattribute__(module, "__dict__").get("__file__") for module in modules)  # lazy ones stay lazy
+    return [os.path.abspath(file) for file in files if isinstance(file, str)]
+
+
+def _is_edited(path: str) -> bool:
+    try:
+        return Path(path).read_bytes() != _copies[path]
+    except OSError:
+        return True
+
+
+def differs_from_disk() -> bool:
+    """Return whether this project's files may have changed since this process loaded them."""
+    if is_frozen():
+        return any(map(_is_edited, _project_paths()))
+    # Without copies from the start, only the time of a file's last change can tell.
+    try:
+        return any(os.stat(file).st_ctime > _IMPORTED_AT for file in _project_paths().intersection(_loaded_files()))
+    except OSError:
+        return True
+
+
+class _CopyLoader(SourceFileLoader):
+    """Loads a module from its copy. The cached bytecode belongs to the file on disk, so it is not used."""
+
+    def get_code(self, fullname: str) -> CodeType:
+        return compile(kept(self.path), self.path, "exec", dont_inherit=True)
+
+
+class _CopyFinder:
+    """Finds modules as Python does, but loads the copy of a file that has been changed or removed."""
+
+    @staticmethod
+    def find_spec(name: str, path: Sequence[str] | None = None, target: ModuleType | None = None) -> ModuleSpec | None:
+        spec = PathFinder.find_spec(name, path, target)
+        if spec is None or spec.origin is None:
+            stems = (os.path.abspath(os.path.join(folder, name.rpartition(".")[2])) for folder in path or sys.path)
+            files = (file for stem in stems for file in (os.path.join(stem, "__init__.py"), f"{stem}.py"))
+            origin = next(filter(_copies.__contains__, files), None)
+            return spec_from_file_location(name, origin, loader=_CopyLoader(name, origin)) if origin else spec
+        origin = os.path.abspath(spec.origin)
+        if origin in _copies:
+            if _is_edited(origin) and target is None:  # with a target, the program has asked to reload the module
+                spec.loader = _CopyLoader(name, origin)
+        elif origin.endswith(".py") and not _is_installed(origin):
+            with suppress(OSError):
+                kept(origin)
+        return spec
