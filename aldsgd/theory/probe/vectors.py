@@ -11,6 +11,7 @@ repeat a step, so the tests of linearity must be part of the same vector. It has
 
 import numpy as np
 
+from aldsgd.support.streams import FIXED_SEED, rng
 from aldsgd.theory.sequence import ProbeResult
 
 #: The length of a vector is a multiple of this number, so that it fills a linear layer with so many outputs.
@@ -26,9 +27,9 @@ def vector_length(workers: int) -> int:
 
 def input_vectors(workers: int, step: int) -> np.ndarray:
     """Return the vector of each rank at a step, as float32 rows."""
-    vectors, rng = np.eye(workers, vector_length(workers), dtype=np.float32), np.random.default_rng(step)
-    vectors[:, -_RANDOM:] = rng.standard_normal((workers, _RANDOM))
-    vectors[:, -_RANDOM - _PULSES + step % _PULSES] = rng.standard_normal(workers)
+    vectors, draws = np.eye(workers, vector_length(workers), dtype=np.float32), rng("probe", FIXED_SEED, step)
+    vectors[:, -_RANDOM:] = draws.standard_normal((workers, _RANDOM))
+    vectors[:, -_RANDOM - _PULSES + step % _PULSES] = draws.standard_normal(workers)
     return vectors
 
 
