@@ -167,18 +167,16 @@ def _of_networkx(graph: nx.Graph) -> Reading:
 
 
 def _matrix_market(text: str) -> Any:
-    from scipy.io import mmread
+    from scipy.io import mminfo, mmread
     from scipy.sparse import coo_array
 
     # mmread allocates the declared size at once, and crashes if the last line has a blank but no line break.
-    text = text.strip() + "\n"
-    sizes = re.search(r"^[ \t]*([0-9]+)[ \t]+([0-9]+)(?:[ \t]+([0-9]+))?[ \t]*$", text, re.M)
-    if sizes is None:
-        raise ValueError("no line gives the size of the matrix")
-    worker_count(max(int(sizes[1]), int(sizes[2])))
-    if int(sizes[3] or 0) > text.count("\n"):
-        raise ValueError(f"it declares {sizes[3]} entries, but has fewer lines")
-    return coo_array(mmread(io.BytesIO(text.encode())))
+    content = text.strip().encode() + b"\n"
+    rows, columns, entries, layout, *_ = mminfo(io.BytesIO(content))
+    worker_count(max(rows, columns))
+    if layout == "coordinate" and entries > content.count(b"\n"):
+        raise ValueError(f"it declares {entries} entries, but has fewer lines")
+    return coo_array(mmread(io.BytesIO(content)))
 
 
 def _of_matrix(text: str) -> Reading:

@@ -49,6 +49,12 @@ def choose_matrices(
     chosen = candidates[0] if len(candidates) == 1 else _only_mixing_matrix(candidates, matrices, shown)
     if len(chosen) > 1:  # a step that is not a valid matrix must cause an error, instead of being left out
         chosen = _numbered(by_name)[_step_number(chosen[0])[0]]
+    unread = [name for name, value in by_name.items() if name not in matrices and _is_nested(value)]
+    if unread and all(_is_graph(matrices[name]) for name in chosen if name in matrices):
+        raise ConfigError(
+            f"in {shown or 'the dictionary'}, {_listed(chosen)} looks like an adjacency matrix, and {_listed(unread)} "
+            "is not a square matrix of numbers: save the weights as one"
+        )
     values = [matrices.get(name, by_name[name]) for name in chosen]
     others = [name for name in matrices if name not in chosen]
     note = f"The weights are {_listed(chosen)}, and not {_listed(others)}."
@@ -67,6 +73,12 @@ def _as_matrices(value: Any) -> np.ndarray | None:
         if array.dtype.kind in "biuf" and array.ndim in (2, 3) and array.shape[-1] == array.shape[-2] > 1:
             return array
     return None
+
+
+def _is_nested(value: Any) -> bool:
+    if isinstance(value, list | tuple):
+        return any(isinstance(item, list | tuple | dict) for item in value)
+    return isinstance(value, dict) or np.ndim(value) > 1
 
 
 def _as_rows(by_name: Mapping[str, Any]) -> Any:

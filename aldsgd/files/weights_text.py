@@ -93,18 +93,21 @@ def _may_have_header(text: str) -> bool:
 
 
 def _with_matched_labels(table: Table) -> Table | None:
-    """If a table has labels above and beside its entries, return it with the same labels in both places."""
+    """If a table has labels above its entries, return it with the same labels above and beside them."""
     rows = table.cells
     workers = len(rows) - 1
     top = _without_empty_end(rows[0]) if rows else []
     if workers < 2 or len(top) < workers or not all(top[-workers:]):
         return None
-    # Before the entries of a row stand its label, its number as pandas writes it, or both.
-    leading = max(len(top) - workers, 1)
+    # Before the entries of a row stand its label, its number as pandas writes it, or both. R leaves out the corner.
+    lacks_corner = len(top) == workers and any(any(row[workers:]) for row in rows)
+    leading = len(top) - workers + lacks_corner
     if leading > 2 or any(len(row) < leading + workers or any(row[leading + workers :]) for row in rows[1:]):
         return None
-    columns, side = top[-workers:], [row[leading - 1] for row in rows[1:]]
-    if not _are_names(columns) and not _are_names(side):
+    columns = top[-workers:]
+    side = [row[leading - 1] for row in rows[1:]] if leading else columns
+    is_numbered = not top[0] and workers > 2 and _are_row_numbers(columns) and all(map(str.isdecimal, side))
+    if not (_are_names(columns) or _are_names(side) or is_numbered):
         return None
     columns, side = _match_labels(columns, side, table.shown)
     cells = [["", *columns]]

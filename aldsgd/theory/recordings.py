@@ -147,9 +147,15 @@ def judge_list(recording: Recording) -> Excerpt:
     if length >= 3 * blocks[-1].stop and len(blocks) == 1:
         note = f"The {length} matrices repeat. The groups that they form depend on {_named(blocks[0])}."
         return Excerpt(everything, note)
-    if length > _SHORTEST_SPLIT and recording.period() is None:
-        return Excerpt(everything, f"The rates take the {length} matrices as one period. They show no shorter one.")
-    return Excerpt(everything)
+    if length <= _SHORTEST_SPLIT or recording.period():
+        return Excerpt(everything)
+    apart = max(*(block[:-1] for block in blocks), range(blocks[-1].stop, length), key=len)
+    if len(apart) >= _SHORTEST_SPLIT and 3 * len(apart) > length:  # as before one final all-reduce
+        groups = recording.groups(apart).describe(most=16)
+        return Excerpt(
+            everything, f"The {length} matrices repeat. As a recording, {_named(apart)} would leave {groups}."
+        )
+    return Excerpt(everything, f"The rates take the {length} matrices as one period. They show no shorter one.")
 
 
 def judge_long_read(recording: Recording) -> Excerpt:

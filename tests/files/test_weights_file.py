@@ -147,6 +147,7 @@ def test_the_released_reader_still_reads_a_pipe():
         ("worker,gate,roof\ngate,1,0\nrofo,0,1", "'rofo' labels a row .* 'roof' labels a column"),
         (",gate,gate\ngate,1,0\ngate,0,1", "have the label 'gate'"),
         ('{"columns": ["a", "b", "c"], "data": [[1, 0], [0, 1]]}', "2 workers, but 3 different labels"),
+        ('{"links": [[1, 1], [1, 1]], "W": [[1, null], [0, 1]]}', "'W' is not a square matrix"),
         ("[" * 100 + "1" + "]" * 100, "nested too deeply"),
         ("[" * 5000 + "1" + "]" * 5000, "nested too deeply"),
         ("%%MatrixMarket matrix coordinate real general\n99999999 99999999 1\n1 2 1", "limit is 4096"),
@@ -167,6 +168,9 @@ def test_the_cause_of_a_rejection_is_named(tmp_path, content, message):
     [
         ",{a},{b}\n{a},0.75,0.25\n{b},0,1\n",
         "{a},{b}\n0.75,0.25\n0,1\n",
+        "{a},{b},\n0.75,0.25,\n0,1,\n",
+        "{a},{b}\n0.75,0.25,\n0,1,\n",
+        "{a},{b}\n{a},0.75,0.25\n{b},0,1\n",
         "# weights\nworker,{a},{b},\n{a},0.75,0.25,\n{b},0,1,\n",
         "worker;{b};{a};;\n{a};0,25;0,75;;\n{b};1;;;\n",
         "\t{a}\t{b}\n0\t0.75\t0.25\n1\t0\t1\n",

@@ -181,3 +181,8 @@ def test_one_file_gives_the_weights_and_the_graph_and_one_way_edges_are_named(tm
     main(arguments=["--matrix", f"{tmp_path}/both.npz", "--graph", f"{tmp_path}/both.npz:links"])
     edges, direction = capsys.readouterr().out.splitlines()[1:3]
     assert edges.endswith("2 of 6 unused: 0-2, 1-3") and direction.endswith("4 edges")
+
+
+def test_a_long_split_before_a_final_all_reduce_is_named():
+    (note,) = Setting(matrix=[ALL_REDUCE, *HYPERCUBE[:2] * 50, ALL_REDUCE]).notes
+    assert "steps 1 to 100" in note and "{0, 1, 2, 3}, {4, 5, 6, 7}" in note
