@@ -14,6 +14,7 @@ sys.dont_write_bytecode = False
 
 #: Files that take more than a minute of a slow core, longest first: begun last, one of them would run alone at the end.
 LONGEST = (
+    "install",
     "distributed",
     "experiment_tables",
     "figure_checks",
@@ -24,7 +25,6 @@ LONGEST = (
     "stacked",
     "paper_grid",
     "resumed",
-    "install",
 )
 
 

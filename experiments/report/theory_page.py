@@ -179,7 +179,7 @@ def example_check() -> str:
     steps = np.array([np.eye(4), np.eye(4)])
     steps[0, :2, :2] = steps[1, 2:, 2:] = 0.5
     setting = Setting(matrix=steps, graph="ring")
-    return as_text(setting, check_assumptions(setting), summary_only=True).rstrip()
+    return as_text(setting, check_assumptions(setting)).partition("\n\n")[0]
 
 
 def network_constants(rows: pd.DataFrame) -> str:

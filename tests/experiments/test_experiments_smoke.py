@@ -22,7 +22,7 @@ from aldsgd.graphs.links import Pairs
 from aldsgd.method.neighbourhood import Neighbourhood
 from aldsgd.records.store import RunStore, key
 from aldsgd.support.errors import ConfigError
-from aldsgd.support.pool import Pool
+from aldsgd.support.pool import KILLED, Pool
 from baselines.discovery import VARIANTS
 from experiments import all as runner
 from experiments.running.configuration import RunConfig
@@ -119,7 +119,7 @@ def test_a_worker_process_that_dies_costs_one_run(tmp_path):
     finally:
         pool.close(patience=10)
     assert [seed for seed, _ in results] == [0, 1, 2, 3]
-    assert [error for _, error in results] == [None, "its process ended with exit code -9", None, None]
+    assert [error for _, error in results] == [None, f"its process {KILLED}", None, None]
     store = RunStore(tmp_path)
     assert [store.load(config.record()) is not None for config in configs] == [True, False, True, True]
 

@@ -210,6 +210,7 @@ def test_no_step_waits_for_the_device(algorithm, gpu, monkeypatch):
 
     monkeypatch.setattr(World, "_beat", lambda self: None)
     monkeypatch.setattr(World, "compare", lambda *_: None)
+    monkeypatch.setattr(World, "compare_source", lambda *_: None)
     monkeypatch.setattr(own_loop, "meet", lambda *_: World("cuda", 0, 2, store=object()))
     monkeypatch.setattr(ProcessNetwork, "_fly", echo)
     monkeypatch.setattr(dist, "all_reduce", lambda total, async_op: SimpleNamespace(wait=lambda: total.mul_(2)))

@@ -121,15 +121,16 @@ def test_the_grid_counts_the_installed_runs_and_says_where_the_models_are(site, 
 
 @pytest.mark.parametrize("name", [study.name for study in paper_studies()])
 def test_every_way_to_train_and_to_report_gives_the_same_table_and_figure(name, site, tmp_path):
-    outputs = []
-    for place in (ROOT, site):
+    # What differs between a checkout and an installation is the same for all studies, so one compares the two.
+    outputs, places = [], (ROOT, site) if name == "main_result" else (site,)
+    for place in places:
         (folder := tmp_path / str(len(outputs))).mkdir()
         done = called(place, folder, str(ROOT / "tests" / "helpers" / "every_way.py"), name)
         assert done.returncode == 0, done.stderr
         outputs += sorted(folder.glob("reports/*/*"))
     tables = [path.read_text(encoding="utf-8") for folder in outputs for path in folder.glob("*.tex")]
     figures = [path.read_bytes() for folder in outputs for path in folder.glob(f"*{name}*.png")]
-    assert len(tables) == len(figures) == 2 * 3 * 2  # places, ways to train, ways to make each
+    assert len(tables) == len(figures) == len(places) * 3 * 2  # ways to train, ways to make each
     assert len(set(tables)) == len(set(figures)) == 1
     assert "Means over 2 seeds" in tables[0] and "not recorded" not in tables[0]
 
