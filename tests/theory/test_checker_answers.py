@@ -111,7 +111,7 @@ def test_a_period_of_more_than_half_the_steps_is_found():
 def test_a_thousand_workers_get_their_groups_and_sums(first, groups):
     checks = check_assumptions(matrix=[one_peer(1000, 2**power) for power in range(first, 10)])
     assert checks["connected"].low == groups and checks["base_rate"].holds == (groups == 1)
-    assert checks["w_columns"].holds and checks["rho"].holds is None
+    assert checks["w_columns"].holds and checks["rho"].method == "none"
 
 
 @pytest.mark.long
