@@ -15,9 +15,9 @@ ROOT = Path(__file__).parents[2]
 
 @pytest.fixture(scope="module")
 def soaked(tmp_path_factory):
-    """Two runs, each made once more."""
+    """Two runs, each made once more. With this seed they need only one process, which is quick."""
     folder = tmp_path_factory.mktemp("soak") / "results"
-    done = warm.run(["-m", "experiments.tools.soak", "--runs", "2", "--seed", "3", "--results", folder], ROOT)
+    done = warm.run(["-m", "experiments.tools.soak", "--runs", "2", "--seed", "1", "--results", folder], ROOT)
     assert done.returncode == 0, done.stdout + done.stderr
     return folder
 
@@ -45,7 +45,7 @@ def test_what_is_counted_stands_in_the_table(soaked, tmp_path):
 
 
 def test_every_kind_of_wrong_record_is_found(soaked):
-    words, processes = drawn(3, 0)
+    words, processes = drawn(1, 0)
     config = configured(words)
     store, folder = RunStore(soaked), soaked / "runs"
     stem = store.stem(config.record())

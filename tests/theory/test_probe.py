@@ -254,5 +254,6 @@ def test_the_first_probe_of_the_guide_prints_what_the_guide_shows(tmp_path, monk
     code, line, shown = blocks[:3]
     (tmp_path / "my_code.py").write_text(code)
     monkeypatch.setenv("PYTHONPATH", str(tmp_path))
+    monkeypatch.setenv("COLUMNS", "120")
     done = subprocess.run([sys.executable, *line.split()[1:]], cwd=ROOT, capture_output=True, text=True, check=True)
     assert done.stdout.startswith(shown)

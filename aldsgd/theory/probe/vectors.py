@@ -11,7 +11,7 @@ repeat a step, so the tests of linearity must be part of the same vector. It has
 
 import numpy as np
 
-from aldsgd.support.streams import FIXED_SEED, rng
+from aldsgd.support.streams import rng
 from aldsgd.theory.sequence import ProbeResult
 
 #: The length of a vector is a multiple of this number, so that it fills a linear layer with so many outputs.
@@ -27,7 +27,7 @@ def vector_length(workers: int) -> int:
 
 def input_vectors(workers: int, step: int) -> np.ndarray:
     """Return the vector of each rank at a step, as float32 rows."""
-    vectors, draws = np.eye(workers, vector_length(workers), dtype=np.float32), rng("probe", FIXED_SEED, step)
+    vectors, draws = np.eye(workers, vector_length(workers), dtype=np.float32), rng("fixed choice", step)
     vectors[:, -_RANDOM:] = draws.standard_normal((workers, _RANDOM))
     vectors[:, -_RANDOM - _PULSES + step % _PULSES] = draws.standard_normal(workers)
     return vectors
