@@ -10,6 +10,7 @@ import warnings
 from collections.abc import Sequence
 from dataclasses import dataclass, field, replace
 from functools import cache
+from importlib.util import find_spec
 from pathlib import Path
 from typing import TYPE_CHECKING
 
@@ -345,15 +346,24 @@ def in_file_order(data: Data) -> Data | None:
 def _digits() -> tuple[np.ndarray, ...]:
     """1,797 handwritten digits 8x8 (scikit-learn), split 80/20 within each class, always the same way. Once a process:
     many short runs follow each other."""
-    try:
-        from sklearn.datasets import load_digits
-    except ImportError:
-        raise ConfigError("the digits come with scikit-learn: pip install scikit-learn") from None
-
-    pixels, labels = load_digits(return_X_y=True)
+    pixels, labels = _read_digits()
     images = np.rint(pixels.reshape(-1, 1, 8, 8) * (255 / 16)).astype(np.uint8)
     test = own_files.held_out(labels)
     return images[~test], labels[~test], images[test], labels[test]
+
+
+def _read_digits() -> tuple[np.ndarray, np.ndarray]:
+    """Return the pixels and labels of ``load_digits``. Reading its file saves every new process seconds of imports."""
+    try:
+        if (package := find_spec("sklearn")) and package.origin:
+            file = Path(package.origin).parent / "datasets" / "data" / "digits.csv.gz"
+            if file.is_file():
+                table = np.loadtxt(file, delimiter=",")
+                return table[:, :-1], table[:, -1].astype(int)
+        from sklearn.datasets import load_digits
+    except ImportError:
+        raise ConfigError("the digits come with scikit-learn: pip install scikit-learn") from None
+    return load_digits(return_X_y=True)
 
 
 def content_hash(data: Data) -> str:

@@ -14,10 +14,8 @@ from pathlib import Path
 from unittest.mock import patch
 
 CONTEXT = get_context("forkserver")
-#: torch's first optimizer loads the first, the digits the second.
-CONTEXT.set_forkserver_preload(
-    ["torch._dynamo", "sklearn.datasets", "pandas", "matplotlib.figure", "networkx", "torch.distributed.run"]
-)
+#: torch's first optimizer loads the first.
+CONTEXT.set_forkserver_preload(["torch._dynamo", "pandas", "matplotlib.figure", "networkx", "torch.distributed.run"])
 
 
 def run(arguments, cwd, limit: float = 300, **extra: str) -> subprocess.CompletedProcess:
