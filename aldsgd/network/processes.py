@@ -266,7 +266,7 @@ class ProcessNetwork(LocalNetwork):
         operations = [dist.P2POp(dist.irecv, tensor, peer, group) for tensor, peer in receives]
         operations += [dist.P2POp(dist.isend, tensor, peer, group) for tensor, peer in sends]
         peers = [operation.peer for operation in operations]
-        with self.world.names(lambda: self.world.called(sorted(set(peers))), self.step):
+        with self.world.sending(lambda: self.world.called(sorted(set(peers))), self.step):
             works = dist.batch_isend_irecv(operations)
         if len(works) == len(peers):  # gloo has one work per message, NCCL one for the batch
             return [(work, [peer]) for work, peer in zip(works, peers, strict=True)]
@@ -299,7 +299,7 @@ class ProcessNetwork(LocalNetwork):
 
     def _sum(self, total: Tensor) -> Tensor:
         """All-reduce for the records, which wire bytes leave out as logical bytes do."""
-        with self.world.names(self.world.silent, self.step):
+        with self.world.sending(self.world.silent, self.step):
             complete(dist.all_reduce, total)
         return total
 
@@ -325,7 +325,7 @@ class ProcessNetwork(LocalNetwork):
         everyone = values.new_empty(self.n)
         # The newer of two names of one collective; torch warns of the older where both are there.
         gather = getattr(dist, "all_gather_single", None) or dist.all_gather_into_tensor
-        with self.world.names(self.world.silent, self.step):
+        with self.world.sending(self.world.silent, self.step):
             complete(gather, everyone, values.contiguous())
         return everyone
 

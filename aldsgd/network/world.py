@@ -13,7 +13,7 @@ import sys
 import threading
 import time
 from collections.abc import Callable, Iterator
-from contextlib import contextmanager, suppress
+from contextlib import contextmanager, nullcontext, suppress
 from datetime import timedelta
 from itertools import count
 from typing import Any, TypeVar
@@ -25,13 +25,16 @@ from aldsgd.graphs.groups import join_first
 from aldsgd.network.interfaces import Route, choose, outward, route
 from aldsgd.network.launcher import first_line, in_words, launched, launchers_store, meet, own_device
 from aldsgd.network.patience import Patient, limit_of
-from aldsgd.support.errors import ConfigError, difference
-from aldsgd.support.gpu_build import check_gpu_build
+from aldsgd.network.watchdog import Watchdog
+from aldsgd.support.errors import ConfigError, amount, difference
+from aldsgd.support.gpu_build import check_gpu_build, working_gpu_count
 
 T = TypeVar("T")
 TIMEOUT = 300.0
 # A process counts as silent when none of its beats arrives while another listens.
 BEAT, LISTEN = 0.5, 2.0
+# The watchdog fires so many seconds after the timeout, so that torch can raise an ordinary error first.
+_GRACE_SECONDS = 5.0
 # How gloo, NCCL and the store put it that the other end is gone.
 LOST = re.compile(
     r"connection (was )?(likely )?(closed|reset|refused|aborted)|closed by peer|broken pipe|time[ds]? ?out|pair closure"
@@ -49,6 +52,12 @@ class PeerError(RuntimeError):
     """Another process of the job was lost or did not answer in time; the message is one sentence."""
 
 
+def _exit_with(error: Exception) -> None:
+    with suppress(OSError):
+        os.write(2, f"error: {error}\n".encode())
+    os._exit(1)
+
+
 class World:
     """The R processes of a job, seen from one of them. Made by ``join``.
 
@@ -62,6 +71,7 @@ class World:
         each rank's machine, where there are several. owner: whether the process group was made here, and ends here.
         still: called again and again while this rank waits for a text; it may raise PeerError. limit: the
         timeout, where it is no longer that with which the group was made, which gloo's messages would keep.
+        give_up: ends this process with an error. Another thread calls it if this one is stuck inside NCCL.
     """
 
     steps, ending, owner = 0, ENDING, False
@@ -73,6 +83,8 @@ class World:
         self._store, self._texts, self._left = Patient(store, timeout), 0, threading.Event()
         self.hosts = list[str]()
         self.still: Callable[[], None] = lambda: None
+        self.give_up: Callable[[Exception], None] = _exit_with
+        self._watchdog = Watchdog(self._left)
         self._beats = threading.Thread(target=self._beat, daemon=True)
         if size > 1:
             self._beats.start()
@@ -221,7 +233,7 @@ class World:
             yield
         except RuntimeError as error:
             self._store.hurry()
-            when, reason = "before the first step" if step is None else f"at step {step}", first_line(error)
+            when, reason = _describe_step(step), first_line(error)
             if time.monotonic() - started > 0.9 * self.timeout:
                 how = f"waited for {peers()}, which did not answer within {self.timeout:g} s, the timeout"
             elif LOST.search(str(error)):
@@ -229,6 +241,25 @@ class World:
             else:
                 how = f"could not exchange with the others ({reason})"
             raise PeerError(f"{when} rank {self.rank} {how}; {self.ending}") from error
+
+    @contextmanager
+    def sending(self, peers: Callable[[], str], step: int | None = None) -> Iterator[None]:
+        """Like ``names``, for calls that start a message or a collective. NCCL may connect inside any of them."""
+
+        def stuck() -> None:
+            self._store.hurry()
+            self.give_up(
+                PeerError(
+                    f"{_describe_step(step)} rank {self.rank} could not reach {peers()} through NCCL within "
+                    f"{self.timeout:g} s, the timeout; check the firewall and NCCL_SOCKET_IFNAME (NCCL_DEBUG=INFO "
+                    f"shows where NCCL connects); {self.ending}"
+                )
+            )
+
+        watched = self.device.startswith("cuda")
+        deadline = self._watchdog.deadline(self.timeout + _GRACE_SECONDS, stuck) if watched else nullcontext()
+        with self.names(peers, step), deadline:
+            yield
 
     def _beat(self) -> None:
         beats = count(1)
@@ -318,6 +349,10 @@ class World:
             dist.destroy_process_group()
 
 
+def _describe_step(step: int | None) -> str:
+    return "before the first step" if step is None else f"at step {step}"
+
+
 def processes() -> int:
     """How many there are in the process group; where there is none yet, those that a launcher started."""
     return dist.get_world_size() if dist.is_available() and dist.is_initialized() else launched()[1]
@@ -332,6 +367,7 @@ def join(device: str = "cpu", timeout: float = TIMEOUT) -> World:
     Args:
         device: "cpu" (gloo) or "cuda" (NCCL, with each process on the GPU of its local rank).
         timeout: Seconds after which an unresponsive process ends the job. An existing group keeps its own timeout.
+            If NCCL cannot connect in this time, the process exits with a message: that call cannot be interrupted.
 
     Raises:
         ConfigError: There are more processes than GPUs, all processes would share one device, the timeout or the
@@ -383,15 +419,20 @@ def in_group(device: str, timeout: float) -> World:
     atexit.register(world.rest)
     if device.startswith("cuda"):
         take_gpu(world, unnumbered)
-    with world.names(world.silent):  # NCCL asks for all ranks in the first exchange
+    with world.sending(world.silent):  # NCCL asks for all ranks in the first exchange
         complete(dist.all_reduce, torch.zeros(1, device=world.device))
     world.messages = apart(timeout)
     return world
 
 
 def usable_device(device: str) -> str:
-    """Return this process's device, before NCCL would fail on a GPU that torch does not support."""
-    own = own_device(device)
+    """Return this process's device. Raises ConfigError for a GPU that is missing, or that torch cannot use."""
+    if not device.startswith("cuda"):
+        return device
+    count = working_gpu_count(f"--device {device}")
+    own = own_device(device) if launched()[1] > 1 else device
+    if (torch.device(own).index or 0) >= count:
+        raise ConfigError(f"--device {device} cannot be used: torch sees {amount(count, 'GPU')}; use --device cuda")
     check_gpu_build(own)
     return own
 
@@ -416,7 +457,7 @@ def connected(world: World, device: str) -> World:
             choose(addresses, world.rank)
     if cuda:
         take_gpu(world, device == "cuda")
-    with world.names(world.silent):
+    with world.sending(world.silent):
         dist.init_process_group(
             "nccl" if cuda else "gloo",
             store=world._store.store,

@@ -119,7 +119,7 @@ class OneWorkerNetwork(ProcessNetwork):
     def of_first(self, tensor: Tensor) -> Tensor:
         """What rank 0 has in the place of a tensor."""
         value = as_bytes(tensor).to(self.device)  # gloo does not know every kind of number
-        with self.world.names(self.world.silent, self.step):
+        with self.world.sending(self.world.silent, self.step):
             complete(dist.broadcast, value, 0)
         return value.view(tensor.dtype).view(tensor.shape)
 

@@ -1,14 +1,66 @@
-"""Recognise a GPU for which the installed torch has no kernels. CUDA counts as available there, and then fails."""
+"""Find out whether the installed torch can use this machine's GPUs, and name the remedy if it cannot."""
 
+import os
 import re
 import warnings
 
 import torch
 
-from aldsgd.support.errors import ConfigError
+from aldsgd.support.errors import ConfigError, one_line
+from aldsgd.support.visible_gpus import VISIBLE
 
 #: The oldest compute capability that any build of torch 2.6 supports.
 OLDEST = 50
+#: The oldest driver for each major version of CUDA.
+_DRIVERS = {"11": 450, "12": 525, "13": 580}
+
+
+def working_gpu_count(asked: str) -> int:
+    """Return the number of GPUs, without opening a CUDA context. Raises ConfigError if torch can use none.
+
+    ``torch.cuda.device_count()`` alone is not enough: it asks NVML, which also counts GPUs whose driver is too old.
+    ``asked`` is what the user wrote, such as "--device cuda", for the message.
+    """
+    ask_nvml = os.environ.pop("PYTORCH_NVML_BASED_CUDA_CHECK", None)
+    try:
+        with warnings.catch_warnings(action="ignore"):
+            if not torch.cuda.is_available():
+                torch.cuda.init()  # raises the cause, which is_available() does not tell
+                raise RuntimeError("No CUDA GPUs are available")
+    except (RuntimeError, AssertionError) as error:
+        raise ConfigError(f"{asked} cannot be used: {_explain_missing_gpus(error)}") from None
+    finally:
+        if ask_nvml is not None:
+            os.environ["PYTORCH_NVML_BASED_CUDA_CHECK"] = ask_nvml
+    return torch.cuda.device_count()
+
+
+def _explain_missing_gpus(error: Exception) -> str:
+    text = str(error)
+    if "not compiled with CUDA" in text:
+        return f"torch {torch.__version__} was built without CUDA; {_install('cu126')}"
+    if found := re.search(r"too old \(found version (\d+)", text):
+        major, minor = divmod(int(found[1]) // 10, 100)
+        needed = _DRIVERS.get(str(torch.version.cuda).partition(".")[0])
+        remedy = f"update the driver to {needed} or later" if needed else "update the driver"
+        cause = f"the NVIDIA driver supports CUDA {major}.{minor}, which is too old for torch {torch.__version__}"
+        return f"{cause}; {remedy}" + (f", or {_install('cu126')}" if major >= 12 else "")
+    if "no NVIDIA driver" in text:
+        return "this machine has no NVIDIA driver; install one, use a machine with a GPU, or train on the CPU"
+    if "No CUDA GPUs" not in text:
+        return f"CUDA does not start ({one_line(error)}); check that nvidia-smi works on this machine"
+    if "SLURM_JOB_ID" in os.environ:
+        return "this Slurm job has no GPUs; submit it with --gpus-per-node N"
+    if VISIBLE in os.environ:
+        return f"{VISIBLE}={os.environ[VISIBLE]!r} names no GPU; unset it, or use names that nvidia-smi -L lists"
+    return "the NVIDIA driver finds no GPU; check nvidia-smi, and start a container with access to the GPUs"
+
+
+def _install(build: str) -> str:
+    return (
+        f"install the {build} build: pip install --force-reinstall torch torchvision "
+        f"--index-url https://download.pytorch.org/whl/{build}"
+    )
 
 
 def check_gpu_build(device: str | torch.device) -> None:
@@ -31,10 +83,6 @@ def check_gpu_build(device: str | torch.device) -> None:
     if capability < OLDEST:
         advice = "no supported version of torch has, so use another GPU or the CPU"
     else:
-        build = "cu126" if capability < 100 else "cu130"
-        advice = (
-            f"install the {build} build: pip install --force-reinstall torch torchvision "
-            f"--index-url https://download.pytorch.org/whl/{build}"
-        )
+        advice = _install("cu126" if capability < 100 else "cu130")
     name = torch.cuda.get_device_name(device)
     raise ConfigError(f"torch {torch.__version__} has no kernels for the {name} (sm_{capability}); {advice}")

@@ -1,0 +1,37 @@
+"""Find the NVIDIA GPUs that this process may use. This module imports no torch, and does not initialise CUDA."""
+
+import os
+import re
+import subprocess
+from contextlib import suppress
+from itertools import takewhile
+from pathlib import Path
+
+#: The variable that selects GPUs for a process, by their numbers or their UUIDs.
+VISIBLE = "CUDA_VISIBLE_DEVICES"
+_GPU_NAME = re.compile(r"\+?\d|GPU-|MIG-")
+_DEVICE_FILES = Path("/dev")
+
+
+def machine_gpu_count() -> int:
+    """Return the number of GPUs to which this process has access, whatever its environment selects."""
+    # Containers and Slurm's cgroups take away access to these files. Windows and WSL have only nvidia-smi.
+    if files := [file for file in _DEVICE_FILES.glob("nvidia[0-9]*") if file.name.removeprefix("nvidia").isdecimal()]:
+        return sum(os.access(file, os.R_OK | os.W_OK) for file in files)
+    with suppress(OSError, subprocess.SubprocessError):
+        listing = subprocess.run(["nvidia-smi", "-L"], capture_output=True, timeout=5, check=True).stdout
+        return len(re.findall(rb"^GPU \d+:", listing, re.MULTILINE))
+    return 0
+
+
+def allowed_gpus(count: int) -> list[str]:
+    """Return the GPUs that this process may use, as CUDA_VISIBLE_DEVICES names them. At most ``count`` are in reach."""
+    if VISIBLE in os.environ:
+        names = (name.strip() for name in os.environ[VISIBLE].split(","))
+        return list(takewhile(_GPU_NAME.match, names))[:count]  # CUDA also stops at the first invalid entry
+    numbers = [str(number) for number in range(count)]
+    if "SLURM_JOB_ID" not in os.environ:
+        return numbers
+    allocated = re.findall(r"\d+", os.environ.get("SLURM_STEP_GPUS") or os.environ.get("SLURM_JOB_GPUS", ""))
+    # Where Slurm hides the other GPUs of the node, those of the job are numbered from 0.
+    return allocated if len(allocated) < count else numbers
