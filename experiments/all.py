@@ -33,6 +33,7 @@ from experiments.running.command import Session, command
 from experiments.running.configuration import RunConfig
 from experiments.running.estimate import roughly
 from experiments.running.forecast import Forecast, missing_runs
+from experiments.running.gpus import with_working_gpus
 from experiments.running.options import execution, launched, parser
 from experiments.running.recorded_times import Clock
 from experiments.shared.rates import NoRate
@@ -114,7 +115,7 @@ def main(session: Session) -> None:
         raise ConfigError(
             "under a launcher, every process would train all runs: start this command without one, and use --jobs"
         )
-    how = execution(options)
+    how = execution(options) if options.list else with_working_gpus(execution(options))
     if not how.all_cores:
         how = replace(how, threads=how.threads or 1)  # its runs are in a pool even with --jobs 1
     store = RunStore(how.results)

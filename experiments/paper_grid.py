@@ -1,9 +1,9 @@
 """Train the missing runs of all of the paper's scripts, the most informative first.
 
     python -m experiments.paper_grid --list                                   the runs, and which are recorded
-    python -m experiments.paper_grid --device cuda --data DIR                 the paper's setting, on a GPU
+    python -m experiments.paper_grid --gpus all --data DIR                    the paper's setting, on all GPUs
     python -m experiments.paper_grid --preset mid --data DIR                  the small ResNet, on a CPU
-    python -m experiments.paper_grid --device cuda --data DIR --stages 10 --time-limit 500
+    python -m experiments.paper_grid --gpus all --data DIR --stages 10 --time-limit 500
 
 The same command resumes after an interruption. Stages 10 to 14 come first and hold the runs behind the
 tables of main_result, final_accuracy, convergence, sparsity, communication and ablation. A run that
@@ -33,6 +33,7 @@ from experiments.cli.heading import print_heading
 from experiments.cli.paper_plan import PRESETS, SCRIPT_STAGES, SCRIPTS, STAGES, Line, grid, prepare_weights
 from experiments.report.paper.grid import comparison, listing
 from experiments.running.command import Session, command
+from experiments.running.gpus import with_working_gpus
 from experiments.running.options import Execution, Parser, execution, parser
 from experiments.study.catalogue import RESULTS, default_folder
 from experiments.study.lookup import Planned, as_stored
@@ -122,6 +123,7 @@ def main(session: Session) -> None:
         return prepare(lines, how)
     if options.compare:
         return print(comparison(lines, options.compare, RunStore(folder)))
+    how = how if options.list else with_working_gpus(how)
     print_heading(options.preset, [config for _, _, config in lines], SCRIPTS)
     if not options.list:
         train(session, lines, options, how)

@@ -23,6 +23,7 @@ from aldsgd.support.commands import call
 from experiments.cli.heading import describe_runs
 from experiments.running.command import Session, command
 from experiments.running.configuration import linked
+from experiments.running.gpus import with_working_gpus
 from experiments.running.options import OWN, execution
 from experiments.running.run_options import configuration, run_parser
 
@@ -32,7 +33,7 @@ __getattr__ = lost(__name__)
 def main(session: Session) -> None:
     options = run_parser(__doc__).parse_args()
     config = configuration(options)
-    how = execution(options, OWN)
+    how = with_working_gpus(execution(options, OWN))
     from aldsgd.support.statistics import mean_interval
     from experiments.running.runner import train_missing
 

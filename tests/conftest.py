@@ -18,6 +18,7 @@ LONGEST = (
     "distributed",
     "experiment_tables",
     "figure_checks",
+    "several_gpus",
     "theory_scripts",
     "decentralized",
     "experiments_smoke",

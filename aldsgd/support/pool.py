@@ -2,9 +2,10 @@
 
 import contextlib
 import multiprocessing
+import os
 import signal
 import threading
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from multiprocessing.connection import wait
 from pathlib import Path
 from typing import Any
@@ -46,6 +47,18 @@ def ignoring_ctrl_c() -> Iterator[None]:
         signal.signal(signal.SIGINT, previous)
 
 
+@contextlib.contextmanager
+def _with_variables(variables: Mapping[str, str]) -> Iterator[None]:
+    before = {name: os.environ[name] for name in variables if name in os.environ}
+    os.environ.update(variables)
+    try:
+        yield
+    finally:
+        for name in variables.keys() - before.keys():
+            del os.environ[name]
+        os.environ.update(before)
+
+
 class Pool:
     """``jobs`` processes that run ``work(connection, *arguments)``.
 
@@ -56,14 +69,30 @@ class Pool:
     def __init__(self, jobs: int, work: Callable, *arguments):
         self.context, self.work, self.arguments = multiprocessing.get_context("spawn"), work, arguments
         self._source_files: list[Path] = []
-        self.workers = [self._start() for _ in range(jobs)]
+        self._environments: list[Mapping[str, str]] = []
+        #: The connection and the process at each place.
+        self.workers: list = []
         #: Tasks that have not been handed out, the next one last. Clearing it lets the running ones be the last.
         self.waiting: list = []
+        for _ in range(jobs):
+            self.add({})
 
-    def _start(self):
+    def add(self, environment: Mapping[str, str]) -> int:
+        """Start one more process, with these further environment variables, and return its place."""
+        self._environments.append(environment)
+        self.workers.append(self._start(len(self.workers)))
+        return len(self.workers) - 1
+
+    def discard(self, place: int) -> None:
+        """Kill an idle process. A new one starts if its place gets another task."""
+        process = self.workers[place][1]
+        process.kill()
+        process.join()
+
+    def _start(self, place: int):
         ours, theirs = self.context.Pipe()
         process = self.context.Process(target=self.work, args=(theirs, *self.arguments), daemon=True)
-        with ignoring_ctrl_c(), source.passed_on() as file:
+        with ignoring_ctrl_c(), _with_variables(self._environments[place]), source.passed_on() as file:
             self._source_files += [file] if file else []
             process.start()
         theirs.close()
@@ -75,10 +104,12 @@ class Pool:
         *,
         on_note: Callable[[Any, Any], None] = lambda task, note: None,
         cancelled: Callable[[], object] = lambda: False,
+        take: Callable[[int], Any] | None = None,
     ) -> Iterator[tuple]:
         """Hand out ``tasks`` in order, and yield (task, seconds, error or None) as each one ends.
 
-        Once ``cancelled()`` is true, no further task begins and the processes are told to end.
+        Once ``cancelled()`` is true, no further task begins and the processes are told to end. ``take(place)``
+        replaces the order: it removes a task from ``waiting`` and returns it, or returns None to leave the place idle.
         """
         self.waiting, ending = list(reversed(tasks)), False
         busy: dict = {}
@@ -87,13 +118,14 @@ class Pool:
                 ending = True
                 self.waiting.clear()
                 self.ask_to_end()
-            idle = [place for place in range(len(self.workers)) if place not in busy]
-            for place in idle[: len(self.waiting)]:
-                busy[place] = self.waiting.pop()
+            for place in range(len(self.workers)):
+                if place in busy or not self.waiting or (task := take(place) if take else self.waiting.pop()) is None:
+                    continue
+                busy[place] = task
                 try:
                     self.workers[place][0].send(busy[place])
                 except ConnectionError:  # it was lost in its last task, or while it had nothing to do
-                    self.workers[place] = self._start()
+                    self.workers[place] = self._start(place)
                     self.workers[place][0].send(busy[place])
             ready = set(wait([self.workers[place][0] for place in busy], POLL_SECONDS))
             for place in [place for place in busy if self.workers[place][0] in ready]:

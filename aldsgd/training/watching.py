@@ -45,11 +45,19 @@ class Lines:
     """A line on stdout for each tested epoch; seconds left go by what epochs took since this began.
 
     begun: () -> epochs that were done before, asked when there are rows. Those of a checkpoint come first. apart: the
-    least seconds between lines, and before the first.
+    least seconds between lines, and before the first. say: receives the lines instead of stdout.
     """
 
-    def __init__(self, epochs: int, begun: Callable[[], float] = lambda: 0, apart: float = 0.0):
+    def __init__(
+        self,
+        epochs: int,
+        begun: Callable[[], float] = lambda: 0,
+        apart: float = 0.0,
+        *,
+        say: Callable[[str], None] | None = None,
+    ):
         self.epochs, self.begun, self.apart = epochs, begun, apart
+        self.say = say or (lambda line: print(line, flush=True))
         self.began = self.last = time.perf_counter()
 
     def __call__(self, rows: Sequence[Mapping]) -> None:
@@ -61,12 +69,11 @@ class Lines:
         done = row["epoch"] - self.begun()  # 0 or less for rows of a checkpoint, which took none of this time
         left = (time.perf_counter() - self.began) / done * (self.epochs - row["epoch"]) if done > 0 else None
         worst, mean, averaged = (short(row[f"{which}_{metric}"]) for which in ("worst", "mean", "averaged"))
-        print(
+        self.say(
             f"epoch {row['epoch']}/{self.epochs}: training loss {short(row['train_loss'])}; "
             f"{metric} of the worst worker {worst}, mean {mean}, averaged model {averaged}; "
             f"consensus distance {row['consensus_distance']:.3g}; sent {size(row['logical_bytes'])}"
-            + (f"; {duration(left)} left" if left else ""),
-            flush=True,
+            + (f"; {duration(left)} left" if left else "")
         )
 
 

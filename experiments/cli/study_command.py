@@ -20,6 +20,8 @@ from experiments.cli.request import Request, data_is_named, read_request
 from experiments.cli.training import RunList, complete_runs, distinct, plan_command, train
 from experiments.report.paper.effect import effect_table
 from experiments.running.command import Session, command
+from experiments.running.estimate import on_gpu
+from experiments.running.gpus import with_working_gpus
 from experiments.running.options import launched
 from experiments.running.runner import NOTHING_TO_TRAIN
 from experiments.study.catalogue import RESULTS, default_folder, extended_studies
@@ -50,6 +52,8 @@ def run_studies(studies: Sequence[Study], description: str, session: Session, **
         add_method_options(parser, sys.argv[1:])
     request = read_request(studies, parser.parse_args())
     run_lists = plan(request)
+    if request.action is Action.TRAIN and on_gpu(request.execution) and _needs_runner(request, run_lists):
+        request = replace(request, execution=with_working_gpus(request.execution))
     announce(request, run_lists[0])
     if request.action is Action.LIST:
         print_plan(request, run_lists)
@@ -113,14 +117,22 @@ def entries_at(request: Request, preset: str) -> list[Planned]:
     return runs_to_store(other, plan(other))
 
 
+def _needs_runner(request: Request, run_lists: Sequence[RunList]) -> bool:
+    """Return whether there is a run to train, a list to store, or anything else that the runner must report."""
+    options, runs = request.options, runs_to_store(request, run_lists)
+    needs_list = not request.overrides and (options.results or request.shown[-1].fixed)
+    # Under a launcher, the processes may see different folders, so none of them can decide this alone.
+    if needs_list or options.save_models or options.tensorboard or launched() > 1:
+        return True
+    return len(complete_runs(runs, request.folders[0])) < len(runs)
+
+
 def train_request(session: Session, request: Request, run_lists: Sequence[RunList]) -> None:
     """Train the missing runs and store the list of the last study. Changed settings store no list."""
     study, options = request.study, request.options
     runs, lists = runs_to_store(request, run_lists), [] if request.overrides else run_lists[-1:]
     complete = len(complete_runs(runs, request.folders[0])) == len(runs)
-    needs_list = lists and (options.results or request.shown[-1].fixed)
-    # Under a launcher, the processes may see different folders, so none of them can decide this alone.
-    if complete and not (needs_list or options.save_models or options.tensorboard or launched() > 1):
+    if not _needs_runner(request, run_lists):
         if data_is_named(options):
             print(NOTHING_TO_TRAIN)
         return

@@ -152,7 +152,7 @@ def command(main: Callable[[Session], object]) -> None:
         if isinstance(error, OutOfMemoryError):
             print_error(
                 "the GPU is out of memory; use a smaller --batch, fewer --workers or --engine loop, or spread "
-                "the workers over several GPUs with torchrun",
+                "the workers over several GPUs",
                 errors,
                 only_here=True,
             )

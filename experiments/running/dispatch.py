@@ -1,6 +1,7 @@
 """Train one run as it was placed, and the messages that all ways of training share. Importing this loads no torch."""
 
 import warnings
+from collections.abc import Callable
 from contextlib import AbstractContextManager, ExitStack, nullcontext
 from functools import partial
 from typing import TYPE_CHECKING, Any
@@ -42,9 +43,13 @@ def train_as_placed(
     *,
     started: float | None,
     world: "World | None" = None,
+    give_up: Callable[[Exception], None] | None = None,
     **display: Any,
 ) -> None:
-    """Train a run with its numbers of processes and threads. ``display`` is passed to ``train_run`` in this process."""
+    """Train a run with its numbers of processes and threads.
+
+    ``give_up`` is passed to ``local_world``, and ``display`` to ``train_run`` in this process.
+    """
     import torch
 
     from experiments.running.local_ranks import local_world
@@ -58,7 +63,7 @@ def train_as_placed(
             request = stack.enter_context(stop_requests(execution))
             elsewhere = partial(train_run, RunStore(store.root), config, execution, started=started)
             try:
-                with local_world(elsewhere, execution, request) as spread:
+                with local_world(elsewhere, execution, request, give_up=give_up) as spread:
                     train_run(store, config, execution, spread, started, **display)
                 return
             except ConfigError as error:

@@ -120,7 +120,7 @@ def run_seconds(config: RunConfig, execution: Execution, workload: Workload | No
     workload = workload or tabulated_workload(config)
     sample_ms, processes = workload.sample_ms, max(launched(), execution.processes)
     if on_gpu(execution):
-        speed = GPU_SPEEDUP * processes / execution.jobs
+        speed = GPU_SPEEDUP * processes / (1 if execution.gpus else execution.jobs)
     else:
         threads = threads_of(execution)
         if execution.engine == "fused":

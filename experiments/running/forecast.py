@@ -15,9 +15,10 @@ from aldsgd.support.errors import ConfigError, amount
 from experiments.running import estimate
 from experiments.running.configuration import RunConfig
 from experiments.running.estimate import DAY, on_gpu, roughly, run_seconds, total_seconds
+from experiments.running.gpus import expected_gpu_count, idle_gpus_note
 from experiments.running.interrupted import checkpointed_epochs
 from experiments.running.options import Execution, launched
-from experiments.running.placement import Job, Placement, place
+from experiments.running.placement import LONG_SECONDS, Job, Placement, place
 
 #: One run of an experiment: the label of its curve or table row, its seed, and its configuration.
 Planned = tuple[str, int, RunConfig]
@@ -110,10 +111,10 @@ class Forecast:
         self._factors: dict[tuple, float] = {}
         self._machine_factor = 1.0
         self._announced_end: float | None = None
-        self._announced_at, self._advised = 0.0, False
+        self._announced_at, self._advised, self._mentioned_gpus = 0.0, False, False
 
     def _adopt(self, jobs: Sequence[Job], placement: Placement) -> None:
-        self.placement = placement
+        self.placement, self._jobs = placement, jobs
         self._kept_plain = sum(job.is_long and job.workload.fusable and job.engine in ("auto", "loop") for job in jobs)
         self.execution = replace(placement.common, jobs=max(1, min(placement.common.jobs, len(jobs))))
         self._expected = {job.config.key: self._expect(job) for job in jobs}
@@ -131,6 +132,7 @@ class Forecast:
         self._left = {key: share for key, share in self._left.items() if key in self._expected}
         if self._left and (self._hardware(), self._engine()) != announced:
             self.announce()
+        self._mention_idle_gpus()  # only now is the cost of a custom model known
 
     def expected(self, config: RunConfig) -> float:
         """Return the seconds that a whole run was expected to take before any measurement."""
@@ -157,14 +159,43 @@ class Forecast:
         if any(map(estimate.is_predictable, self.configs.values())):
             basis = "a guess until some steps have been timed" if on_gpu(self.execution) else "a rough estimate"
             self.say(f"{line}: about {roughly(self.seconds())} in total ({basis})")
+            self._mention_idle_gpus()
             self._advise()
         else:
             self.say(f"{line}; the time will be estimated once some steps have been timed")
+            self._mention_idle_gpus()
         if engine := self._engine():
             self.say(engine)
 
+    def _mention_idle_gpus(self) -> None:
+        """Say once which GPUs stay idle: always with ``--gpus``, and otherwise if the job is long."""
+        if self._mentioned_gpus or not self._left:
+            return
+        if self.execution.gpus is not None:
+            note = self._explain_unused_gpus()
+        elif any(job.is_long for job in self._jobs) or self.seconds() >= LONG_SECONDS:
+            note = idle_gpus_note(self.execution)
+        else:
+            return
+        self._mentioned_gpus = True
+        if note:
+            self.say(note)
+
+    def _explain_unused_gpus(self) -> str:
+        gpus, used = expected_gpu_count(self.execution), self.execution.jobs * self.placement.most_processes
+        if used >= gpus:
+            return ""
+        cause = "a run's workers must be divided evenly among its GPUs"
+        if not all(job.allows_processes for job in self._jobs):
+            cause = "a run with a custom method, a custom data function or asynchronous workers stays on one GPU"
+        return f"note: this command uses only {used} of the {gpus} GPUs, because {cause}"
+
     def _hardware(self) -> str:
         execution = self.execution
+        if execution.gpus is not None:
+            if (most := self.placement.most_processes) > 1:
+                return f"{most} GPUs, which share the workers of each run"
+            return "1 GPU" if execution.jobs == 1 else f"{execution.jobs} GPUs, one run on each at a time"
         words = f"the GPU ({execution.device})" if on_gpu(execution) else execution.device
         if execution.device == "cpu":
             words = "the CPU"
@@ -211,6 +242,7 @@ class Forecast:
                 return
         self._announced_at, self._announced_end = now, now + seconds
         self.say(f"{measurement}: about {roughly(seconds)} left for {amount(len(self._left), 'run')}")
+        self._mention_idle_gpus()
         self._advise()
 
     def _advise(self) -> None:

@@ -108,13 +108,14 @@ def train_run(
     apart: float = 0.0,
     *,
     on_pace: Callable[[Pace], None] = lambda pace: None,
-    say: Callable[[str], None] = lambda line: None,
+    say: Callable[[str], None] | None = None,
 ) -> Run | None:
     """Train one configuration and keep its records; a complete run is returned as it is. None on ranks above 0.
 
     A run that was cut off goes on from its newest checkpoint. ``started``: from which ``time_limit`` counts. ``bars``:
     show a bar; without one, each tested epoch is a line, unless it shall be quiet. ``apart``: the least seconds between
-    these. ``on_pace``: receives the measured speed now and then. ``say``: prints from where the run resumes.
+    these. ``on_pace``: receives the measured speed now and then. ``say``: prints those lines, and from where the run
+    resumes.
     """
     world, record = world or World(execution.device), config.record()
     if world.size == 1 and (complete := store.load(record)):
@@ -144,7 +145,7 @@ def train_run(
 
         @cache  # said once, at the first step or the first rows
         def report_resuming() -> None:
-            if trainer.resumed:
+            if trainer.resumed and say:
                 say(f"resuming from the checkpoint {trainer.resumed}")
                 if earlier_layout not in (None, layout) and world.device == "cpu":
                     say(f"the rounding will differ: this run began in {earlier_layout}, and resumes in {layout}")
@@ -155,7 +156,7 @@ def train_run(
 
         watchers: list[Callable | None] = [lambda rows: report_resuming(), writer.append if writer else None]
         if not (bars or execution.quiet):
-            watchers.append(Lines(config.epochs, lambda: trainer.begun_steps / trainer.steps, apart=apart))
+            watchers.append(Lines(config.epochs, lambda: trainer.begun_steps / trainer.steps, apart, say=say))
         if execution.tensorboard and writer:
             board = TensorBoard(Path(execution.tensorboard) / store.stem(record))
             watchers.append(stack.enter_context(contextlib.closing(board)))

@@ -16,10 +16,11 @@ from typing import Any, NoReturn, get_args, get_type_hints
 from aldsgd.graphs.links import LINKS
 from aldsgd.graphs.matchings import is_number
 from aldsgd.method.catalogue import choices_of, option
+from aldsgd.network.cluster import under_torchrun
 from aldsgd.support.cache import cache_dir
 from aldsgd.support.choices import ENGINES
 from aldsgd.support.commands import call, registry
-from aldsgd.support.errors import ConfigError, checked_choice
+from aldsgd.support.errors import ConfigError, checked_choice, plain
 from aldsgd.support.paths import expand_arguments, expand_value
 
 TIMEOUT = 300.0
@@ -100,8 +101,17 @@ class Execution:
     processes: int = 1
     #: Why the command chose the engine; empty if the user did.
     engine_reason: str = ""
+    gpus: int | str | None = option(
+        None,
+        "train on this many GPUs of this machine, or on all; each trains one run at a time, and if there are fewer "
+        "runs than GPUs, the workers of a run are spread over them (default: as --device says)",
+    )
+    #: The GPUs that ``gpus`` stands for, as CUDA_VISIBLE_DEVICES names them; empty until they have been checked.
+    gpu_names: tuple[str, ...] = ()
 
     def __post_init__(self) -> None:
+        if self.gpus is not None and self.device == "cpu":
+            object.__setattr__(self, "device", "cuda")
         for name in ("data", "results", "save_models", "tensorboard"):
             if isinstance(path := getattr(self, name), str):
                 object.__setattr__(self, name, expand_value(path))
@@ -120,12 +130,27 @@ class Execution:
             raise ConfigError(f"--checkpoint-minutes {self.checkpoint_minutes:g} must be positive, or 0 for never")
         if self.jobs > 1 and launched() > 1:
             raise ConfigError(f"--jobs has no effect on {launched()} processes that a launcher started: leave it out")
+        if self.gpus is not None:
+            self._check_gpus()
         if self.tensorboard and find_spec("tensorboard") is None:
             raise ConfigError("--tensorboard needs TensorBoard; python -m pip install tensorboard")
         if self.checkpoint_every < 0:
             raise ConfigError(f"--checkpoint-every {self.checkpoint_every} must be a number of epochs, or 0 for never")
         if not 0 < self.timeout <= 1e6:
             raise ConfigError(f"--timeout {self.timeout:g} must be a number of seconds above zero, up to 1000000")
+
+    def _check_gpus(self) -> None:
+        if self.gpus != "all" and not (isinstance(self.gpus, int) and 1 <= self.gpus <= 4096):
+            raise ConfigError(
+                f"--gpus {plain(str(self.gpus))} must be all or a number of GPUs from 1 to 4096; to choose particular "
+                "GPUs, name them in CUDA_VISIBLE_DEVICES and use --gpus all"
+            )
+        if launched() > 1 or under_torchrun():
+            raise ConfigError(
+                "--gpus starts its own processes; start the command without a launcher, or use --device cuda instead"
+            )
+        if self.jobs > 1:
+            raise ConfigError("with --gpus, each GPU trains one run at a time; leave out --jobs")
 
 
 def launched() -> int:
@@ -245,6 +270,8 @@ def execution(options: argparse.Namespace, folder: str | None = None) -> Executi
     given = read_fields(options, Execution)
     found = Execution(**given, all_cores=may_use_all_cores(given))
     found.check()
+    if found.gpus is not None and given.get("device", "cuda") != "cuda":
+        raise ConfigError(f"--gpus chooses the devices; leave out --device {plain(given['device'])}")
     for seed in options.seeds or ():
         if not 0 <= seed < 2**32:
             raise ConfigError(f"--seeds {seed} must not be negative, and must be below 2^32")

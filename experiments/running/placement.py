@@ -1,6 +1,7 @@
-"""Choose the engine of each run, and how the runs of a command share the cores. This module does not import torch.
+"""Choose the engine of each run, and how the runs of a command share the cores or the GPUs.
 
-The choices follow from estimates and never from timings, so the load of the processor does not change a run's rounding.
+This module does not import torch. The choices follow from estimates and never from timings, so the load of the
+processor does not change a run's rounding.
 """
 
 from collections.abc import Mapping, Sequence
@@ -13,6 +14,7 @@ from aldsgd.support.machine import available_memory
 from experiments.running import estimate
 from experiments.running.configuration import RunConfig
 from experiments.running.estimate import Workload
+from experiments.running.gpus import expected_gpu_count
 from experiments.running.interrupted import Layout, checkpointed_engine, checkpointed_epochs, checkpointed_layout
 from experiments.running.options import Execution, launched
 
@@ -55,10 +57,10 @@ class Job:
 
     @property
     def can_be_spread(self) -> bool:
-        return self.is_long and self._allows_processes
+        return self.is_long and self.allows_processes
 
     @property
-    def _allows_processes(self) -> bool:
+    def allows_processes(self) -> bool:
         """A custom method may assume that it sees all workers, and asynchronous runs fix their number of processes."""
         config = self.config
         custom = ":" in config.method or ":" in str(config.options.get("core", ""))
@@ -68,7 +70,7 @@ class Job:
         """Return the execution with the layout of this run's checkpoint, or None if there is none to keep."""
         if self.layout is None or self.config.workers % self.layout.processes:
             return None
-        if self.layout.processes > 1 and not self._allows_processes:
+        if self.layout.processes > 1 and not self.allows_processes:
             return None
         return with_engine(self, replace(execution, processes=self.layout.processes, threads=self.layout.threads))
 
@@ -101,6 +103,17 @@ class Placement:
     def of(self, config: RunConfig) -> Execution:
         return self.by_key.get(config.key, self.common)
 
+    @property
+    def most_processes(self) -> int:
+        return max((each.processes for each in self.by_key.values()), default=1)
+
+    def gpu_groups(self) -> list[Sequence[str]]:
+        """Return the GPUs of each process of the pool: one group for runs that are spread, or else one GPU each."""
+        names = self.common.gpu_names
+        if self.most_processes > 1:
+            return [names[: self.most_processes]]
+        return [[name] for name in names[: 2 * len(self.by_key)]]  # a run that fails is tried on one more GPU
+
 
 def with_engine(job: Job, execution: Execution) -> Execution:
     """Return the execution with the engine for this run, unless the user has named one."""
@@ -129,6 +142,20 @@ def with_cores(job: Job, execution: Execution, *, cores: int, memory: float) -> 
     return best
 
 
+def _with_gpus(jobs: Sequence[Job], execution: Execution) -> tuple[Execution, list[Execution]]:
+    """Return the common execution and that of each run, for ``--gpus``."""
+    gpus = expected_gpu_count(execution)
+    spread = [
+        max(count for count in range(1, gpus + 1) if job.config.workers % count == 0) if job.allows_processes else 1
+        for job in jobs
+    ]
+    # Side by side, every run keeps one GPU busy. Spreading the runs in turn must not leave more GPUs idle than that.
+    if len(jobs) < gpus and sum(spread) >= len(jobs) ** 2:
+        return execution, [replace(execution, processes=count) for count in spread]
+    common = replace(execution, jobs=min(gpus, len(jobs)))
+    return common, [common] * len(jobs)
+
+
 def place(jobs: Sequence[Job], execution: Execution) -> Placement:
     """Decide how to train these runs."""
     keys = [job.config.key for job in jobs]
@@ -137,6 +164,8 @@ def place(jobs: Sequence[Job], execution: Execution) -> Placement:
         seconds = estimate.total_seconds(list(map(Job.seconds, jobs, each)), common.jobs)
         return Placement(common, dict(zip(keys, each, strict=True)), seconds)
 
+    if execution.gpus is not None:
+        return placement(*_with_gpus(jobs, execution))
     if not execution.all_cores or execution.device != "cpu":
         return placement(execution, [with_engine(job, execution) for job in jobs])
     cores, memory = estimate.cores(), available_memory()

@@ -39,6 +39,7 @@ from experiments.running.dispatch import (
 )
 from experiments.running.estimate import cores
 from experiments.running.forecast import Forecast, Planned, announce
+from experiments.running.gpus import with_working_gpus
 from experiments.running.options import Execution
 from experiments.running.placement import Placement, place
 from experiments.running.same_source import agree_on_source
@@ -93,6 +94,7 @@ def train_missing(
     prior: returns the expected seconds of a run.
     """
     environment()  # notes the commit now, before the user edits the checkout
+    execution = with_working_gpus(execution)
     listed = [*listed, (name, preset)] if preset is not None else listed
     store, forecast = RunStore(execution.results), announce(name, entries, execution, session.presets, prior)
     if select is not None and len(selected := select(entries, execution)) < len(entries):
@@ -111,7 +113,8 @@ def train_missing(
         from experiments.running.samples import started_in_file_order
         from experiments.running.workloads import inspect_runs
 
-        with join(execution.device, execution.timeout) as world:
+        # With --gpus, only the processes of the pool open CUDA contexts.
+        with join("cpu" if execution.gpus else execution.device, execution.timeout) as world:
             session.world = world
             world.together(lambda: prepare_process(execution, world))
             agree_on_source((config for _, _, config in entries), world)
@@ -130,7 +133,7 @@ def train_missing(
             jobs = inspect_runs([config for _, _, config in missing], execution, world)
             placement = place(jobs, execution)
             forecast.revise(jobs, placement)
-            if (isolate or placement.common.jobs > 1) and world.size == 1:
+            if (isolate or execution.gpus or placement.common.jobs > 1) and world.size == 1:
                 train_in_pool(missing, placement.common, forecast, started=session.started, placement=placement)
             else:
                 with stop_requests(execution):
@@ -280,10 +283,8 @@ def prepare_process(execution: Execution, world: "World") -> None:
     """Set the device and the threads. Raises ConfigError for what torch cannot use."""
     import torch
 
-    from aldsgd.support.gpu_build import check_gpu_build
     from aldsgd.workers.precision import prepare_device
 
-    check_gpu_build(world.device)
     try:
         torch.zeros(1, device=world.device).item()
     except (RuntimeError, AssertionError) as error:

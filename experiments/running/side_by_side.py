@@ -1,7 +1,10 @@
 """Train several runs at once in a pool of processes, with one progress display. Importing this loads no torch."""
 
+import os
+import re
 import signal
 import sys
+import threading
 import time
 import traceback
 from collections import Counter
@@ -18,9 +21,11 @@ from aldsgd.support.errors import ConfigError
 from aldsgd.support.pool import KILLED, Pool, avoid_tqdm_semaphore
 from aldsgd.support.source_digests import require_inherited_source
 from aldsgd.support.terminal import survive_closed_terminal
+from aldsgd.support.visible_gpus import VISIBLE
 from aldsgd.training.signals import Stopped, TimeUp, has_hung_up, raise_stop, signals_as_exceptions
 from aldsgd.training.watching import WIDTH, duration
 from experiments.running.command import plain_warnings
+from experiments.running.configuration import RunConfig
 from experiments.running.dispatch import (
     SKIPPED,
     named,
@@ -31,6 +36,7 @@ from experiments.running.dispatch import (
 )
 from experiments.running.estimate import cores
 from experiments.running.forecast import Forecast, Pace, Planned
+from experiments.running.gpu_schedule import GpuSchedule, is_gpu_failure
 from experiments.running.options import Execution
 from experiments.running.placement import Placement
 
@@ -92,17 +98,21 @@ def train_in_pool(
         for entry, _, error in runs:
             ended.append((entry, error))
             progress.report_finished(len(ended))
-    refuse_failed(ended)
+    refuse_failed(ended, execution)
 
 
-def refuse_failed(ended: list[tuple[Planned, str | None]]) -> None:
+def refuse_failed(ended: list[tuple[Planned, str | None]], execution: Execution | None = None) -> None:
     """Raise ConfigError where one of the runs that ended has an error."""
     failed = [f"{named(entry)} ({error})" for entry, error in ended if error]
     if failed:
-        less_memory = ", with --jobs 1 to use less memory" if any(KILLED in run for run in failed) else ""
+        advice = ""
+        if any(KILLED in run for run in failed):
+            advice = f", with {'--gpus' if execution and execution.gpus else '--jobs'} 1 to use less memory"
+        elif any("OutOfMemoryError" in run for run in failed):
+            advice = ". Leave full GPUs out of CUDA_VISIBLE_DEVICES, or use a smaller --batch or --engine loop"
         raise ConfigError(
             f"{len(failed)} of {len(ended)} runs failed; first {failed[0]}. All others are complete; run the same "
-            f"command again to retry the failed ones{less_memory}"
+            f"command again to retry the failed ones{advice}"
         )
 
 
@@ -140,10 +150,15 @@ def pooled(
         def signalled() -> int:
             return request.pending() or (stop.number if isinstance(stop, Stopped) else 0)
 
-        pool = Pool(min(execution.jobs, len(entries)), work, execution, started, placement)
+        groups = placement.gpu_groups() if placement else []
+        pool = Pool(0 if groups else min(execution.jobs, len(entries)), work, execution, started, placement)
         try:
-            for task, seconds, error in pool.run(tasks, on_note=on_note, cancelled=signalled):
+            gpus = GpuSchedule(pool, groups) if groups else None
+            take = gpus.take if gpus else None
+            for task, seconds, error in pool.run(tasks, on_note=on_note, cancelled=signalled, take=take):
                 entry, config = task[:3], task[2]
+                where = f" on {gpus.describe(task)}" if gpus else ""
+                retry = gpus.finish(task, error, may_retry=not (stop or signalled())) if gpus else ""
                 if isinstance(error, Stopped | TimeUp):
                     stop = stop if isinstance(stop, Stopped) else error
                     pool.waiting.clear()
@@ -154,8 +169,11 @@ def pooled(
                     if refusals[config.key] == 1 and stop is None and not signalled():
                         forecast.say(f"{named(entry)}: {SKIPPED}")
                         pool.waiting.insert(0, task)  # tried once more, after all others
+                elif retry:
+                    forecast.say(f"{named(entry)} (FAILED{where}: {error}); {retry}")
                 elif not (error and signalled()):  # else the signal has ended a process that was still starting
-                    forecast.say(f"{named(entry)} ({f'FAILED: {error}' if error else f'{seconds:.1f} s'})")
+                    outcome = f"FAILED{where}: {error}" if error else f"{seconds:.1f} s{where}"
+                    forecast.say(f"{named(entry)} ({outcome})")
                     forecast.finished(config, None if error else training_seconds(forecast.store, config))
                     yield entry, seconds, error
             pool.close(patience=30)
@@ -184,12 +202,23 @@ def work(
     avoid_tqdm_semaphore()
     alone = execution.all_cores and execution.jobs == 1
     torch.set_num_threads(min(torch.get_num_threads(), cores()) if alone else execution.threads or 1)
-    prepare_device(execution.device, execution.deterministic)
-    store = RunStore(execution.results)
+    store, sending = RunStore(execution.results), threading.Lock()
+    # The epochs of runs side by side would fill the screen.
+    quiet = execution.quiet or execution.gpus is None or execution.jobs > 1
 
     def report(message: object) -> None:
-        with suppress(ConnectionError):  # the runner is gone, which the next step will notice
+        with sending, suppress(ConnectionError):  # the runner is gone, which the next step will notice
             connection.send(message)
+
+    def give_up(error: Exception) -> None:
+        report((0.0, _describe(error)))
+        os._exit(1)
+
+    def placed(config: RunConfig) -> Execution:
+        planned = placement.of(config) if placement else execution
+        if planned.gpus and "," not in os.environ[VISIBLE]:  # after a failure, a group of GPUs is split
+            planned = replace(planned, processes=1)
+        return replace(planned, quiet=quiet)
 
     with suppress(EOFError, ConnectionError, Stopped), signals_as_exceptions(), stop_requests(execution) as request:
         # During a task the connection is readable only if the runner asks to stop, or has died.
@@ -203,12 +232,22 @@ def work(
                     raise ConfigError(
                         f"{name} gives other samples in each process; seed the random numbers in its module"
                     )
-                placed = replace(placement.of(config) if placement else execution, quiet=True)
-                train_as_placed(store, config, placed, started=started, on_pace=report, say=report)
+                prepare_device(execution.device, execution.deterministic)
+                apart = LINE_SECONDS if placement and len(placement.by_key) > 1 else 0.0
+                display: dict[str, Any] = {"on_pace": report, "say": report, "apart": apart}
+                train_as_placed(store, config, placed(config), started=started, give_up=give_up, **display)
             except (Stopped, TimeUp, Busy) as stop:
                 error = stop
             except Exception as caught:
-                if execution.all_cores and not isinstance(caught, ConfigError | OSError | MemoryError):
+                error = _describe(caught)
+                expected = isinstance(caught, ConfigError | OSError | MemoryError)
+                if execution.all_cores and not (expected or execution.gpus and is_gpu_failure(error)):
                     traceback.print_exc()  # as in one process, since the user did not ask for a pool
-                error = f"{type(caught).__name__}: {str(caught).splitlines()[0] if str(caught) else ''}".strip()
             report((time.perf_counter() - began, error))
+
+
+def _describe(error: Exception) -> str:
+    """Return the type of an error and its first line."""
+    # When the memory runs out, torch adds a paragraph on its allocator, and calls the only visible GPU "GPU 0".
+    line = re.sub(r"GPU \d+ has (a total capacity of .*? is free).*", r"The GPU has \1", str(error).partition("\n")[0])
+    return f"{type(error).__name__}: {line}".strip()

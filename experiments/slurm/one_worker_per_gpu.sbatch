@@ -6,8 +6,7 @@
 # The job requeues itself until all runs are complete. In a job array, the index is the seed. See docs/clusters.md.
 #
 # All nodes must share the results folder, because torchrun chooses where rank 0 runs, and must reach each other on any
-# port. If a host's name resolves to a slow network, give torchrun --local-addr with the node's address on the fast one,
-# and export GLOO_SOCKET_IFNAME and NCCL_SOCKET_IFNAME with the name of that interface.
+# port. NCCL chooses its own network interface. To choose another, export NCCL_SOCKET_IFNAME with its name.
 #SBATCH --job-name=aldsgd
 #SBATCH --nodes=8
 #SBATCH --ntasks-per-node=1

@@ -6,7 +6,7 @@ what CUDA refuses (operands on two devices; a host that waits while a graph is r
 refuses memory that was freed since, and then spoils what the graph itself allocated, which another graph may use.
 
 It cannot show kernels, their rounding and their speed, the use of memory, random numbers drawn in a graph, streams that
-race outside a recording, or NCCL. Any script runs on it, in one process:
+race outside a recording, or NCCL. Any script runs on it, and ``simulated_machine`` explains how to get several GPUs:
 
     python -m tests.helpers.pretended_gpu experiments.quickstart --device cuda --results my_results
 """
@@ -32,7 +32,8 @@ REAL_GPU = pytest.mark.skipif(not torch.cuda.is_available(), reason="needs the k
 
 CUDA, HOST = torch.device("cuda", 0), torch.device("cpu")
 #: place: where new tensors go, on the GPU (True) or not, None: where their operands lie. graph: being recorded.
-NOW = SimpleNamespace(place=None, graph=None, stream=None, waiting="default")
+#: device: the one GPU of this process. on_operation: called before each operation on it.
+NOW = SimpleNamespace(place=None, graph=None, stream=None, waiting="default", device=CUDA, on_operation=lambda: None)
 
 
 def on_gpu(tensor):
@@ -72,7 +73,7 @@ def moved(tensor, device):
 
 
 WHERE = {
-    Tensor.device.__get__: lambda here, real: CUDA if here else real,
+    Tensor.device.__get__: lambda here, real: NOW.device if here else real,
     Tensor.is_cuda.__get__: lambda here, real: here,
     Tensor.is_cpu.__get__: lambda here, real: real and not here,
 }
@@ -148,6 +149,7 @@ class Operations(TorchDispatchMode):
                 self.check(func, args, [tensor for tensor in operands if not on_gpu(tensor)])
             if not (there if NOW.place is None else NOW.place):
                 return func(*args, **kwargs)
+            NOW.on_operation()
             recorded = NOW.graph and NOW.graph.operation(func, args, kwargs, there)
             result = func(*args, **kwargs)
             made = {
@@ -253,7 +255,7 @@ def recording(graph, pool=None, stream=None, **_):
 
 class Stream:
     def __init__(self, device=None, priority=0):
-        self.device = CUDA
+        self.device = NOW.device
 
     def is_capturing(self):
         return NOW.graph is not None
@@ -335,6 +337,8 @@ def pretended():
 
 
 if __name__ == "__main__":
+    from tests.helpers.simulated_machine import simulated_machine
+
     sys.argv = sys.argv[1:]
-    with pretended():
+    with simulated_machine():
         runpy.run_module(sys.argv[0], run_name="__main__", alter_sys=True)

@@ -23,7 +23,7 @@ def minutes(run: Run | None) -> float | None:
 
 
 def stage_heading(stage: int, options: Namespace) -> str:
-    words = [] if options.preset == "mid" else ["--device", "cuda"]
+    words = [] if options.preset == "mid" else ["--gpus", "all"]
     words += ["--data", "DIR", "--stages", str(stage)]
     words += ["--preset", options.preset] if options.preset != "paper" else []
     title = f" ({SCRIPT_STAGES[stage]})" if stage in SCRIPT_STAGES else ""

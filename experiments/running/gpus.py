@@ -1,0 +1,90 @@
+"""Choose the GPUs of a command, and report those that cannot work or will stay idle. Importing this loads no torch."""
+
+import os
+import re
+from contextlib import suppress
+from dataclasses import replace
+
+from aldsgd.support.errors import ConfigError, amount
+from aldsgd.support.visible_gpus import VISIBLE, allowed_gpus, machine_gpu_count
+from aldsgd.training.signals import signals_as_exceptions
+from experiments.running.estimate import on_gpu
+from experiments.running.options import Execution, launched
+
+
+def with_working_gpus(execution: Execution) -> Execution:
+    """Return the execution with the GPUs that ``--gpus`` stands for. Call this before printing any plan.
+
+    It imports torch if a GPU was asked for, but opens no CUDA context.
+
+    Raises:
+        ConfigError: The driver is missing or too old, there are too few GPUs, or torch has no kernels for one.
+    """
+    if not on_gpu(execution) or execution.gpu_names:
+        return execution
+    with signals_as_exceptions():
+        if execution.gpus is not None:
+            return replace(execution, gpu_names=_choose_gpus(execution.gpus))
+        _check_device(execution)
+    return execution
+
+
+def _choose_gpus(wanted: int | str) -> tuple[str, ...]:
+    from aldsgd.support.gpu_build import check_gpu_build, working_gpu_count
+
+    count = working_gpu_count(f"--gpus {wanted}")
+    names = allowed_gpus(count)
+    if not names:
+        raise ConfigError(
+            f"--gpus {wanted} cannot be used: this Slurm job has no GPUs; submit it with --gpus-per-node N, or name "
+            f"them in {VISIBLE} if Slurm does not manage the GPUs of this cluster"
+        )
+    if isinstance(wanted, int):
+        if wanted > len(names):
+            raise ConfigError(
+                f"--gpus {wanted} cannot be used: {_describe_limit()} {amount(len(names), 'GPU')}; use --gpus all"
+            )
+        names = names[:wanted]
+    for index, name in enumerate(names):
+        check_gpu_build(f"cuda:{index if VISIBLE in os.environ else name}")
+    return tuple(names)
+
+
+def _describe_limit() -> str:
+    if "SLURM_JOB_ID" in os.environ:
+        return "on this machine, the Slurm job has"
+    return f"{VISIBLE}={os.environ[VISIBLE]} leaves" if VISIBLE in os.environ else "this machine has"
+
+
+def _check_device(execution: Execution) -> None:
+    from aldsgd.network.world import PeerError, join, usable_device
+
+    if not re.fullmatch(r"cuda(:[0-9]{1,3})?", execution.device):
+        raise ConfigError(f"--device {execution.device} cannot be used; write cuda, or a GPU's number as in cuda:1")
+    try:
+        usable_device(execution.device)
+    except ConfigError:
+        # The other machines may be sound, and would wait for this one. Joining raises the same error on all of them.
+        if launched() > 1:
+            with suppress(PeerError):
+                join(execution.device, execution.timeout)
+        raise
+
+
+def expected_gpu_count(execution: Execution) -> int:
+    """Return the number of GPUs that ``--gpus`` stands for, also in a command that only lists its runs."""
+    if execution.gpu_names:
+        return len(execution.gpu_names)
+    return execution.gpus if isinstance(execution.gpus, int) else len(allowed_gpus(machine_gpu_count())) or 1
+
+
+def idle_gpus_note(execution: Execution) -> str:
+    """Return a line about the GPUs that a command without ``--gpus`` leaves idle, or "" if there are none."""
+    if execution.gpus is not None or (on_gpu(execution) and launched() > 1):
+        return ""
+    count = len(allowed_gpus(machine_gpu_count()))
+    if on_gpu(execution):
+        return f"note: this command uses only 1 of the {count} GPUs here; --gpus all uses them all" if count > 1 else ""
+    option = "--device cuda" if launched() > 1 else "--gpus all"
+    unused = f"note: this machine has {amount(count, 'GPU')}, which this command will not use"
+    return f"{unused}; add {option} to train on {'them' if count > 1 else 'it'}" if count else ""
