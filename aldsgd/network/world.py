@@ -432,7 +432,9 @@ def usable_device(device: str) -> str:
     count = working_gpu_count(f"--device {device}")
     own = own_device(device) if launched()[1] > 1 else device
     if (torch.device(own).index or 0) >= count:
-        raise ConfigError(f"--device {device} cannot be used: torch sees {amount(count, 'GPU')}; use --device cuda")
+        raise ConfigError(
+            f"--device {device} cannot be used: torch sees {amount(count, 'GPU')}, which it numbers from cuda:0"
+        )
     check_gpu_build(own)
     return own
 

@@ -20,7 +20,6 @@ from experiments.cli.request import Request, data_is_named, read_request
 from experiments.cli.training import RunList, complete_runs, distinct, plan_command, train
 from experiments.report.paper.effect import effect_table
 from experiments.running.command import Session, command
-from experiments.running.estimate import on_gpu
 from experiments.running.gpus import with_working_gpus
 from experiments.running.options import launched
 from experiments.running.runner import NOTHING_TO_TRAIN
@@ -52,7 +51,7 @@ def run_studies(studies: Sequence[Study], description: str, session: Session, **
         add_method_options(parser, sys.argv[1:])
     request = read_request(studies, parser.parse_args())
     run_lists = plan(request)
-    if request.action is Action.TRAIN and on_gpu(request.execution) and _needs_runner(request, run_lists):
+    if request.action is Action.TRAIN and request.execution.device != "cpu" and _needs_runner(request, run_lists):
         request = replace(request, execution=with_working_gpus(request.execution))
     announce(request, run_lists[0])
     if request.action is Action.LIST:

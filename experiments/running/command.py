@@ -4,6 +4,7 @@ import io
 import os
 import signal
 import sys
+import time
 import warnings
 from collections.abc import Callable, Mapping
 from contextlib import suppress
@@ -17,6 +18,7 @@ from aldsgd.support.terminal import survive_closed_terminal
 from aldsgd.training.signals import Stopped, TimeUp, has_hung_up, signals_as_exceptions
 from experiments.running.wrapping import wrapped
 
+_SPEAKER_SECONDS = 10.0
 RESUME = "complete runs are kept; run the same command again to continue"
 
 
@@ -75,6 +77,12 @@ def print_error(message: str, stream: TextIO, *, only_here: bool) -> None:
         (stream if only_here or speaks_for_machine else sys.stderr).write(line)
 
 
+def _wait_for_speaker() -> None:
+    """Give the rank that prints an error the time to do so: torchrun kills all ranks as soon as one has ended."""
+    if under_torchrun() and attempt.folder() is None and os.environ.get("LOCAL_RANK", "0") != "0":
+        time.sleep(_SPEAKER_SECONDS)
+
+
 def plain_warnings() -> None:
     """Print warnings on stderr without their place in the source. Runs with the same groups share one warning."""
     shown: set[str] = set()
@@ -117,6 +125,8 @@ def command(main: Callable[[Session], object]) -> None:
         session.of(error)
         alone = session.shared and not getattr(error, "on_all_ranks", False)
         print_error(str(error), errors, only_here=alone)
+        if not session.shared:
+            _wait_for_speaker()
         session.end(2)
     except MemoryError:
         print_error(

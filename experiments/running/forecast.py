@@ -193,9 +193,12 @@ class Forecast:
     def _hardware(self) -> str:
         execution = self.execution
         if execution.gpus is not None:
-            if (most := self.placement.most_processes) > 1:
-                return f"{most} GPUs, which share the workers of each run"
-            return "1 GPU" if execution.jobs == 1 else f"{execution.jobs} GPUs, one run on each at a time"
+            spread = self.placement.most_processes > 1
+            count = execution.jobs * self.placement.most_processes
+            gpus = amount(count, "GPU") + (f" ({', '.join(names)})" if (names := execution.gpu_names[:count]) else "")
+            if spread:
+                return f"{gpus}, which share the workers of each run"
+            return gpus if count == 1 else f"{gpus}, one run on each at a time"
         words = f"the GPU ({execution.device})" if on_gpu(execution) else execution.device
         if execution.device == "cpu":
             words = "the CPU"

@@ -47,9 +47,9 @@ class GpuSchedule:
                 return task
         return None
 
-    def describe(self, task: object) -> str:
-        """Return where a task is being trained: "GPU 3", or "4 GPUs" for a group."""
-        group = self._groups[self._place_of[id(task)]]
+    def describe(self, task: object, processes: int) -> str:
+        """Return where a task that was planned for so many processes is being trained: "GPU 3", or "4 GPUs"."""
+        group = self._groups[self._place_of[id(task)]][:processes]
         return f"GPU {group[0]}" if len(group) == 1 else amount(len(group), "GPU")
 
     def finish(self, task: object, error: object, *, may_retry: bool) -> str:

@@ -5,7 +5,7 @@ import re
 from contextlib import suppress
 from dataclasses import replace
 
-from aldsgd.support.errors import ConfigError, amount
+from aldsgd.support.errors import ConfigError, amount, plain
 from aldsgd.support.visible_gpus import VISIBLE, allowed_gpus, machine_gpu_count
 from aldsgd.training.signals import signals_as_exceptions
 from experiments.running.estimate import on_gpu
@@ -18,8 +18,14 @@ def with_working_gpus(execution: Execution) -> Execution:
     It imports torch if a GPU was asked for, but opens no CUDA context.
 
     Raises:
-        ConfigError: The driver is missing or too old, there are too few GPUs, or torch has no kernels for one.
+        ConfigError: The device is unknown, the driver is missing or too old, there are too few GPUs, or torch has no
+            kernels for one.
     """
+    if not re.fullmatch(r"(cpu|cuda)(:(0|[1-9][0-9]?))?", execution.device):
+        raise ConfigError(
+            f"--device {plain(execution.device)} cannot be used; write cpu, cuda, or a GPU's number as in cuda:1, or "
+            "use --gpus for several GPUs"
+        )
     if not on_gpu(execution) or execution.gpu_names:
         return execution
     with signals_as_exceptions():
@@ -59,8 +65,6 @@ def _describe_limit() -> str:
 def _check_device(execution: Execution) -> None:
     from aldsgd.network.world import PeerError, join, usable_device
 
-    if not re.fullmatch(r"cuda(:[0-9]{1,3})?", execution.device):
-        raise ConfigError(f"--device {execution.device} cannot be used; write cuda, or a GPU's number as in cuda:1")
     try:
         usable_device(execution.device)
     except ConfigError:

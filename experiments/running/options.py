@@ -143,7 +143,7 @@ class Execution:
         if self.gpus != "all" and not (isinstance(self.gpus, int) and 1 <= self.gpus <= 4096):
             raise ConfigError(
                 f"--gpus {plain(str(self.gpus))} must be all or a number of GPUs from 1 to 4096; to choose particular "
-                "GPUs, name them in CUDA_VISIBLE_DEVICES and use --gpus all"
+                "GPUs, name them in CUDA_VISIBLE_DEVICES and use --gpus all; for the CPU, leave out --gpus"
             )
         if launched() > 1 or under_torchrun():
             raise ConfigError(
@@ -271,7 +271,9 @@ def execution(options: argparse.Namespace, folder: str | None = None) -> Executi
     found = Execution(**given, all_cores=may_use_all_cores(given))
     found.check()
     if found.gpus is not None and given.get("device", "cuda") != "cuda":
-        raise ConfigError(f"--gpus chooses the devices; leave out --device {plain(given['device'])}")
+        raise ConfigError(
+            f"--gpus and --device {plain(given['device'])} both choose the devices; leave out one of them"
+        )
     for seed in options.seeds or ():
         if not 0 <= seed < 2**32:
             raise ConfigError(f"--seeds {seed} must not be negative, and must be below 2^32")

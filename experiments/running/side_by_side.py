@@ -157,7 +157,7 @@ def pooled(
             take = gpus.take if gpus else None
             for task, seconds, error in pool.run(tasks, on_note=on_note, cancelled=signalled, take=take):
                 entry, config = task[:3], task[2]
-                where = f" on {gpus.describe(task)}" if gpus else ""
+                where = f" on {gpus.describe(task, placement.of(config).processes)}" if gpus and placement else ""
                 retry = gpus.finish(task, error, may_retry=not (stop or signalled())) if gpus else ""
                 if isinstance(error, Stopped | TimeUp):
                     stop = stop if isinstance(stop, Stopped) else error

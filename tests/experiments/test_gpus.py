@@ -215,6 +215,8 @@ def test_every_command_says_it_before_anything_else(monkeypatch, tmp_path, scrip
         ("--gpus all", "SLURM_JOB_ID=1", "Slurm job has no GPUs"),
         ("--device cuda:2", "", "2 GPUs"),
         ("--device cuda:first", "", "cuda:1"),
+        ("--device gpu", "", "cuda"),
+        ("--device cuda:0,1", "", "--gpus"),
         ("--gpus 0", "", "all or a number"),
         ("--gpus 0,1", "", VISIBLE),
         ("--gpus 1.5", "", "all or a number"),

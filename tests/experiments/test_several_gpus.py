@@ -163,3 +163,15 @@ def test_an_old_driver_on_one_machine_is_reported_on_all(tmp_path):
     for rank in start_two_machines(tmp_path, [{}, {"SIMULATED_OLD_DRIVER": "1"}]):
         error = finish(rank, 2).splitlines()[-1]
         assert "too old" in error and "rank 1" in error
+
+
+def test_the_option_is_rejected_under_torchrun_even_if_rank_0_is_the_last_to_notice(tmp_path):
+    (tmp_path / "late.py").write_text(
+        "import os, runpy, time\n"
+        "time.sleep(3 * (os.environ['RANK'] == '0'))\n"
+        "runpy.run_module('experiments.run', run_name='__main__')\n"
+    )
+    torchrun = [sys.executable, "-m", "torch.distributed.run", "--standalone", "--nproc-per-node", "2"]
+    environment = {**os.environ, "PYTHONPATH": str(ROOT)}
+    done = subprocess.run([*torchrun, "late.py", "--gpus=all"], cwd=tmp_path, env=environment, capture_output=True)
+    assert done.returncode != 0 and done.stderr.count(b"error: --gpus") == 1

@@ -2,20 +2,16 @@
 
     SIMULATED_GPUS=8 python -m tests.helpers.pretended_gpu experiments.quickstart --gpus all --results my_results
 
-A process sees the GPUs that CUDA_VISIBLE_DEVICES names, by number or as GPU-0, GPU-1, ... It opens a context on a GPU
-when it selects it or computes on it, and a second context is an error. Further variables:
-
-    SIMULATED_LOG         a file with the lines "context PID GPU", "hang PID GPU", and "run KEY GPU" for a finished run
-    SIMULATED_FULL        GPUs that have no free memory, such as 1,2
-    SIMULATED_BROKEN      GPUs that fail after some hundred operations
-    SIMULATED_HANG        if set, a process blocks in its first message, as in NCCL behind a firewall
-    SIMULATED_OLD_DRIVER  if set, CUDA does not start
+docs/gpu.md lists the variables that describe the machine. A process opens a context on a GPU when it selects it or
+computes on it, and a second context is an error. For tests, SIMULATED_LOG names a file that gets the lines
+"context PID GPU", "hang PID GPU", and "run KEY GPU" for a finished run.
 """
 
 import contextlib
 import os
 import time
 from functools import partial
+from itertools import takewhile
 from unittest.mock import patch
 
 import torch
@@ -27,7 +23,8 @@ from tests.helpers import pretended_gpu
 
 
 def _listed(variable):
-    return [int(name.removeprefix("GPU-")) for name in os.environ.get(variable, "").split(",") if name]
+    names = (name.strip().removeprefix("GPU-") for name in os.environ.get(variable, "").split(","))
+    return [int(name) for name in takewhile(str.isdecimal, names)]
 
 
 def _log(*words):
@@ -40,7 +37,7 @@ class _Devices:
     def __init__(self):
         self.visible = list(range(int(os.environ.get("SIMULATED_GPUS", "1"))))
         if {"SIMULATED_GPUS", "CUDA_VISIBLE_DEVICES"} <= os.environ.keys():  # else the latter may name real GPUs
-            self.visible = _listed("CUDA_VISIBLE_DEVICES")
+            self.visible = list(takewhile(self.visible.__contains__, _listed("CUDA_VISIBLE_DEVICES")))
         self.full, self.broken = _listed("SIMULATED_FULL"), _listed("SIMULATED_BROKEN")
         self.current, self.opened, self.operations = 0, None, 0
 
@@ -91,16 +88,17 @@ def simulated_machine():
         _log("hang", os.getpid(), devices.opened)
         time.sleep(3600)
 
-    def reject_driver():
-        raise RuntimeError("The NVIDIA driver on your system is too old (found version 12080).")
+    def fail_to_start():
+        too_old = "The NVIDIA driver on your system is too old (found version 12080)."
+        raise RuntimeError(too_old if devices.visible else "No CUDA GPUs are available")
 
     cuda = {
         "device_count": lambda: len(devices.visible),
         "current_device": lambda: devices.current,
         "set_device": devices.select,
     }
-    if os.environ.get("SIMULATED_OLD_DRIVER"):
-        cuda |= {"is_available": lambda: False, "init": reject_driver}
+    if os.environ.get("SIMULATED_OLD_DRIVER") or not devices.visible:
+        cuda |= {"is_available": lambda: False, "init": fail_to_start}
     batch = hang if os.environ.get("SIMULATED_HANG") else dist.batch_isend_irecv
     with (
         pretended_gpu.pretended(),
