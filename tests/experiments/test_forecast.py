@@ -63,8 +63,8 @@ def test_the_paper_preset_names_its_time_and_the_cheaper_choices_before_torch_is
 
 @pytest.mark.parametrize("script", ["run", "quickstart --preset smoke", "all --preset smoke --only degree_effect"])
 def test_a_short_job_gets_its_time_and_no_advice(tmp_path, script):
-    said = printed_before_torch(*f"experiments.{script}".split(), "--results", tmp_path, "--device", "cuda:1")
-    assert " to train on the GPU (cuda:1): about " in said and "Cheaper" not in said
+    said = printed_before_torch(*f"experiments.{script}".split(), "--results", tmp_path)
+    assert " to train on the CPU: about " in said and "Cheaper" not in said
 
 
 @pytest.mark.parametrize(

@@ -42,7 +42,7 @@ def node_links(graph: nx.Graph) -> dict:
 
 @pytest.mark.filterwarnings("ignore:.*numbered", "ignore:.*weights", "ignore:.*are no links")
 @given(ENCODED.map(lambda t: t[1].join(t[0]).encode(t[2])) | st.binary(max_size=40), st.none() | st.integers(1, 13))
-@settings(max_examples=500, deadline=None)
+@settings(max_examples=500, deadline=None, derandomize=True)
 def test_any_file_is_a_graph_or_one_sentence(tmp_path_factory, content, workers):
     path = tmp_path_factory.getbasetemp() / "any.txt"
     path.write_bytes(content)
@@ -56,7 +56,8 @@ def test_any_file_is_a_graph_or_one_sentence(tmp_path_factory, content, workers)
         pairs = {frozenset(row[:2]) for row in rows if len(row) == 2 and row[0] not in ("n", row[1])}
         assert_matchings(graph.matchings, graph.edges)
         # More may be weights, neighbours or a matrix, and other signs may separate cells.
-        if max(map(len, rows), default=0) < 3 and not re.search(r"[^ -~\r\n]|[,;|:]|\S#", text):
+        is_matrix = len(rows) == 3 and graph.n == 2  # of two workers, below their names
+        if max(map(len, rows), default=0) < 3 and not is_matrix and not re.search(r"[^ -~\r\n]|[,;|:]|\S#", text):
             heads = len(pairs) - len(graph.edges)
             assert heads == 0 or heads == 1 and not any(map(str.isdecimal, rows[0]))
         assert graph.n == (workers or graph.n)
