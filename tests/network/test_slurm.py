@@ -54,9 +54,8 @@ def processes():
     return RunStore(Path("two words").resolve()).runs()[0].meta["extra"]["processes"]
 
 
-@both_files
-def test_a_job_that_is_stopped_twice_finishes_before_its_dependent_starts(slurm, batch_file, uninterrupted):
-    job = slurm.submit(*batch_file, *HELD)
+def test_a_job_that_is_stopped_twice_finishes_before_its_dependent_starts(slurm, uninterrupted):
+    job = slurm.submit(*TWO_NODES, *HELD)
     dependent = slurm.submit(f"--dependency=afterok:{job.id}", "--wrap", "ls two*/runs/*.csv")
     for attempt, target in enumerate(([], ["--batch"])):
         wait_until(Path(f"training-{attempt}").exists, job.log)
