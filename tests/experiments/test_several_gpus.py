@@ -90,12 +90,15 @@ def test_the_models_equal_those_of_one_cpu_process(tmp_path, gpus, seeds, proces
 
 
 def interrupt(command, folder, runs):
-    """Press Ctrl-C once so many runs have a checkpoint."""
-    while len({path.parent for path in folder.glob("runs/checkpoints/*/epoch-*")}) < runs:
+    """Press Ctrl-C once this command has written a checkpoint of so many runs. Before that, there is nothing to save."""
+    earlier = set(folder.glob("runs/checkpoints/*/epoch-*"))
+    while len({path.parent for path in set(folder.glob("runs/checkpoints/*/epoch-*")) - earlier}) < runs:
         assert command.poll() is None, command.stdout.read()
         time.sleep(0.02)
     os.killpg(command.pid, signal.SIGINT)
-    assert finish(command, 130).count("checkpoint written") == runs
+    output = finish(command, 130)
+    assert output.count("checkpoint written") == runs
+    return output
 
 
 def test_runs_side_by_side_stop_and_resume_spread(tmp_path):
@@ -110,9 +113,8 @@ def test_runs_side_by_side_stop_and_resume_spread(tmp_path):
 
 def test_a_spread_run_stops_and_resumes_on_one_gpu_and_then_on_a_cpu(tmp_path):
     interrupt(start(tmp_path, 2, 1, epochs=50, options="--gpus all --checkpoint-every 1"), tmp_path, 1)
-    second = start(tmp_path, 2, 1, epochs=50, options="--gpus 1")
-    assert any("resuming" in line for line in second.stdout)
-    interrupt(second, tmp_path, 1)
+    second = start(tmp_path, 2, 1, epochs=50, options="--gpus 1 --checkpoint-every 1")
+    assert "resuming" in interrupt(second, tmp_path, 1)
     assert "resuming" in call(run, *words(tmp_path, 1, 50, "--jobs 1")).out
     assert_trained_once_as_on_a_cpu(tmp_path, 1, epochs=50)
 
