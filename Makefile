@@ -20,12 +20,10 @@ quickstart: $(VENV)/installed
 	@$(BIN)/python -m experiments.quickstart --preset cpu --results my_results --out my_results
 	@echo "      (after: source $(BIN)/activate)"
 
-# The paper's six tables and figures, from the CSV logs.
+# One page with the paper's six experiments, from the CSV logs. With RESULTS, it shows your own runs instead.
 paper: OUT = my_figures/paper
 paper: $(VENV)/installed
-	$(BIN)/python -m figures.all --paper --results "$(RESULTS)" --out "$(OUT)"
-	$(BIN)/python paper_tables.py --paper --results "$(RESULTS)" --out "$(OUT)/tables.md"
-	$(BIN)/python paper_tables.py --paper --results "$(RESULTS)" --out "$(OUT)/tables.tex"
+	$(BIN)/python -m figures.all --page --results "$(RESULTS)" --out "$(OUT)"
 
 # Goes on where it was stopped; `make experiments ONLY="sparsity ablation"` for some of them.
 experiments: $(VENV)/installed

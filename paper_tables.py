@@ -27,8 +27,8 @@ from aldsgd.compat.names import lost
 from aldsgd.support.cache import replace_file
 from aldsgd.support.errors import ConfigError
 from experiments.report import claims_page
-from experiments.report.latex_tables import PAGE_WIDTH, to_latex
-from experiments.report.layouts import FORMATS, LAYOUTS, layout
+from experiments.report.latex_tables import PAGE_WIDTH
+from experiments.report.layouts import FORMATS, join_tables, layout
 from experiments.report.named import NUMBER, Numbers, table
 from experiments.running.command import plain_warnings
 from experiments.running.options import Parser, add_wide
@@ -67,7 +67,7 @@ OWN_RATE = ", each at its own rate"
 
 
 def render(name: str, root: Path | str = "results", layout: str = "markdown", page_width: float = PAGE_WIDTH) -> str:
-    """The named table, or "all" whose experiment has been run, as text in one of ``LAYOUTS``.
+    """The named table, or "all" whose experiment has been run, as text in one of ``layouts.LAYOUTS``.
 
     ``page_width`` is the text width in inches that LaTeX tables must fit.
 
@@ -91,9 +91,7 @@ def point_to_paper_table(name: str) -> None:
 
 
 def render_tables(found: list[str], root: Path | str, layout: str, page_width: float) -> str:
-    if layout == "latex":
-        return "\n\n".join(to_latex(table(each, root), each, page_width) for each in found)
-    return "\n\n".join(LAYOUTS[layout](table(each, root)) for each in found)
+    return join_tables({name: table(name, root) for name in found}, layout, page_width)
 
 
 def number(numbers: Numbers, name: str, shown: str) -> str:

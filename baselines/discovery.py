@@ -46,8 +46,8 @@ CORES: tuple[str, ...] = tuple(name for name, entry in METHODS.items() if entry.
 INNER: tuple[str, ...] = tuple(name for name, entry in METHODS.items() if entry.core or entry.inner)
 #: Label -> variant of every method, in the order in which tables and legends show them.
 VARIANTS: dict[str, Variant] = reduce(or_, (entry.named() for entry in METHODS.values()))
-# Colours for methods without one of their own, apart from those of Okabe and Ito that the others have.
-SPARE = ("#1B9E77", "#7570B3", "#E7298A", "#66A61E", "#A50F15", "#08519C", "#54278F", "#636363")
+# Colours for methods without one of their own. Each is far from the others and from those of the paper's methods.
+SPARE = ("#C4B000", "#7570B3", "#E7298A", "#66A61E", "#A50F15", "#A020F0", "#54278F", "#00441B")
 MARKERS = "o^sDvP*X<>hp"
 # Folders of code that is not the user's.
 OURS = [PACKAGE, baselines_folder(), folder() / "experiments", Path(importlib.__file__).parent]

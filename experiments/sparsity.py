@@ -5,7 +5,7 @@ and 5. The authors' graphs for the first two levels actually have 12 and 10 edge
 three graphs and is compared with its base algorithm. Each comparison is made twice: with the
 baselines that we believe the authors used, and on equal terms (D-PSGD uses every edge, and all
 methods use the same graphs). If the paper is right, the gain grows as the degree falls. Preset mid
-leaves out MATCHA.
+leaves out MATCHA, and preset paper adds AL-DSGD on two graphs, as in the authors' command.
 
     python -m experiments.sparsity                 table and figure from results/
     python -m experiments.sparsity --data DIR      first train what is missing
@@ -24,10 +24,10 @@ if not __package__:  # started by its path instead of with python -m
 
 from aldsgd.compat.names import lost
 from experiments.cli.study_command import main
-from experiments.report.paper.sparsity import sparsity_table
+from experiments.report.paper.sparsity import TWO_GRAPHS, sparsity_table
 from experiments.shared.comparisons import FEW_SEEDS, as_the_authors_compare, on_equal_terms
 from experiments.shared.scales import CIFAR10, LEVELS, MID_SEEDS
-from experiments.shared.trials import Trial
+from experiments.shared.trials import AUTHORS, Trial
 from experiments.study.definition import Study
 
 SEEDS = MID_SEEDS
@@ -40,6 +40,9 @@ def trials(preset: str) -> Iterator[Trial]:
         base = CIFAR10[preset].but(graph=f"paper:{level}")
         max_seeds = FEW_SEEDS if preset == "mid" and level not in SHARED_LEVELS else None
         yield from as_the_authors_compare(base, matcha=preset != "mid", max_seeds=max_seeds)
+        if preset == "paper":
+            two_graphs = base.but(method="aldsgd", core="dpsgd_released", graphs=2)
+            yield Trial(TWO_GRAPHS, two_graphs, AUTHORS, baseline="D-PSGD")
         yield from on_equal_terms(base, matcha=preset != "mid", max_seeds=max_seeds)
 
 
@@ -50,6 +53,7 @@ STUDY = Study(
     seeds=SEEDS,
     table=sparsity_table,
     figures=["figures.paper.sparsity"],
+    full_size_first=True,
 )
 __getattr__ = lost(__name__)  # names of earlier versions; a new script does not need this
 

@@ -2,6 +2,7 @@
 
 python -m figures.all                                     all figures, into figures/generated
 python -m figures.all --paper                             the paper's six figures
+python -m figures.all --page                              the same with their tables, on one page
 python -m figures.all --only sparsity theory_floor        the figures of some scripts
 python -m figures.all --only sparsity.cpu                 from preset cpu instead of the default one
 """
@@ -27,6 +28,7 @@ from experiments.study.definition import Study
 from figures import style
 from figures.catalogue import Draw, draw_functions
 from figures.common import holds_committed_runs, script
+from figures.page.index import write_page
 from figures.worker_curves import draw_logs, logs_outside_experiments
 
 __getattr__ = lost(__name__)
@@ -143,18 +145,34 @@ def shares_only_some_runs(results: Path, name: str) -> bool:
     return not loaded.listed and not any(all(row.runs for row in rows) for rows in loaded.groups)
 
 
-def wanted_figures(results: Path, only: Collection[str] | None, *, paper: bool) -> list[Draw]:
-    if only:
-        return [function for request in only for function in selected(results, request)]
-    wanted = [study.output for study in recorded_studies(results, paper_only=True)] if paper else usual(results)
-    if not paper and (partial := [name for name in wanted if shares_only_some_runs(results, name)]):
+def _without_partial_studies(results: Path, names: list[str]) -> list[str]:
+    if partial := [name for name in names if shares_only_some_runs(results, name)]:
         print(
             f"left out, because methods are missing or have changed settings: {', '.join(partial)}. To draw one, "
             "repeat its training command with --show.",
             file=sys.stderr,
         )
-        wanted = [name for name in wanted if name not in partial]
+    return [name for name in names if name not in partial]
+
+
+def wanted_figures(results: Path, only: Collection[str] | None, *, paper: bool) -> list[Draw]:
+    if only:
+        return [function for request in only for function in selected(results, request)]
+    wanted = [study.output for study in recorded_studies(results, paper_only=True)] if paper else usual(results)
+    wanted = wanted if paper else _without_partial_studies(results, wanted)
     return [function for name in wanted for function in default_figures(results, name)]
+
+
+def _studies_on_page(results: Path) -> list[Study]:
+    """Return the paper's six studies for the project's folder, and all that were trained for any other."""
+    if holds_committed_runs(results):
+        return recorded_studies(results, paper_only=True)
+    try:
+        names = [study.output for study in recorded_studies(results)]
+    except NoExperiments:
+        return []
+    names = [name for name in names if name not in ON_REQUEST] or names
+    return [study_named(name) for name in _without_partial_studies(results, names)]
 
 
 def draw(
@@ -164,13 +182,18 @@ def draw(
     only: Collection[str] | None = None,
     *,
     paper: bool = False,
+    page: bool = False,
 ) -> list[Path]:
     """Draw all figures, the ``paper``'s six, or ``only`` those named, and return the files written.
 
-    All figures include one named ``runs``, of the runs that belong to no experiment or are unfinished.
+    All figures include one named ``runs``, of the runs that belong to no experiment or are unfinished. ``page`` also
+    writes the tables and index.html.
+
     Raises ConfigError if a name is not recorded, or if there is nothing to draw.
     """
     results = user_path(results)
+    if page:
+        return write_page(results, Path(out), width, _studies_on_page(results))
     # The project's own folder is left to its committed figures.
     logs = [] if only or paper or holds_committed_runs(results) else logs_outside_experiments(results)
     try:

@@ -59,9 +59,9 @@ def selects_preset(draw: Draw) -> bool:
     return "preset" in signature(draw, follow_wrapped=False).parameters
 
 
-def save_figures(study: Study, recorded: Recorded, stem: Path) -> list[Path]:
+def save_figures(study: Study, recorded: Recorded, stem: Path, width: float = style.PAGE_WIDTH) -> list[Path]:
     """Draw the runs that a script has loaded, which may have changed settings, and return the files written."""
     if study.fixed:
         functions = draw_functions(study, recorded.name.partition(".")[2])
-        return [path for draw in functions for path in draw(recorded.folder, stem.parent, style.PAGE_WIDTH)]
-    return [path for module in study.figures for path in import_module(module).FIGURE.save(recorded, stem)]
+        return [path for draw in functions for path in draw(recorded.folder, stem.parent, width)]
+    return [path for module in study.figures for path in import_module(module).FIGURE.save(recorded, stem, width)]

@@ -23,7 +23,8 @@ from experiments.report.tables.searches import chosen
 from experiments.running.command import plain_warnings
 from experiments.study.catalogue import BUNDLED, folder_for
 from figures import style
-from figures.options import GENERATED, OWN_FIGURES, parser
+from figures.options import GENERATED, OWN_FIGURES, PAGE_FOLDER, parser
+from figures.sheets import requested
 
 __getattr__ = lost(__name__)
 
@@ -254,7 +255,7 @@ def strips(
 def beyond(axes: Axes, place: float, text: str, color: str) -> None:
     """A number at the left edge of a panel, of what lies further to the left."""
     axes.annotate(f"\N{BLACK LEFT-POINTING SMALL TRIANGLE} {text}", (0, place), (3, 0), va="center", color=color,
-                  xycoords=("axes fraction", "data"), textcoords="offset points", fontsize=style.SMALLEST)  # fmt: skip
+                  xycoords=("axes fraction", "data"), textcoords="offset points", fontsize=style.small())  # fmt: skip
 
 
 def within_percent(axes: Axes, which: str = "y") -> None:
@@ -325,17 +326,21 @@ def script(name: str, draw: Callable[[Path, Path, float], list[Path]], arguments
         command_line.set_defaults(results=None)
         options = command_line.parse_args(arguments)
         if name == "all":
-            draw = partial(draw, only=options.only, paper=options.paper)
-            options.results = options.results or folder_for(options.only or [], paper=options.paper)
+            draw = partial(draw, only=options.only, paper=options.paper, page=options.page)
+            options.results = options.results or folder_for(options.only or [], paper=options.paper or options.page)
+            options.out = options.out or (PAGE_FOLDER if options.page else None)
         options.results = options.results or folder_for([name.removeprefix("paper.")])
-        # Only the runs of results/ may replace the committed figures.
-        folder = GENERATED if options.results.resolve() == Path("results").resolve() else OWN_FIGURES
-        out = options.out or (folder / "column" if options.width < style.PAGE_WIDTH else folder)
-        style.check_out(out)
-        written = draw(options.results, out, options.width)
-        for path in written:
-            print(path, flush=True)
-        if any(path.with_suffix(".caption.txt").exists() for path in written):
+        with requested(options.figure_width, options.figure_style) as width:
+            # Only the runs of results/, in the usual style, may replace the committed figures.
+            is_usual = width in style.WIDTHS and options.figure_style is None
+            folder = GENERATED if is_usual and options.results.resolve() == Path("results").resolve() else OWN_FIGURES
+            out = options.out or (folder / "column" if width == style.COLUMN_WIDTH else folder)
+            style.check_out(out)
+            written = draw(options.results, out, width)
+        is_page = name == "all" and options.page
+        for path in written[-1:] if is_page else written:
+            print(f"Open {path} in a browser." if is_page else path, flush=True)
+        if not is_page and any(path.with_suffix(".caption.txt").exists() for path in written):
             print("The caption of each figure is in the .caption.txt file beside it.", file=sys.stderr)
     except ConfigError as error:
         print(f"figures.{name}: {error}", file=sys.stderr)

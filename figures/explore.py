@@ -171,7 +171,7 @@ def workers_on_graph(axes: Axes, run: Run, unit: float, scale: Mapping[str, floa
     nodes = nx.draw_networkx_nodes(graph, place, ax=axes, node_size=40 + 30 * workers["degree"],
                                    node_color=unit * workers["accuracy"], cmap="viridis", **scale)  # fmt: skip
     for worker, at in place.items():  # beside its place, where every colour lets it be read
-        axes.annotate(str(worker), at * 1.32, ha="center", va="center", fontsize=style.SMALLEST)
+        axes.annotate(str(worker), at * 1.32, ha="center", va="center", fontsize=style.small())
     axes.set(xticks=[], yticks=[], xlim=(-1.5, 1.5), ylim=(-1.5, 1.5))
     axes.spines[:].set_visible(False)
     return nodes

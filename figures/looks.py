@@ -3,8 +3,11 @@
 No two methods have both the same marker and the same line style, so figures can be read in greyscale.
 """
 
+import math
 from collections.abc import Collection, Mapping
 from typing import Any
+
+from matplotlib.colors import to_rgb
 
 from aldsgd.compat.training import formerly
 from aldsgd.method.catalogue import Look
@@ -21,6 +24,8 @@ UNSTYLED = (
     "LSGD (released code)", "WASGD", "K-GT", "DeMuon", "SGP", "RelaySGD", "DFedSAM", "Epidemic Learning",
     "Teleportation", "DOWNPOUR", "asynchronous EASGD", "asynchronous EAMSGD", "LSGD, unequal steps",
 )  # fmt: skip
+#: Colours that are closer than this, as RGB values from 0 to 1, are hard to distinguish.
+LEAST_DISTANCE = 0.3
 #: Matplotlib dash patterns that no catalogue entry uses. Each is combined with every marker.
 DASHES: tuple[Any, ...] = ((0, (5, 1, 1, 1)), (0, (3, 1, 1, 1, 1, 1)), (0, (7, 2)), (0, (2, 1)))
 
@@ -50,6 +55,15 @@ def has_fixed_look(variant: str) -> bool:
     return variant in ASSIGNED or (variant in VARIANTS and VARIANTS[variant].look is not None)
 
 
+def _distinct_color(wanted: str, taken: Collection[str]) -> str:
+    """Return the wanted colour if it is far from all taken ones, and otherwise the spare colour that is farthest."""
+
+    def distance(color: str) -> float:
+        return min((math.dist(to_rgb(color), to_rgb(other)) for other in taken), default=math.inf)
+
+    return wanted if distance(wanted) >= LEAST_DISTANCE else max((wanted, *SPARE), key=distance)
+
+
 @formerly({"labels": "names"})
 def looks(names: Collection[str], configs: Mapping[str, Mapping[str, Any]] | None = None) -> dict[str, Look]:
     """Return distinct looks for the curves of one panel.
@@ -69,9 +83,9 @@ def looks(names: Collection[str], configs: Mapping[str, Mapping[str, Any]] | Non
     for name, variant in variants.items():
         if name not in chosen:
             wanted = look(variant)
-            colors, markers = {other.color for other in chosen.values()}, {other.marker for other in chosen.values()}
+            markers = {other.marker for other in chosen.values()}
             chosen[name] = wanted._replace(
-                color=next((color for color in (wanted.color, *SPARE) if color not in colors), wanted.color),
+                color=_distinct_color(wanted.color, [other.color for other in chosen.values()]),
                 marker=next((marker for marker in (wanted.marker, *MARKERS) if marker not in markers), wanted.marker),
             )
     return {name: chosen[name] for name in names}

@@ -1,16 +1,20 @@
 """The command line of every figure. Importing it loads no matplotlib, so that ``--help`` is quick."""
 
+import argparse
 import sys
 from pathlib import Path
 
+from aldsgd.support.errors import brief
 from experiments.running.options import Parser
 
 PAGE_WIDTH = 7.0  # inches: both columns of a two-column page
 COLUMN_WIDTH = 3.5  # one of them
 WIDTHS = (PAGE_WIDTH, COLUMN_WIDTH)
-WIDTHS_HELP = "width in inches: 7 for a whole page (default), 3.5 for one of two columns"
+WIDTH_RANGE = (1.0, 60.0)
+WIDTHS_HELP = "width of the figures in inches, such as 3.5 for one of two columns (default: that of --style, else 7)"
 GENERATED = Path("figures", "generated")
 OWN_FIGURES = Path("my_figures")
+PAGE_FOLDER = OWN_FIGURES / "paper"
 DESCRIPTION_OF_ALL = """Draw the figures of all experiments and theory scripts from their recorded results.
 
 Nothing is trained, and no data set is needed. Each figure is written as NAME.pdf for print and NAME.png for the screen.
@@ -20,9 +24,31 @@ to no experiment, have changed settings or are unfinished are drawn worker by wo
 examples:
   python -m figures.all                                         every figure, the paper's first
   python -m figures.all --paper                                 the paper's six figures
+  python -m figures.all --page                                  the same with their tables, on one page
   python -m figures.all --only sparsity theory_floor            the figures of two scripts
   python -m figures.all --only sparsity.cpu                     from preset cpu instead of the default preset
   python -m figures.all --results my_results --out my_results   from your own runs"""
+
+
+def _width(text: str) -> float:
+    least, most = WIDTH_RANGE
+    try:
+        if least <= (inches := float(text)) <= most:
+            return inches
+    except ValueError:
+        pass
+    raise argparse.ArgumentTypeError(f"{brief(text)} is not a number of inches from {least:g} to {most:g}")
+
+
+def add_style_options(parser: argparse.ArgumentParser) -> None:
+    """Add --width and --style for ``sheets.requested``. A user's method keeps an option that has one of these names."""
+    parser.set_defaults(figure_width=None, figure_style=None)
+    group = parser.add_argument_group("style of the figures")
+    if "--width" not in parser._option_string_actions:
+        group.add_argument("--width", dest="figure_width", type=_width, metavar="INCHES", help=WIDTHS_HELP)
+    if "--style" not in parser._option_string_actions:
+        described = "matplotlib style file with your fonts and sizes, or the name of a built-in style"
+        group.add_argument("--style", dest="figure_style", type=Path, metavar="FILE", help=described)
 
 
 def parser(name: str) -> Parser:
@@ -30,22 +56,28 @@ def parser(name: str) -> Parser:
     one_figure = f"Draw {name} from the recorded runs, as PDF and PNG. The caption is written to a text file."
     p = Parser(description=DESCRIPTION_OF_ALL if name == "all" else one_figure)
     p.add_argument("--results", type=Path, default=Path("results"), help="folder of the runs (default: results)")
-    p.add_argument("--width", type=float, default=PAGE_WIDTH, choices=WIDTHS, help=WIDTHS_HELP)
     p.add_argument(
         "--out",
         type=Path,
-        help="output folder (default: figures/generated for the recorded runs, and my_figures for any others; with "
-        "--width 3.5, its subfolder column)",
+        help="output folder (default: figures/generated for the recorded runs in the usual style, else my_figures; "
+        "with --width 3.5, its subfolder column)",
     )
     if name == "all":
         selection = p.add_mutually_exclusive_group()
         selection.add_argument("--paper", action="store_true", help="draw only the paper's six figures")
+        selection.add_argument(
+            "--page",
+            action="store_true",
+            help="also write the tables, and index.html with all tables and figures: the paper's six experiments for "
+            f"the recorded runs, and everything for your own (default folder: {PAGE_FOLDER})",
+        )
         selection.add_argument(
             "--only",
             nargs="+",
             metavar="NAME",
             help="draw only the figures of these scripts; NAME.PRESET selects a preset (default: all but the searches)",
         )
+    add_style_options(p)
     return p
 
 

@@ -41,7 +41,7 @@ def mean_against_bytes(axes: Axes, methods: dict[str, list[Run]]) -> None:
             level, look, named = band(values)[0][-1], style.look(label), style.verbatim(label)
             axes.axhline(level, color=look.color, linestyle=look.linestyle)
             axes.text(0.03, 0.03, f"dotted: where\n{named}\n(0 MB) ended", transform=axes.transAxes, ha="left",
-                      color=look.color, fontsize=style.SMALLEST)  # fmt: skip
+                      color=look.color, fontsize=style.small())  # fmt: skip
 
 
 def consensus_against_epoch(axes: Axes, methods: dict[str, list[Run]]) -> None:

@@ -25,8 +25,8 @@ def panel_letter(index: int) -> str:
 
 
 def letter_panels(figure: Figure) -> None:
-    """Begin each title with the letter by which the caption and the source data refer to its panel."""
-    for index, axes in enumerate(figure.axes):
+    """Begin the title of each of several panels with the letter by which the caption and the source data name it."""
+    for index, axes in enumerate(figure.axes if len(figure.axes) > 1 else ()):
         axes.set_title(f"({panel_letter(index)}) {axes.get_title(loc='left')}".strip(), loc="left")
 
 

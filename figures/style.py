@@ -1,9 +1,8 @@
-"""How every figure looks: two widths, a fixed colour and marker per method, reproducible files.
+"""How every figure looks: panels, legends, captions, a fixed colour and marker per method, reproducible files.
 
 Figures are made without pyplot, so nothing here touches the backend of a notebook that imports it.
 """
 
-import contextlib
 import io
 import re
 import textwrap
@@ -11,7 +10,6 @@ from collections.abc import Callable, Sequence
 from pathlib import Path
 from weakref import WeakKeyDictionary
 
-import matplotlib.style
 import numpy as np
 from matplotlib.artist import Artist
 from matplotlib.axes import Axes
@@ -25,75 +23,25 @@ from aldsgd.compat.names import lost
 from aldsgd.records.store import check_folder
 from aldsgd.support.cache import replace_file
 from aldsgd.support.errors import ConfigError
+from experiments.report.escaping import escape_formula, printable
 from figures import source_data
 from figures.looks import Look, look, look_of, looks  # noqa: F401
 from figures.options import COLUMN_WIDTH, PAGE_WIDTH, WIDTHS  # noqa: F401
+from figures.sheets import SMALLEST, figure_size, magnification, magnify_marks, narrow, sheet, small  # noqa: F401
 
 __getattr__ = lost(__name__)
 
-SMALLEST = 6.5  # points: no text is smaller
 FEW = 8  # a curve of more points has its interval shaded
 BESIDE = 12  # points over which curves of few points stand beside one another
 # Colours of no method: of what is not one, and of what went wrong or was claimed.
 INK, ALERT = "0.25", "#C00000"
 #: What is beside the point of a figure: its curves, and their names.
 ASIDE, ASIDE_NAME = "0.8", "0.55"
-RC = {
-    "font.family": "DejaVu Sans",  # comes with matplotlib, so it is the same everywhere
-    "font.size": 8,
-    "axes.labelsize": 8,
-    "axes.titlesize": 8,
-    "axes.titlelocation": "left",
-    "axes.linewidth": 0.6,
-    "axes.spines.top": False,
-    "axes.spines.right": False,
-    "axes.grid": True,
-    "axes.axisbelow": True,
-    "grid.color": "0.9",
-    "grid.linewidth": 0.5,
-    "xtick.labelsize": 7,
-    "ytick.labelsize": 7,
-    "xtick.major.width": 0.6,
-    "ytick.major.width": 0.6,
-    "legend.fontsize": 7,
-    "legend.frameon": False,
-    "lines.linewidth": 1.2,
-    "lines.markeredgecolor": "white",
-    "lines.markeredgewidth": 0.4,
-    "pdf.fonttype": 42,  # TrueType: text in the PDF stays text
-    "figure.dpi": 100,
-    "savefig.dpi": 150,  # PNG files are for the screen, PDF files for print
-}
-
-
-COLUMN_RC = {
-    "font.size": 7,
-    "axes.labelsize": 7,
-    "axes.titlesize": 7,
-    "xtick.labelsize": SMALLEST,
-    "ytick.labelsize": SMALLEST,
-    "legend.fontsize": SMALLEST,
-    "lines.linewidth": 1.0,
-}
-
-
-def sheet(width: float = PAGE_WIDTH) -> contextlib.AbstractContextManager:
-    """The style sheet of figures this wide (inches); make and save them inside it.
-
-    The user's own matplotlibrc does not count.
-    """
-    own = COLUMN_RC if width < PAGE_WIDTH else {}
-    return matplotlib.style.context(["default", RC | own | {"figure.figsize": (width, width)}])
-
-
-def narrow() -> bool:
-    """Whether the sheet in force is that of a figure in one column."""
-    return matplotlib.rcParams["figure.figsize"][0] < PAGE_WIDTH
 
 
 def empty(height: float) -> Figure:
     """A figure (inches high) without panels that arranges itself."""
-    fig = Figure(figsize=(matplotlib.rcParams["figure.figsize"][0], height), layout="constrained")
+    fig = Figure(figsize=figure_size(height), layout="constrained")
     FigureCanvasAgg(fig)
     return fig
 
@@ -125,6 +73,7 @@ def tidy(fig: Figure) -> None:
 
     Panels may all be labelled, wherever they stand.
     """
+    magnify_marks(fig)
     placed = [(axes, axes.get_subplotspec()) for axes in fig.axes if axes.get_subplotspec() is not None]
     others = [*fig.legends, *fig.texts]
     height = fig.get_figheight() - sum(other.get_window_extent().height for other in others) / fig.dpi
@@ -141,8 +90,8 @@ def tidy(fig: Figure) -> None:
                 axes.set_ylabel("")
                 axes.tick_params(labelleft=False)
         rows, columns = spec.get_gridspec().get_geometry()
-        wide = len(spec.colspan) / columns * fig.get_figwidth() - 0.4  # less the numbers of the axis
-        high = len(spec.rowspan) / rows * height - 0.4
+        wide = len(spec.colspan) / columns * fig.get_figwidth() - 0.4 * magnification()  # less the numbers of the axis
+        high = len(spec.rowspan) / rows * height - 0.4 * magnification()
         axes.set_title(wrapped(axes.get_title(loc="left"), axes.title.get_fontsize(), wide))
         axes.set_ylabel(wrapped(axes.get_ylabel(), axes.yaxis.label.get_fontsize(), high))
         axes.set_xlabel(wrapped(axes.get_xlabel(), axes.xaxis.label.get_fontsize(), wide))
@@ -168,7 +117,7 @@ def wrapped(text: str, size: float, inches: float) -> str:
 
 def verbatim(name: str) -> str:
     """A name that a user may have chosen, of which matplotlib takes nothing for a formula."""
-    return name.replace("$", r"\$")
+    return "\n".join(map(printable, name.split("\n"))).replace("$", r"\$")
 
 
 def brief(label: str) -> str:
@@ -254,7 +203,7 @@ def name_ends(axes: Axes, curves: Sequence[tuple[str, float, str]]) -> None:
     Each is (name, last value, colour). Call it last, when the limits of the axis stand.
     """
     axes.figure.draw_without_rendering()
-    gap = 1.25 * SMALLEST * axes.figure.dpi / 72
+    gap = 1.25 * small() * axes.figure.dpi / 72
     known = sorted((axes.transData.transform((axes.get_xlim()[1], y))[1], name, color) for name, y, color in curves
                    if np.isfinite(y))  # fmt: skip
     heights = [height for height, *_ in known]
@@ -269,7 +218,7 @@ def name_ends(axes: Axes, curves: Sequence[tuple[str, float, str]]) -> None:
     for height, (_, name, color) in zip(heights, known, strict=True):
         share = (height - axes.bbox.y0) / axes.bbox.height
         axes.annotate(brief(name), (1, share), (4, 0), xycoords="axes fraction", textcoords="offset points",
-                      color=color, va="center", fontsize=SMALLEST, annotation_clip=False)  # fmt: skip
+                      color=color, va="center", fontsize=small(), annotation_clip=False)  # fmt: skip
 
 
 def plain_log(axes: Axes, which: str = "x", ticks: int = 4) -> None:
@@ -285,7 +234,7 @@ def legend(
     fig: Figure, labels: Sequence[str], columns: int = 4, note: str = "", shown: Callable[[str], Look] = look
 ) -> None:
     """Add a legend of methods below all panels, and a note to the caption. shown: gives the look of a label."""
-    handles = [Line2D([], [], **shown(label)._asdict(), label=wrapped(brief(label), SMALLEST, fig.get_figwidth() - 0.6))
+    handles = [Line2D([], [], **shown(label)._asdict(), label=wrapped(brief(label), small(), fig.get_figwidth() - 0.6))
                for label in labels]  # fmt: skip
     key(fig, handles, columns, note, handlelength=2 if narrow() else 2.6)
 
@@ -329,7 +278,8 @@ def save(fig: Figure, stem: Path) -> list[Path]:
     if text := caption_of(fig):
         write_file(Path(f"{stem}.caption.txt"), f"{text}\n".encode())
     if len(values := source_data.source_table(fig)):
-        table = values.to_csv(index=False, float_format="%.10g", lineterminator="\n")
+        text_columns = {name: values[name].map(escape_formula) for name in values.select_dtypes(exclude="number")}
+        table = values.assign(**text_columns).to_csv(index=False, float_format="%.10g", lineterminator="\n")
         write_file(Path(f"{stem}{source_data.SUFFIX}"), table.encode())
     return written
 

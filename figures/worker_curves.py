@@ -1,6 +1,6 @@
 """Every worker's training loss, test curve and final result, for any logs. ``figures.all`` and ``compare`` draw it."""
 
-from collections.abc import Sequence
+from collections.abc import Collection, Sequence
 from pathlib import Path
 
 import pandas as pd
@@ -10,6 +10,7 @@ from matplotlib.lines import Line2D
 from matplotlib.ticker import MaxNLocator
 
 from experiments.report import comparison
+from experiments.report.cells import shown_text
 from experiments.report.external_logs import external_logs
 from experiments.report.worker_logs import (
     WorkerLog,
@@ -46,7 +47,7 @@ def plot_rows(axes: Axes, log: WorkerLog, rows: pd.DataFrame, *, x: str, quantit
         MaxNLocator(4 if x == "epoch" else 8, integer=True, min_n_ticks=1, steps=[1, 2, 5, 10])
     )
     described = rows[["seed", "epoch", "worker", "value"]].dropna(subset="value")
-    described = described.assign(quantity=quantity, method=log.name, dataset=log.dataset, graphs=log.graphs)
+    described = described.assign(quantity=quantity, method=log.label, dataset=log.dataset, graphs=log.graphs)
     source_data.record(axes, described.to_dict("records"))
 
 
@@ -64,7 +65,7 @@ def plot_logs(logs: Sequence[WorkerLog]) -> Figure:
         plot_rows(loss, log, losses, x="epoch", quantity="training loss", workers=workers)
         plot_rows(curve, log, curves, x="epoch", quantity=log.quantity, workers=workers)
         plot_rows(final, log, log.final, x="worker", quantity=log.quantity, workers=workers)
-        loss.set_title(style.verbatim(log.name))
+        loss.set_title(style.verbatim(shown_text(log.label)))
         final.set(title=f"Epoch {log.last_epoch}", xlim=(-0.6, workers - 0.4))
     if workers <= MOST_LOOKS:
         handles = [
@@ -84,16 +85,17 @@ def draw_logs(logs: Sequence[WorkerLog], stem: Path, width: float = style.PAGE_W
     for log in logs:
         if len(log.rows):
             by_quantity.setdefault(log.quantity, []).append(log)
-    size = 4 if width >= style.PAGE_WIDTH else 2
-    pages = [alike[start : start + size] for alike in by_quantity.values() for start in range(0, len(alike), size)]
     written = []
     with style.sheet(width):
+        size = 2 if style.narrow() else 4
+        pages = [alike[start : start + size] for alike in by_quantity.values() for start in range(0, len(alike), size)]
         for number, page in enumerate(pages, start=1):
             written += style.save(plot_logs(page), stem if number == 1 else Path(f"{stem}_{number}"))
     return written
 
 
-def logs_outside_experiments(folder: Path) -> list[WorkerLog]:
-    """Return what a folder holds beside the complete runs of its experiments."""
-    selections = comparison.distinct([*map(with_changed_options, comparison.gathered(unlisted_runs(folder)))])
+def logs_outside_experiments(folder: Path, shown: Collection[str] = ()) -> list[WorkerLog]:
+    """Return what a folder holds beside the complete runs of its experiments and those with the keys ``shown``."""
+    runs = [run for run in unlisted_runs(folder) if run.key not in shown]
+    selections = comparison.distinct([*map(with_changed_options, comparison.gathered(runs))])
     return [*map(log_of_runs, selections), *unfinished_logs(folder), *external_logs(folder)]

@@ -153,6 +153,6 @@ def test_the_subfolders_of_the_figures_are_imported_only_by_name():
 
 
 def test_the_top_levels_of_the_baselines_and_the_figures_stay_short():
-    assert len(list(ROOT.glob("baselines/*.py"))) <= 7 and len(list(ROOT.glob("figures/*.py"))) <= 12
+    assert len(list(ROOT.glob("baselines/*.py"))) <= 7 and len(list(ROOT.glob("figures/*.py"))) <= 13
     assert imports().has_edge("baselines.related.beer", "baselines.related.choco")
     assert imports().has_edge("baselines.related.choco", "baselines.dpsgd")

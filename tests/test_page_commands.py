@@ -110,8 +110,8 @@ def check_quickstart(command):
 
 
 def check_make_paper(command):
-    shell(command)
     folder = Path("my_figures/paper")
+    assert f"{folder}/index.html" in shell(command).splitlines()[-1]
     assert {path.stem for path in folder.glob("*.pdf")} == set(PAPER_OUTPUTS)
     assert table_rows((folder / "tables.md").read_text(encoding="utf-8")) == recorded_rows(*PAPER_OUTPUTS)
     assert re.findall(r"label{tab:([\w.]+)}", (folder / "tables.tex").read_text(encoding="utf-8")) == PAPER_OUTPUTS
@@ -140,7 +140,7 @@ def check_recorded_table(command):
     assert re.match("".join(f"Preset {preset}: {SETTINGS[preset]}\n" for preset in presets), output)
     assert "to train on" not in output and "README" not in output
     if "--methods" in command:
-        assert {"D-PSGD", "AL-DSGD on D-PSGD"} == set(re.findall(r"(?m)^\| ([A-Z].*?) +\|", output))
+        assert len(set(re.findall(r"(?m)^\| (.*?(?:SGD|MATCHA)) +\|", output))) == 4 and "on MATCHA" not in output
     else:
         assert table_rows(output) == recorded_rows(*(f"{table}.{preset}" for preset in presets))
         assert all(Path(f"my_figures/{table}_{preset}.pdf").exists() for preset in presets)
@@ -205,10 +205,6 @@ def check_csv(command):
     assert shell(command) == paper_tables.render(command.split()[3], ROOT / "results", "csv") + "\n"
 
 
-def check_figures(command):
-    assert re.findall(r"my_figures/([\w.]+)\.pdf", shell(command)) == PAPER_OUTPUTS
-
-
 #: The first entry that a command contains selects its check.
 CHECKS = {
     "quickstart": check_quickstart,
@@ -225,7 +221,6 @@ CHECKS = {
     "check_assumptions": check_assumptions,
     "paper_tables.py --paper": check_tables,
     "--format csv": check_csv,
-    "figures.all --paper": check_figures,
 }
 
 

@@ -299,19 +299,23 @@ GIVEN = {
     "experiments.theory_scaling": "aldsgd.theory.many_workers",
     "experiments.theory_staleness": "aldsgd.theory.virtual_time",
     "figures.common": "experiments.report.captions figures.style",
-    "figures.style": "figures.options aldsgd.method.catalogue",
+    "figures.style": "figures.sheets figures.options aldsgd.method.catalogue",
     "paper_tables": "experiments.report.layouts",
     "aldsgd.console": "aldsgd.compat.commands",
     "aldsgd.support.commands": "aldsgd.compat.commands",
     "experiments.all": "experiments.compat.commands experiments.compat.removed aldsgd.training.watching",
     "experiments.report.claims_page": "experiments.compat.removed",
     "experiments.report.full_size_claims": "experiments.compat.full_size_claims",
+    "experiments.report.latex_tables": "experiments.compat.removed",
     "experiments.report.layouts": "experiments.report.latex_tables experiments.compat.removed",
     "experiments.report.statements": "experiments.compat.removed",
     "experiments.report.tables.cpu_engines": "experiments.compat.removed",
     "experiments.running.script": "experiments.compat.commands experiments.cli.study_command experiments.shared.scales",
     "figures.all": "figures.catalogue",
     "figures.theory.floor": "experiments.compat.removed",
+    **dict.fromkeys(
+        [f"figures.paper.{name}" for name in ("common", "communication", "main_result")], "experiments.compat.figures"
+    ),
 }
 #: The paper's scripts that also held their extended study: the name under which each asks for old names -> its own.
 EXTENDED = {"published": "main_result"} | {

@@ -5,6 +5,7 @@ from collections.abc import Sequence
 from experiments.cli.override_options import add_override_options
 from experiments.running.options import OWN, RECORDED, Parser, add_wide, parser, positive
 from experiments.study.definition import Study
+from figures.options import PAGE_WIDTH
 
 #: Where the paper's scripts write their figures by default.
 FIGURE_FOLDER = "my_figures"
@@ -15,7 +16,7 @@ def make_parser(studies: Sequence[Study], description: str) -> Parser:
     """Return the parser of a command that consists of these studies."""
     study, *extended = studies
     arguments = parser(description, None, preset=RECORDED, jobs=True, presets=study.seeds)
-    arguments.set_defaults(details=False, workers=None)
+    arguments.set_defaults(details=False, workers=None, figure_width=PAGE_WIDTH)
     if not study.fixed:
         preset = arguments._option_string_actions["--preset"]
         preset.help = str(preset.help).replace(RECORDED, DEFAULT_PRESET)

@@ -14,6 +14,7 @@ from experiments.report.comparison import Selection, compared, distinct, latest
 from experiments.report.external_logs import external_logs
 from experiments.report.layouts import LAYOUTS, layout
 from experiments.report.paper.main_result import headline_rows
+from experiments.report.paper.wording import method_label
 from experiments.report.worker_logs import WorkerLog, final_table, log_of_runs, read_csv_log, unfinished_logs
 from experiments.running.options import OWN
 from experiments.study.catalogue import default_folder, load_study
@@ -40,7 +41,7 @@ def find_sources(options: Namespace, select: Callable[[str], Selection]) -> list
     if all(isinstance(source, WorkerLog) and source.name.endswith("(external)") for source in sources):
         study = load_study("main_result")
         rows = headline_rows(study.load(default_folder([study], "paper"), "paper"))
-        sources += [Selection(row.label, row.runs) for row in rows if row.runs]
+        sources += [Selection(method_label(row.label, row.config), row.runs) for row in rows if row.runs]
     return sources
 
 

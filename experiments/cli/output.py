@@ -3,7 +3,8 @@
 import hashlib
 import re
 import sys
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
+from functools import partial
 from pathlib import Path
 
 from aldsgd.records.runs import write
@@ -11,13 +12,15 @@ from aldsgd.support.commands import call
 from aldsgd.support.errors import ConfigError, amount
 from experiments.cli.arguments import FIGURE_FOLDER
 from experiments.report.cells import Table
-from experiments.report.layouts import LAYOUTS, layout, to_latex
+from experiments.report.layouts import LAYOUTS, layout, to_csv, to_latex
+from experiments.report.paper.effect import effect_table
 from experiments.report.paper.sparsity import degree_name
 from experiments.report.paper.wording import group_name, omitted_note, setting
 from experiments.running.wrapping import wrapped
 from experiments.study.definition import Study
 from experiments.study.lookup import Planned, find_runs
 from experiments.study.results import Recorded, Results
+from figures.options import PAGE_WIDTH
 
 MAX_SUFFIX = 90
 WITHOUT_DATA = "To try it without any download, use --preset cpu --dataset digits"
@@ -39,16 +42,52 @@ def file_stem(study: Study, results: Results) -> str:
     return "_".join(filter(None, (study.output, results.preset, changes)))
 
 
-def write_files(study: Study, results: Recorded, table: Table, folder: Path) -> list[Path]:
+def write_files(study: Study, results: Recorded, table: Table, folder: Path, width: float = PAGE_WIDTH) -> list[Path]:
     """Write the figures and the LaTeX table, and return their paths."""
     from figures.catalogue import save_figures  # only here, since it loads matplotlib
 
     stem = folder / (file_stem(study, results) if isinstance(results, Results) else results.name)
-    paths = save_figures(study, results, stem)
-    latex_path = stem.with_name(f"{stem.name}.tex")
-    write({latex_path: to_latex(table, label=study.output) + "\n"})
-    beside = [stem.with_name(stem.name + suffix) for suffix in (".caption.txt", ".source.csv")]
-    return [*paths, *filter(Path.exists, beside), latex_path]
+    return _write_beside(stem, save_figures(study, results, stem, width), {".tex": to_latex(table, label=study.output)})
+
+
+def _write_effect(changed: Results, defaults: Results, table: Table, stem: Path, width: float) -> list[Path]:
+    from figures.paper.effect import save_effect  # only here, since it loads matplotlib
+
+    texts = {".tex": to_latex(table, label=stem.name), ".csv": to_csv(table)}
+    return _write_beside(stem, save_effect(changed, defaults, stem, width), texts)
+
+
+def _write_beside(stem: Path, figures: Sequence[Path], texts: Mapping[str, str]) -> list[Path]:
+    """Write a table, given as suffix -> text, beside a figure. Return the files of both."""
+    tables = {Path(f"{stem}{suffix}"): f"{text}\n" for suffix, text in texts.items()}
+    write(tables)
+    beside = [Path(f"{stem}{suffix}") for suffix in (".caption.txt", ".source.csv")]
+    return [*figures, *filter(Path.exists, beside), *tables]
+
+
+def _report_files(write_them: Callable[[], list[Path]], *, strict: bool) -> None:
+    """Write files and name them. Unless ``strict``, a failure is only a warning."""
+    try:
+        paths = write_them()
+    except (ConfigError, ImportError) as error:
+        if strict:
+            raise ConfigError(str(error)) from None
+        print(f"warning: no figure was written: {error}", file=sys.stderr)
+    else:
+        print("", *(f"wrote {path}" for path in paths), sep="\n", file=sys.stderr, flush=True)
+
+
+def show_effect(
+    study: Study, changed: Results, defaults: Results, *, wide: bool | None, out: str | None, strict: bool, width: float
+) -> bool:
+    """Print the table of a changed setting, and write it with its figure. Return whether any run was compared."""
+    if (table := effect_table(changed, defaults)) is None:
+        return False
+    print()
+    print_table(table, wide)
+    stem = Path(out or FIGURE_FOLDER, f"{file_stem(study, changed)}_effect")
+    _report_files(partial(_write_effect, changed, defaults, table, stem, width), strict=strict)
+    return True
 
 
 def print_table(table: Table, wide: bool | None) -> None:
@@ -65,7 +104,9 @@ def print_with_notes_below(table: Table, results: Results, wide: bool | None) ->
         print(f"\n{wrapped(f'Notes: {notes.strip()}')}", flush=True)
 
 
-def show(study: Study, results: Recorded, *, wide: bool | None, out: str | None, strict: bool) -> None:
+def show(
+    study: Study, results: Recorded, *, wide: bool | None, out: str | None, strict: bool, width: float = PAGE_WIDTH
+) -> None:
     """Print the table and write the files.
 
     ``strict`` says that the user asked for the files. Otherwise a failure to write them is only a warning, and a fixed
@@ -82,14 +123,7 @@ def show(study: Study, results: Recorded, *, wide: bool | None, out: str | None,
         print_with_notes_below(table, results, wide)
     if not results.has_runs or (study.fixed and not strict):
         return
-    try:
-        paths = write_files(study, results, table, Path(out or FIGURE_FOLDER))
-    except (ConfigError, ImportError) as error:
-        if strict:
-            raise ConfigError(str(error)) from None
-        print(f"warning: no figure was written: {error}", file=sys.stderr)
-    else:
-        print("", *(f"wrote {path}" for path in paths), sep="\n", file=sys.stderr, flush=True)
+    _report_files(partial(write_files, study, results, table, Path(out or FIGURE_FOLDER), width), strict=strict)
 
 
 def missing_runs(results: Results, training_command: str) -> str:

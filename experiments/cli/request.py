@@ -54,8 +54,14 @@ class Request:
 
     def with_default_coefficients(self) -> "Request":
         """Return the same request without the changed coefficients."""
-        overrides, typed = (replace(each, coefficients={}) for each in (self.overrides, self.typed))
-        return replace(self, overrides=overrides, typed=typed)
+        return self.with_defaults()[0] if self.typed.coefficients else self
+
+    def with_defaults(self) -> list["Request"]:
+        """Return the requests that the changed settings can be compared with, the closest first."""
+        return [
+            replace(self, typed=typed, overrides=_on_digits(typed) if self.moved_to_digits else typed)
+            for typed in self.typed.defaults()
+        ]
 
     def change_note(self) -> str:
         """Return the sentences that say what the user changed, and what was chosen for lack of data."""
@@ -116,13 +122,17 @@ def adds_runs(study: Study, overrides: Overrides, preset: str) -> bool:
     return any(trial.config.key not in declared for trial, _ in study.plan(preset, overrides=overrides))
 
 
+def _on_digits(overrides: Overrides) -> Overrides:
+    return replace(overrides, dataset="digits", model=overrides.model or "mlp", lr=overrides.lr or DIGITS_LR)
+
+
 def on_digits_if_no_data(study: Study, options: Namespace, overrides: Overrides) -> Overrides:
     """Move new runs to the bundled digits if there is no data to train them on, so that they still give a table."""
     if options.preset or overrides.dataset or data_is_available(options):
         return overrides
     if not adds_runs(study, overrides, usual_preset(study)):
         return overrides
-    return replace(overrides, dataset="digits", model=overrides.model or "mlp", lr=overrides.lr or DIGITS_LR)
+    return _on_digits(overrides)
 
 
 def usual_preset(study: Study) -> str:

@@ -2,10 +2,13 @@
 
 import shlex
 import sys
+from argparse import Namespace
 from collections.abc import Sequence
+from contextlib import AbstractContextManager, nullcontext
 from dataclasses import replace
 from functools import partial
 from pathlib import Path
+from typing import Any
 
 from aldsgd.support import attempt
 from aldsgd.support.commands import call
@@ -18,7 +21,6 @@ from experiments.cli.heading import print_heading
 from experiments.cli.override_options import add_method_options
 from experiments.cli.request import Request, data_is_named, read_request
 from experiments.cli.training import RunList, complete_runs, distinct, plan_command, train
-from experiments.report.paper.effect import effect_table
 from experiments.running.command import Session, command
 from experiments.running.gpus import with_working_gpus
 from experiments.running.options import launched
@@ -26,7 +28,9 @@ from experiments.running.runner import NOTHING_TO_TRAIN
 from experiments.study.catalogue import RESULTS, default_folder, extended_studies
 from experiments.study.definition import Study
 from experiments.study.lookup import Planned, find_runs
+from experiments.study.overrides import Overrides
 from experiments.study.results import Results
+from figures.options import PAGE_WIDTH, add_style_options
 
 NO_RECORDED_RUNS = (
     "note: the recorded runs are not here. The package includes only those of the paper's experiments; run this "
@@ -49,7 +53,22 @@ def run_studies(studies: Sequence[Study], description: str, session: Session, **
     parser.set_defaults(**defaults)
     if not studies[0].fixed:
         add_method_options(parser, sys.argv[1:])
-    request = read_request(studies, parser.parse_args())
+    add_style_options(parser)
+    options = parser.parse_args()
+    with _figure_style(options) as options.figure_width:
+        return _carry_out(read_request(studies, options), session)
+
+
+def _figure_style(options: Namespace) -> AbstractContextManager[float]:
+    """Read the style file before anything is trained. Without one, matplotlib is not loaded yet."""
+    if options.figure_style is None:
+        return nullcontext(options.figure_width or PAGE_WIDTH)
+    from figures.sheets import requested
+
+    return requested(options.figure_width, options.figure_style)
+
+
+def _carry_out(request: Request, session: Session) -> Request:
     run_lists = plan(request)
     if request.action is Action.TRAIN and request.execution.device != "cpu" and _needs_runner(request, run_lists):
         request = replace(request, execution=with_working_gpus(request.execution))
@@ -101,10 +120,23 @@ def print_plan(request: Request, run_lists: Sequence[RunList]) -> None:
     print(output.format_plan(f"Preset {request.preset}{changes}", sections, extended, request.folders))
 
 
+def _asks_question(typed: Overrides) -> bool:
+    """Return whether a change calls for a comparison with the default.
+
+    Fewer epochs are usually meant to save time, and a dataset needs its own model and learning rate.
+    """
+    return bool(typed.coefficients or typed.method_options or typed.settings or (typed.lr and not typed.dataset))
+
+
+def _trains_defaults(request: Request) -> bool:
+    """Return whether the default setting is trained too. On the digits, that takes seconds."""
+    return _asks_question(request.typed) and request.overrides.dataset == "digits"
+
+
 def runs_to_store(request: Request, run_lists: Sequence[RunList]) -> list[Planned]:
     """Return the runs that the results folder needs: those of the lists, unless another folder provides them."""
-    if request.moved_to_digits and request.overrides.coefficients:
-        run_lists = [*run_lists, *plan(request.with_default_coefficients())]  # to show what the change did
+    if _trains_defaults(request):
+        run_lists = [*run_lists, *plan(request.with_defaults()[0])]
     runs = distinct(run for run_list in run_lists for run in run_list.runs)
     elsewhere = find_runs([config for _, _, config in runs], request.folders[1:])
     return [run for run, found in zip(runs, elsewhere, strict=True) if found is None]
@@ -183,26 +215,35 @@ def print_verdicts(request: Request) -> None:
         output.print_paragraphs([*study.verdicts(full_size), notice])
 
 
+def _output_options(options: Namespace) -> dict[str, Any]:
+    out = options.out or options.results
+    return {"wide": options.wide, "out": out, "strict": bool(options.out), "width": options.figure_width}
+
+
 def show_preset(request: Request) -> Results:
     """Print the table of one preset, say how to train its missing runs, and return its results."""
     options, results = request.options, request.load()
-    output.show(request.study, results, wide=options.wide, out=options.out or options.results, strict=bool(options.out))
-    if request.overrides.coefficients:
-        print_effect(request, results)
+    output.show(request.study, results, **_output_options(options))
+    print_effect(request, results)
     if results.missing():
         print(f"\n{output.missing_runs(results, request.training_command())}")
     return results
 
 
 def print_effect(request: Request, results: Results) -> None:
-    """Compare the changed coefficients with the default ones, and say how to train the latter if they are missing."""
-    default_request = request.with_default_coefficients()
-    defaults = default_request.load()
-    if (table := effect_table(results, defaults)) is not None:
-        print()
-        output.print_table(table, request.options.wide)
-    if any(row.missing_seeds for row in defaults.rows if row.config.method == "aldsgd"):
-        print(f"\nTo train the default coefficients in the same setting: {default_request.training_command()}")
+    """Compare a changed setting with the closest recorded default, and say how to train what that lacks."""
+    candidates = request.with_defaults()
+    for default in candidates:
+        defaults = default.load()
+        if output.show_effect(request.study, results, defaults, **_output_options(request.options)):
+            break
+    else:
+        if not (_asks_question(request.typed) and results.has_runs):
+            return
+        default, defaults = candidates[0], candidates[0].load()
+    unaffected = {row.config.key for row in results.rows}
+    if any(row.missing_seeds and row.config.key not in unaffected for row in defaults.rows):
+        print(f"\nTo compare with the default setting, train it and repeat this command: {default.training_command()}")
 
 
 def show_stored_list(request: Request, study: Study, run_list: RunList) -> None:
@@ -215,7 +256,9 @@ def show_stored_list(request: Request, study: Study, run_list: RunList) -> None:
         recorded = study.load(folder)
         if recorded.preset != request.preset or request.preset == "long":
             recorded = study.load(folder, request.preset)
-        output.show(study, recorded, wide=options.wide, out=options.out, strict=bool(options.out))
+        output.show(
+            study, recorded, wide=options.wide, out=options.out, strict=bool(options.out), width=options.figure_width
+        )
     if len(complete) < len(run_list.runs):
         print(output.missing_long_runs(study.name, [run for run in run_list.runs if run not in complete]))
     if study is request.study and request.execution.results != RESULTS and not options.out:

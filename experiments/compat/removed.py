@@ -1,5 +1,6 @@
 """Constants and helpers of released versions that the project no longer uses."""
 
+import re
 from collections.abc import Mapping
 from textwrap import wrap
 from typing import Any
@@ -9,6 +10,9 @@ from experiments.report.claims import Claim, judge
 from experiments.report.claims_page import cell_of, commands, covers, leading, on
 from experiments.report.latex_tables import latex
 from experiments.shared.scales import PAPER_CIFAR10
+
+# experiments.report.latex_tables
+BOLD = re.compile(r"\*\*[^*]+\*\*")
 
 # experiments.all
 RATES = {

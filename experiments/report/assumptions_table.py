@@ -20,6 +20,7 @@ from aldsgd.theory.contraction import BELOW_ONE, Contraction, with_total
 from aldsgd.theory.orders import CORE
 from aldsgd.theory.setting import Setting
 from experiments.report.assumptions_summary import describe_input, summarise
+from experiments.report.escaping import escape_formula
 
 if TYPE_CHECKING:
     from matplotlib.figure import Figure
@@ -146,7 +147,7 @@ def as_csv(
         low, high = ("" if math.isnan(end) else end for end in (check.low, check.high))
         verdict = VERDICTS[check.holds].lower()
         result = [key, check.assumption, check.value, verdict, check.consequence, low, high, check.method]
-        writer.writerow([*result, *options.values()])
+        writer.writerow(map(escape_formula, [*result, *options.values()]))
     return text.getvalue()
 
 

@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 
 from aldsgd.support.errors import ConfigError
 from aldsgd.support.statistics import Interval, verdict
+from experiments.report.escaping import printable
 from experiments.report.headings import default_heading
 from experiments.report.runs import Runs
 
@@ -16,6 +17,22 @@ if TYPE_CHECKING:
     import pandas as pd
 
 UNKNOWN = "not measured"
+
+
+class Label(str):
+    """A cell that programs know by one text and readers by another, ``shown``."""
+
+    shown: str
+
+    def __new__(cls, text: str, shown: str = "") -> "Label":
+        label = super().__new__(cls, text)
+        label.shown = shown or text
+        return label
+
+
+def shown_text(cell: object) -> str:
+    """Return what a reader sees of a cell."""
+    return cell.shown if isinstance(cell, Label) else str(cell)
 
 
 class Table(NamedTuple):
@@ -35,17 +52,22 @@ class Table(NamedTuple):
         *,
         shown: Mapping[str, str] | None = None,
         concise: bool = False,
+        title: str = "",
+        is_markdown: bool = False,
     ) -> "Table":
         """Make a table from one dictionary per row, title -> cell.
 
         ``shown`` maps titles of columns and names of rows to what a reader sees instead. The frame and the CSV format
         keep the titles and names, because programs read them.
+
+        Every format shows the caption and the cells as plain text, since they may hold names that a user chose. With
+        ``is_markdown``, their links, code and bold type are markup instead. A row whose only cell is "**TEXT**" is
+        always the heading of a block.
         """
         import pandas as pd
 
         frame = pd.DataFrame(rows or [{"": UNKNOWN}], dtype=object)
-        frame.attrs["shown"] = dict(shown or {})
-        frame.attrs["concise"] = concise
+        frame.attrs.update(shown=dict(shown or {}), concise=concise, title=title, is_markdown=is_markdown)
         return cls(caption, frame, titles or {})
 
     @property
@@ -57,6 +79,15 @@ class Table(NamedTuple):
     def concise(self) -> bool:
         """Whether a terminal shows all columns and the whole caption, instead of a summary."""
         return self.rows.attrs.get("concise", False)
+
+    @property
+    def title(self) -> str:
+        """A few words that distinguish the table from others; empty if its caption begins with its name."""
+        return self.rows.attrs.get("title", "")
+
+    @property
+    def is_markdown(self) -> bool:
+        return self.rows.attrs.get("is_markdown", False)
 
     def heading(self, title: str) -> str:
         """Return what a reader sees above a column."""
@@ -85,16 +116,20 @@ class Table(NamedTuple):
         names = self.rows.iloc[:, 0].astype(str)
         if not names.is_unique:
             names += ", " + self.rows.iloc[:, 1].astype(str)
-        own = self.rows[(names == row) | (names.map(self.shown.get) == row)]
+        own = self.rows[names == row]
+        if own.empty:
+            own = self.rows[[line[0] == row for line in self.text[1:]]]
         return own.iloc[0][title] if len(own) == 1 else None
 
     @property
     def text(self) -> list[list[str]]:
         """The headings of the columns, then each row as it is written."""
-        lines = [list(map(str, row)) for row in self.rows.to_numpy().tolist()]
         shown = self.shown
-        headings = [self.heading(title) for title in self.rows.columns]
-        return [headings, *([shown.get(name, name), *cells] for name, *cells in lines)]
+        lines = [[self.heading(title) for title in self.rows.columns]]
+        for row in self.rows.to_numpy().tolist():
+            name, *cells = map(shown_text, row)
+            lines.append([shown.get(name, name), *cells])
+        return [[printable(str(cell)) for cell in line] for line in lines]
 
 
 @dataclass(frozen=True)

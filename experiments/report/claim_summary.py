@@ -146,4 +146,4 @@ def summary_table(claims: Sequence[Claim], root: Path, runs: Mapping[str, Any]) 
         text = "[{}]({})".format(*CLAIM_LINKS[claim.name]) if claim.name in CLAIM_LINKS else claim.text
         cells = f"**{claim.name}.** {text}", *summarize(claim, root, runs)
         rows.append(dict(zip(("Claim", "Verdict", "Deciding number", "Setting"), cells, strict=True)))
-    return Table.of("The paper's claims.", rows)
+    return Table.of("The paper's claims.", rows, is_markdown=True)

@@ -107,7 +107,7 @@ def overview(root: Path) -> Table:
         "mean ± half-width of the 95 % Student-t interval. Each verdict is for the measure shown. CLAIMS.md has the "
         "verdict on each claim, and the table claim_evidence has further measurements."
     )
-    return Table.of(caption, rows)
+    return Table.of(caption, rows, is_markdown=True)
 
 
 def finding(claim: Claim, root: Path, runs: Mapping[str, Any]) -> claim_verdicts.Finding:
@@ -138,7 +138,11 @@ def verdict_table(root: Path) -> Table:
         rows.append(
             {"Claim": text, "Source": claim.source, "Verdict": verdict, "Evidence": evidence, "Command": command}
         )
-    return Table.of("The paper's claims. Gains are in percentage points of test accuracy, with 95 % intervals.", rows)
+    return Table.of(
+        "The paper's claims. Gains are in percentage points of test accuracy, with 95 % intervals.",
+        rows,
+        is_markdown=True,
+    )
 
 
 def evidence_table(root: Path) -> Table:

@@ -169,7 +169,8 @@ def told_apart(selections: Sequence[Selection]) -> list[Selection]:
         own = one.first.config
         differing = [n for n in own if n != "seed" and any(own[n] != other.get(n) for other in others)]
         differing = [n for n in differing if n not in idle(own)] or differing
-        found.append(Selection(", ".join([one.name, *filter(None, (shown(own, n) for n in differing))]), one.runs))
+        name = ", ".join([one.name, *filter(None, (shown(own, n) for n in differing))])
+        found.append(Selection(name, one.runs) if differing else one)
     return found
 
 

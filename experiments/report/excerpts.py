@@ -48,4 +48,6 @@ def excerpt(entry: Excerpt, root: Path, source: Callable[[str], Table]) -> Table
             cells[column] = "-" if shown is None or str(shown) == "" else shown
             groups += [runs(name).of(label)] if label in runs(name).labels else []
         rows.append(cells)
-    return Table.of(f"{entry.told}. {brief(groups or runs(name).by_label.values())}.", rows, shown=entry.shown)
+    return Table.of(
+        f"{entry.told}. {brief(groups or runs(name).by_label.values())}.", rows, shown=entry.shown, is_markdown=True
+    )

@@ -2,13 +2,14 @@
 
 import re
 import warnings
+from collections import Counter
 from pathlib import Path
 
 import pandas as pd
 
 from aldsgd.files.encodings import content_of, text_of
 from aldsgd.graphs.groups import join_first
-from aldsgd.support.errors import ConfigError, amount, brief
+from aldsgd.support.errors import ConfigError, brief
 from experiments.report.cells import Unit
 from experiments.report.worker_logs import WorkerLog
 
@@ -29,11 +30,19 @@ def external_logs(folder: Path) -> list[WorkerLog]:
             if match := FILE_NAME.fullmatch(path.name):
                 files = runs.setdefault((path.parent, match["run"]), {})
                 files.setdefault(match["metric"], {})[int(match["worker"])] = path
-    places = [place for place, _ in runs]
-    return [
-        _read_run(place.resolve().name + (f", {run}" if places.count(place) > 1 else ""), files)
-        for (place, run), files in runs.items()
-    ]
+    runs_in = Counter(place for place, _ in runs)
+    logs, empty = [], []
+    for (place, run), files in runs.items():
+        name = place.resolve().name + (f", {run}" if runs_in[place] > 1 else "")
+        if log := _read_run(name, files):
+            logs.append(log)
+        else:
+            empty.append(name)
+    if empty and not logs:
+        raise ConfigError(f"{empty[0]} has no test accuracies: they belong in files whose names end like -r0-acc.log")
+    for name in empty:
+        warnings.warn(f"{name} has no test accuracies, so it is left out", stacklevel=2)
+    return logs
 
 
 def _read_numbers(path: Path) -> pd.Series:
@@ -54,14 +63,15 @@ def _read_numbers(path: Path) -> pd.Series:
     return pd.Series(values, index=pd.RangeIndex(1, len(values) + 1, name="epoch"), dtype=float)
 
 
-def _read_run(name: str, files: Files) -> WorkerLog:
+def _read_run(name: str, files: Files) -> WorkerLog | None:
+    """Return the log of a run, or None if it stopped before its first evaluation."""
     accuracies, losses = (
         {worker: _read_numbers(path) for worker, path in sorted(files.get(metric, {}).items())}
         for metric in ("acc", "losses")
     )
     epochs = max(map(len, accuracies.values()), default=0)
     if not epochs:
-        raise ConfigError(f"{name} has no test accuracies: they belong in files whose names end like -r0-acc.log")
+        return None
     frames = [
         values.to_frame("value").assign(worker=worker, seed=None, train_loss=losses.get(worker, float("nan")))
         for worker, values in accuracies.items()
@@ -74,22 +84,39 @@ def _read_run(name: str, files: Files) -> WorkerLog:
         for worker, values in by_worker.items():
             if len(values) < epochs:
                 problems.append(f"{files[metric][worker].name} (worker {worker}) has {len(values)} of {epochs} epochs")
+    problems += _impossible_values(accuracies, losses)
     if rows["value"].max() <= 1:
         problems.append("no accuracy is above 1, but the numbers are read as percentages")
     for problem in problems:
         warnings.warn(f"{name}: {problem}", stacklevel=3)
     about = "; ".join(["logged by another program, so its setting is not verified", *problems]) + "."
-    complete = sum(len(values) == epochs for values in accuracies.values())
-    if _missing_workers(files) or complete < len(accuracies):
-        name += f", only {amount(complete, 'complete worker')}"
-        about += " Final values include only the workers that have the last epoch."
-    return WorkerLog(f"{name} (external)", rows, Unit("accuracy"), about)
+    return WorkerLog(f"{name} (external)", rows, Unit("accuracy"), about, workers=_count_workers(files)[1])
+
+
+def _impossible_values(accuracies: dict[int, pd.Series], losses: dict[int, pd.Series]) -> list[str]:
+    """Name the workers with an accuracy that is no percentage, or with a loss that is not finite."""
+    checks = (
+        (accuracies, lambda values: values.between(0, 100), "an accuracy is not between 0 and 100 %"),
+        (losses, lambda values: values.abs() < float("inf"), "a training loss is not finite"),
+    )
+    problems = []
+    for by_worker, is_valid, problem in checks:
+        invalid = {worker: values[~is_valid(values)] for worker, values in by_worker.items()}
+        found = [f"{worker} ({bad.iloc[0]:g} at epoch {bad.index[0]})" for worker, bad in invalid.items() if len(bad)]
+        if found:
+            problems.append(f"{problem} for worker{'s' * (len(found) > 1)} {join_first(found, 8)}")
+    return problems
+
+
+def _count_workers(files: Files) -> tuple[int, int]:
+    """Return how many workers the run had at least, and how many it probably had. The files do not say."""
+    seen = 1 + max(worker for by_worker in files.values() for worker in by_worker)
+    return seen, next((count for count in (USUAL_WORKERS, 2 * USUAL_WORKERS) if seen <= count), seen)
 
 
 def _missing_workers(files: Files) -> list[str]:
-    """Name the workers without accuracies. The files do not say how many workers there were."""
-    seen = 1 + max(worker for by_worker in files.values() for worker in by_worker)
-    usual = next((count for count in (USUAL_WORKERS, 2 * USUAL_WORKERS) if seen <= count), seen)
+    """Name the workers without accuracies."""
+    seen, usual = _count_workers(files)
     problems = []
     for workers, condition in ((range(seen), ""), (range(seen, usual), f", if the run had the usual {usual} workers")):
         if missing := [str(worker) for worker in workers if worker not in files["acc"]]:

@@ -80,7 +80,7 @@ def catalogue(root: Path) -> Table:
         "NAME` trains one, and `--help NAME` prints its options. In Python, import the class, as in `from aldsgd "
         "import KGT`, and call `help(KGT)` for its arguments."
     )
-    return Table.of(caption, rows)
+    return Table.of(caption, rows, is_markdown=True)
 
 
 #: What the command of a script needs to do something in a fresh clone.
@@ -106,7 +106,7 @@ def commands(root: Path) -> Table:
         "The time is that of the recorded runs on one core, mostly with plain PyTorch, at preset cpu unless it says "
         "mid. experiments/README.md has the times of the paper's experiments."
     )
-    return Table.of(caption, rows)
+    return Table.of(caption, rows, is_markdown=True)
 
 
 def taken(root: Path, name: str) -> str:
@@ -158,7 +158,7 @@ def cost(root: Path) -> Table:
         "seconds a run, least": "shortest run (s)",
         "median": "median run (s)",
     }
-    return Table.of(caption, rows, shown=shown)
+    return Table.of(caption, rows, shown=shown, is_markdown=True)
 
 
 #: Further tables by name.

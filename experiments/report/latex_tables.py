@@ -7,12 +7,18 @@ rows that do not fit continue in another float. Widths are estimated from Comput
 import hashlib
 import math
 import re
-from collections.abc import Iterator, Sequence
-from dataclasses import dataclass
+import unicodedata
+from collections.abc import Callable, Iterator, Sequence
+from dataclasses import dataclass, field, replace
 from itertools import groupby
 
+from aldsgd.compat.names import lost
 from experiments.report.captions import for_print
 from experiments.report.cells import Table
+from experiments.report.escaping import latex_character, printable
+from experiments.report.terminal import is_heading
+
+__getattr__ = lost(__name__)
 
 #: Text width of a two-column page in inches. Most conference styles have a little more.
 PAGE_WIDTH = 6.5
@@ -41,7 +47,6 @@ CHARACTER_WIDTHS = {
     **dict.fromkeys("mw", 7.1),
     **dict.fromkeys("MW", 8.8),
 }
-BOLD = re.compile(r"\*\*[^*]+\*\*")
 
 #: What LaTeX does not print as it stands -> what does.
 LATEX = {
@@ -51,22 +56,35 @@ LATEX = {
     **{character: rf"\{character}" for character in "%&_#${}"},
     "\\": r"\textbackslash{}", "^": r"\textasciicircum{}", "~": r"\textasciitilde{}", "|": r"\textbar{}",
     "<": r"\textless{}", ">": r"\textgreater{}", '"': r"\texttt{\char34}", "[": "{[}",  # an option of the \\ before it
+    "*": "{*}", "`": r"\`{}",
 }  # fmt: skip
-#: The same, the sign of a number, a hyphen before another, which would make a dash, and what cells have of Markdown.
-IN_LATEX = re.compile("|".join([
-    r"`(?P<code>[^`]+)`", r"\[(?P<link>[^]]+)\]\([^)\s]+\)", r"\*\*(?P<bold>[^*]+)\*\*",
-    *map(re.escape, LATEX), r"(?P<sign>(?<!\w)-(?=\d))", "-(?=-)",
-]))  # fmt: skip
+#: The same, the sign of a number, a hyphen or quote before another, which would join, and any character outside ASCII.
+_IN_TEXT = re.compile("|".join([*map(re.escape, LATEX), r"(?P<sign>(?<!\w)-(?=\d))", "-(?=-)|'(?=')", r"[^\x00-\x7f]"]))
+#: What cells have of Markdown, and the same.
+IN_LATEX = re.compile(rf"`(?P<code>[^`]+)`|\[(?P<link>[^]]+)\]\([^)\s]+\)|\*\*(?P<bold>[^*]+)\*\*|{_IN_TEXT.pattern}")
+
+
+def _replace_special(found: re.Match) -> str:
+    if found[0] in LATEX:
+        return LATEX[found[0]]
+    if found["sign"]:
+        return "$-$"
+    return f"{found[0]}{{}}" if found[0].isascii() else latex_character(found[0])
+
+
+def _escape_latex(text: str) -> str:
+    """Return LaTeX that prints plain text."""
+    return _IN_TEXT.sub(_replace_special, unicodedata.normalize("NFC", printable(text)))
 
 
 def latex(text: str) -> str:
-    """Text as LaTeX prints it."""
+    """Return LaTeX that prints text with the links, code and bold type of Markdown."""
 
     def printed(found: re.Match) -> str:
         for name, form in (("code", r"\texttt{%s}"), ("bold", r"\textbf{%s}"), ("link", "%s")):
             if found[name]:
                 return form % latex(found[name])
-        return LATEX.get(found[0], "$-$" if found["sign"] else "-{}")
+        return _replace_special(found)
 
     return IN_LATEX.sub(printed, text)
 
@@ -111,6 +129,7 @@ class Column:
     natural_width: float
     least_width: float
     left_aligned: bool
+    escape: Callable[[str], str] = field(default=latex)
 
     @classmethod
     def measure(cls, index: int, title: str, cells: Sequence[str]) -> "Column":
@@ -128,18 +147,18 @@ class Column:
 
     def head(self) -> str:
         """Return the title, in as many lines as the width needs."""
-        lines = [latex(line) for line in wrap_lines(self.title, self.width)]
+        lines = [self.escape(line) for line in wrap_lines(self.title, self.width)]
         if len(lines) == 1:
             return lines[0]
         return rf"\begin{{tabular}}[b]{{@{{}}{self.side}@{{}}}}" + r"\\".join(lines) + r"\end{tabular}"
 
     def cell(self, text: str) -> str:
-        return paragraph(text, self.width) if text_width(text) > self.width else latex(text)
+        return paragraph(text, self.width, self.escape) if text_width(text) > self.width else self.escape(text)
 
 
-def paragraph(text: str, width: float) -> str:
+def paragraph(text: str, width: float, escape: Callable[[str], str] = latex) -> str:
     """Return a cell that LaTeX wraps. Later lines are indented, so that it is clear where a row begins."""
-    return rf"\parbox[t]{{{math.floor(width)}pt}}{{\raggedright\hangindent={INDENT}pt {latex(text)}\strut}}"
+    return rf"\parbox[t]{{{math.floor(width)}pt}}{{\raggedright\hangindent={INDENT}pt {escape(text)}\strut}}"
 
 
 def total_width(widths: Sequence[float]) -> float:
@@ -148,7 +167,7 @@ def total_width(widths: Sequence[float]) -> float:
 
 def is_group_heading(row: Sequence[str]) -> bool:
     """Return whether a row only names the group of rows below it."""
-    return bool(BOLD.fullmatch(row[0])) and not any(row[1:])
+    return is_heading(row)
 
 
 def split_columns(columns: list[Column], rows: Sequence[Sequence[str]], page_width: float) -> list[list[Column]]:
@@ -209,7 +228,8 @@ def tabular(panel: Sequence[Column], rows: Sequence[Sequence[str]]) -> list[str]
     for position, row in enumerate(rows):
         if is_group_heading(row):
             width = max(WRAP_ABOVE, total_width([column.width for column in panel]))
-            text = paragraph(row[0], width) if text_width(row[0]) > width else latex(row[0])
+            text = rf"\textbf{{{panel[0].escape(row[0][2:-2])}}}"
+            text = paragraph(text, width, escape=str) if text_width(row[0]) > width else text
             lines += [r"\addlinespace"] * bool(position) + [
                 rf"\multicolumn{{{len(panel)}}}{{@{{}}l@{{}}}}{{{text}}} \\"
             ]
@@ -256,6 +276,8 @@ def to_latex(table: Table, label: str = "", page_width: float = PAGE_WIDTH) -> s
         titles[0] = "configuration"
     cells = [row for row in rows if not is_group_heading(row)]
     columns = [Column.measure(index, title, [row[index] for row in cells]) for index, title in enumerate(titles)]
+    escape = latex if table.is_markdown else _escape_latex
+    columns = [replace(column, escape=escape) for column in columns]
     width = page_width * POINTS_PER_INCH
     gap = column_gap(columns, width)
     room = width + (COLUMN_GAP - gap) * (len(columns) - 1)  # the layout counts with the usual gap
@@ -263,12 +285,13 @@ def to_latex(table: Table, label: str = "", page_width: float = PAGE_WIDTH) -> s
     for panel in panels:
         narrow_to_page(panel, room)
     caption = for_print(table.caption)
-    caption_height = 12.0 * math.ceil(1.25 * text_width(f"Table 1: {caption}") / width) + 24
+    caption_height = 12.0 * math.ceil(1.25 * text_width(f"Table 1: {table.title} {caption}") / width) + 24
     reference = "tab:" + re.sub(r"[^A-Za-z0-9_.-]", "-", label)
     font = rf"\fontsize{{{FONT_SIZE}}}{{{LINE_HEIGHT}}}\selectfont\setlength{{\tabcolsep}}{{{gap / 2:g}pt}}"
+    title = rf"\textbf{{{escape(table.title)}.}} " if table.title else ""
     floats = []
     for number, page in enumerate(split_pages(panels, rows, caption_height)):
-        first = [rf"\caption{{{latex(caption)}}}", rf"\label{{{reference}}}"]
+        first = [rf"\caption{{{title}{escape(caption)}}}", rf"\label{{{reference}}}"]
         top = [rf"Table~\ref{{{reference}}}, continued\par"] if number else first
         floats.append(
             "\n".join([r"\begin{table*}[tp]", r"\centering", *top, r"\smallskip", font, *page, r"\end{table*}"])

@@ -3,15 +3,16 @@
 import csv
 import math
 import sys
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from pathlib import Path
 from typing import Any
 
 from aldsgd.compat.names import lost
 from aldsgd.support.statistics import Interval
 from experiments.report.cells import Cell, Estimate, Table, escaped
+from experiments.report.escaping import escape_comment, escape_formula, escape_markdown, escape_paragraph
+from experiments.report.latex_tables import PAGE_WIDTH, to_latex
 from experiments.report.latex_tables import latex as latex
-from experiments.report.latex_tables import to_latex
 from experiments.report.terminal import is_heading, to_terminal
 
 __getattr__ = lost(__name__)
@@ -22,8 +23,19 @@ def holds_sentences(cells: list[str]) -> bool:
     return any(cells) and all(cell.endswith(".") for cell in cells if cell)
 
 
-def to_markdown(table: Table) -> str:
-    lines = [escaped(line) for line in table.text]
+def _markdown_cells(line: list[str]) -> list[str]:
+    cells = [f"**{escape_markdown(line[0][2:-2])}**", *line[1:]] if is_heading(line) else map(escape_markdown, line)
+    return [cell.replace("|", r"\|") for cell in cells]
+
+
+def numbered_title(table: Table, number: int, name: str) -> str:
+    """Return "Table 2. Title" for one of several tables. ``name`` stands in for a missing title."""
+    return f"Table {number}. {table.title or name}"
+
+
+def to_markdown(table: Table, title: str = "") -> str:
+    """Return a table below its title and its caption. ``title`` replaces the table's own."""
+    lines = list(map(escaped if table.is_markdown else _markdown_cells, table.text))
     width = [max(map(len, column)) for column in zip(*lines, strict=True)]
     # Labels and sentences to the left, everything else to the right, as numbers are read.
     left = [index == 0 or holds_sentences(cells) for index, (_, *cells) in enumerate(zip(*lines, strict=True))]
@@ -32,7 +44,11 @@ def to_markdown(table: Table) -> str:
         [cell.ljust(w) if to_left else cell.rjust(w) for cell, w, to_left in zip(line, width, left, strict=True)]
         for line in lines
     ]
-    return "\n".join([table.caption, "", *("| " + " | ".join(line) + " |" for line in [padded[0], rule, *padded[1:]])])
+    title = title or table.title
+    heading = f"**{escape_markdown(title)}**\n\n" if title else ""
+    caption = table.caption if table.is_markdown else escape_paragraph(table.caption)
+    rows = ("| " + " | ".join(line) + " |" for line in [padded[0], rule, *padded[1:]])
+    return "\n".join([heading + caption, "", *rows])
 
 
 def _with_block_column(rows: Any) -> Any:
@@ -48,7 +64,8 @@ def to_csv(table: Table) -> str:
     """Comma-separated numbers below one comment line with the caption: ``pandas.read_csv(f, comment="#")``.
 
     An interval has the columns mean, low, high and n, blank where nothing was measured; text beside it has its own.
-    The headings of a table's blocks become a last column, ``block``.
+    The headings of a table's blocks become a last column, ``block``. Text that a spreadsheet would take for a formula
+    begins with an apostrophe.
     """
     import pandas as pd
 
@@ -63,20 +80,32 @@ def to_csv(table: Table) -> str:
                 continue
         columns[name] = list(map(written, values))
     # An integer column with blanks must not become one of floats.
-    frame = pd.DataFrame(columns, dtype=object)
+    frame = pd.DataFrame(columns, dtype=object).rename(columns=escape_formula)
     text = frame.to_csv(index=False, lineterminator="\n")
-    if "#" in text:  # between quotes it begins no comment
+    if "#" in text or ";" in text:  # between quotes, they begin no comment and separate no cells
         text = frame.to_csv(index=False, lineterminator="\n", quoting=csv.QUOTE_NONNUMERIC)
-    return f"# {table.caption}\n{text}".rstrip("\n")
+    return f"# {escape_comment(table.caption)}\n{text}".rstrip("\n")
 
 
 def written(value: Any) -> Any:
     """A value of a CSV: blank where there is none, nan where training diverged or one seed has no interval."""
-    return "nan" if isinstance(value, float) and math.isnan(value) else value
+    return "nan" if isinstance(value, float) and math.isnan(value) else escape_formula(value)
 
 
-FORMATS = {"markdown": to_markdown, "latex": to_latex, "csv": to_csv}
+FORMATS: dict[str, Callable[[Table], str]] = {"markdown": to_markdown, "latex": to_latex, "csv": to_csv}
 LAYOUTS = FORMATS | {"terminal": to_terminal}
+
+
+def join_tables(tables: Mapping[str, Table], layout: str, page_width: float = PAGE_WIDTH) -> str:
+    """Return tables, given by name, one after another in one of ``LAYOUTS``. Several Markdown tables are numbered."""
+    if layout == "latex":
+        texts = [to_latex(table, name, page_width) for name, table in tables.items()]
+    elif layout == "markdown" and len(tables) > 1:
+        numbered = enumerate(tables.items(), start=1)
+        texts = [to_markdown(table, numbered_title(table, number, name)) for number, (name, table) in numbered]
+    else:
+        texts = [LAYOUTS[layout](table) for table in tables.values()]
+    return "\n\n".join(texts)
 
 
 def layout(wide: bool | None = None) -> str:

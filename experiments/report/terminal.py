@@ -7,6 +7,7 @@ from itertools import zip_longest
 from textwrap import fill, shorten, wrap
 
 from experiments.report.cells import Table
+from experiments.report.escaping import printable
 
 #: What is shown of a table that compares methods, each the first column of that kind.
 SUMMARY = (r"seeds", r"worst( \w+)?( \(.*\))?", r"mean( \w+)?( \(.*\))?", r".*\bless .*", r"(logical )?MB")
@@ -23,12 +24,13 @@ def to_terminal(table: Table, width: int | None = None) -> str:
     """
     width = width or shutil.get_terminal_size().columns
     columns = [list(column) for column in zip(table.rows.columns, *table.text[1:], strict=True)]
-    caption, notes = fill(table.caption, min(width, 120), break_on_hyphens=False), []
+    caption, notes = fill(printable(table.caption), min(width, 120), break_on_hyphens=False), []
     if not table.concise:
         columns, notes = summary(columns), [fill(NOTE, width)]
-        caption = shorten(table.caption.partition(". ")[0], width, placeholder=" ...")
-    columns = [[table.heading(title), *cells] for title, *cells in columns]
-    return "\n\n".join([caption, *panels(columns, width), *notes])
+        caption = shorten(printable(table.caption).partition(". ")[0], width, placeholder=" ...")
+    columns = [[printable(table.heading(title)), *cells] for title, *cells in columns]
+    heading = [fill(printable(table.title), width)] if table.title else []
+    return "\n\n".join([*heading, caption, *panels(columns, width), *notes])
 
 
 def panels(columns: Sequence[Sequence[str]], width: int) -> list[str]:
@@ -46,6 +48,8 @@ def panels(columns: Sequence[Sequence[str]], width: int) -> list[str]:
             widths = fitted([labels, *remaining], width)
             if len(widths) == 1:  # on a very narrow terminal, two columns share the width
                 widths = [max(1, (width - len(GAP)) // 2)] * 2
+            if len(widths) == len(remaining) > 3:  # a last column alone, often the gain, has nothing to compare with
+                widths = fitted([labels, *remaining[: len(remaining) // 2]], width)
             shown, remaining = remaining[: len(widths) - 1], remaining[len(widths) - 1 :]
             rows = [
                 row
@@ -58,14 +62,14 @@ def panels(columns: Sequence[Sequence[str]], width: int) -> list[str]:
 
 def is_heading(line: Sequence[str]) -> bool:
     """Return whether a row only names the block below it."""
-    return line[0].startswith("**") and not any(line[1:])
+    return len(line[0]) > 4 and line[0].startswith("**") and line[0].endswith("**") and not any(line[1:])
 
 
 def panel(rows: Sequence[Sequence[str]], widths: Sequence[int], width: int) -> str:
     lines = []
     for number, row in enumerate(rows):
         if is_heading(row):
-            lines.append(fill(f"[{row[0].strip('*')}]", width))
+            lines.append(fill(f"[{row[0][2:-2]}]", width))
             continue
         cells = [wrap(cell, max(1, column_width)) for cell, column_width in zip(row, widths, strict=True)]
         for label, *values in zip_longest(*cells, fillvalue=""):

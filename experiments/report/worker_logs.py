@@ -13,10 +13,10 @@ from aldsgd.files.encodings import content_of, reading, text_of
 from aldsgd.records.listings import lists, names, read_experiment
 from aldsgd.records.runs import Run
 from aldsgd.records.store import RunStore
-from aldsgd.support.errors import ConfigError, plain
+from aldsgd.support.errors import ConfigError, amount, plain
 from baselines.discovery import METHODS
 from experiments.report import comparison
-from experiments.report.cells import Cell, Table, Unit
+from experiments.report.cells import Cell, Table, Unit, shown_text
 
 #: The paper's names of the coefficients that records call as the authors' code does.
 SYMBOLS = {"c1": "w_N", "c2": "w_tau", "p1": "lambda_N", "p2": "lambda_tau"}
@@ -33,6 +33,7 @@ class WorkerLog:
         about: The sentences with which a caption describes it.
         dataset, graphs: For the source data; empty if unknown.
         curve_end: The last epoch of the curves, if a later evaluation used other test samples.
+        workers: How many workers the run had, if some of them may lack values; otherwise 0.
     """
 
     name: str
@@ -42,6 +43,16 @@ class WorkerLog:
     dataset: str = ""
     graphs: str = ""
     curve_end: float = float("inf")
+    workers: int = 0
+
+    @property
+    def label(self) -> str:
+        """The name, with a mark if some workers have no value at the last epoch."""
+        complete = self.final["worker"].nunique()
+        if complete >= self.workers:
+            return self.name
+        name, external = self.name.removesuffix(" (external)"), " (external)" * self.name.endswith(" (external)")
+        return f"{name}, only {amount(complete, 'complete worker')}{external}"
 
     @property
     def last_epoch(self) -> int:
@@ -147,11 +158,12 @@ def describe_logs(logs: Sequence[WorkerLog]) -> str:
     """Return a sentence for each log, or one for several that have the same setting."""
     by_setting: dict[str, list[str]] = {}
     for log in logs:
-        by_setting.setdefault(log.about, []).append(plain(log.name))
+        partial = " Final values include only the workers that have the last epoch." * (log.label != log.name)
+        by_setting.setdefault(log.about + partial, []).append(plain(shown_text(log.label)))
     return " ".join(f"{'; '.join(labels)}: {about}" for about, labels in by_setting.items())
 
 
-def final_table(logs: Sequence[WorkerLog]) -> Table:
+def final_table(logs: Sequence[WorkerLog], *, title: str = "") -> Table:
     """Return each worker's result at the last epoch of each log."""
     if len({log.quantity for log in logs}) > 1:
         raise ConfigError(f"these runs measure different things: {', '.join(sorted({log.quantity for log in logs}))}")
@@ -165,8 +177,8 @@ def final_table(logs: Sequence[WorkerLog]) -> Table:
         cells = {
             str(key): Cell(float(values[key]), text) if key in values else "" for key in ("mean", "worst", *workers)
         }
-        lines.append({"runs": log.name, "epoch": Cell(log.last_epoch), **cells})
+        lines.append({"runs": log.label, "epoch": Cell(log.last_epoch), **cells})
     subject = f"The {logs[0].quantity} of the mean worker, the worst worker and each worker."
     if any(log.rows["seed"].nunique() > 1 for log in logs):
         subject += " Values are means over the seeds."
-    return Table.of(f"{subject} {describe_logs(logs)}", lines, concise=True)
+    return Table.of(f"{subject} {describe_logs(logs)}", lines, concise=True, title=title)

@@ -69,6 +69,24 @@ class Overrides:
             changes.append(f"{symbol(name)} = {value:g} (default {defaults[name]:g})")
         return f"Changed: {', '.join(changes)}." if changes else ""
 
+    def defaults(self) -> list["Overrides"]:
+        """Return what these changes can be compared with, the closest first.
+
+        Each entry resets one more kind of change. The dataset defines the task, so it stays.
+        """
+        resets: list[dict[str, Any]] = [
+            {"coefficients": {}, "method_options": {}},
+            {"settings": {}},
+            {"lr": None},
+            {"epochs": None},
+            {"model": None},
+        ]
+        defaults = [self]
+        for reset in resets:
+            if (default := replace(defaults[-1], **reset)) != defaults[-1]:
+                defaults.append(default)
+        return defaults[1:]
+
     def warn_if_unusual(self) -> None:
         """Warn about coefficients with which the update is no longer a weighted average."""
         values = {**discovery.METHODS["aldsgd"].defaults, **self.coefficients}
@@ -143,8 +161,8 @@ def uses_option(config: RunConfig, name: str, value: Any) -> bool:
 
 
 def symbol(name: str) -> str:
-    """Return the paper's symbol of a coefficient, such as "w_N" for c1."""
-    return COEFFICIENTS[name][1].rpartition(", ")[2]
+    """Return the paper's symbol of a coefficient, such as "w_N" for c1. Any other setting keeps its name."""
+    return COEFFICIENTS[name][1].rpartition(", ")[2] if name in COEFFICIENTS else name
 
 
 def method_name(config: RunConfig) -> str:

@@ -25,7 +25,7 @@ from aldsgd.support.errors import ConfigError
 from experiments.report.comparison import fitting, select
 from experiments.running.command import Session, command
 from experiments.running.options import OWN, Parser, add_wide
-from figures.options import PAGE_WIDTH, WIDTHS, WIDTHS_HELP
+from figures.options import add_style_options
 
 
 def main(session: Session) -> None:
@@ -47,14 +47,15 @@ def main(session: Session) -> None:
         type=Path,
         help="folder for the figure (default: my_figures for unfinished or external runs, else none)",
     )
-    p.add_argument("--width", type=float, default=PAGE_WIDTH, choices=WIDTHS, help=WIDTHS_HELP)
+    add_style_options(p)
     options = p.parse_args()
     from experiments.cli.comparing import find_sources, show  # with matplotlib only now, so that --help is quick
-    from figures import style
+    from figures import sheets, style
 
     if options.out is not None:
         style.check_out(options.out)
-    show(find_sources(options, partial(named, options.results)), options)
+    with sheets.requested(options.figure_width, options.figure_style) as options.width:
+        show(find_sources(options, partial(named, options.results)), options)
 
 
 def named(folder: Path | None, text: str):

@@ -59,7 +59,7 @@ def audited_workers(axes, runs) -> None:
     worker_curves(axes, runs, alone)
     if alone:
         text = f"never exchange:\n{', '.join(map(str, sorted(alone)))}"
-        axes.text(0.97, 0.04, text, transform=axes.transAxes, ha="right", color=style.ALERT, fontsize=style.SMALLEST)
+        axes.text(0.97, 0.04, text, transform=axes.transAxes, ha="right", color=style.ALERT, fontsize=style.small())
 
 
 if __name__ == "__main__":

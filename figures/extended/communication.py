@@ -52,7 +52,7 @@ def traffic(axes: Axes, experiment: Experiment, shown: Runs) -> list[tuple[str, 
     if np.isfinite(target):
         axes.axhline(target, color="0.4", linewidth=0.6)
         axes.annotate(f"target: {target:.1f} %", (0.98, target), (0, -2), xycoords=("axes fraction", "data"),
-                      textcoords="offset points", ha="right", va="top", fontsize=style.SMALLEST,
+                      textcoords="offset points", ha="right", va="top", fontsize=style.small(),
                       color="0.4")  # fmt: skip
     axes.set(
         xlabel="sent by all workers (MB)", ylabel="mean worker's test accuracy (%)", title="accuracy against traffic"

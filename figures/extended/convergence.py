@@ -53,7 +53,7 @@ def drops(axes: Axes, runs: Runs) -> None:
         if not place:
             axes.annotate(f"lr \N{MULTIPLICATION SIGN} {factor:g}", (epoch, 0), (-3, 4), ha="right", color="0.4",
                           xycoords=("data", "axes fraction"), textcoords="offset points",
-                          fontsize=style.SMALLEST)  # fmt: skip
+                          fontsize=style.small())  # fmt: skip
 
 
 if __name__ == "__main__":

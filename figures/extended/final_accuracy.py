@@ -78,7 +78,7 @@ def last_epoch(runs: Experiment) -> Figure:
             if mean < floor:
                 end = 100 * methods[variant].interval("worst").high
                 axes.annotate(f"averaged model: {mean:.0f} %", (end, place), (8, 0), textcoords="offset points",
-                              va="center", color="0.45", fontsize=style.SMALLEST)  # fmt: skip
+                              va="center", color="0.45", fontsize=style.small())  # fmt: skip
             else:
                 axes.plot(mean, place, color="0.45", markeredgecolor="0.45", **AVERAGED)
         if REFERENCE in methods:

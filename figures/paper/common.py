@@ -1,6 +1,8 @@
 """What the paper's figures share: panels per comparison, curves with intervals, the legend and the caption."""
 
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from contextlib import contextmanager
+from contextvars import ContextVar
 from dataclasses import dataclass, replace
 from pathlib import Path
 from textwrap import fill
@@ -11,19 +13,24 @@ from matplotlib.axes import Axes
 from matplotlib.figure import Figure
 from matplotlib.lines import Line2D
 
+from aldsgd.compat.names import lost
 from aldsgd.records.listings import MissingRuns
 from aldsgd.support.commands import call
 from aldsgd.support.statistics import Interval, mean_interval
+from baselines.discovery import variant_of
 from experiments.report.captions import listed, span
 from experiments.report.paper import wording
 from experiments.report.paper.convergence import Curve, common_epochs
-from experiments.report.paper.sparsity import num_edges
+from experiments.report.paper.main_result import CONTROL
+from experiments.report.paper.sparsity import TWO_GRAPHS, num_edges
 from experiments.shared.setups.paper import islands
 from experiments.shared.trials import AUTHORS, EQUAL_TERMS, EQUAL_TERMS_ONE_GRAPH
 from experiments.study.catalogue import load_study
 from experiments.study.results import Measure, Results, Row
 from figures import source_data, style
 from figures.common import ends, script, within_percent
+
+__getattr__ = lost(__name__)
 
 MARKERS_PER_CURVE = 5
 ACCURACY, GAIN = "test accuracy (%)", "gain (percentage points)"
@@ -33,11 +40,29 @@ SHORT_TITLES = {
     EQUAL_TERMS_ONE_GRAPH: "Equal,\nno rotation",
 }
 METHOD = "AL-DSGD adds to its base algorithm a pull toward two neighbours, the leaders."
-#: Legend entries of the methods that the rest of the project calls "released schedule".
-LEGEND_NAMES = {
-    ("dpsgd_released", None): "D-PSGD, authors' schedule",
-    ("aldsgd", "dpsgd_released"): "AL-DSGD, authors' schedule",
+#: Rows that differ from another row only in their graphs. They keep the method's colour.
+_OTHER_GRAPHS: dict[str, dict[str, Any]] = {
+    CONTROL: {"marker": "s", "linestyle": "-."},
+    TWO_GRAPHS: {"marker": "o", "linestyle": "-."},
 }
+#: The look of each method in the figure that is being drawn.
+_LOOKS: ContextVar[Mapping[str, style.Look] | None] = ContextVar("looks", default=None)
+
+
+def _method_record(row: Row) -> dict[str, Any]:
+    return row.config.but(graphs=1).record()
+
+
+@contextmanager
+def paper_sheet(results: Results, width: float) -> Iterator[None]:
+    """Apply the style sheet, and give each added method a colour that is far from those beside it."""
+    records = {variant_of(record): record for record in map(_method_record, results.rows)}
+    token = _LOOKS.set(style.looks(records, records))
+    try:
+        with style.sheet(width):
+            yield
+    finally:
+        _LOOKS.reset(token)
 
 
 @dataclass(frozen=True)
@@ -49,14 +74,14 @@ class PaperFigure:
 
     def make(self, results: Results, width: float = style.PAGE_WIDTH) -> Figure:
         """Return the matplotlib figure, for example to change it in a notebook."""
-        with style.sheet(width):
+        with paper_sheet(results, width):
             figure = self.plot(results)
             style.tidy(figure)
             figure.draw_without_rendering()  # creates the ticks while the style sheet applies
             return figure
 
     def save(self, results: Results, stem: Path, width: float = style.PAGE_WIDTH) -> list[Path]:
-        with style.sheet(width):
+        with paper_sheet(results, width):
             return style.save(self.plot(results), stem)
 
     def draw(self, results: Path, out: Path, width: float = style.PAGE_WIDTH, preset: str = "") -> list[Path]:
@@ -73,8 +98,10 @@ class PaperFigure:
 
 
 def look_of(row: Row) -> style.Look:
-    """Return the look of a row's method. The number of graphs does not change it, since the panel's title gives it."""
-    return style.look_of(row.config.but(graphs=1).record())
+    """Return the look of a row's method. The number of graphs does not change its colour."""
+    variant = variant_of(_method_record(row))
+    look = (_LOOKS.get() or {}).get(variant) or style.look(variant)
+    return look._replace(**_OTHER_GRAPHS.get(row.label, {}))
 
 
 def line_style(row: Row, **changes: Any) -> dict[str, Any]:
@@ -129,11 +156,21 @@ def record_curve(axes: Axes, row: Row, curve: Curve, epochs: Sequence[int], *, s
 
 
 def plot_curves(
-    axes: Axes, rows: Sequence[Row], curve: Curve, *, scale: float = 100, against: Curve | None = None, **columns: Any
+    axes: Axes,
+    rows: Sequence[Row],
+    curve: Curve,
+    *,
+    scale: float = 100,
+    against: Curve | None = None,
+    after: float = 0,
+    **columns: Any,
 ) -> None:
-    """Draw one line with its interval per row, against epochs or another curve. ``columns`` go to the source data."""
+    """Draw one line with its interval per row, against epochs or another curve, for the epochs ``after`` this one.
+
+    ``columns`` go to the source data.
+    """
     for index, row in enumerate(rows):
-        epochs = common_epochs(list(row.runs.values()), curve)
+        epochs = [epoch for epoch in common_epochs(list(row.runs.values()), curve) if epoch > after]
         x = epochs if against is None else mean_curve(row, against, epochs, scale=1)[0]
         mean, error = mean_curve(row, curve, epochs, scale)
         spacing = max(1, len(epochs) // MARKERS_PER_CURVE)
@@ -144,33 +181,19 @@ def plot_curves(
         record_curve(axes, row, curve, epochs, scale=scale, **columns)
 
 
-def plot_values(axes: Axes, rows: Sequence[Row], measure: Measure, *, scale: float, **columns: Any) -> None:
-    """Draw one marker per row, with its interval and its number."""
-    for position, row in enumerate(rows):
-        (mean,), (error,) = ends([row.interval(measure)], scale)
-        if np.isfinite(mean):
-            axes.errorbar(position, mean, error, **line_style(row, linestyle="none", markersize=4), elinewidth=0.9)
-            write_above(axes, f"{mean:.1f}", (position, mean + error))
-            source_data.record(axes, source_rows(row, row.values(measure), scale=scale, **columns))
-    name_methods(axes, rows, upright=style.narrow())
-    axes.margins(y=0.22)
-
-
 def column_title(results: Results, row: Row) -> str:
     """Return the name of a row's group, which must be short where three panels share one column of a page."""
     name = wording.group_name(results, row)
     return style.verbatim(SHORT_TITLES.get(name.lower(), name) if style.narrow() else name)
 
 
-def write_above(axes: Axes, text: str, point: tuple[float, float]) -> None:
-    axes.annotate(text, point, (0, 4), textcoords="offset points", ha="center", va="bottom", fontsize=style.SMALLEST)
-
-
 def name_methods(axes: Axes, rows: Sequence[Row], *, upright: bool = False) -> None:
     """Label the positions 0, 1, ... of the horizontal axis with the rows' methods."""
     upright = upright or len(rows) > 4
-    names = [fill(row.label, 18 if upright else 8, break_long_words=False, break_on_hyphens=False) for row in rows]
-    axes.set_xticks(range(len(rows)), map(style.verbatim, names), fontsize=style.SMALLEST, rotation=90 * upright)
+    names = [
+        fill(legend_name(row), 18 if upright else 8, break_long_words=False, break_on_hyphens=False) for row in rows
+    ]
+    axes.set_xticks(range(len(rows)), map(style.verbatim, names), fontsize=style.small(), rotation=90 * upright)
     axes.set_xlim(-0.5, len(rows) - 0.5)
     axes.tick_params(axis="x", length=0)
     axes.xaxis.grid(False)
@@ -180,13 +203,12 @@ def disconnection_note(rows: Iterable[Row]) -> str:
     """Return the sentence that says so if a baseline's schedule splits its workers."""
     baselines = (row for row in rows if row.runs and row.config.method == "dpsgd_released" and row.config.graphs == 1)
     if any(len(islands(row.config.record())) > 1 for row in baselines):
-        return "On graph A alone, the authors' schedule splits the workers into groups that never communicate."
+        return "On graph A alone, the authors' D-PSGD splits the workers into groups that never communicate."
     return ""
 
 
 def legend_name(row: Row) -> str:
-    method = row.config.method, row.config.core if row.config.method == "aldsgd" else None
-    return LEGEND_NAMES.get(method, row.label)
+    return wording.name_of(row)
 
 
 def add_legend(figure: Figure, rows: Iterable[Row]) -> None:
@@ -197,9 +219,9 @@ def add_legend(figure: Figure, rows: Iterable[Row]) -> None:
             label = style.verbatim(legend_name(row))
             handles[label] = Line2D([], [], **line_style(row), label=label)
     # Each base algorithm above AL-DSGD on it: the legend fills its columns first.
-    order = [*LEGEND_NAMES.values(), "D-PSGD", "AL-DSGD on D-PSGD", "MATCHA", "AL-DSGD on MATCHA"]
+    order = [name for base in wording.BASE_NAMES.values() for name in (base, f"AL-DSGD on {base}")]
     labels = sorted(handles, key=lambda label: order.index(label) if label in order else len(order))
-    style.key(figure, [handles[label] for label in labels], columns=5 if len(labels) < 6 else 3, handlelength=3)
+    style.key(figure, [handles[label] for label in labels], columns=4 if len(labels) < 5 else 3, handlelength=3)
 
 
 def add_caption(figure: Figure, results: Results, subject: str, *notes: str, rows: Sequence[Row] = ()) -> None:
@@ -214,9 +236,9 @@ def add_caption(figure: Figure, results: Results, subject: str, *notes: str, row
         level = wording.level_name(config)
         setting = setting.replace(level, f"{level} ({num_edges(config)} edges each)")
     begun = {row.trial.group for row in drawn.rows}
-    absent = dict.fromkeys(row.label for row in results.rows if row.trial.group in begun and not row.runs)
+    absent = dict.fromkeys(legend_name(row) for row in results.rows if row.trial.group in begun and not row.runs)
     parts = (subject, *notes, setting, seeds, f"Runs of {listed(absent)} are missing." if absent else "")
-    style.caption(figure, " ".join(filter(None, parts)).replace("`", ""))
+    style.caption(figure, " ".join(filter(None, parts)))
 
 
 def explain_comparisons(results: Results) -> str:

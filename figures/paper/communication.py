@@ -2,15 +2,16 @@
 
 import math
 from collections.abc import Sequence
-from functools import partial
+from statistics import fmean
 
 from matplotlib.axes import Axes
 from matplotlib.figure import Figure
 
+from aldsgd.compat.names import lost
 from aldsgd.records.runs import Run
 from experiments.report.paper.communication import (
     byte_unit,
-    bytes_to_reach,
+    bytes_sent,
     lost_target_note,
     reference_row,
     target_accuracy,
@@ -28,28 +29,46 @@ from figures.paper.common import (
     explain_comparisons,
     finish_panels,
     plot_curves,
-    plot_values,
     recorded_groups,
 )
 
+__getattr__ = lost(__name__)
+
 CURVES = {"mean": mean_accuracy, "worst": worst_accuracy}
+#: More totals than these would have overlapping labels.
+_MOST_TOTALS = 2
 
 
-def plot_cost(axes: Axes, rows: Sequence[Row], target: float, *, unit: str, unit_size: float) -> None:
-    """Draw the bytes that each method needs to reach the target, or say how many of its seeds miss it."""
-    cost, quantity = partial(bytes_to_reach, target=target), f"sent to reach the target ({unit})"
-    plot_values(axes, rows, cost, scale=1 / unit_size, quantity=quantity, worker="all", epoch=None)
-    for position, row in enumerate(rows):
-        if missed := sum(map(math.isnan, row.values(cost).values())):
-            text = "not reached" if missed == len(row.runs) else f"{missed} of {len(row.runs)} seeds miss it"
-            where = axes.get_xaxis_transform()
-            axes.text(
-                position, 0.04, text, transform=where, rotation=90, ha="center", color="0.35", size=style.SMALLEST
-            )
-    axes.set_ylabel(quantity)
+def _mark_totals(axes: Axes, results: Results, rows: Sequence[Row], *, unit: str, unit_size: float) -> None:
+    """Draw a line where each curve ends, with the bytes of the whole run. Methods with the same total share one."""
+    by_total: dict[float, list[Row]] = {}
+    for row in rows:
+        total = fmean(row.values(bytes_sent).values()) / unit_size
+        by_total.setdefault(
+            next((other for other in by_total if math.isclose(other, total, rel_tol=1e-3)), total), []
+        ).append(row)
+    if len(by_total) > _MOST_TOTALS:
+        return
+    for total, alike in by_total.items():
+        is_pair = any(row.config.method == "aldsgd" and results.baseline_of(row) in alike for row in alike)
+        text = f"{total:,.{0 if total >= 100 else 1}f} {unit}"
+        text += "" if style.narrow() else " in total" + ",\nwith or without\nAL-DSGD" * is_pair
+        is_last = total == max(by_total)
+        axes.axvline(total, color="0.3", linewidth=0.8, linestyle=":", zorder=1)
+        axes.annotate(
+            text,
+            (total, 0.02),
+            (-3 if is_last else 3, 0),
+            xycoords=axes.get_xaxis_transform(),
+            textcoords="offset points",
+            ha="right" if is_last else "left",
+            va="bottom",
+            size=style.small(7),
+        )
 
 
 def plot(results: Results) -> Figure:
+    """Draw one panel per comparison."""
     unit, unit_size = byte_unit(results)
 
     def sent(run: Run) -> dict[int, float]:
@@ -58,31 +77,28 @@ def plot(results: Results) -> Figure:
     groups = recorded_groups(results)
     reference = reference_row(results) or groups[0][0]
     target = target_accuracy(reference)
-    figure, panels = style.grid(2, len(groups), 4.8, 2.4, across=len(groups), sharey="row")
-    for (curves, cost), rows in zip(panels.T, groups, strict=True):
-        curves.sharex(panels[0, 0])
-        plot_curves(curves, rows, CURVES["mean"], against=sent, quantity=ACCURACY, worker="mean")
-        curves.axhline(100 * target, color="0.1", linewidth=0.7, zorder=1.9)
-        source_data.record(curves, [{"quantity": "target accuracy (%)", "value": 100 * target}])
-        title = column_title(results, rows[0])
-        curves.set(title=title, xlabel=f"sent ({unit})", ylabel=f"mean {ACCURACY}")
-        plot_cost(cost, rows, target, unit=unit, unit_size=unit_size)
-    where = panels[0, 0].get_yaxis_transform()
-    panels[0, 0].annotate(
-        "target", (1, 100 * target), (0, 2), xycoords=where, textcoords="offset points", ha="right", va="bottom", size=7
-    )
-    panels[1, 0].set_ylim(0, 1.08 * panels[1, 0].get_ylim()[1])
+    figure, (panels,) = style.grid(1, len(groups), 3.0, 2.3, across=len(groups), sharex="all", sharey="all")
+    for axes, rows in zip(panels, groups, strict=True):
+        plot_curves(axes, rows, CURVES["mean"], against=sent, quantity=ACCURACY, worker="mean")
+        axes.axhline(100 * target, color="0.1", linewidth=0.7, zorder=1.9)
+        source_data.record(axes, [{"quantity": "target accuracy (%)", "value": 100 * target}])
+        axes.set(xlabel=f"sent ({unit})", ylabel=f"mean worker's {ACCURACY}")
+        if len(groups) > 1:
+            axes.set_title(column_title(results, rows[0]))
+        else:
+            _mark_totals(axes, results, rows, unit=unit, unit_size=unit_size)
+    side = {"xy": (1, 100 * target), "ha": "right"} if len(groups) > 1 else {"xy": (0.01, 100 * target), "ha": "left"}
+    where = {"xycoords": panels[0].get_yaxis_transform(), "xytext": (0, 2), "textcoords": "offset points"}
+    panels[0].annotate("target", **side, **where, va="bottom", size=style.small(7))
     add_legend(figure, results.rows)
     subject = (
-        "The workers' mean test accuracy against the bytes that they have sent in total (top), and the bytes sent "
-        "until it reaches the target (bottom; lower is better), with one column per comparison."
+        "The mean of the workers' test accuracies against the bytes that all workers have sent"
+        + ", with one panel per comparison" * (len(groups) > 1)
+        + "."
     )
-    schedule = (
-        "Where a curve levels off near the target, small differences decide whether it is reached. A method that "
-        "sends less per step also reaches the drops of the learning rate after fewer bytes."
-    )
-    note = target_note(reference) + lost_target_note(results, target_accuracy(reference))
-    add_caption(figure, results, subject, note, schedule, explain_comparisons(results))
+    steps = "The curves jump where the learning rate drops." if reference.config.lr_drops else ""
+    note = target_note(reference) + lost_target_note(results, target)
+    add_caption(figure, results, subject, steps, note, explain_comparisons(results))
     return finish_panels(figure)
 
 

@@ -1,9 +1,12 @@
 """The worst worker's training loss and test accuracy against epochs."""
 
+from collections.abc import Sequence
+
+from matplotlib.axes import Axes
 from matplotlib.figure import Figure
 
-from experiments.report.paper.convergence import curve_note, worst_accuracy, worst_loss
-from experiments.study.results import Results, worst_worker
+from experiments.report.paper.convergence import common_epochs, curve_note, worst_accuracy, worst_loss
+from experiments.study.results import Results, Row
 from figures import style
 from figures.paper.common import (
     ACCURACY,
@@ -13,35 +16,73 @@ from figures.paper.common import (
     column_title,
     explain_comparisons,
     finish_panels,
+    look_of,
+    mean_curve,
     plot_curves,
-    plot_values,
     recorded_groups,
 )
 
 
+def _last_stage(row: Row) -> int:
+    """Return the epoch after which the curves are enlarged: the last quarter, but at least three evaluations."""
+    epochs = common_epochs(list(row.runs.values()), worst_accuracy)
+    return min(3 * row.config.epochs // 4, [0, *epochs][-4:][0])
+
+
+def _plot_comparison(panels: Sequence[Axes], rows: Sequence[Row]) -> None:
+    loss, accuracy, enlarged = panels
+    start, config = _last_stage(rows[0]), rows[0].config
+    accuracy.sharex(loss)
+    plot_curves(loss, rows, worst_loss, scale=1, quantity="training loss", worker="worst")
+    plot_curves(accuracy, rows, worst_accuracy, quantity=ACCURACY, worker="worst")
+    plot_curves(enlarged, rows, worst_accuracy, after=start, quantity=ACCURACY, worker="worst")
+    accuracy.axvspan(start, config.epochs, color="0.93", linewidth=0, zorder=0)
+    enlarged.set_facecolor("0.96")
+    for axes, quantity in zip(panels, ("training loss", ACCURACY, ACCURACY), strict=True):
+        axes.set_ylabel(f"worst worker's {quantity}")
+        style.epoch_axis(axes)
+    for axes in (loss, accuracy):
+        for epoch, _ in config.lr_drops:
+            axes.axvline(epoch, color="0.3", linewidth=0.8, linestyle=":", zorder=1)
+
+
+def _write_last_values(axes: Axes, rows: Sequence[Row]) -> None:
+    ends = []
+    for row in rows:
+        last_epoch = common_epochs(list(row.runs.values()), worst_accuracy)[-1:]
+        ends += [
+            (f"{value:.1f}", value, look_of(row).color) for value in mean_curve(row, worst_accuracy, last_epoch, 100)[0]
+        ]
+    style.name_ends(axes, ends)
+
+
 def plot(results: Results) -> Figure:
+    """Draw three panels for each comparison: in a row if there is one comparison, and otherwise in a column."""
     groups = recorded_groups(results)
-    figure, panels = style.grid(3, len(groups), 5.8, 1.9, across=len(groups), sharey="row")
-    for (loss, accuracy, final), rows in zip(panels.T, groups, strict=True):
-        accuracy.sharex(loss)
-        plot_curves(loss, rows, worst_loss, scale=1, quantity="training loss", worker="worst")
-        plot_curves(accuracy, rows, worst_accuracy, quantity=ACCURACY, worker="worst")
-        plot_values(final, rows, worst_worker, scale=100, quantity=ACCURACY, worker="worst")
-        loss.set(title=column_title(results, rows[0]), ylabel="training loss")
-        accuracy.set(ylabel=ACCURACY)
-        final.set(ylabel=f"final {ACCURACY}")
-        for axes in (loss, accuracy):
-            style.epoch_axis(axes)
-            for epoch, _ in rows[0].config.lr_drops:
-                axes.axvline(epoch, color="0.3", linewidth=0.8, linestyle=":", zorder=1)
+    if len(groups) == 1:
+        figure, by_group = style.grid(1, 3, 2.9, 1.8, width_ratios=[1, 1.25, 0.8])
+        titles = zip(by_group[0], ("Training loss", "Test accuracy", "Last epochs, enlarged"), strict=True)
+        places = "(a)", "(b)", "(c)"
+    else:
+        figure, panels = style.grid(3, len(groups), 5.8, 1.9, across=len(groups), sharey="row")
+        by_group = panels.T
+        titles = zip(panels[0], (column_title(results, rows[0]) for rows in groups), strict=True)
+        places = "(top)", "(middle)", "(bottom), with one column per comparison"
+    for panels, rows in zip(by_group, groups, strict=True):
+        _plot_comparison(panels, rows)
+    for axes, title in titles:
+        axes.set_title(title)
     add_legend(figure, results.rows)
     subject = (
-        "Convergence of the worst worker, with one column per comparison: the highest training loss (top), the lowest "
-        "test accuracy (middle), and that accuracy after the last epoch (bottom)."
+        f"Convergence of the worst worker: the highest training loss of any worker {places[0]}, the lowest test "
+        f"accuracy {places[1]}, and the shaded last epochs of that accuracy enlarged {places[2]}."
     )
     drops = "The learning rate drops at the dotted lines." if results.rows[0].config.lr_drops else ""
     add_caption(figure, results, subject, drops, explain_comparisons(results), curve_note(results))
-    return finish_panels(figure)
+    finish_panels(figure)
+    if len(groups) == 1:
+        _write_last_values(by_group[0, 2], groups[0])
+    return figure
 
 
 FIGURE = PaperFigure("convergence", plot)

@@ -1,9 +1,18 @@
 """Every worker's final accuracy with D-PSGD, MATCHA and AL-DSGD on each."""
 
+from matplotlib.figure import Figure
+
+from experiments.study.results import Results
 from figures.paper.common import PaperFigure
+from figures.paper.groups import can_show_groups, plot_workers_by_group
 from figures.paper.workers import plot_workers
 
-FIGURE = PaperFigure("final_accuracy", plot_workers)
+
+def plot(results: Results) -> Figure:
+    return plot_workers_by_group(results) if can_show_groups(results) else plot_workers(results)
+
+
+FIGURE = PaperFigure("final_accuracy", plot)
 draw = FIGURE.draw
 
 if __name__ == "__main__":

@@ -10,6 +10,8 @@ from matplotlib.lines import Line2D
 
 from aldsgd.support.statistics import Interval
 from experiments.report.paper import wording
+from experiments.report.paper.ablation import name_block
+from experiments.shared.trials import AUTHORS
 from experiments.study.lookup import load_rows
 from experiments.study.results import Results, Row, worst_worker
 from figures import style
@@ -27,12 +29,13 @@ from figures.paper.common import (
 LINE_HEIGHT = 0.22
 SECOND_SET = (
     "Grey crosses compare with D-PSGD retrained with the same seeds but other rounding, which is enough to change the "
-    "course of a run."
+    "course of a run. A difference is established only if both of its intervals exclude zero."
 )
 PARTS = (
     "The leaders are the neighbours with the lowest loss and the highest degree. They act through averaging weights "
     "and through a pull after the averaging."
 )
+_FIRST_BLOCK = "The authors' D-PSGD uses only some of the edges; rotation gives it three graphs instead of one, A."
 OPEN: dict[str, Any] = {"color": "0.1", "marker": "o", "markerfacecolor": "white", "markeredgecolor": "0.1"}
 FILLED: dict[str, Any] = OPEN | {"markerfacecolor": "0.1"}
 REPEATED: dict[str, Any] = {"color": "0.55", "marker": "x", "markeredgecolor": "0.55"}
@@ -44,6 +47,11 @@ def plot_interval(
 ) -> None:
     mean, error = means_and_errors([interval])
     axes.errorbar(mean, [position], xerr=error, elinewidth=0.9, label=row.label, **look, **MARKER)
+
+
+def look_of_interval(interval: Interval) -> dict[str, Any]:
+    """Return a filled marker if the interval excludes zero, and otherwise an open one."""
+    return FILLED if interval.low > 0 or interval.high < 0 else OPEN
 
 
 def retrained(results: Results, row: Row) -> Row:
@@ -59,9 +67,7 @@ def plot_gain(axes: Axes, position: int, results: Results, row: Row) -> bool:
         return False
     second = retrained(results, baseline)
     repeated = row.minus(second, worst_worker)
-    gains = [gain] if repeated is None else [gain, repeated]
-    is_robust = all(each.low > 0 for each in gains) or all(each.high < 0 for each in gains)
-    plot_interval(axes, position - (0 if repeated is None else 0.13), row, gain, FILLED if is_robust else OPEN)
+    plot_interval(axes, position - (0 if repeated is None else 0.13), row, gain, look_of_interval(gain))
     record_gain(axes, row, baseline, worst_worker, worker="worst")
     if repeated is not None:
         plot_interval(axes, position + 0.22, row, repeated, REPEATED)
@@ -70,7 +76,7 @@ def plot_gain(axes: Axes, position: int, results: Results, row: Row) -> bool:
 
 
 def name_lines(axes: Axes, lines: Sequence[tuple[str, Row | None]]) -> None:
-    names = [style.wrapped(style.verbatim(name), 7, 1.5) for name, _ in lines]
+    names = [style.wrapped(style.verbatim(name), 7, 1.5 if style.narrow() else 2.1) for name, _ in lines]
     axes.set_yticks(range(len(lines)), names)
     axes.set_ylim(len(lines) - 0.4, -0.6)
     axes.yaxis.grid(False)
@@ -86,8 +92,8 @@ def plot_gains(results: Results) -> Figure:
     lines: list[tuple[str, Row | None]] = []
     for rows in recorded_groups(results):
         lines += [
-            (wording.group_name(results, rows[0]), None),
-            *((wording.SHOWN_AS.get(row.label, row.label), row) for row in rows),
+            (name_block(wording.group_name(results, rows[0])), None),
+            *((wording.name_of(row), row) for row in rows),
         ]
     height = 0.6 + LINE_HEIGHT * len(lines)
     figure, ((accuracies, gains),) = style.grid(1, 2, height + 0.4, height, sharey="all", width_ratios=[1, 1.7])
@@ -99,17 +105,18 @@ def plot_gains(results: Results) -> Figure:
             has_second_set |= plot_gain(gains, position, results, row)
     gains.axvline(0, color="0.3", linewidth=0.7, zorder=1)
     accuracies.set(title="Worst worker", xlabel=ACCURACY)
-    gains.set(title="Gain over D-PSGD", xlabel="percentage points")
+    gains.set(title="Gain over the first row of the block", xlabel="percentage points")
     for axes in (accuracies, gains):
         name_lines(axes, lines)
-    looks = {"every interval excludes zero": FILLED, "not established": OPEN}
+    looks = {"interval excludes zero": FILLED, "interval includes zero": OPEN}
     looks |= {"against retrained D-PSGD": REPEATED} if has_second_set else {}
     style.key(figure, [Line2D([], [], label=label, **look, **MARKER) for label, look in looks.items()])
     subject = (
-        "(a) The worst worker's test accuracy after the last epoch. (b) Its gain over D-PSGD in the same block, paired "
-        "by seed and not corrected for multiple comparisons."
+        "(a) The worst worker's test accuracy after the last epoch. (b) Its gain over the first row of its block, "
+        "paired by seed and not corrected for multiple comparisons."
     )
     second = SECOND_SET if has_second_set else ""
     parts = PARTS if any(name == "weights only" for name, _ in lines) else ""
-    add_caption(figure, results, subject, second, explain_comparisons(results), parts)
+    comparisons = explain_comparisons(results).replace(wording.COMPARISONS[AUTHORS], _FIRST_BLOCK)
+    add_caption(figure, results, subject, second, comparisons, parts)
     return finish_panels(figure)

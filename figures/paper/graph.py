@@ -22,6 +22,11 @@ UNUSED_EDGE: dict[str, Any] = {"color": "0.6", "linewidth": 0.8, "linestyle": ":
 _OUTSIDE_EDGE: dict[str, Any] = {"color": "#0072B2", "linewidth": 1.6, "linestyle": "--"}
 #: With more workers or edges than these, there is no room for labels or for arrowheads.
 _MOST_LABELS, _MOST_ARROWS = 40, 64
+#: Worker -> its position on a circle, in an order that puts the used edges of graph A on the rim.
+POSITIONS = {
+    worker: (math.sin((place - 0.5) * math.pi / 4), math.cos((place - 0.5) * math.pi / 4))
+    for place, worker in enumerate((0, 4, 2, 3, 6, 7, 1, 5))
+}
 
 Positions = Mapping[int, tuple[float, float]]
 
@@ -43,12 +48,27 @@ def draw_workers(axes: Axes, positions: Positions, marked: Collection[int], name
         name = name if len(name) <= 20 else f"{name[:8]}...{name[-9:]}"
         if is_labelled and is_inside:
             ink = "white" if worker in marked else "0.1"
-            axes.text(x, y, name, color=ink, ha="center", va="center_baseline", fontsize=7, parse_math=False)
+            axes.text(
+                x, y, name, color=ink, ha="center", va="center_baseline", fontsize=style.small(7), parse_math=False
+            )
         elif is_labelled:
             side = "center" if abs(x) < 0.05 else "left" if x > 0 else "right"
-            axes.text(1.16 * x, 1.16 * y, name, ha=side, va="center", fontsize=7, parse_math=False)
+            axes.text(1.16 * x, 1.16 * y, name, ha=side, va="center", fontsize=style.small(7), parse_math=False)
     axes.set(xlim=(-1.2, 1.2), ylim=(-1.2, 1.2), xticks=[], yticks=[])
     axes.set_axis_off()
+
+
+def outside_largest_group(groups: Sequence[Sequence[int]]) -> set[int]:
+    """Return the workers of all groups that are smaller than the largest one."""
+    return {worker for group in groups if len(group) < max(map(len, groups)) for worker in group}
+
+
+def draw_schedule(axes: Axes, setting: Setting) -> None:
+    """Draw the used and the unused edges between eight workers, who are placed and marked as in the main figure."""
+    draw_edges(axes, POSITIONS, setting.unused_edges, UNUSED_EDGE)
+    draw_edges(axes, POSITIONS, setting.used_edges, USED_EDGE)
+    draw_workers(axes, POSITIONS, outside_largest_group(setting.groups.members))
+    axes.set_aspect("equal")
 
 
 def _angles(groups: Sequence[Sequence[int]]) -> dict[int, float]:
@@ -83,7 +103,7 @@ def plot_groups(setting: Setting) -> Figure:
     groups = setting.groups.members
     angles = _angles(groups)
     positions = {worker: (math.sin(angle), math.cos(angle)) for worker, angle in angles.items()}
-    marked = {worker for group in groups if len(group) < max(map(len, groups)) for worker in group}
+    marked = outside_largest_group(groups)
     kinds = {
         "used": (sorted(set(setting.used_edges) - set(setting.outside_edges)), USED_EDGE),
         "unused": (setting.unused_edges, UNUSED_EDGE),

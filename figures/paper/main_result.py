@@ -1,15 +1,14 @@
 """The graphs of the main result, every worker's final accuracy, and the curves that lead there."""
 
-import math
-import re
 from collections.abc import Collection, Sequence
 from dataclasses import replace
-from typing import Any
+from textwrap import fill
 
 from matplotlib.axes import Axes
 from matplotlib.figure import Figure
 from matplotlib.lines import Line2D
 
+from aldsgd.compat.names import lost
 from aldsgd.graphs import parse_set
 from aldsgd.records.runs import Run
 from experiments.report.captions import listed
@@ -28,26 +27,24 @@ from figures.paper.common import (
     add_caption,
     explain_comparisons,
     finish_panels,
+    legend_name,
     line_style,
     mean_curve,
     name_methods,
     record_curve,
     record_gain,
 )
-from figures.paper.graph import MARKED, OTHERS, UNUSED_EDGE, USED_EDGE, draw_edges, draw_workers
+from figures.paper.graph import MARKED, OTHERS, POSITIONS, UNUSED_EDGE, USED_EDGE, draw_edges, draw_workers
 from figures.paper.workers import plot_final_workers
 
+__getattr__ = lost(__name__)
+
 PAPER_GRAPH = "paper:100"
-#: Worker -> its position on a circle, in an order that puts the used edges of graph A on the rim.
-POSITIONS = {
-    worker: (math.sin((place - 0.5) * math.pi / 4), math.cos((place - 0.5) * math.pi / 4))
-    for place, worker in enumerate((0, 4, 2, 3, 6, 7, 1, 5))
-}
 #: The authors' schedule uses this many matchings of a graph.
 USED_MATCHINGS = 2
 #: Label of a row -> the sentence of the caption that defines it.
 DEFINITIONS = {
-    CONTROL: "The control is AL-DSGD without its leaders, which is D-PSGD on both graphs.",
+    CONTROL: "The control is AL-DSGD without its leaders, which is the authors' D-PSGD on both graphs.",
     EVERY_EDGE: "D-PSGD with every edge uses both the solid and the dotted edges of graph A at every step.",
 }
 
@@ -100,9 +97,13 @@ def plot_final(axes: Axes, results: Results, rows: Sequence[Row], marked: Collec
         record_gain(axes, row, baseline, worst_worker, worker="worst")
     name_methods(axes, rows)
     if len(rows) <= 4:
-        graphs = [f"graph{'s' * (row.config.graphs > 1)} {wording.graphs_of(row.config)}" for row in rows]
-        names = [re.sub(r" (?=\(|on |every )", "\n", style.verbatim(row.label)) for row in rows]
-        axes.set_xticklabels([f"{name}\n{used}" for name, used in zip(names, graphs, strict=True)], fontsize=7)
+        graphs = [f"on {wording.graphs_of(row.config)}" for row in rows]
+        names = [
+            style.verbatim(fill(legend_name(row), 12 - 2 * style.narrow(), break_on_hyphens=False)) for row in rows
+        ]
+        axes.set_xticklabels(
+            [f"{name}\n{used}" for name, used in zip(names, graphs, strict=True)], fontsize=style.small(7)
+        )
     axes.set(title="Final accuracy", ylabel=ACCURACY)
 
 
@@ -114,21 +115,15 @@ def late_epochs(row: Row) -> list[int]:
     return late if len(late) > 2 else epochs
 
 
-def curve_style(row: Row) -> dict[str, Any]:
-    """The control runs the same method as the baseline, so it needs a look of its own."""
-    return line_style(row, color=style.INK, marker="s", linestyle="-.") if row.label == CONTROL else line_style(row)
-
-
-def plot_workers(axes: Axes, row: Row) -> None:
-    """Draw a thin curve for each worker, and a thick one for the lowest accuracy at each epoch."""
-    epochs, look = late_epochs(row), curve_style(row)
+def plot_worst_worker(axes: Axes, row: Row) -> None:
+    """Draw the lowest accuracy at each late epoch. The source data also has the workers that it is taken from."""
+    epochs = late_epochs(row)
+    worst, _ = mean_curve(row, worst_accuracy, epochs, scale=100)
+    axes.plot(epochs, worst, **line_style(row, markersize=4), markevery=max(1, len(epochs) // 6))
     for worker in range(row.config.workers):
-        mean, _ = mean_curve(row, worker_curve(worker), epochs, scale=100)
-        axes.plot(epochs, mean, color=look["color"], linewidth=0.4, alpha=0.4, zorder=1.8)
         record_curve(axes, row, worker_curve(worker), epochs, scale=100, quantity=ACCURACY, worker=worker)
-    axes.plot(epochs, mean_curve(row, worst_accuracy, epochs, scale=100)[0], **look, markevery=max(1, len(epochs) // 6))
     record_curve(axes, row, worst_accuracy, epochs, scale=100, quantity=ACCURACY, worker="worst")
-    axes.set(title="During training", ylabel=ACCURACY)
+    axes.set(title="Worst worker", ylabel=ACCURACY)
     style.epoch_axis(axes)
     axes.locator_params(axis="x", nbins=6)
 
@@ -143,8 +138,8 @@ def make_panels(*, with_graphs: bool) -> tuple[Figure, list[Axes]]:
         grid = figure.add_gridspec(3, 2, height_ratios=[1, 1.5, 1.1])
         places = [grid[0, 0], grid[0, 1], grid[1, :], grid[2, :]]
     else:
-        figure = style.empty(3.5)
-        grid = figure.add_gridspec(2, 3, width_ratios=[1, 2.7, 2.1])
+        figure = style.empty(3.7)
+        grid = figure.add_gridspec(2, 3, width_ratios=[1, 3.1, 1.8])
         places = [grid[0, 0], grid[1, 0], grid[:, 1], grid[:, 2]]
     panels = [figure.add_subplot(place) for place in places]
     panels[-1].sharey(panels[-2])
@@ -159,7 +154,7 @@ def describe_graphs(rows: Sequence[Row], marked: Sequence[int]) -> str:
     rotating = [row for row in rows if row.config.graphs > 1]
     reconnects = marked and rotating and len(islands(rotating[0].config.record())) == 1
     return (
-        f"The D-PSGD schedule of the authors' code uses only the solid edges. (a) On graph A, it disconnects "
+        f"The authors' D-PSGD, the schedule of their code, uses only the solid edges. (a) On graph A, it disconnects "
         f"{name_workers(marked)} from the others. (b) "
         + ("Alternating with graph B reconnects them." if reconnects else "Graph B, with which graph A can alternate.")
     )
@@ -174,17 +169,17 @@ def plot(results: Results) -> Figure:
         plot_graph(axes, rows[0].config.graph, index)
     plot_final(final, results, rows, marked)
     for row in rows:
-        plot_workers(curves, row)
+        plot_worst_worker(curves, row)
 
     dots = {name_workers(marked): MARKED, "other workers": OTHERS} if marked else {}
     handles = [Line2D([], [], label=label, marker="o", linestyle="none", **look) for label, look in dots.items()]
-    handles += [Line2D([], [], label=style.verbatim(row.label), **curve_style(row)) for row in rows]
-    style.key(figure, handles, columns=5, handlelength=2.6)
+    handles += [Line2D([], [], label=style.verbatim(legend_name(row)), **line_style(row)) for row in rows]
+    style.key(figure, handles, columns=3, handlelength=2.6)
 
     left, right = "cd" if with_graphs else "ab"
     accuracies = (
         f"({left}) Each worker's final test accuracy. Arrows give the gain of a run's worst worker over that of the "
-        f"baseline, in percentage points. ({right}) Each worker (thin) and the worst one (thick) from epoch "
+        f"baseline, in percentage points. ({right}) The worst worker's accuracy from epoch "
         f"{late_epochs(rows[0])[0]} on."
     )
     if with_graphs:

@@ -22,6 +22,7 @@ from figures.paper.common import (
     means_and_errors,
     record_accuracy,
 )
+from figures.paper.gain_range import has_predictions, plot_gain_range
 
 
 def degree_label(row: Row) -> str:
@@ -58,7 +59,7 @@ def split_note(results: Results) -> str:
     return f"With {listed(edges)} edges, it does so on AL-DSGD's rotating graphs too." if edges else ""
 
 
-def plot(results: Results) -> Figure:
+def _plot_accuracies(results: Results) -> Figure:
     shown = series(results.without_missing_rows())
     comparisons = {name: methods for name, methods in series(results).items() if name in shown}
     figure, panels = style.grid(2, len(comparisons), 4.2, 1.8, across=len(comparisons), sharex="all", sharey="all")
@@ -74,6 +75,10 @@ def plot(results: Results) -> Figure:
     )
     add_caption(figure, results, subject, explain_comparisons(results), split_note(results))
     return finish_panels(figure)
+
+
+def plot(results: Results) -> Figure:
+    return plot_gain_range(results) if has_predictions(results) else _plot_accuracies(results)
 
 
 FIGURE = PaperFigure("sparsity", plot)

@@ -54,7 +54,7 @@ def write_gains(axes: Axes, results: Results, rows: Sequence[Row]) -> None:
                 transform=axes.get_xaxis_transform(),
                 ha="center",
                 va="top",
-                fontsize=7,
+                fontsize=style.small(7),
                 fontweight="bold" if abs(gain.mean) > gain.half_width else "normal",
             )
             record_gain(axes, row, baseline, worst_worker, worker="worst")
@@ -106,7 +106,7 @@ def plot_workers(results: Results) -> Figure:
         panel_row[0].set_ylim(low, high + 0.25 * (high - low))  # room for the gains
     subject = (
         "Test accuracy after the last epoch, with one dot per worker, from worker 0 on the left, and one colour per "
-        "method and schedule."
+        "method."
     )
     add_caption(figure, results, subject, explain_gains(results), explain_comparisons(results))
     return finish_panels(figure)

@@ -9,8 +9,7 @@ from experiments.report.paper.explanation import SETTING
 from experiments.report.paper.full_size_curves import Levels, describe_targets, require_levels
 from figures import source_data, style
 from figures.common import figure, script
-from figures.paper.common import ACCURACY, finish_panels, record_curve
-from figures.paper.main_result import curve_style
+from figures.paper.common import ACCURACY, finish_panels, legend_name, line_style, record_curve
 
 SUBJECT = (
     "The mean test accuracy of 8 workers against epochs (top) and against the bytes that they have sent in total "
@@ -28,8 +27,8 @@ def draw(levels: Levels) -> Figure:
         for axes, column, unit in ((by_epoch, "epoch", 1), (by_bytes, "logical_bytes", 1e9)):
             for index, row in enumerate(rows):
                 curve = row.runs[0].curve
-                look = curve_style(row) | {"linewidth": 1.0, "markersize": 3.5, "markevery": (2 * index, 8)}
-                (line,) = axes.plot(curve[column] / unit, 100 * curve["mean_accuracy"], **look, label=row.label)
+                look = line_style(row) | {"linewidth": 1.0, "markersize": 3.5, "markevery": (2 * index, 8)}
+                (line,) = axes.plot(curve[column] / unit, 100 * curve["mean_accuracy"], **look, label=legend_name(row))
                 handles[row.label] = line
                 epochs = curve["epoch"].tolist()
                 record_curve(axes, row, mean_accuracy, epochs, scale=100, quantity=ACCURACY, worker="mean", level=level)

@@ -62,7 +62,7 @@ def plot_panel(axes: Axes, effects: Sequence[Effect]) -> None:
         for effect in own:
             plot_effect(axes, effect, len(labels))
             labels.append(f"{effect.label} ({len(effect.gains)})")
-    axes.set_yticks(range(len(labels)), labels, fontsize=style.SMALLEST)
+    axes.set_yticks(range(len(labels)), labels, fontsize=style.small())
     for position in headings:
         axes.get_yticklabels()[position].set_fontweight("bold")
     axes.tick_params(axis="y", length=0)

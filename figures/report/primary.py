@@ -32,7 +32,7 @@ def draw(decided: dict[Primary, Decision]) -> Figure:
         said += "" if p is None else f", Holm's p {p:.2g}"
         parts = f"{one.name} ({one.claim}): {said}", one.text
         names.append("\n".join(style.wrapped(part, style.SMALLEST, room) for part in parts))
-    axes.set_yticks(places, names, fontsize=style.SMALLEST)
+    axes.set_yticks(places, names, fontsize=style.small())
     axes.set_ylim(len(PRIMARY) - 0.5, -0.5)
     axes.grid(False, axis="y")
     axes.set_xlabel("percentage points of test accuracy")

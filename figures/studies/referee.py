@@ -53,7 +53,7 @@ def sorted_gains(results: Path) -> Figure:
         axes.axvline(edge, color="0.4", linewidth=0.6, linestyle="--" if edge else "-", zorder=0)
     room = 1.5 if style.narrow() else 3.2
     names = [style.wrapped(one.claim.name, style.SMALLEST, room) for one, _ in found]
-    axes.set_yticks(np.arange(len(found)), names, fontsize=style.SMALLEST)
+    axes.set_yticks(np.arange(len(found)), names, fontsize=style.small())
     axes.set_ylim(len(found) - 0.5, -0.5)
     axes.grid(False, axis="y")
     axes.set_xlabel("gain (points)" if style.narrow() else "test accuracy, method minus baseline (points)")

@@ -28,7 +28,7 @@ def coefficient_map(axes: Axes, runs: Runs, best: str, degree: str) -> None:
             ha="center",
             va="center",
             color="white" if accuracy > 55 else "black",
-            fontsize=style.SMALLEST,
+            fontsize=style.small(),
         )
     axes.set_xticks(np.arange(grid.shape[1]) + 0.5, [f"{value:g}" for value in grid.columns])
     axes.set_yticks(np.arange(grid.shape[0]) + 0.5, [f"{value:g}" for value in grid.index])

@@ -36,7 +36,7 @@ def draw(runs: Experiment) -> Figure:
     fig, ((axes,),) = style.grid(1, 1, 1.1 + 0.2 * len(rows), 0.6 + 0.2 * len(rows))
     sns.heatmap(
         reached, cmap="viridis", cbar=False, ax=axes, annot=True, fmt=".0f" if unit.scale == 100 else ".3g",
-        annot_kws={"fontsize": style.SMALLEST},
+        annot_kws={"fontsize": style.small()},
     )  # fmt: skip
     axes.grid(False)
     axes.tick_params(axis="y", rotation=0)

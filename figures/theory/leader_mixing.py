@@ -87,7 +87,7 @@ def observed(axes: Axes, rows, runs) -> None:
             axes.errorbar(model, rate.mean, np.nan_to_num(rate.half_width), color=look.color, marker=look.marker,
                           markersize=look.markersize, linewidth=0.8, capsize=2)  # fmt: skip
             axes.annotate(title((level, count)), (model, rate.mean), (4, -8), textcoords="offset points",
-                          fontsize=style.SMALLEST, color="0.3")  # fmt: skip
+                          fontsize=style.small(), color="0.3")  # fmt: skip
     ends = (0.3, 1.0)
     axes.plot(ends, ends, color="0.4", linewidth=0.8, linestyle=":", zorder=0)
     axes.set(xlabel="r with random leaders", ylabel="r in real training")

@@ -61,7 +61,7 @@ def against_workers(axes: Axes, rows) -> None:
     axes.plot(n, n**-0.5, color="0.5", linewidth=0.8)
     style.plain_log(axes, "y")
     axes.annotate(r"$n^{-1/2}$", (n[len(n) // 3], n[len(n) // 3] ** -0.5), (-22, -14), textcoords="offset points",
-                  color="0.4", fontsize=7)  # fmt: skip
+                  color="0.4", fontsize=style.small(7))  # fmt: skip
     ticks_at(axes, n)
 
 

@@ -70,7 +70,7 @@ def cost(axes: Axes, rows, graphs: list[str]) -> None:
     x = np.array([last["entries"] / 100, last["entries"]])
     axes.plot(x, 1000 * last["seconds"] * 0.4 * x / x[1], color="0.5", linewidth=0.8)
     axes.annotate("slope 1", (x[0] * 3, 1000 * last["seconds"] * 0.4 * 3 / 100), (4, -8), textcoords="offset points",
-                  color="0.4", fontsize=7)  # fmt: skip
+                  color="0.4", fontsize=style.small(7))  # fmt: skip
 
 
 @figure("theory_scaling", frames)

@@ -49,7 +49,7 @@ def plane(axes: Axes, points: pd.DataFrame, targets: pd.DataFrame) -> None:
         axes.plot(x, y, "+", color="black", markersize=11, markeredgecolor="black", markeredgewidth=1.1,
                   zorder=1)  # fmt: skip
         axes.annotate(name, (x, y), (-9, 0), textcoords="offset points", ha="right", va="center",
-                      fontsize=style.SMALLEST)  # fmt: skip
+                      fontsize=style.small())  # fmt: skip
     axes.margins(0.18, 0.12)
     low, high = axes.get_xlim()
     axes.set_xlim(low - 0.6 * (high - low), high)
@@ -83,7 +83,7 @@ def trajectory(axes: Axes, paths: pd.DataFrame) -> None:
         last = part[f"AL-DSGD to {name}"].iloc[-1]
         axes.annotate(f"SGD on the {shown}", (1, last), (-2, -12 if name == "F" else 14), ha="right",
                       xycoords=("axes fraction", "data"), textcoords="offset points", color=color,
-                      fontsize=style.SMALLEST)  # fmt: skip
+                      fontsize=style.small())  # fmt: skip
 
 
 @figure("theory_selection", frames)

@@ -78,7 +78,7 @@ def neighbours(axes: Axes, rows) -> None:
         for _, row in group.iterrows():
             offset = OFFSETS.get(row["graph"], (4, -2))
             axes.annotate(name(row["graph"]), (row["rho"], row["neighbours"]), offset, textcoords="offset points",
-                          ha="right" if offset[0] < 0 else "left", fontsize=style.SMALLEST, color="0.3")  # fmt: skip
+                          ha="right" if offset[0] < 0 else "left", fontsize=style.small(), color="0.3")  # fmt: skip
     axes.set_xlim(-0.08, 1.25)
 
 

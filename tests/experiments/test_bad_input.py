@@ -58,7 +58,7 @@ def test_lines_of_what_was_typed_are_one_line(tmp_path):
     (theory_report, ["--che"], "unrecognized arguments: --che"),
     (theory_report, ["--out"], "expected one argument"),
     (quickstart, ["--wid", "3.5"], "unrecognized arguments: --wid 3.5"),
-    (quickstart, ["--width", "4"], "invalid choice: 4.0"),
+    (quickstart, ["--width", "nan"], "not a number of inches"),
 ])  # fmt: skip
 def test_a_bad_option_of_what_tells_and_draws_is_one_line(tmp_path, monkeypatch, capsys, script, arguments, words):
     monkeypatch.chdir(tmp_path)

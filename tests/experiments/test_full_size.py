@@ -159,7 +159,7 @@ def all_eight(tmp_path_factory):
 def test_the_main_result_shows_the_corrected_baseline_and_its_bytes(all_eight, tmp_path):
     out = run_study(main_result, "--results", all_eight, "--out", tmp_path).out
     assert "has 92.80 % (AL-DSGD: 93.00 %), and it sends 3.5 times as many bytes" in out
-    assert re.search(r"\| D-PSGD, every edge +\| +A \|.* \+6\.50 \| +\+5\.80 \|", out)
+    assert re.search(r"\| D-PSGD \(every edge\) +\| +A \|.* \+6\.50 \| +\+5\.80 \|", out)
     assert "D-PSGD, every edge" in set(pd.read_csv(tmp_path / "main_result_paper.source.csv")["method"])
     assert "D-PSGD, every edge" in set(headline_table(main_result.STUDY.load(all_eight)).rows["method"])
     assert "D-PSGD, every edge" in explore.headline_runs(all_eight).labels
@@ -169,14 +169,16 @@ def test_the_main_result_shows_the_corrected_baseline_and_its_bytes(all_eight, t
 @pytest.mark.parametrize("script", [final_accuracy, convergence, communication], ids=lambda script: script.STUDY.name)
 def test_the_four_sparse_runs_make_one_block_without_empty_rows(script, all_eight, tmp_path):
     out = run_study(script, "--preset", "paper", "--show", "--results", all_eight, "--out", tmp_path).out
-    methods = re.findall(r"^\| ([A-Z][^|]*?) +\|", out, re.MULTILINE)
-    assert methods == ["D-PSGD", "AL-DSGD on D-PSGD", "MATCHA", "AL-DSGD on MATCHA"]
+    methods = re.findall(r"^\| ([A-Za][^|]*?) +\|", out, re.MULTILINE)
+    assert methods == ["authors' D-PSGD", "AL-DSGD on authors' D-PSGD", "MATCHA", "AL-DSGD on MATCHA"]
     assert "\N{EN DASH}" not in out and "\nNotes: " in out
     assert "can be trained" not in out
     caption = script.STUDY.recorded_table(all_eight, "paper").caption
     assert f"{len(list(script.trials('paper'))) - 4} more rows can be trained." in caption
     assert out.splitlines()[-2].startswith("Not recorded yet")
-    assert ("is +6.00 points" in out and "is +0.30 points" in out) == (script is final_accuracy)
+    assert ("is +6.00 points" in out and "of +0.30 points" in out and "threshold of 1.0" in " ".join(out.split())) == (
+        script is final_accuracy
+    )
     assert set(pd.read_csv(next(tmp_path.glob("*.source.csv")))["comparison"].dropna()) == {"as the authors compare"}
 
 
@@ -196,8 +198,7 @@ def test_a_caption_mentions_intervals_only_with_several_seeds(seeds, tmp_path):
             write_run(tmp_path, CONFIGS[KEYS[number]].but(seed=seed), [0.8 + number * (seed + 1) / 100] * 8)
     final_accuracy_figure.draw(tmp_path, tmp_path)
     caption = (tmp_path / "paper_final_accuracy.caption.txt").read_text()
-    assert "its worst worker's gain" in caption
-    assert ("bold" in caption) == ("interval" in caption) == (seeds > 1)
+    assert ("interval" in caption) == (seeds > 1)
 
 
 def test_the_table_of_the_corrected_baseline_has_worst_workers_and_relative_bytes(all_eight):

@@ -13,6 +13,8 @@ from experiments.report.captions import for_print
 from experiments.report.cells import Table
 from experiments.report.latex_tables import to_latex
 from experiments.report.named import others
+from tests.helpers.awkward import AWKWARD_NAMES, awkward_table
+from tests.helpers.studies import PAPER_OUTPUTS
 
 RESULTS = Path(__file__).resolve().parents[2] / "results"
 
@@ -56,10 +58,14 @@ def test_a_printed_caption_has_no_internal_names():
 @pytest.mark.skipif(not shutil.which("pdflatex"), reason="needs pdflatex")
 def test_every_recorded_table_compiles_and_fits_its_page(tmp_path):
     tables = [paper_tables.render(name, RESULTS, "latex") for name in dict.fromkeys([*names(RESULTS), *others()])]
+    tables += [paper_tables.render(name, RESULTS, "latex") for name in PAPER_OUTPUTS if "." in name]
+    tables += [to_latex(awkward_table(name), f"awkward{number}") for number, name in enumerate(AWKWARD_NAMES)]
     body = "\n\\clearpage\n".join(tables)
     preamble = r"\documentclass[twocolumn]{article}\usepackage{booktabs}"
     (tmp_path / "all.tex").write_text(preamble + r"\begin{document}" + body + r"\end{document}", encoding="utf-8")
-    done = subprocess.run(["pdflatex", "-halt-on-error", "all.tex"], cwd=tmp_path, capture_output=True, text=True)
+    done = subprocess.run(
+        ["pdflatex", "-halt-on-error", "all.tex"], cwd=tmp_path, capture_output=True, text=True, errors="replace"
+    )
     assert done.returncode == 0, done.stdout[-1000:]
     assert re.findall(r"Overfull.*|Float too large.*", done.stdout) == []
 

@@ -38,6 +38,7 @@ def here(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     monkeypatch.delenv("ALDSGD_DATA", raising=False)
     monkeypatch.setattr(output, "write_files", lambda *_: [])
+    monkeypatch.setattr(output, "_write_effect", lambda *_: [])
     return tmp_path
 
 
@@ -186,10 +187,10 @@ def test_a_fallback_to_preset_cpu_and_missing_points_are_named(here):
             write_run(Path("results"), trial.config, [0.5] * 8)
     out = run_study(sparsity).out
     assert out.startswith("Preset cpu: small CNN on CIFAR-10 (6,000 samples), 8 epochs")
-    assert "use --preset mid" in out.splitlines()[1] and "Not recorded yet at preset cpu" in out
+    assert "use --preset paper or mid" in out.splitlines()[1] and "Not recorded yet at preset cpu" in out
     assert "degree 7 (53.8 %), as the authors compare:\n  missing" in run_study(sparsity, "--list").out
     panels = series(sparsity.STUDY.load("results", "cpu"))
-    assert missing_note(panels[AUTHORS]).startswith("(not recorded: D-PSGD, authors' schedule; ")
+    assert missing_note(panels[AUTHORS]).startswith("(not recorded: authors' D-PSGD; ")
     assert not missing_note(panels[EQUAL_TERMS])
 
 

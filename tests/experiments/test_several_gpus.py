@@ -90,7 +90,7 @@ def test_the_models_equal_those_of_one_cpu_process(tmp_path, gpus, seeds, proces
 
 
 def interrupt(command, folder, runs):
-    """Press Ctrl-C once this command has written a checkpoint of so many runs. Before that, there is nothing to save."""
+    """Press Ctrl-C once this command has written a checkpoint of so many runs. Until then, it has nothing to save."""
     earlier = set(folder.glob("runs/checkpoints/*/epoch-*"))
     while len({path.parent for path in set(folder.glob("runs/checkpoints/*/epoch-*")) - earlier}) < runs:
         assert command.poll() is None, command.stdout.read()

@@ -364,7 +364,9 @@ def test_all_prints_every_experiment_that_was_run(small):
     entries = [record(small, "D-PSGD", 7, [network_row(0.5, 0.6, 0.7, 1.0, 1)])]
     write_experiment(small, "cifar10_short", "smoke", entries)
     both = [paper_tables.render(name, small) for name in ("cifar10_short", "quickstart")]
-    assert paper_tables.render("all", small) == "\n\n".join(both) and both[0].startswith("cifar10_short: preset smoke")
+    expected = "**Table 1. cifar10_short**", both[0], "**Table 2. quickstart**", both[1]
+    assert paper_tables.render("all", small) == "\n\n".join(expected)
+    assert both[0].startswith("cifar10_short: preset smoke")
 
 
 def test_out_is_what_is_printed(small, tmp_path, capsys):

@@ -92,6 +92,13 @@ def test_a_script_prints_what_fits(terminal, monkeypatch, capsys):
 
 @pytest.mark.parametrize("name", ["main_result", "paper_final_accuracy"])
 def test_the_gains_of_a_paper_table_come_before_the_single_workers(name):
-    _, *panels = to_terminal(named(name, RESULTS), 80).split("\n\n")
+    _title, _caption, *panels = to_terminal(named(name, RESULTS), 80).split("\n\n")
     assert panels[0].count("gain,") == 2 and panels[1].split()[1:9] == list("01234567")
     assert "**" not in "".join(panels)
+
+
+@pytest.mark.parametrize("width", [70, 80, 90])
+def test_the_gain_is_not_split_off_alone(width):
+    *_, last = to_terminal(named("paper_convergence.paper", RESULTS), width).split("\n\n")
+    rule = next(line for line in last.splitlines() if line.startswith("---"))
+    assert "gain" in last and len(rule.split()) > 2

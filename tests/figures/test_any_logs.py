@@ -8,6 +8,8 @@ import pandas as pd
 import pytest
 
 from aldsgd import ConfigError
+from experiments.cli.comparing import named_logs
+from experiments.report.worker_logs import final_table
 from experiments.convergence import STUDY
 from experiments.report.external_logs import external_logs
 from experiments.running.configuration import RunConfig
@@ -107,7 +109,7 @@ def test_a_missing_worker_and_a_shorter_file_are_named(missing):
     with pytest.warns(UserWarning):
         (log,) = external_logs(Path("theirs"))
     assert f"worker {missing} is missing" in log.about and "r5-acc.log (worker 5) has 2 of 3 epochs" in log.about
-    assert set(log.final["worker"]) == set(range(8)) - {missing, 5} and "only 6 complete workers" in log.name
+    assert set(log.final["worker"]) == set(range(8)) - {missing, 5} and "only 6 complete workers" in log.label
 
 
 def test_runs_in_one_folder_stay_apart_and_other_spellings_are_read():
@@ -127,3 +129,28 @@ def test_an_experiment_with_a_changed_coefficient_is_not_drawn_as_its_baselines_
     assert {path.stem for path in draw(Path("mine"), Path("out"))} == {"runs"}
     assert "--show" in capsys.readouterr().err
     assert sum("lambda_N 0.1" in name for name in set(pd.read_csv("out/runs.source.csv")["method"])) == 2
+
+
+def test_a_run_without_any_epoch_is_named_and_left_out():
+    write_external()
+    file_of = write_external(run="dsgd-lr0.8-budget0.5")
+    for worker in range(8):
+        file_of(worker).write_text("")
+    with pytest.warns(UserWarning, match="lr0.8-budget0.5 has no test accuracies"):
+        (log,) = external_logs(Path("theirs"))
+    assert log.final["value"].min() == 80
+
+
+def test_the_mark_counts_the_workers_at_the_epoch_that_is_shown():
+    write_external()(0).write_text("20\n50\n80\n81\n")
+    with pytest.warns(UserWarning):
+        (log,) = named_logs("new@theirs", None)
+    assert final_table([log]).text[1][0] == "new, only 1 complete worker (external)"
+    assert final_table([log.until(3)]).text[1][0] == "new (external)"
+
+
+@pytest.mark.parametrize("value", ["nan", "9000", "-1", "inf"])
+def test_an_impossible_accuracy_is_named(value):
+    write_external()(3).write_text(f"20\n{value}\n83\n")
+    with pytest.warns(UserWarning, match=rf"worker 3 \({value} at epoch 2\)"):
+        external_logs(Path("theirs"))

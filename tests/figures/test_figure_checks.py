@@ -2,7 +2,7 @@
 
 import io
 from functools import cache
-from itertools import combinations
+from itertools import combinations, product
 from pathlib import Path
 
 import matplotlib.colors
@@ -16,10 +16,11 @@ from aldsgd.records.listings import load_experiment, write_experiment
 from baselines.discovery import VARIANTS
 from experiments.report.comparison import select
 from figures import compare, style
-from figures.all import SEARCHES, draw, figure_of, usual
+from figures.all import SEARCHES, draw, figure_of, selected, usual
 from figures.looks import look
 from figures.theory import common as theory_common
 from tests.experiments.test_tables import network_row, record
+from tests.helpers.studies import PAPER_OUTPUTS
 
 ROOT = Path(__file__).resolve().parents[2]
 RESULTS = ROOT / "results"
@@ -36,6 +37,7 @@ CUT = {
 #: One name and different limits on purpose: figures and axes whose panels are of data sets or ranges far apart.
 APART = {("final_accuracy", "test accuracy (%)"), ("faults", "accuracy lost (points)"),
          ("real_links", "seconds per step"), ("group_size", "test accuracy (%)"),
+         *product(("paper_convergence", "paper_convergence.paper"), ("worst worker's test accuracy (%)", "epoch")),
          ("losses", "test accuracy (%)"), ("staleness", "test accuracy (%)")}  # fmt: skip
 
 
@@ -61,6 +63,9 @@ def drawn() -> dict:
         for width in style.WIDTHS:
             for name in usual(RESULTS):
                 figure_of(name)(RESULTS, Path(), width)
+            for name in PAPER_OUTPUTS:
+                if "." in name:
+                    selected(RESULTS, name)[0](RESULTS, Path(), width)
             compare.draw_comparison(pair, Path(), width=width)
     assert len(found) >= 2 * 26
     return found
@@ -224,6 +229,8 @@ def beyond(points, box) -> bool:
 
 def test_a_method_has_its_colour_everywhere(drawn):
     known = {label: matplotlib.colors.to_hex(look(label).color) for label in VARIANTS}
+    known["authors' D-PSGD"] = known["D-PSGD (released schedule)"]
+    known["AL-DSGD on authors' D-PSGD"] = known["AL-DSGD on released schedule"]
     for width in style.WIDTHS:
         with style.sheet(width):
             known |= {style.brief(label): color for label, color in known.items()}
@@ -231,7 +238,7 @@ def test_a_method_has_its_colour_everywhere(drawn):
     for key, fig in drawn.items():
         for legend in [legend for part in (fig, *fig.subfigs) for legend in part.legends]:
             for handle, text in zip(legend.legend_handles, legend.get_texts(), strict=True):
-                label = text.get_text().partition(" (")[0] if key[0].startswith("theory") else text.get_text()
+                label = text.get_text().partition(" (")[0] if key[0].startswith(("theory", "main")) else text.get_text()
                 if label in known and handle.get_color() != "0.3":  # grey: a style of lines, whatever their colour
                     counted += 1
                     assert matplotlib.colors.to_hex(handle.get_color()) == known[label], key

@@ -28,6 +28,18 @@ def test_the_committed_source_data_is_in_the_figure(name):
     assert not re.search(r"python|--\w|script", style.caption_of(figure))
 
 
+@pytest.mark.long
+@pytest.mark.parametrize("name", SCRIPTS[1:5])
+def test_a_full_size_figure_shows_its_source_data_under_the_names_of_its_table(name):
+    study = load_study(name)
+    results = study.load(ROOT / "results", "paper")
+    figure = import_module(f"figures.paper.{name}").FIGURE.make(results)
+    assert_shows(figure, ROOT / "figures" / "generated" / f"{study.output}.paper.source.csv")
+    labels = [*figure.legends[0].get_texts(), *(text for axes in figure.axes for text in axes.get_xticklabels())]
+    methods = {text.get_text().partition("\n")[0] for text in labels if re.search("SGD|MATCHA", text.get_text())}
+    assert methods <= {line[0] for line in study.table(results).text} and len(methods) == 4 * (name != "sparsity")
+
+
 def test_the_gap_takes_most_of_the_main_figures_axis():
     figure = import_module("figures.paper.main_result").FIGURE.make(load_study("main_result").load(ROOT / "results"))
     low, high = figure.axes[2].get_ylim()

@@ -4,13 +4,15 @@ import numpy as np
 import pandas as pd
 from scipy import stats
 
+from figures.source_data import panel_letter
+
 HORIZONTAL = {"epoch": "epoch", "epochs": "epoch", "worker": "worker", "sent (GB)": "gigabytes_sent"}
 
 
 def assert_shows(figure, path):
     """Every mean over seeds is a plotted point or a printed gain, with its interval, and no other point is plotted."""
     table = pd.read_csv(path, dtype={"worker": str})
-    panels = {axes.get_title(loc="left")[1]: axes for axes in figure.axes if axes.axison and axes.lines}
+    panels = {panel_letter(index): axes for index, axes in enumerate(figure.axes) if axes.axison and axes.lines}
     assert set(table["panel"]) <= set(panels) and len(table)
     keys = [name for name in table if name not in ("seed", "value", "gigabytes_sent")]
     for letter, axes in panels.items():
@@ -21,13 +23,18 @@ def assert_shows(figure, path):
         ends = [path.vertices[:, along] for collection in axes.collections for path in collection.get_paths()]
         label = "".join({other.get_xlabel() for other in axes.get_shared_x_axes().get_siblings(axes)})
         unexplained = np.isfinite(points[:, along])
-        for _, rows in table[table["panel"] == letter].groupby(keys, dropna=False):
+        of_panel = table[table["panel"] == letter]
+        for _, rows in of_panel.groupby(keys, dropna=False):
             mean, quantity = rows["value"].mean(), rows["quantity"].iloc[0]
             assert not rows["seed"].duplicated().any()
+            if "worst" in set(of_panel["worker"]) and str(rows["worker"].iloc[0]).isdecimal() and label == "epoch":
+                continue  # only the curve of the worst of these workers is drawn
             if quantity.startswith("target"):
                 assert any(np.allclose(line.get_ydata(), mean) for line in axes.lines)
             elif quantity.startswith("gain") and along == 1:
-                assert f"{mean:+z.1f}" in [text.get_text().partition("\n")[0] for text in axes.texts]
+                words = [word for text in axes.texts for word in text.get_text().split()]
+                assert f"{mean:+z.1f}" in words or f"{mean:+z.2f}" in words
+                unexplained &= ~np.isclose(points[:, along], mean, atol=1e-6, rtol=0)
             else:
                 found = np.isclose(points[:, along], mean, atol=1e-6, rtol=0)
                 if label in HORIZONTAL:

@@ -14,6 +14,7 @@ PAPER_OUTPUTS = [
     "paper_final_accuracy",
     "paper_convergence.paper",
     "paper_convergence",
+    "paper_sparsity.paper",
     "paper_sparsity",
     "paper_communication.paper",
     "paper_communication",

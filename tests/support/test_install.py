@@ -101,12 +101,14 @@ def test_the_papers_results_are_shown_in_any_folder(site, tmp_path):
     (tmp_path / "results").mkdir()  # another project's
     done = called(site, tmp_path, "-m", "aldsgd", "main_result")
     assert "Does the result reproduce? Yes." in done.stdout and "warning" not in done.stderr, done.stderr
-    tables = "\n\n".join(paper_tables.render(name, ROOT / "results") for name in PAPER_OUTPUTS)
+    tables = paper_tables.render_tables(PAPER_OUTPUTS, ROOT / "results", "markdown", 6.5)
     done = called(site, tmp_path, "-m", "aldsgd", "tables")
     assert done.stdout.startswith(tables) and not done.stderr, done.stderr
-    done = called(site, tmp_path, "-m", "aldsgd", "figures", "--only", PAPER_OUTPUTS[0])
-    drawn = [Path(line).stem for line in done.stdout.splitlines() if line.endswith(".pdf")]
-    assert done.returncode == 0 and drawn[0] == PAPER_OUTPUTS[0], done.stderr
+    done = called(site, tmp_path, "-m", "aldsgd", "figures", "--page")
+    assert done.returncode == 0 and not done.stderr, done.stderr
+    page = (tmp_path / "my_figures/paper/index.html").read_text(encoding="utf-8")
+    assert page.count('class="answer"') == 6 and "<code>aldsgd main_result --preset paper --show</code>" in page
+    assert {path.stem for path in tmp_path.glob("my_figures/paper/*.pdf")} == set(PAPER_OUTPUTS)
 
 
 def test_the_grid_counts_the_installed_runs_and_says_where_the_models_are(site, tmp_path):

@@ -1,13 +1,18 @@
 """What each part of AL-DSGD adds to the final accuracy."""
 
-from experiments.report.cells import Table
+from experiments.report.cells import Label, Table
 from experiments.report.paper import wording
 from experiments.report.paper.workers import gain_cells
-from experiments.shared.trials import EQUAL_TERMS, EQUAL_TERMS_ONE_GRAPH
+from experiments.shared.trials import AUTHORS, EQUAL_TERMS, EQUAL_TERMS_ONE_GRAPH
 from experiments.study.results import MEASURES, Results, Row
 
 #: Column title -> the coefficients for the best worker and for the maximum-degree worker.
 COEFFICIENT_COLUMNS = {"weights": ("c1", "c2"), "forces": ("p1", "p2")}
+
+
+def name_block(name: str) -> str:
+    """Reword the name of the first block, whose single parts of AL-DSGD are our runs and not the authors'."""
+    return name.replace(wording.capitalized(AUTHORS), "Added to the authors' D-PSGD")
 
 
 def coefficient_cells(row: Row) -> dict[str, str]:
@@ -34,12 +39,14 @@ def ablation_table(results: Results) -> Table:
     results = results.without_missing_rows()
     lines: list[wording.Line] = []
     for rows in results.groups:
-        lines += wording.block(results, rows, [part_line(results, row) for row in rows])
+        block = wording.block(results, rows, [part_line(results, row) for row in rows])
+        heading = str(block[0]["method"])
+        lines += [{"method": Label(heading, name_block(heading))}, *block[1:]]
     if pairs := rotation_pairs(results):
         lines.append(wording.heading("Rotation on equal terms: three graphs minus graph A"))
     for rotating, fixed in pairs:
         gains = {f"gain, {name}": wording.difference(rotating.minus(fixed, m)) for name, m in MEASURES.items()}
-        lines.append({"method": rotating.label, **gains})
+        lines.append({"method": wording.method_label(rotating.label, rotating.config), **gains})
     subject = "Final test accuracy (%) of the mean and the worst worker with single parts of AL-DSGD switched on."
-    notes = "Gains are in points over the block's D-PSGD. The lowest-loss leader's coefficient comes first."
-    return wording.make_table(wording.caption(results, subject, notes), lines)
+    notes = "Gains are in points over the first row of the block. The lowest-loss leader's coefficient comes first."
+    return wording.make_table(wording.caption(results, subject, notes), lines, title=wording.title("Ablation", results))

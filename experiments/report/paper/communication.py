@@ -8,7 +8,7 @@ from experiments.report.captions import listed
 from experiments.report.cells import Cell, Table
 from experiments.report.links import first_reached
 from experiments.report.paper import wording
-from experiments.shared.trials import EQUAL_TERMS
+from experiments.shared.trials import AUTHORS, EQUAL_TERMS
 from experiments.study.results import MEASURES, Results, Row
 
 TARGET_SHARE = 0.95
@@ -42,9 +42,10 @@ def target_note(reference: Row) -> str:
     target, images = 100 * target_accuracy(reference), reference.config.interim_images
     epoch = int(next(iter(reference.runs.values())).curve["epoch"].iloc[-1])
     subset = f" ({images:,} test images)" if epoch < reference.config.epochs else ""
+    comparison = "" if reference.trial.comparison == AUTHORS else f" {reference.trial.comparison}"
     return (
-        f"The target is a mean accuracy of {target:.1f} %, which is 95 % of what {reference.label} has "
-        f"{reference.trial.comparison} after epoch {epoch}{subset}."
+        f"The target is a mean accuracy of {target:.1f} %, which is 95 % of the accuracy of "
+        f"{wording.name_of(reference)}{comparison} after epoch {epoch}{subset}."
     )
 
 
@@ -62,7 +63,7 @@ def lost_target_note(results: Results, target: float) -> str:
             (run,) = row.runs.values()
             first = bytes_to_reach(run, target)
             if (run.curve["mean_accuracy"][run.curve["logical_bytes"] > first] < target).any():
-                labels.append(row.label)
+                labels.append(wording.name_of(row))
     return f" The accuracy of {listed(dict.fromkeys(labels))} falls below it again." if labels else ""
 
 
@@ -90,4 +91,6 @@ def communication_table(results: Results) -> Table:
     lines = [line for rows in results.groups for line in wording.block(results, rows, [*map(line_of, rows)])]
     subject = "Bytes sent by all workers together, and test accuracy (%) after the last epoch."
     note = "" if reference is None else target_note(reference) + lost_target_note(results, target)
-    return wording.make_table(wording.caption(results, subject, note), lines)
+    return wording.make_table(
+        wording.caption(results, subject, note), lines, title=wording.title("Communication", results)
+    )

@@ -76,4 +76,8 @@ def convergence_table(results: Results) -> Table:
         "Training loss and test accuracy (%) of the worst worker at the given epochs: the highest loss and the "
         "lowest accuracy of any worker."
     )
-    return wording.make_table(wording.caption(results, subject, curve_note(results), wording.GAINS), lines)
+    return wording.make_table(
+        wording.caption(results, subject, curve_note(results), wording.GAINS),
+        lines,
+        title=wording.title("Convergence", results),
+    )

@@ -6,9 +6,11 @@ from aldsgd.records.listings import MissingRuns
 from aldsgd.records.runs import Run
 from experiments.report.captions import listed
 from experiments.report.cells import Cell, Table
+from experiments.report.paper import wording
 from experiments.report.paper.communication import bytes_sent
 from experiments.report.paper.full_size import PREDICTED, SPARSE_BASELINE, accuracy_by_group_size, select_rows
 from experiments.report.paper.main_result import AL_DSGD, CONTROL, EVERY_EDGE
+from experiments.running.configuration import from_record
 from experiments.shared.setups.paper import islands
 from experiments.study.catalogue import load_study
 from experiments.study.results import worst_worker
@@ -29,7 +31,7 @@ def corrected_baseline_table(root: Path) -> Table:
     runs = load_preregistered_runs(root, "main_result", AL_DSGD, CONTROL, EVERY_EDGE)
     lines = [
         {
-            "method": label,
+            "method": wording.method_label(label, from_record(run.config)),
             "worst worker": Cell(100 * worst_worker(run), "{:.2f}".format),
             "GB sent": Cell(bytes_sent(run) / 1e9, "{:.0f}".format),
             "bytes relative to AL-DSGD": Cell(bytes_sent(run) / bytes_sent(runs[AL_DSGD]), "{:.1f}".format),

@@ -68,10 +68,11 @@ def matcha_outcome(gain: float) -> str:
 def judge_corrected_baseline(corrected: Run, al_dsgd: Run) -> str:
     worst = 100 * worst_worker(corrected)
     outcome = name_outcome(yes=not exceeds(CORRECTED_YES, worst), no=exceeds(CORRECTED_NO, worst))
+    rule = "" if outcome == "Yes" else f" The pre-registered threshold for yes is {CORRECTED_YES} %."
     answer = (
         f"{outcome}. With every edge, D-PSGD's worst worker has {worst:.2f} % (AL-DSGD: "
         f"{100 * worst_worker(al_dsgd):.2f} %), and it sends {bytes_sent(corrected) / bytes_sent(al_dsgd):.1f} times "
-        "as many bytes as AL-DSGD."
+        f"as many bytes as AL-DSGD.{rule}"
     )
     return f'{answer} This withdraws the verdict "from reconnecting the workers".' if outcome == "No" else answer
 
@@ -89,16 +90,29 @@ def judge_group_sizes(baseline: Run) -> str:
 def judge_sparse_gain(al_dsgd: Run, baseline: Run) -> str:
     gain = mean_gain(al_dsgd, baseline)
     outcome = sparse_outcome(gain)
+    rule = "" if outcome == "Yes" else f" The pre-registered threshold for yes is {SPARSE_YES} points."
     return (
         f"{outcome}. AL-DSGD minus the authors' D-PSGD is {gain:+z.2f} points for the mean worker (our run on the "
         f"dense graph: +{SPARSE_NO}; predicted: +{SPARSE_PREDICTED}; the paper's public summary: +{SPARSE_ANNOUNCED})."
+        f"{rule}"
     )
+
+
+def matcha_threshold(gain: float) -> str:
+    """Return the words that place a gain over MATCHA relative to the pre-registered thresholds."""
+    return {
+        "Yes": f"reaches the pre-registered threshold of {MATCHA_YES} points",
+        "No": f"is below the pre-registered threshold of {MATCHA_NO} point",
+        "Undecided": f"is between the pre-registered thresholds of {MATCHA_NO} and {MATCHA_YES} points",
+    }[matcha_outcome(gain)]
 
 
 def judge_matcha_gain(al_dsgd: Run, matcha: Run) -> str:
     gain = mean_gain(al_dsgd, matcha)
-    outcome = matcha_outcome(gain)
-    return f"{outcome}. AL-DSGD minus MATCHA is {gain:+z.2f} points for the mean worker, including rotation."
+    return (
+        f"{matcha_outcome(gain)}. The mean worker's gain of {gain:+z.2f} points over MATCHA, including rotation, "
+        f"{matcha_threshold(gain)}."
+    )
 
 
 def select_rows(results: Results, *labels: str) -> list[Row]:

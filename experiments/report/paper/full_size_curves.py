@@ -9,6 +9,7 @@ from aldsgd.records.listings import MissingRuns
 from aldsgd.records.runs import Run
 from experiments.report.captions import listed
 from experiments.report.cells import Cell, Table
+from experiments.report.paper import wording
 from experiments.report.paper.base_gains import ON_DPSGD, ON_MATCHA
 from experiments.report.paper.communication import bytes_to_reach, target_accuracy
 from experiments.report.paper.explanation import SETTING
@@ -84,7 +85,7 @@ def measure_progress(levels: Levels) -> dict[tuple[str, str], Progress]:
 
 
 def describe_targets(levels: Levels) -> str:
-    references = listed(dict.fromkeys(rows[0].label for rows in levels.values()))
+    references = listed(dict.fromkeys(wording.name_of(rows[0]) for rows in levels.values()))
     targets = listed(f"{100 * target_accuracy(rows[0]):.1f} % on the {level} graphs" for level, rows in levels.items())
     return f"The target is {targets}, which is 95 % of the final accuracy of {references}."
 
@@ -99,7 +100,7 @@ def curves_table(root: Path) -> Table:
     for level, rows in levels.items():
         for row in rows:
             run = row.runs[0]
-            line: dict[str, Cell | str] = {"graphs": level, "method": row.label}
+            line: dict[str, Cell | str] = {"graphs": level, "method": wording.method_label(row.label, row.config)}
             for title, column in ACCURACIES.items():
                 line[title] = Cell(average_accuracy(run, column), "{:.1f}".format)
             line["training loss"] = Cell(float(run.workers["train_loss"].mean(skipna=False)), "{:.3f}".format)

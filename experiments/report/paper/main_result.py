@@ -1,11 +1,11 @@
 """The main result: its table, and the two verdicts by the rules of docs/preregistration.md."""
 
 import csv
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
-from experiments.report.cells import Cell, Table
+from experiments.report.cells import Cell, Label, Table
 from experiments.report.paper import wording
 from experiments.report.paper.workers import SUBJECT, worker_line
 from experiments.shared.trials import AUTHORS
@@ -156,13 +156,31 @@ def comparison_lines(results: Results) -> list[wording.Line]:
     return [*lines, announced_line()] if has_papers_task(results) else lines
 
 
+def _authors_block(results: Results, rows: Sequence[Row]) -> list[wording.Line]:
+    """Return the authors' pair and the announced gains, and then our own runs under a heading of their own."""
+    ours = [row for row in rows if row.label in (CONTROL, EVERY_EDGE)]
+    below = comparison_lines(results)
+    announced = [line for line in below if line["method"] == announced_line()["method"]]
+    pair = [worker_line(results, row) for row in rows if row not in ours]
+    lines = wording.block(results, rows, [*pair, *announced])
+    if ours:  # for programs, these rows remain in the same block
+        lines.append({"method": Label(str(lines[0]["method"]), "**Our controls**")})
+    return [*lines, *(worker_line(results, row) for row in ours), *(line for line in below if line not in announced)]
+
+
 def main_result_table(results: Results) -> Table:
     results = results.without_missing_rows()
     lines: list[wording.Line] = []
     for rows in results.groups:
-        below = comparison_lines(results) if rows[0].trial.comparison == AUTHORS else []
-        lines += wording.block(results, rows, [*(worker_line(results, row) for row in rows), *below])
-    notes = ["Gains are in points over the first row of the block."]
+        if rows[0].trial.comparison == AUTHORS:
+            lines += _authors_block(results, rows)
+        else:
+            lines += wording.block(results, rows, [worker_line(results, row) for row in rows])
+    notes = [
+        "Gains are in points over the baseline, or on equal terms over D-PSGD."
+        if len(results.groups) > 1
+        else "Gains are in points over the baseline."
+    ]
     if results.find(CONTROL, AUTHORS):
         notes.append("The control is AL-DSGD without its leaders.")
     if results.find(EVERY_EDGE, AUTHORS):
@@ -172,7 +190,9 @@ def main_result_table(results: Results) -> Table:
             wording.heading("Outside check: a third party's full-size run, as two group means (1 seed)"),
             third_party_line(),
         ]
-    return wording.make_table(wording.caption(results, SUBJECT, *notes), lines)
+    return wording.make_table(
+        wording.caption(results, SUBJECT, *notes), lines, title=wording.title("Main result", results)
+    )
 
 
 def headline_table(results: Results) -> Table:

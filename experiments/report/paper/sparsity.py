@@ -1,14 +1,16 @@
 """Final accuracy against the total degree of the communication graph."""
 
 from aldsgd.graphs import parse
-from experiments.report.cells import Table
+from experiments.report.cells import Label, Table
 from experiments.report.paper import wording
 from experiments.running.configuration import RunConfig
 from experiments.study.results import MEASURES, Results, Row
 
 #: The authors name a level by its total degree as a percentage of this one.
 FULL_DEGREE = 13
-DEGREE_NOTE = "AL-DSGD rotates three graphs. Degrees 13 and 11 have 12 and 10 edges."
+DEGREE_NOTE = "AL-DSGD rotates three graphs, unless its row says otherwise. The percentages are the authors' names."
+#: The row of preset paper with the two rotating graphs of the authors' command.
+TWO_GRAPHS = "AL-DSGD on D-PSGD, two graphs"
 
 
 def total_degree(config: RunConfig) -> int:
@@ -41,7 +43,8 @@ def column_title(row: Row) -> str:
 
 def sparsity_table(results: Results) -> Table:
     results = results.without_missing_rows()
-    blank = dict.fromkeys(map(column_title, results.rows), "")  # keeps the levels in order if some runs are missing
+    levels = {column_title(row): row.config for row in results.rows}
+    blank = dict.fromkeys(levels, "")  # keeps the levels in order if some runs are missing
     lines: list[wording.Line] = []
     for name in ("worst", "mean"):
         measure = MEASURES[name]
@@ -49,10 +52,13 @@ def sparsity_table(results: Results) -> Table:
             lines.append(wording.heading(f"{name.capitalize()} worker, {comparison}"))
             for label, rows in methods.items():
                 cells = {column_title(row): wording.estimate(row.interval(measure), spread=True) for row in rows}
-                lines.append({"method": label, **blank, **cells})
-                if compared := [row for row in rows if results.baseline_of(row)]:
+                lines.append({"method": wording.method_label(label, rows[0].config), **blank, **cells})
+                if baselines := [baseline for row in rows if (baseline := results.baseline_of(row))]:
+                    compared = [row for row in rows if results.baseline_of(row)]
                     gains = {column_title(row): wording.difference(results.gain(row, measure)) for row in compared}
-                    lines.append({"method": f"gain over {rows[0].trial.baseline}", **gains})
-    subject = "Test accuracy (%) after the last epoch at the paper's five levels of total degree."
-    gains_note = "Gains are in points."
-    return wording.make_table(wording.caption(results, subject, gains_note, DEGREE_NOTE), lines)
+                    over = wording.method_label(str(rows[0].trial.baseline), baselines[0].config)
+                    lines.append({"method": Label(f"gain over {over}", f"gain over {over.shown}"), **gains})
+    subject = "Test accuracy (%) after the last epoch, by the number of edges per graph."
+    caption = wording.caption(results, subject, "Gains are in points.", DEGREE_NOTE)
+    shown = {title: f"{num_edges(config)} edges ({wording.level_of(config)})" for title, config in levels.items()}
+    return wording.make_table(caption, lines, title=wording.title("Sparsity", results), shown=shown)

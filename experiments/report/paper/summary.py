@@ -8,7 +8,7 @@ from statistics import fmean
 from aldsgd.records.runs import Run
 from aldsgd.support.statistics import mean_interval
 from experiments.report.captions import SPOKEN
-from experiments.report.cells import Cell, Table
+from experiments.report.cells import Cell, Label, Table
 from experiments.report.paper import wording
 from experiments.report.paper.base_gains import STATISTICS, dataset_gains_table, sparsity_gains_table
 from experiments.report.paper.engine_accuracy import engine_accuracy_table
@@ -63,7 +63,14 @@ def gain_lines(root: Path, measures: Mapping[str, Measure]) -> list[wording.Line
             gains = {title: rows[label].minus(rows[BASELINE], measure) for title, measure in measures.items()}
             seeds = len(rows[label].runs.keys() & rows[BASELINE].runs.keys())
             cells = {title: wording.difference(gain) for title, gain in gains.items()}
-            lines.append({"setting": setting, "method": NAMES[label], "seeds": Cell(seeds), **cells})
+            lines.append(
+                {
+                    "setting": setting,
+                    "method": Label(NAMES[label], wording.name_of(rows[label])),
+                    "seeds": Cell(seeds),
+                    **cells,
+                }
+            )
     return lines
 
 
@@ -97,7 +104,8 @@ def accuracy_table(root: Path) -> Table:
                 title: wording.estimate(row.interval(partial(group_accuracy, disconnected=disconnected)), spread=True)
                 for title, disconnected in groups.items()
             }
-            head = {"setting": setting, "method": NAMES[label], "graphs": wording.graphs_of(row.config)}
+            method = Label(NAMES[label], wording.name_of(row))
+            head = {"setting": setting, "method": method, "graphs": wording.graphs_of(row.config)}
             lines.append({**head, "seeds": Cell(len(row.runs)), **cells})
     log = third_party_accuracies()
     logged = {title: Cell(log[worker], "{:.1f}".format) for title, worker in zip(groups, (0, 1), strict=True)}

@@ -5,7 +5,7 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from aldsgd.support.errors import amount
 from aldsgd.support.statistics import Interval
 from experiments.report.captions import SPOKEN, listed, span
-from experiments.report.cells import Cell, Estimate, Table, scaled
+from experiments.report.cells import Cell, Estimate, Label, Table, scaled
 from experiments.running.configuration import RunConfig
 from experiments.shared.trials import AUTHORS, AUTHORS_SCHEDULE, EQUAL_TERMS, EQUAL_TERMS_ONE_GRAPH
 from experiments.study.overrides import PAPER_METHODS, method_name
@@ -28,8 +28,8 @@ DIGITS = (
 EQUAL_TERMS_MEANS = "On equal terms: D-PSGD uses every edge, and all methods have the same graphs."
 COMPARISONS = {
     AUTHORS: "As the authors compare: the baselines stay on one graph, A, while AL-DSGD "
-    "rotates between graphs. D-PSGD and AL-DSGD on it follow the authors' schedule, which uses only some edges.",
-    AUTHORS_SCHEDULE: "The authors' schedule alternates between two matchings of a graph and never uses the others.",
+    "rotates between graphs. The authors' D-PSGD uses only some of the edges.",
+    AUTHORS_SCHEDULE: "The authors' D-PSGD alternates between two matchings of a graph and never uses the others.",
     EQUAL_TERMS: EQUAL_TERMS_MEANS,
     EQUAL_TERMS_ONE_GRAPH: EQUAL_TERMS_MEANS,
 }
@@ -41,6 +41,41 @@ BRIEFLY = {
 CONJECTURE = "The paper's actual baseline is unknown, so this one is our conjecture."
 ADDED_METHOD = "An added method is given these graphs, but chooses its own edges and mixing weights."
 GAINS = "Gains are in points over the base algorithm in the same block."
+
+#: Base algorithm -> its name in every table and figure.
+BASE_NAMES = {"dpsgd_released": "authors' D-PSGD", "dpsgd": "D-PSGD", "matcha": "MATCHA"}
+#: Labels that stand for several methods -> the role that follows the method's name.
+_ROLES = {
+    **dict.fromkeys(("D-PSGD", "AL-DSGD", "AL-DSGD on D-PSGD"), ""),
+    "D-PSGD (baseline)": " (baseline)",
+    "D-PSGD (control)": " (control)",
+    "D-PSGD, every edge": " (every edge)",
+    "AL-DSGD on D-PSGD, two graphs": " (two graphs)",
+}
+
+
+def method_label(label: str, config: RunConfig) -> Label:
+    """Return a row's label, which programs read, together with the name that readers see.
+
+    A label is unique only within its block: "D-PSGD" stands for the authors' D-PSGD in one block, and for standard
+    D-PSGD in the next. The name follows from the configuration, so a method has the same one everywhere.
+    """
+    has_leaders = config.method == "aldsgd"
+    base = BASE_NAMES.get(config.core if has_leaders else config.method)
+    if base is None or label not in _ROLES:
+        return Label(label, SHOWN_AS.get(label, label))
+    return Label(label, (f"AL-DSGD on {base}" if has_leaders else base) + _ROLES[label])
+
+
+def name_of(row: Row) -> str:
+    """Return the name that readers see for a row's method."""
+    return method_label(row.label, row.config).shown
+
+
+def title(subject: str, results: Results) -> str:
+    """Return the title of a table, such as "Convergence: small ResNet, 20 epochs"."""
+    models = listed(dict.fromkeys(model_of(row.config) for row in results.rows))
+    return f"{subject}: {models}, {amount(results.rows[0].config.epochs, 'epoch')}"
 
 
 def capitalized(text: str) -> str:
@@ -166,7 +201,7 @@ def difference(interval: Interval | None) -> Cell:
 
 def row_head(row: Row) -> dict[str, Cell | str]:
     """Return the first cells of a line, which say what was trained."""
-    return {"method": row.label, "graphs": graphs_of(row.config)}
+    return {"method": method_label(row.label, row.config), "graphs": graphs_of(row.config)}
 
 
 def heading(text: str) -> Line:
@@ -191,9 +226,8 @@ SHOWN_AS = {
 }
 
 
-def make_table(text: str, lines: Sequence[Line]) -> Table:
+def make_table(text: str, lines: Sequence[Line], *, title: str = "", shown: Mapping[str, str] | None = None) -> Table:
     """Return a table whose columns are those of all lines, in the order of the longest. Absent cells are blank."""
-    titles = dict.fromkeys(title for line in sorted(lines, key=len, reverse=True) for title in line)
-    return Table.of(
-        text, [{title: line.get(title, "") for title in titles} for line in lines], concise=True, shown=SHOWN_AS
-    )
+    columns = dict.fromkeys(column for line in sorted(lines, key=len, reverse=True) for column in line)
+    rows = [{column: line.get(column, "") for column in columns} for line in lines]
+    return Table.of(text, rows, concise=True, shown={**SHOWN_AS, **(shown or {})}, title=title)

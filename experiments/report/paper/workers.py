@@ -37,4 +37,6 @@ def workers_table(results: Results) -> Table:
     lines = []
     for rows in results.groups:
         lines += wording.block(results, rows, [worker_line(results, row) for row in rows])
-    return wording.make_table(wording.caption(results, SUBJECT, wording.GAINS), lines)
+    return wording.make_table(
+        wording.caption(results, SUBJECT, wording.GAINS), lines, title=wording.title("Final accuracy", results)
+    )

@@ -149,7 +149,7 @@ def table(root: Path, name: str) -> Table:
     if not runs:
         script, _, preset = name.partition(".")
         command = call(script, "--preset", preset or "mid", "--data", "DIR")
-        return Table.of(f"{name}: not measured; `{command}` trains these runs.", [])
+        return Table.of(f"{name}: not measured; `{command}` trains these runs.", [], is_markdown=True)
     unit, apart, rows = Unit.of(runs), cut_off(runs), []
     for label, own in runs.by_label.items():
         accuracies = {column: unit.show(mean_interval([*found.values()])) for column, found in ends(own, apart).items()}
@@ -209,7 +209,7 @@ def reported(root: Path) -> Table:
         "network and number of epochs. Values are means over epochs and workers of one run "
         "(github.com/tomasz-kanas/Adjacent_Leader_Dencentralized_SGD, commit 05bd9f9, `results/LLDSGD_8_athena`)."
     )
-    return Table.of(caption, rows)
+    return Table.of(caption, rows, is_markdown=True)
 
 
 #: Further tables by name.

@@ -85,7 +85,7 @@ def promises(root: Path) -> Table:
         "fading leaders take about twice as long and lose to D-PSGD in equal time (`experiments.equal_time`). The "
         "best of several rivals is chosen on the same runs, which favours the rival."
     )
-    return Table.of(caption, rows, shown={"promise": "prediction"})
+    return Table.of(caption, rows, shown={"promise": "prediction"}, is_markdown=True)
 
 
 #: Further tables by name.

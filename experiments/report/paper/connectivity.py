@@ -1,0 +1,38 @@
+"""The connected groups of a run as the assumption checker finds them, and the accuracy that their sizes predict."""
+
+from functools import cache
+from statistics import fmean
+
+from aldsgd.theory.setting import Setting
+from experiments.report.paper.full_size import fitted_accuracy
+from experiments.running.configuration import RunConfig
+from experiments.shared.comparisons import on_graphs
+
+#: The base algorithms whose edges the checker knows without building the method.
+BASE_ALGORITHMS = ("dpsgd_released", "dpsgd", "matcha")
+
+
+def base_algorithm(config: RunConfig) -> str:
+    """Return the method that decides which edges a run uses."""
+    return config.core if config.method == "aldsgd" else config.method
+
+
+@cache
+def _check(graph: str, graphs: int, workers: int, base: str, budget: float | None) -> Setting:
+    return Setting(graph=graph, graphs=graphs, workers=workers, base=base, budget=budget)
+
+
+def schedule_of(config: RunConfig) -> Setting:
+    """Return the checker's view of a run on one of ``BASE_ALGORITHMS``, with its groups and its edges."""
+    return _check(config.graph, config.graphs, config.workers, base_algorithm(config), config.record().get("budget"))
+
+
+def predicted_accuracies(config: RunConfig) -> dict[int, float]:
+    """Return worker -> the accuracy (%) with the paper's network that the size of its connected group predicts."""
+    return {worker: fitted_accuracy(len(group)) for group in schedule_of(config).groups.members for worker in group}
+
+
+def predicted_gain(config: RunConfig) -> float:
+    """Return the mean worker's predicted gain, in points, of a run over its base algorithm on graph A."""
+    rotating, fixed = (fmean(predicted_accuracies(each).values()) for each in (config, on_graphs(config, 1)))
+    return rotating - fixed

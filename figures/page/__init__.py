@@ -1,0 +1,1 @@
+"""The page with all tables and figures, which ``python -m figures.all --page`` writes."""

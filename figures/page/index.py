@@ -1,0 +1,75 @@
+"""Write index.html, and all tables in one Markdown file and one LaTeX file."""
+
+from collections.abc import Sequence
+from pathlib import Path
+
+import jinja2
+
+from aldsgd.records.listings import MissingRuns
+from experiments.report.escaping import printable
+from experiments.report.layouts import join_tables, numbered_title
+from experiments.report.paper import answers
+from experiments.report.paper.main_result import ANNOUNCED
+from experiments.report.terminal import is_heading
+from experiments.study.definition import Study
+from figures import style
+from figures.common import holds_committed_runs
+from figures.page import explorer
+from figures.page.sections import Section, Writer
+from figures.worker_curves import logs_outside_experiments
+
+
+def _keys_in_tables(results: Path, studies: Sequence[Study]) -> set[str]:
+    """Return the keys of the runs that these studies find by their configuration, without a stored list."""
+    loaded = [
+        study.load(results, name.partition(".")[2] or None)
+        for study in studies
+        if not study.fixed
+        for name in study.output_names(results)
+    ]
+    return {run.key for each in loaded for row in each.without_missing_rows().rows for run in row.runs.values()}
+
+
+def _render(results: Path, sections: Sequence[Section], *, is_ours: bool) -> str:
+    environment = jinja2.Environment(
+        loader=jinja2.FileSystemLoader(Path(__file__).parent),
+        autoescape=True,
+        undefined=jinja2.StrictUndefined,
+        trim_blocks=True,
+        lstrip_blocks=True,
+    )
+    environment.globals.update(is_heading=is_heading, numbered_title=numbered_title, announced=ANNOUNCED)
+    gains = answers.main_gains(results) if is_ours else None
+    return environment.get_template("index.html.jinja").render(
+        folder=printable(str(results)),
+        sections=sections,
+        gains=gains,
+        finding=answers.finding(gains) if gains else "",
+        controls=explorer.controls(),
+        states=explorer.states(results) if gains else [],
+    )
+
+
+def write_page(results: Path, out: Path, width: float, studies: Sequence[Study]) -> list[Path]:
+    """Draw and tabulate some studies of a results folder. Return the figures, the tables and, last, the page.
+
+    Only the project's own folder gets our finding and our answers. Any other folder also gets its single runs.
+
+    Raises:
+        MissingRuns: there is nothing to show.
+    """
+    is_ours = holds_committed_runs(results)
+    writer = Writer(results, out, width, with_answers=is_ours)
+    sections = [section for study in studies if (section := writer.study_section(study))]
+    logs = [] if is_ours else logs_outside_experiments(results, _keys_in_tables(results, studies))
+    if logs := [log for log in logs if len(log.rows)]:
+        sections.append(writer.runs_section(logs))
+    if not sections:
+        raise MissingRuns(f"{results} has no run to show: train one first, or name another folder with --results")
+    tables = {part.name: part.table for section in sections for part in section.parts}
+    texts = {
+        "tables.md": join_tables(tables, "markdown"),
+        "tables.tex": join_tables(tables, "latex"),
+        "index.html": _render(results, sections, is_ours=is_ours),
+    }
+    return [*writer.written, *(style.write_file(out / name, f"{text}\n".encode()) for name, text in texts.items())]

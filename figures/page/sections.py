@@ -1,0 +1,132 @@
+"""The sections of the page. Making one writes its figures, and its tables as LaTeX and CSV."""
+
+import io
+import re
+import sys
+from collections.abc import Sequence
+from dataclasses import dataclass, field
+from importlib import import_module
+from pathlib import Path
+
+from aldsgd.records.listings import MissingRuns
+from aldsgd.support.commands import call, find
+from experiments.report.cells import Table
+from experiments.report.layouts import to_csv, to_latex
+from experiments.report.paper.answers import QUESTIONS
+from experiments.report.worker_logs import WorkerLog, final_table
+from experiments.study.definition import Study
+from experiments.study.results import Results
+from figures import source_data, style
+from figures.catalogue import draw_functions
+from figures.paper.common import paper_sheet
+from figures.sheets import restyled
+from figures.worker_curves import draw_logs
+
+#: The subfolder for the files that only the page refers to.
+_ASSETS = "page"
+_PHONE_DPI = 250
+
+
+@dataclass(frozen=True)
+class Image:
+    """A figure. Its paths, like all that the page links to, are relative to the page."""
+
+    png: str
+    caption: str
+    files: dict[str, str]
+    phone_png: str = ""
+
+
+@dataclass(frozen=True)
+class Part:
+    """One table with its figures. ``files`` maps the text of a link to its path."""
+
+    name: str
+    table: Table
+    images: list[Image]
+    files: dict[str, str]
+    command: str
+
+
+@dataclass(frozen=True)
+class Section:
+    """An experiment. The parts after the first, which have smaller networks, are folded."""
+
+    question: str
+    answer: str
+    parts: list[Part]
+
+
+@dataclass
+class Writer:
+    """Makes sections from a results folder, and remembers the figures that it has written into ``out``."""
+
+    results: Path
+    out: Path
+    width: float
+    with_answers: bool
+    written: list[Path] = field(default_factory=list)
+
+    def _images(self, paths: Sequence[Path], phone_png: str = "") -> list[Image]:
+        self.written += paths
+        images = []
+        for stem in (path.name.removesuffix(".png") for path in paths if path.suffix == ".png"):
+            files = {"PDF": f"{stem}.pdf", "plotted values (CSV)": f"{stem}{source_data.SUFFIX}"}
+            existing = {text: name for text, name in files.items() if (self.out / name).exists()}
+            caption = self.out / f"{stem}.caption.txt"
+            text = caption.read_text(encoding="utf-8").strip() if caption.exists() else ""
+            images.append(Image(f"{stem}.png", text, existing, phone_png))
+        return images
+
+    def _part(self, name: str, table: Table, images: list[Image], command: str) -> Part:
+        files = {"LaTeX": f"{_ASSETS}/{name}.tex", "CSV": f"{_ASSETS}/{name}.csv"}
+        for path, text in zip(files.values(), (to_latex(table, name), to_csv(table)), strict=True):
+            style.write_file(self.out / path, f"{text}\n".encode())
+        return Part(name, table, images, files, command)
+
+    def _draw_for_phones(self, study: Study, results: Results) -> str:
+        """Draw a figure in the layout of one column, whose text can be read on a narrow screen."""
+        with restyled({}), paper_sheet(results, style.COLUMN_WIDTH):
+            figure = import_module(study.figures[0]).FIGURE.plot(results)
+            style.tidy(figure)
+            figure.savefig(png := io.BytesIO(), format="png", dpi=_PHONE_DPI, metadata={"Software": None})
+        path = f"{_ASSETS}/{results.name}.phone.png"
+        style.write_file(self.out / path, png.getvalue())
+        return path
+
+    def _study_part(self, study: Study, name: str, *, is_first: bool) -> Part:
+        preset = name.partition(".")[2]
+        results = study.load(self.results, preset or None)
+        table = study.table(results)
+        paths = [path for draw in draw_functions(study, preset) for path in draw(self.results, self.out, self.width)]
+        folder = "results" if self.with_answers else self.results  # every command finds the bundled runs by itself
+        if study.fixed:
+            return self._part(name, table, self._images(paths), call("tables", "--table", name, results=folder))
+        phone_png = self._draw_for_phones(study, results) if is_first and study.figures else ""
+        command = call(study.name, "--preset", results.preset, "--show", results=folder)
+        return self._part(name, table, self._images(paths, phone_png), command)
+
+    def study_section(self, study: Study) -> Section | None:
+        """Return the section of a study, or None if too many of its runs are missing."""
+        try:
+            names = study.output_names(self.results)
+            parts = [self._study_part(study, name, is_first=name == names[0]) for name in names]
+        except MissingRuns as error:
+            print(f"left out: {error}", file=sys.stderr)
+            return None
+        if study.name in QUESTIONS and not study.fixed:
+            question = QUESTIONS[study.name]
+            return Section(question.text, question.answer(self.results) if self.with_answers else "", parts)
+        script = find(study.name)
+        about = re.sub(r" \(claims? .*\)$", "", script.about) if script else study.name
+        return Section(about + " (extended study)" * bool(script and script.extended and study.fixed), "", parts)
+
+    def runs_section(self, logs: Sequence[WorkerLog]) -> Section:
+        """Return the section of the runs that belong to no experiment, with one part for each metric."""
+        parts = []
+        for number, quantity in enumerate(dict.fromkeys(log.quantity for log in logs), start=1):
+            name, alike = "runs" + f".{number}" * (number > 1), [log for log in logs if log.quantity == quantity]
+            table = final_table(alike, title=f"Single runs: {quantity}")
+            images = self._images(draw_logs(alike, self.out / name, self.width))
+            parts.append(self._part(name, table, images, call("figures", results=self.results)))
+        return Section("How does each worker do in the single runs?", "", parts)

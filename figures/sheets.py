@@ -1,0 +1,234 @@
+"""The matplotlib settings of the figures, for any width and with a user's style file on top.
+
+The layouts were designed for text of 7 to 8 points. Larger text magnifies the design, so a slide of 14 inches with text
+of 14 points gets the layout of a page of 7 inches.
+"""
+
+import logging
+import tempfile
+import warnings
+from collections.abc import Iterator, Mapping
+from contextlib import AbstractContextManager, contextmanager
+from contextvars import ContextVar
+from logging.handlers import BufferingHandler
+from pathlib import Path
+from typing import Any
+
+import matplotlib.style
+from matplotlib import font_manager
+from matplotlib.collections import LineCollection
+from matplotlib.figure import Figure
+from matplotlib.lines import Line2D
+from matplotlib.text import Annotation
+
+from aldsgd.files.encodings import content_of, text_of
+from aldsgd.support.errors import ConfigError, one_line, plain
+from figures.options import PAGE_WIDTH, WIDTH_RANGE
+
+SMALLEST = 6.5  # points: no text is smaller, unless the user asks for it
+RC = {
+    "font.family": "DejaVu Sans",  # comes with matplotlib, so it is the same everywhere
+    "font.size": 8,
+    "axes.labelsize": 8,
+    "axes.titlesize": 8,
+    "axes.titlelocation": "left",
+    "axes.linewidth": 0.6,
+    "axes.spines.top": False,
+    "axes.spines.right": False,
+    "axes.grid": True,
+    "axes.axisbelow": True,
+    "grid.color": "0.9",
+    "grid.linewidth": 0.5,
+    "xtick.labelsize": 7,
+    "ytick.labelsize": 7,
+    "xtick.major.width": 0.6,
+    "ytick.major.width": 0.6,
+    "legend.fontsize": 7,
+    "legend.frameon": False,
+    "lines.linewidth": 1.2,
+    "lines.markeredgecolor": "white",
+    "lines.markeredgewidth": 0.4,
+    "pdf.fonttype": 42,  # TrueType: text in the PDF stays text
+    "figure.dpi": 100,
+    "savefig.dpi": 150,  # PNG files are for the screen, PDF files for print
+}
+
+
+COLUMN_RC = {
+    "font.size": 7,
+    "axes.labelsize": 7,
+    "axes.titlesize": 7,
+    "xtick.labelsize": SMALLEST,
+    "ytick.labelsize": SMALLEST,
+    "legend.fontsize": SMALLEST,
+    "lines.linewidth": 1.0,
+}
+
+
+#: Widths of the design in inches. Below the first, panels are stacked. Below the second, text has too little room.
+_STACKED_BELOW, _CROWDED_BELOW = 4.75, 3.0
+_TEXT_SIZES = ("font.size", "axes.labelsize", "axes.titlesize", "xtick.labelsize", "ytick.labelsize", "legend.fontsize")
+_LENGTHS = (
+    "axes.linewidth",
+    "axes.labelpad",
+    "axes.titlepad",
+    "grid.linewidth",
+    "figure.constrained_layout.h_pad",
+    "figure.constrained_layout.w_pad",
+    *(f"{axis}tick.major.{length}" for axis in "xy" for length in ("width", "size", "pad")),
+)
+_DESIGN_POINTS = 7
+#: The layout code relies on these, and labels contain characters such as % that are commands to TeX.
+_FIXED = ("axes.titlelocation", "figure.autolayout", "text.parse_math", "text.usetex", "backend")
+_MOST_BYTES, _MOST_POINTS, _MOST_DPI = 2**20, 100, 1200
+_USER_SETTINGS: ContextVar[Mapping[str, Any] | None] = ContextVar("user_settings", default=None)
+
+
+def _parse_style(path: Path) -> dict[str, Any]:
+    content = content_of(path, _MOST_BYTES + 1)
+    if len(content) > _MOST_BYTES:
+        raise ConfigError(f"--style {path} is larger than 1 MB, so it is no matplotlib style file")
+    logger, problems = logging.getLogger("matplotlib"), BufferingHandler(_MOST_BYTES)
+    with tempfile.TemporaryDirectory() as folder:
+        copy = Path(folder, "style")  # matplotlib reads only UTF-8, and only logs what it cannot read
+        copy.write_text(text_of(content, path)[0], encoding="utf-8")
+        logger.addHandler(problems)
+        try:
+            settings = dict(matplotlib.rc_params_from_file(copy, use_default_template=False))
+        finally:
+            logger.removeHandler(problems)
+    messages = [" ".join(record.getMessage().split()) for record in problems.buffer]
+    for message in messages:
+        if not message.startswith("Duplicate key"):
+            cause = message.partition(" You probably need")[0].replace(f" in file {copy!r}", "")
+            raise ConfigError(f"--style {path} cannot be read: {plain(cause.replace(f' in file {copy}', ''))}")
+    return settings
+
+
+def _installed_fonts(settings: Mapping[str, Any]) -> list[str]:
+    """Return the style's font families that are installed. matplotlib would complain about the others for each text."""
+    installed = []
+    with matplotlib.rc_context(settings):
+        for family in settings.get("font.family", ["sans-serif"]):
+            try:
+                font_manager.findfont(font_manager.FontProperties(family=[family]), fallback_to_default=False)
+                installed.append(family)
+            except ValueError:
+                warnings.warn(f"the style's font {plain(family)} is not installed, so it is not used", stacklevel=3)
+    return installed or [str(RC["font.family"])]
+
+
+def read_style(name: Path | str) -> dict[str, Any]:
+    """Return the settings of a matplotlib style file or of a built-in style. Raises ConfigError for an invalid one."""
+    is_built_in = str(name) in matplotlib.style.library and not Path(name).is_file()
+    settings = dict(matplotlib.style.library[str(name)]) if is_built_in else _parse_style(Path(name))
+    if settings.get("text.usetex"):
+        warnings.warn("the style's text.usetex is ignored: matplotlib typesets the labels itself", stacklevel=2)
+    settings = {key: value for key, value in settings.items() if key not in _FIXED}
+    limits: list[tuple[str, Any, float, float]] = [
+        ("text size", size, 1, _MOST_POINTS) for size in _text_sizes(settings).values()
+    ]
+    limits += [(key, settings[key], 10, _MOST_DPI) for key in ("figure.dpi", "savefig.dpi") if key in settings]
+    limits += [("figure width", settings["figure.figsize"][0], *WIDTH_RANGE)] if "figure.figsize" in settings else []
+    for what, value, least, most in limits:
+        if value != "figure" and not least <= value <= most:
+            raise ConfigError(f"--style {name}: the {what} must be from {least:g} to {most:g}, not {value:g}")
+    try:
+        return settings | {"font.family": _installed_fonts(settings)}
+    except ValueError as error:
+        raise ConfigError(f"--style {name} cannot be used: {one_line(error)}") from None
+
+
+@contextmanager
+def restyled(settings: Mapping[str, Any]) -> Iterator[None]:
+    """Apply matplotlib settings, such as those of ``read_style``, to the figures that are made within the block."""
+    token = _USER_SETTINGS.set(settings)
+    try:
+        yield
+    finally:
+        _USER_SETTINGS.reset(token)
+
+
+@contextmanager
+def requested(width: float | None, style: Path | None) -> Iterator[float]:
+    """Apply the options --width and --style within the block, and give it the width in inches."""
+    settings = {} if style is None else read_style(style)
+    width = width or settings.get("figure.figsize", [PAGE_WIDTH])[0]
+    with restyled(settings):
+        if width < (enough := _CROWDED_BELOW * _magnification(width)) - 0.01:
+            warnings.warn(f"labels of this size may overlap below --width {enough:.1f}", stacklevel=3)
+        yield width
+
+
+def _user_settings() -> Mapping[str, Any]:
+    return _USER_SETTINGS.get() or {}
+
+
+def _text_sizes(settings: Mapping[str, Any]) -> dict[str, float]:
+    """Return every text size in points, or nothing if the settings have none. A missing one is the font size."""
+    given = {key: settings[key] for key in _TEXT_SIZES if key in settings}
+    points = [size for size in given.values() if not isinstance(size, str)]
+    base = given.get("font.size", min(points, default=matplotlib.rcParamsDefault["font.size"]))
+    sizes = {key: given.get(key, "medium") for key in _TEXT_SIZES} if given else {}
+    return {
+        key: base * font_manager.font_scalings[size] if isinstance(size, str) else size for key, size in sizes.items()
+    }
+
+
+def _magnification(width: float) -> float:
+    sizes = _text_sizes(_user_settings())
+    sizes.pop("axes.titlesize", None)  # titles are wrapped to fit
+    return max(sizes.values()) / _DESIGN_POINTS if sizes else min(1.0, width / _CROWDED_BELOW)
+
+
+def magnification() -> float:
+    """Return how much larger than designed the text of the current sheet is."""
+    return _magnification(matplotlib.rcParams["figure.figsize"][0])
+
+
+def narrow() -> bool:
+    """Return whether the current sheet has room only for the layout of one column."""
+    return matplotlib.rcParams["figure.figsize"][0] / magnification() < _STACKED_BELOW
+
+
+def figure_size(height: float) -> tuple[float, float]:
+    """Return the size in inches of a figure that was designed with this height. A wider one keeps its shape."""
+    width = matplotlib.rcParams["figure.figsize"][0]
+    return width, height * max(magnification(), width / PAGE_WIDTH)
+
+
+def small(points: float = SMALLEST) -> float:
+    """Return the size of a note that was designed with so many points. A user's size of tick labels replaces it."""
+    return _text_sizes(_user_settings()).get("xtick.labelsize", points * magnification())
+
+
+def sheet(width: float = PAGE_WIDTH) -> AbstractContextManager:
+    """Return the style sheet of figures this wide (inches). Make and save them inside it.
+
+    The user's matplotlibrc does not count; ``restyled`` does.
+    """
+    settings: dict[str, Any] = RC | (COLUMN_RC if width < PAGE_WIDTH else {})
+    factor = _magnification(width)
+    designed = {**matplotlib.rcParamsDefault, **settings}
+    settings |= {key: factor * designed[key] for key in (*_TEXT_SIZES, *_LENGTHS)}
+    settings |= {**_user_settings(), **_text_sizes(_user_settings()), "figure.figsize": (width, width)}
+    return matplotlib.style.context(["default", settings])
+
+
+def magnify_marks(figure: Figure) -> None:
+    """Scale the lines, the markers and the offsets of notes with the text. A line width of the user's is kept."""
+    if (factor := magnification()) == 1 or vars(figure).get("is_magnified"):
+        return
+    vars(figure)["is_magnified"] = True
+    panels = [each for axes in figure.axes for each in (axes, *axes.child_axes)]
+    artists = [artist for axes in panels for artist in (*axes.lines, *axes.collections, *axes.texts)]
+    for artist in [*artists, *(line for legend in figure.legends for line in legend.get_lines())]:
+        if isinstance(artist, Line2D):
+            artist.set_markersize(factor * artist.get_markersize())
+            artist.set_markeredgewidth(factor * artist.get_markeredgewidth())
+            if artist.get_linewidth() != _user_settings().get("lines.linewidth"):
+                artist.set_linewidth(factor * artist.get_linewidth())
+        elif isinstance(artist, LineCollection):
+            artist.set_linewidth([factor * width for width in artist.get_linewidth()])
+        elif isinstance(artist, Annotation) and artist.anncoords == "offset points":
+            artist.xyann = tuple(factor * offset for offset in artist.xyann)

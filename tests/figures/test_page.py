@@ -1,0 +1,177 @@
+"""index.html in a real browser: it shows what the checker and the logs say, and loads nothing from elsewhere."""
+
+import json
+import re
+import shutil
+import subprocess
+import sys
+from pathlib import Path
+from urllib.parse import unquote, urlparse
+
+import pandas as pd
+import pytest
+
+import paper_tables
+from aldsgd.records.listings import write_experiment
+from aldsgd.theory.setting import Setting
+from experiments import convergence
+from experiments.running.configuration import RunConfig
+from figures.all import draw
+from figures.common import script
+from tests.helpers.awkward import AWKWARD_NAMES
+from tests.helpers.made_up_runs import write_run
+from tests.helpers.studies import PAPER_OUTPUTS
+
+pytestmark = pytest.mark.long
+ROOT = Path(__file__).parents[2]
+LAPTOP, PHONE = 1280, 360
+CELLS = "rows => rows.map(row => [...row.cells].map(cell => cell.textContent.trim()))"
+
+
+@pytest.fixture(scope="module")
+def browser():
+    sync_api = pytest.importorskip("playwright.sync_api")
+    if not (chromium := shutil.which("chromium")):
+        pytest.skip("needs chromium")
+    with sync_api.sync_playwright() as playwright:
+        yield playwright.chromium.launch(executable_path=chromium)
+
+
+@pytest.fixture(scope="module")
+def ours(tmp_path_factory):
+    folder = tmp_path_factory.mktemp("page")
+    subprocess.run([sys.executable, "-m", "figures.all", "--page", "--out", folder], cwd=ROOT, check=True)
+    return folder
+
+
+def local_file(url, folder):
+    path = Path(unquote(urlparse(url).path))
+    assert url.startswith("file:") and path.is_relative_to(folder) and path.is_file(), url
+    return path
+
+
+@pytest.fixture
+def open_page(browser):
+    """Open a folder's page offline. Afterwards, check that it had no error and requested only its own files."""
+    requests, errors, pages = [], [], []
+
+    def open_folder(folder, width=LAPTOP):
+        page = browser.new_page(viewport={"width": width, "height": 800}, offline=True)
+        page.on("request", lambda request: requests.append((request.url, folder)))
+        page.on("pageerror", lambda error: errors.append(error))
+        page.goto((folder / "index.html").as_uri())
+        pages.append(page)
+        return page
+
+    yield open_folder
+    for page in pages:
+        page.close()
+    assert not errors and [local_file(url, folder) for url, folder in requests if not url.startswith("data:")]
+
+
+def logged_accuracies(**wanted):
+    """Return the final accuracies of the full-size run with this configuration, read without the project's code."""
+    for path in (ROOT / "results/runs").glob("cifar10-*.json"):
+        config = json.loads(path.read_text())["config"]
+        if (wanted | {"model": "resnet50_narrow", "epochs": 200, "seed": 0}).items() <= config.items():
+            log = pd.read_csv(path.with_suffix(".csv")).dropna(subset="worker").query("epoch == 200")
+            return {int(row.worker): f"{100 * row.test_accuracy:.1f}" for row in log.itertuples()}
+    return {}
+
+
+@pytest.mark.parametrize(
+    ("level", "base", "graphs"),
+    [
+        ("100", "dpsgd_released", 1),
+        ("100", "dpsgd_released", 2),
+        ("100", "dpsgd", 1),
+        ("100", "matcha", 1),
+        ("84.6", "dpsgd_released", 1),
+        ("53.8", "dpsgd_released", 1),
+        ("53.8", "dpsgd_released", 2),
+        ("53.8", "matcha", 3),
+        ("38.5", "dpsgd", 1),
+    ],
+)
+def test_a_state_shows_the_checkers_groups_and_the_logged_accuracies(level, base, graphs, ours, open_page):
+    page = open_page(ours)
+    for value in (level, base, graphs):
+        page.check(f'input[value="{value}"]')
+    state = page.locator(".state:visible")
+    checked = Setting(graph=f"paper:{level}", graphs=graphs, base=base)
+    groups = [json.loads(f"[{text.strip('{}')}]") for text in state.locator(".groups span").all_inner_texts()]
+    edges = re.findall(r"(\d)\D(\d)", state.locator("img").get_attribute("alt"))
+    assert groups == checked.groups.members and [(int(i), int(j)) for i, j in edges] == checked.used_edges
+
+    run = {"graph": f"paper:{level}", "graphs": graphs}
+    logs = logged_accuracies(method=base, **run), logged_accuracies(method="aldsgd", core=base, **run)
+    expected = [
+        [str(worker), str(len(group)), f"{100 - 12.64 * (len(group) / 2) ** -0.443:.1f}"]
+        + [log.get(worker, "\N{EN DASH}") for log in logs]
+        for group in groups
+        for worker in group
+    ]
+    assert sorted(row[:5] for row in state.locator("tbody tr").evaluate_all(CELLS)) == sorted(expected)
+    assert "predicted" in state.locator("thead").inner_text()
+    assert ("No full-size run" in state.inner_text()) == (not any(logs))
+
+
+def test_the_controls_and_the_folded_results_work_with_the_keyboard(ours, open_page):
+    page = open_page(ours)
+    for key in ("Tab", "ArrowRight", "Tab", "ArrowRight", "ArrowRight", "Tab", "ArrowRight"):
+        page.keyboard.press(key)
+    assert page.locator(".state:visible").get_attribute("data-state") == "84.6/matcha/2"
+    while page.evaluate("document.activeElement.tagName") not in ("SUMMARY", "BODY"):
+        page.keyboard.press("Tab")
+    folded = page.locator('table[data-name="paper_final_accuracy"]')
+    assert not folded.is_visible()
+    page.keyboard.press("Enter")
+    assert folded.is_visible()
+
+
+def test_every_table_is_numbered_and_equals_that_of_paper_tables(ours, open_page):
+    page = open_page(ours)
+    assert page.locator("table[data-name]").evaluate_all("all => all.map(table => table.dataset.name)") == PAPER_OUTPUTS
+    assert len(page.locator(".answer").all_inner_texts()) == 6 and "disconnects" in page.inner_text("h1")
+    for number, name in enumerate(PAPER_OUTPUTS, start=1):
+        table = paper_tables.table(name, ROOT / "results")
+        expected = [[line[0].strip("*")] if line[0].startswith("**") else line for line in table.text]
+        assert page.locator(f'table[data-name="{name}"] tr').evaluate_all(CELLS) == expected
+        assert page.text_content(f"#table-{number}") == f"Table {number}. {table.title}"
+
+
+@pytest.mark.parametrize("width", [LAPTOP, PHONE])
+def test_the_page_fits_the_screen_and_all_its_links_and_images_exist(width, ours, open_page):
+    page = open_page(ours, width)
+    page.evaluate("document.querySelectorAll('details').forEach(folded => folded.open = true)")
+    assert page.evaluate("document.documentElement.scrollWidth") == width
+    assert page.evaluate("[...document.images].every(image => image.naturalWidth > 0)")
+    files = [local_file(url, ours) for url in page.evaluate("[...document.links].map(link => link.href)")]
+    assert {path.stem for path in files if path.suffix == ".pdf"} == set(PAPER_OUTPUTS)
+    assert sum(path.stat().st_size for path in [ours / "index.html", *ours.rglob("*.png")]) < 5e6
+
+
+@pytest.mark.filterwarnings("ignore:Glyph")
+def test_a_users_folder_shows_their_runs_as_text_and_none_of_our_verdicts(tmp_path, open_page):
+    mine, out = tmp_path / "my <b>runs & more", tmp_path / "out"
+    for config in {trial.config.key: trial.config for trial in convergence.trials("smoke")}.values():
+        write_run(mine, config, [0.625] * 8)
+    configs = [RunConfig(method="dpsgd", epochs=4, lr=number + 1.0) for number in range(len(AWKWARD_NAMES) + 1)]
+    for config in configs:
+        write_run(mine, config, [0.375] * 8)
+    entries = [(name, 0, config.record()) for name, config in zip(AWKWARD_NAMES, configs, strict=False)]
+    write_experiment(mine, "names #1", "cpu", entries)
+    assert script("all", draw, ["--page", "--results", str(mine), "--out", str(out)]) == 0
+
+    page = open_page(out)
+    assert page.inner_text("h1") == f"Results in {mine}"
+    assert page.locator(".answer, .limitation, #explorer").count() == 0
+    assert "62.5" in page.inner_text('table[data-name="paper_convergence"]')
+    assert page.locator('table[data-name="names #1"] tbody th').all_text_contents() == AWKWARD_NAMES
+    assert len(page.locator('table[data-name="runs"] tbody tr').evaluate_all(CELLS)) == 1
+    assert [local_file(url, out) for url in page.evaluate("[...document.links].map(link => link.href)")]
+
+
+def test_a_folder_without_runs_gives_one_line(tmp_path, capsys):
+    assert script("all", draw, ["--page", "--results", str(tmp_path), "--out", str(tmp_path / "out")]) == 2
+    assert capsys.readouterr().err.count("\n") == 1 and not (tmp_path / "out/index.html").exists()
