@@ -145,21 +145,17 @@ def shares_only_some_runs(results: Path, name: str) -> bool:
     return not loaded.listed and not any(all(row.runs for row in rows) for rows in loaded.groups)
 
 
-def _without_partial_studies(results: Path, names: list[str]) -> list[str]:
-    if partial := [name for name in names if shares_only_some_runs(results, name)]:
-        print(
-            f"left out, because methods are missing or have changed settings: {', '.join(partial)}. To draw one, "
-            "repeat its training command with --show.",
-            file=sys.stderr,
-        )
-    return [name for name in names if name not in partial]
-
-
 def wanted_figures(results: Path, only: Collection[str] | None, *, paper: bool) -> list[Draw]:
     if only:
         return [function for request in only for function in selected(results, request)]
     wanted = [study.output for study in recorded_studies(results, paper_only=True)] if paper else usual(results)
-    wanted = wanted if paper else _without_partial_studies(results, wanted)
+    if not paper and (partial := [name for name in wanted if shares_only_some_runs(results, name)]):
+        print(
+            f"left out, because methods are missing or have changed settings: {', '.join(partial)}. To draw one, "
+            "repeat its training command with --show, or use --page.",
+            file=sys.stderr,
+        )
+        wanted = [name for name in wanted if name not in partial]
     return [function for name in wanted for function in default_figures(results, name)]
 
 
@@ -172,7 +168,7 @@ def _studies_on_page(results: Path) -> list[Study]:
     except NoExperiments:
         return []
     names = [name for name in names if name not in ON_REQUEST] or names
-    return [study_named(name) for name in _without_partial_studies(results, names)]
+    return [study_named(name) for name in names if not shares_only_some_runs(results, name)]
 
 
 def draw(

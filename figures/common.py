@@ -23,7 +23,7 @@ from experiments.report.tables.searches import chosen
 from experiments.running.command import plain_warnings
 from experiments.study.catalogue import BUNDLED, folder_for
 from figures import style
-from figures.options import GENERATED, OWN_FIGURES, PAGE_FOLDER, parser
+from figures.options import GENERATED, OWN_FIGURES, parser
 from figures.sheets import requested
 
 __getattr__ = lost(__name__)
@@ -328,7 +328,9 @@ def script(name: str, draw: Callable[[Path, Path, float], list[Path]], arguments
         if name == "all":
             draw = partial(draw, only=options.only, paper=options.paper, page=options.page)
             options.results = options.results or folder_for(options.only or [], paper=options.paper or options.page)
-            options.out = options.out or (PAGE_FOLDER if options.page else None)
+            if options.page and not options.out:
+                name_of_page = "paper" if holds_committed_runs(options.results) else options.results.resolve().name
+                options.out = OWN_FIGURES / name_of_page
         options.results = options.results or folder_for([name.removeprefix("paper.")])
         with requested(options.figure_width, options.figure_style) as width:
             # Only the runs of results/, in the usual style, may replace the committed figures.

@@ -14,7 +14,6 @@ WIDTH_RANGE = (1.0, 60.0)
 WIDTHS_HELP = "width of the figures in inches, such as 3.5 for one of two columns (default: that of --style, else 7)"
 GENERATED = Path("figures", "generated")
 OWN_FIGURES = Path("my_figures")
-PAGE_FOLDER = OWN_FIGURES / "paper"
 DESCRIPTION_OF_ALL = """Draw the figures of all experiments and theory scripts from their recorded results.
 
 Nothing is trained, and no data set is needed. Each figure is written as NAME.pdf for print and NAME.png for the screen.
@@ -69,7 +68,7 @@ def parser(name: str) -> Parser:
             "--page",
             action="store_true",
             help="also write the tables, and index.html with all tables and figures: the paper's six experiments for "
-            f"the recorded runs, and everything for your own (default folder: {PAGE_FOLDER})",
+            "the recorded runs, in my_figures/paper, and everything for your own, in my_figures/NAME_OF_YOUR_FOLDER",
         )
         selection.add_argument(
             "--only",

@@ -5,6 +5,7 @@ of 14 points gets the layout of a page of 7 inches.
 """
 
 import logging
+import os
 import tempfile
 import warnings
 from collections.abc import Iterator, Mapping
@@ -85,6 +86,8 @@ _USER_SETTINGS: ContextVar[Mapping[str, Any] | None] = ContextVar("user_settings
 
 
 def _parse_style(path: Path) -> dict[str, Any]:
+    if not os.path.isfile(path):
+        raise ConfigError(f"--style {path} is neither a file nor a built-in style, such as seaborn-v0_8-talk")
     content = content_of(path, _MOST_BYTES + 1)
     if len(content) > _MOST_BYTES:
         raise ConfigError(f"--style {path} is larger than 1 MB, so it is no matplotlib style file")
@@ -120,7 +123,7 @@ def _installed_fonts(settings: Mapping[str, Any]) -> list[str]:
 
 def read_style(name: Path | str) -> dict[str, Any]:
     """Return the settings of a matplotlib style file or of a built-in style. Raises ConfigError for an invalid one."""
-    is_built_in = str(name) in matplotlib.style.library and not Path(name).is_file()
+    is_built_in = str(name) in matplotlib.style.library and not os.path.isfile(name)
     settings = dict(matplotlib.style.library[str(name)]) if is_built_in else _parse_style(Path(name))
     if settings.get("text.usetex"):
         warnings.warn("the style's text.usetex is ignored: matplotlib typesets the labels itself", stacklevel=2)
@@ -213,6 +216,16 @@ def sheet(width: float = PAGE_WIDTH) -> AbstractContextManager:
     settings |= {key: factor * designed[key] for key in (*_TEXT_SIZES, *_LENGTHS)}
     settings |= {**_user_settings(), **_text_sizes(_user_settings()), "figure.figsize": (width, width)}
     return matplotlib.style.context(["default", settings])
+
+
+def warn_if_too_high(figure: Figure, name: str) -> None:
+    """Warn if the panels of a figure need more height than the user's style gives for its width."""
+    width, height = _user_settings().get("figure.figsize", (None, None))
+    if width == figure.get_figwidth() and figure.get_figheight() > height:
+        warnings.warn(
+            f"{name} is {figure.get_figheight():.1f} inches high instead of {height:g}; smaller text makes it lower",
+            stacklevel=3,
+        )
 
 
 def magnify_marks(figure: Figure) -> None:

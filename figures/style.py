@@ -27,7 +27,7 @@ from experiments.report.escaping import escape_formula, printable
 from figures import source_data
 from figures.looks import Look, look, look_of, looks  # noqa: F401
 from figures.options import COLUMN_WIDTH, PAGE_WIDTH, WIDTHS  # noqa: F401
-from figures.sheets import SMALLEST, figure_size, magnification, magnify_marks, narrow, sheet, small  # noqa: F401
+from figures.sheets import SMALLEST, figure_size, magnification, magnify_marks, narrow, sheet, small, warn_if_too_high  # noqa: F401
 
 __getattr__ = lost(__name__)
 
@@ -270,6 +270,7 @@ def save(fig: Figure, stem: Path) -> list[Path]:
     The same data give the same bytes: the files hold no dates or versions. Raises ConfigError if one cannot be written.
     """
     tidy(fig)
+    warn_if_too_high(fig, Path(stem).name)
     written = []
     for suffix, unsaid in ((".pdf", ("CreationDate", "Creator", "Producer")), (".png", ("Software",))):
         made = io.BytesIO()  # matplotlib does not survive a full disk in the middle of a PDF

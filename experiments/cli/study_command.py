@@ -19,13 +19,14 @@ from experiments.cli.arguments import make_parser
 from experiments.cli.decision import Action
 from experiments.cli.heading import print_heading
 from experiments.cli.override_options import add_method_options
-from experiments.cli.request import Request, data_is_named, read_request
+from experiments.cli.request import Request, adds_runs, data_is_named, read_request
 from experiments.cli.training import RunList, complete_runs, distinct, plan_command, train
 from experiments.running.command import Session, command
 from experiments.running.gpus import with_working_gpus
 from experiments.running.options import launched
 from experiments.running.runner import NOTHING_TO_TRAIN
 from experiments.study.catalogue import RESULTS, default_folder, extended_studies
+from experiments.study.changed import ChangedExperiment
 from experiments.study.definition import Study
 from experiments.study.lookup import Planned, find_runs
 from experiments.study.overrides import Overrides
@@ -78,6 +79,7 @@ def _carry_out(request: Request, session: Session) -> Request:
         return request
     if request.action is Action.TRAIN:
         train_request(session, request, run_lists)
+        _remember_changes(request)
     for study, run_list in zip(request.shown, run_lists, strict=False):
         print()
         if study.fixed:
@@ -182,6 +184,24 @@ def train_request(session: Session, request: Request, run_lists: Sequence[RunLis
         if str(error).startswith("no cifar") and not study.fixed:
             error.args = (f"{error}. {output.WITHOUT_DATA}",)
         raise
+
+
+def _remember_changes(request: Request) -> None:
+    """Store the changed settings beside their runs, so that the folder's page can show this experiment."""
+    folder = Path(request.folders[0])
+    if request.study.fixed or not adds_runs(request.study, request.overrides, request.preset) or not folder.is_dir():
+        return
+    ChangedExperiment(
+        name=output.file_stem(request.study, request.load()),
+        script=request.study.name,
+        preset=request.preset,
+        overrides=request.overrides,
+        defaults=[default.overrides for default in request.with_defaults()],
+        change_note=request.change_note(),
+        seeds=request.options.seeds,
+        link=request.options.link,
+        uses_recorded_runs=len(request.folders) > 1,
+    ).store(folder)
 
 
 def print_digits_notice(request: Request) -> None:

@@ -53,11 +53,9 @@ def controls() -> dict[str, dict[str, str]]:
     """Return the title of each control -> the value of each option -> its label. The first options are the default."""
     configs = {level: CIFAR10["paper"].but(graph=f"paper:{level}") for level in LEVELS}
     return {
-        "Edges per graph (and the authors' name of the level)": {
-            level: f"{num_edges(config)} ({level} %)" for level, config in configs.items()
-        },
+        "Edges per graph": {level: str(num_edges(config)) for level, config in configs.items()},
         "Base algorithm": {base: wording.BASE_NAMES[base] for base in BASE_ALGORITHMS},
-        "Rotating graphs": {str(count): name for count, name in _GRAPHS.items()},
+        "Number of rotating graphs": {str(count): name for count, name in _GRAPHS.items()},
     }
 
 

@@ -11,23 +11,13 @@ from experiments.report.layouts import join_tables, numbered_title
 from experiments.report.paper import answers
 from experiments.report.paper.main_result import ANNOUNCED
 from experiments.report.terminal import is_heading
+from experiments.study.changed import changed_experiments
 from experiments.study.definition import Study
 from figures import style
 from figures.common import holds_committed_runs
 from figures.page import explorer
 from figures.page.sections import Section, Writer
 from figures.worker_curves import logs_outside_experiments
-
-
-def _keys_in_tables(results: Path, studies: Sequence[Study]) -> set[str]:
-    """Return the keys of the runs that these studies find by their configuration, without a stored list."""
-    loaded = [
-        study.load(results, name.partition(".")[2] or None)
-        for study in studies
-        if not study.fixed
-        for name in study.output_names(results)
-    ]
-    return {run.key for each in loaded for row in each.without_missing_rows().rows for run in row.runs.values()}
 
 
 def _render(results: Path, sections: Sequence[Section], *, is_ours: bool) -> str:
@@ -45,6 +35,7 @@ def _render(results: Path, sections: Sequence[Section], *, is_ours: bool) -> str
         sections=sections,
         gains=gains,
         finding=answers.finding(gains) if gains else "",
+        corrected_gain=answers.corrected_gain(results) if gains else None,
         controls=explorer.controls(),
         states=explorer.states(results) if gains else [],
     )
@@ -61,8 +52,9 @@ def write_page(results: Path, out: Path, width: float, studies: Sequence[Study])
     is_ours = holds_committed_runs(results)
     writer = Writer(results, out, width, with_answers=is_ours)
     sections = [section for study in studies if (section := writer.study_section(study))]
-    logs = [] if is_ours else logs_outside_experiments(results, _keys_in_tables(results, studies))
-    if logs := [log for log in logs if len(log.rows)]:
+    sections += filter(None, map(writer.changed_section, changed_experiments(results)))
+    logs = [] if is_ours else logs_outside_experiments(results, writer.shown_keys)
+    if logs := sorted((log for log in logs if len(log.rows)), key=lambda log: log.name):
         sections.append(writer.runs_section(logs))
     if not sections:
         raise MissingRuns(f"{results} has no run to show: train one first, or name another folder with --results")

@@ -2,6 +2,7 @@
 
 import io
 import re
+import shlex
 import sys
 from collections.abc import Sequence
 from dataclasses import dataclass, field
@@ -10,15 +11,21 @@ from pathlib import Path
 
 from aldsgd.records.listings import MissingRuns
 from aldsgd.support.commands import call, find
+from aldsgd.support.errors import ConfigError, plain
 from experiments.report.cells import Table
 from experiments.report.layouts import to_csv, to_latex
+from experiments.report.paper import wording
 from experiments.report.paper.answers import QUESTIONS
+from experiments.report.paper.effect import effect_table
 from experiments.report.worker_logs import WorkerLog, final_table
+from experiments.study.catalogue import load_study
+from experiments.study.changed import ChangedExperiment
 from experiments.study.definition import Study
 from experiments.study.results import Results
 from figures import source_data, style
-from figures.catalogue import draw_functions
+from figures.catalogue import draw_functions, save_figures
 from figures.paper.common import paper_sheet
+from figures.paper.effect import save_effect
 from figures.sheets import restyled
 from figures.worker_curves import draw_logs
 
@@ -50,22 +57,29 @@ class Part:
 
 @dataclass(frozen=True)
 class Section:
-    """An experiment. The parts after the first, which have smaller networks, are folded."""
+    """An experiment. The parts after the first, such as those with smaller networks, are folded."""
 
     question: str
     answer: str
     parts: list[Part]
+    note: str = ""
 
 
 @dataclass
 class Writer:
-    """Makes sections from a results folder, and remembers the figures that it has written into ``out``."""
+    """Makes sections from a results folder, and writes their files into ``out``.
+
+    Attributes:
+        written: The figures so far.
+        shown_keys: The runs that the tables so far have found by their configuration, without a stored list.
+    """
 
     results: Path
     out: Path
     width: float
     with_answers: bool
     written: list[Path] = field(default_factory=list)
+    shown_keys: set[str] = field(default_factory=set)
 
     def _images(self, paths: Sequence[Path], phone_png: str = "") -> list[Image]:
         self.written += paths
@@ -94,17 +108,51 @@ class Writer:
         style.write_file(self.out / path, png.getvalue())
         return path
 
+    def _rows_table(self, study: Study, results: Results) -> Table:
+        shown, table = results.without_missing_rows(), study.table(results)
+        self.shown_keys |= {run.key for row in shown.rows for run in row.runs.values()}
+        # This sentence is for a script, which can train the missing rows.
+        return table._replace(caption=table.caption.replace(f" {wording.omitted_note(shown)}", ""))
+
     def _study_part(self, study: Study, name: str, *, is_first: bool) -> Part:
         preset = name.partition(".")[2]
         results = study.load(self.results, preset or None)
-        table = study.table(results)
         paths = [path for draw in draw_functions(study, preset) for path in draw(self.results, self.out, self.width)]
         folder = "results" if self.with_answers else self.results  # every command finds the bundled runs by itself
         if study.fixed:
-            return self._part(name, table, self._images(paths), call("tables", "--table", name, results=folder))
+            command = call("tables", "--table", name, results=folder)
+            return self._part(name, study.table(results), self._images(paths), command)
         phone_png = self._draw_for_phones(study, results) if is_first and study.figures else ""
         command = call(study.name, "--preset", results.preset, "--show", results=folder)
-        return self._part(name, table, self._images(paths, phone_png), command)
+        return self._part(name, self._rows_table(study, results), self._images(paths, phone_png), command)
+
+    def _effect_parts(self, experiment: ChangedExperiment, changed: Results, command: str) -> list[Part]:
+        """Return the comparison with the closest default that has runs, if there is one."""
+        for overrides in experiment.defaults:
+            defaults, name = experiment.load(self.results, overrides), f"{experiment.name}_effect"
+            if (table := effect_table(changed, defaults)) is not None:
+                self.shown_keys |= {run.key for row in defaults.rows for run in row.runs.values()}
+                images = self._images(save_effect(changed, defaults, self.out / name, self.width))
+                return [self._part(name, table, images, command)]
+        return []
+
+    def changed_section(self, experiment: ChangedExperiment) -> Section | None:
+        """Return the section of an experiment with changed settings, or None if its runs cannot be found any more."""
+        try:
+            if not find(experiment.script):
+                raise ConfigError(f"there is no script {plain(experiment.script)}")
+            results = experiment.load(self.results, experiment.overrides)
+            if not results.has_runs:
+                raise ConfigError("none of its runs matches today's files")
+        except ConfigError as error:
+            print(f"left out: {experiment.name}: {error}", file=sys.stderr)
+            return None
+        study, folder = load_study(experiment.script), "results" if experiment.uses_recorded_runs else self.results
+        command = call(study.name, *experiment.arguments(), "--show", results=folder)
+        parts = self._effect_parts(experiment, results, command)
+        images = self._images(save_figures(study, results, self.out / experiment.name, self.width))
+        parts.append(self._part(experiment.name, self._rows_table(study, results), images, command))
+        return Section(f"{study.name} with {shlex.join(experiment.overrides.flags())}", "", parts)
 
     def study_section(self, study: Study) -> Section | None:
         """Return the section of a study, or None if too many of its runs are missing."""
@@ -125,8 +173,9 @@ class Writer:
         """Return the section of the runs that belong to no experiment, with one part for each metric."""
         parts = []
         for number, quantity in enumerate(dict.fromkeys(log.quantity for log in logs), start=1):
-            name, alike = "runs" + f".{number}" * (number > 1), [log for log in logs if log.quantity == quantity]
-            table = final_table(alike, title=f"Single runs: {quantity}")
+            name, alike = "other_runs" + f".{number}" * (number > 1), [log for log in logs if log.quantity == quantity]
+            table = final_table(alike, title=f"Other runs: {quantity}")
             images = self._images(draw_logs(alike, self.out / name, self.width))
             parts.append(self._part(name, table, images, call("figures", results=self.results)))
-        return Section("How does each worker do in the single runs?", "", parts)
+        note = wording.DIGITS if any(log.dataset == "digits" for log in logs) else ""
+        return Section("Runs outside the experiments, worker by worker", "", parts, note)

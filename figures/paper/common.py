@@ -42,7 +42,7 @@ SHORT_TITLES = {
 METHOD = "AL-DSGD adds to its base algorithm a pull toward two neighbours, the leaders."
 #: Rows that differ from another row only in their graphs. They keep the method's colour.
 _OTHER_GRAPHS: dict[str, dict[str, Any]] = {
-    CONTROL: {"marker": "s", "linestyle": "-."},
+    CONTROL: {"marker": "s", "linestyle": "-"},
     TWO_GRAPHS: {"marker": "o", "linestyle": "-."},
 }
 #: The look of each method in the figure that is being drawn.
@@ -234,7 +234,9 @@ def add_caption(figure: Figure, results: Results, subject: str, *notes: str, row
     setting, config = wording.setting(drawn), drawn.rows[0].config
     if config.graph.startswith("paper:"):  # the authors' percentages mean nothing outside their paper
         level = wording.level_name(config)
-        setting = setting.replace(level, f"{level} ({num_edges(config)} edges each)")
+        setting = setting.replace(
+            level, f'graphs of {num_edges(config)} edges that the authors call "{wording.level_of(config)}"'
+        )
     begun = {row.trial.group for row in drawn.rows}
     absent = dict.fromkeys(legend_name(row) for row in results.rows if row.trial.group in begun and not row.runs)
     parts = (subject, *notes, setting, seeds, f"Runs of {listed(absent)} are missing." if absent else "")

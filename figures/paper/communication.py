@@ -35,6 +35,10 @@ from figures.paper.common import (
 __getattr__ = lost(__name__)
 
 CURVES = {"mean": mean_accuracy, "worst": worst_accuracy}
+_SCHEDULE = (
+    "The curves jump where the learning rate drops. All methods drop it at the same epochs, so one that sends less "
+    "per step gets there after fewer bytes."
+)
 #: More totals than these would have overlapping labels.
 _MOST_TOTALS = 2
 
@@ -96,7 +100,7 @@ def plot(results: Results) -> Figure:
         + ", with one panel per comparison" * (len(groups) > 1)
         + "."
     )
-    steps = "The curves jump where the learning rate drops." if reference.config.lr_drops else ""
+    steps = _SCHEDULE if reference.config.lr_drops else ""
     note = target_note(reference) + lost_target_note(results, target)
     add_caption(figure, results, subject, steps, note, explain_comparisons(results))
     return finish_panels(figure)

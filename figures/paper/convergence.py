@@ -1,6 +1,8 @@
 """The worst worker's training loss and test accuracy against epochs."""
 
+import math
 from collections.abc import Sequence
+from textwrap import fill
 
 from matplotlib.axes import Axes
 from matplotlib.figure import Figure
@@ -16,11 +18,15 @@ from figures.paper.common import (
     column_title,
     explain_comparisons,
     finish_panels,
+    legend_name,
     look_of,
     mean_curve,
     plot_curves,
     recorded_groups,
 )
+
+#: A curve is left out of the enlargement if its distance from the others is so many times their range.
+_OUTLIER_RATIO = 5
 
 
 def _last_stage(row: Row) -> int:
@@ -29,13 +35,27 @@ def _last_stage(row: Row) -> int:
     return min(3 * row.config.epochs // 4, [0, *epochs][-4:][0])
 
 
-def _plot_comparison(panels: Sequence[Axes], rows: Sequence[Row]) -> None:
+def _last_value(row: Row) -> float:
+    last_epoch = common_epochs(list(row.runs.values()), worst_accuracy)[-1:]
+    return next(iter(mean_curve(row, worst_accuracy, last_epoch, 100)[0]), math.nan)
+
+
+def _far_below(rows: Sequence[Row]) -> Row | None:
+    """Return the one row, if any, that ends so far below the others that an axis for all would not separate those."""
+    ordered = sorted(rows, key=_last_value)
+    values = [*map(_last_value, ordered)]
+    is_apart = len(rows) > 2 and values[1] - values[0] > _OUTLIER_RATIO * (values[-1] - values[1])
+    return ordered[0] if is_apart else None
+
+
+def _plot_comparison(panels: Sequence[Axes], rows: Sequence[Row], left_out: Row | None) -> None:
     loss, accuracy, enlarged = panels
     start, config = _last_stage(rows[0]), rows[0].config
     accuracy.sharex(loss)
     plot_curves(loss, rows, worst_loss, scale=1, quantity="training loss", worker="worst")
     plot_curves(accuracy, rows, worst_accuracy, quantity=ACCURACY, worker="worst")
-    plot_curves(enlarged, rows, worst_accuracy, after=start, quantity=ACCURACY, worker="worst")
+    close_rows = [row for row in rows if row is not left_out]
+    plot_curves(enlarged, close_rows, worst_accuracy, after=start, quantity=ACCURACY, worker="worst")
     accuracy.axvspan(start, config.epochs, color="0.93", linewidth=0, zorder=0)
     enlarged.set_facecolor("0.96")
     for axes, quantity in zip(panels, ("training loss", ACCURACY, ACCURACY), strict=True):
@@ -46,19 +66,21 @@ def _plot_comparison(panels: Sequence[Axes], rows: Sequence[Row]) -> None:
             axes.axvline(epoch, color="0.3", linewidth=0.8, linestyle=":", zorder=1)
 
 
-def _write_last_values(axes: Axes, rows: Sequence[Row]) -> None:
-    ends = []
-    for row in rows:
-        last_epoch = common_epochs(list(row.runs.values()), worst_accuracy)[-1:]
-        ends += [
-            (f"{value:.1f}", value, look_of(row).color) for value in mean_curve(row, worst_accuracy, last_epoch, 100)[0]
-        ]
-    style.name_ends(axes, ends)
+def _write_last_values(axes: Axes, rows: Sequence[Row], left_out: Row | None) -> None:
+    if left_out is not None:
+        low, high = axes.get_ylim()
+        axes.set_ylim(low - 0.35 * (high - low), high)
+        name = style.verbatim(fill(legend_name(left_out), 18, break_on_hyphens=False))
+        where = {"transform": axes.transAxes, "ha": "center", "va": "bottom"}
+        axes.text(0.5, 0.02, f"far below: {_last_value(left_out):.1f}\n({name})", **where, size=style.small(7))
+    close_rows = [row for row in rows if row is not left_out]
+    style.name_ends(axes, [(f"{_last_value(row):.1f}", _last_value(row), look_of(row).color) for row in close_rows])
 
 
 def plot(results: Results) -> Figure:
     """Draw three panels for each comparison: in a row if there is one comparison, and otherwise in a column."""
     groups = recorded_groups(results)
+    left_out = _far_below(groups[0]) if len(groups) == 1 else None
     if len(groups) == 1:
         figure, by_group = style.grid(1, 3, 2.9, 1.8, width_ratios=[1, 1.25, 0.8])
         titles = zip(by_group[0], ("Training loss", "Test accuracy", "Last epochs, enlarged"), strict=True)
@@ -69,19 +91,20 @@ def plot(results: Results) -> Figure:
         titles = zip(panels[0], (column_title(results, rows[0]) for rows in groups), strict=True)
         places = "(top)", "(middle)", "(bottom), with one column per comparison"
     for panels, rows in zip(by_group, groups, strict=True):
-        _plot_comparison(panels, rows)
+        _plot_comparison(panels, rows, left_out)
     for axes, title in titles:
         axes.set_title(title)
     add_legend(figure, results.rows)
     subject = (
-        f"Convergence of the worst worker: the highest training loss of any worker {places[0]}, the lowest test "
-        f"accuracy {places[1]}, and the shaded last epochs of that accuracy enlarged {places[2]}."
+        f"Convergence of the worst worker: the highest loss of any worker on its own training data {places[0]}, "
+        f"the lowest test accuracy {places[1]}, and the shaded last epochs of that accuracy enlarged "
+        f"{places[2]}."
     )
     drops = "The learning rate drops at the dotted lines." if results.rows[0].config.lr_drops else ""
     add_caption(figure, results, subject, drops, explain_comparisons(results), curve_note(results))
     finish_panels(figure)
     if len(groups) == 1:
-        _write_last_values(by_group[0, 2], groups[0])
+        _write_last_values(by_group[0, 2], groups[0], left_out)
     return figure
 
 

@@ -22,10 +22,11 @@ _BAND = {"color": "#F3E9C6", "linewidth": 0}
 _SUBJECT = (
     "AL-DSGD's gain in the mean of the workers' final test accuracies, from dense graphs on the left to sparse ones on "
     "the right. AL-DSGD rotates between two or three graphs, and its base algorithm stays on the first. Only the "
-    "markers are measurements. The grey lines are predicted from the sizes of the groups of workers that each method "
-    "connects, and assume that the leaders add nothing; their curve was fitted afterwards to the baseline with 12 "
-    "edges. The authors' D-PSGD uses only some of the edges, which disconnects workers, and MATCHA draws a random "
-    "subset of them at each step."
+    "markers are measurements, and the band is the range of gains in a public summary of the paper. The grey lines "
+    "predict a gain only where rotation joins workers that the base algorithm leaves disconnected; they coincide where "
+    "a third graph joins no more. They use a curve of accuracy against group size that was fitted after the runs with "
+    "12 edges, so those runs do not test it. The authors' D-PSGD uses only some of the edges, and MATCHA draws a "
+    "random subset of them at each step."
 )
 
 

@@ -29,9 +29,9 @@ from figures.paper.graph import MARKED, OTHERS, POSITIONS, UNUSED_EDGE, USED_EDG
 
 _MOST_METHODS = 4
 _SUBJECT = (
-    "Top: the edges that each method uses at some step. A worker learns only from the data of its connected group. "
-    "Bottom: each worker's test accuracy after the last epoch, sorted by the size of that group. Gains are over the "
-    "base algorithm to the left, in percentage points."
+    "Top: the edges that each method uses, on all of its graphs together. A worker learns only from the data of its "
+    "connected group. Bottom: each worker's test accuracy after the last epoch, sorted by the size of that group. "
+    "Gains are over the base algorithm to the left, in percentage points."
 )
 
 
@@ -116,7 +116,9 @@ def plot_workers_by_group(results: Results) -> Figure:
     edges.set_axis_off()
     edges.set_title("Edges in use")
     for position, row in enumerate(rows):
-        draw_schedule(edges.inset_axes((position / len(rows), 0, 1 / len(rows), 1)), schedule_of(row.config))
+        draw_schedule(
+            edges.inset_axes(((position + 0.03) / len(rows), 0, 0.94 / len(rows), 1)), schedule_of(row.config)
+        )
         _plot_workers(accuracies, position, row)
         _write_gains(accuracies, position, results, row)
     _name_columns(accuracies, rows)

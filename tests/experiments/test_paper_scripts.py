@@ -18,6 +18,7 @@ from experiments.running.one_run import train_run
 from experiments.running.options import Execution
 from experiments.shared.scales import CIFAR10
 from experiments.shared.trials import AUTHORS, EQUAL_TERMS, EQUAL_TERMS_ONE_GRAPH, equivalent_configs
+from experiments.study.changed import changed_experiments
 from experiments.study.lookup import load_rows
 from experiments.study.overrides import Overrides
 from experiments.study.results import Results
@@ -135,6 +136,8 @@ def test_a_changed_coefficient_gives_a_table_without_data_and_retrains_only_what
     )
     assert "Changed: epochs = 1, lambda_N" in ended.out and "need not hold on CIFAR" in ended.out
     assert "Effect of the change" in ended.out and "To train the default" not in ended.out
+    (remembered,) = changed_experiments(here / "my_results")
+    assert remembered.overrides.coefficients == {"p1": 0.1} and not remembered.defaults[0].coefficients
     again = run_study(main_result, "--lambda-n", "0.1", *QUICK)
     assert "trains on" not in again.out and "Effect of the change" in again.out
     assert [path.name for path in here.iterdir()] == ["my_results"] and not (here / "my_results/experiments").exists()

@@ -9,9 +9,9 @@ import pytest
 
 from aldsgd import ConfigError
 from experiments.cli.comparing import named_logs
-from experiments.report.worker_logs import final_table
 from experiments.convergence import STUDY
 from experiments.report.external_logs import external_logs
+from experiments.report.worker_logs import final_table
 from experiments.running.configuration import RunConfig
 from experiments.tools import compare
 from figures import style

@@ -20,7 +20,7 @@ from figures.all import draw
 from figures.common import script
 from tests.helpers.awkward import AWKWARD_NAMES
 from tests.helpers.made_up_runs import write_run
-from tests.helpers.studies import PAPER_OUTPUTS
+from tests.helpers.studies import PAPER_OUTPUTS, run_study
 
 pytestmark = pytest.mark.long
 ROOT = Path(__file__).parents[2]
@@ -168,10 +168,29 @@ def test_a_users_folder_shows_their_runs_as_text_and_none_of_our_verdicts(tmp_pa
     assert page.locator(".answer, .limitation, #explorer").count() == 0
     assert "62.5" in page.inner_text('table[data-name="paper_convergence"]')
     assert page.locator('table[data-name="names #1"] tbody th').all_text_contents() == AWKWARD_NAMES
-    assert len(page.locator('table[data-name="runs"] tbody tr').evaluate_all(CELLS)) == 1
+    assert len(page.locator('table[data-name="other_runs"] tbody tr').evaluate_all(CELLS)) == 1
     assert [local_file(url, out) for url in page.evaluate("[...document.links].map(link => link.href)")]
 
 
 def test_a_folder_without_runs_gives_one_line(tmp_path, capsys):
     assert script("all", draw, ["--page", "--results", str(tmp_path), "--out", str(tmp_path / "out")]) == 2
     assert capsys.readouterr().err.count("\n") == 1 and not (tmp_path / "out/index.html").exists()
+
+
+def test_a_users_page_has_the_experiment_with_their_method_and_the_effect_of_their_change(
+    tmp_path, monkeypatch, capsys, open_page
+):
+    monkeypatch.chdir(tmp_path)
+    monkeypatch.syspath_prepend(tmp_path)
+    (tmp_path / "paged.py").write_text("from aldsgd import DPSGD\n\n\nclass Paged(DPSGD):\n    pass\n")
+    for options in (("--methods", "paged:Paged"), ("--methods", "aldsgd", "--lambda-n", 0.4), ("--methods", "aldsgd")):
+        ended = run_study(convergence, "--preset", "smoke", "--seeds", 0, "--results", "mine", "--jobs", 1, *options)
+        assert ended.code == 0, ended.err
+    (tmp_path / "mine/changed_settings/damaged.json").write_text("[")
+    assert script("all", draw, ["--page", "--results", "mine"]) == 0
+    assert "damaged.json is left out" in capsys.readouterr().err
+
+    page = open_page(tmp_path / "my_figures/mine")
+    assert "Paged" in page.locator("tbody th").all_text_contents()
+    assert sum("Effect of the change: lambda_N = 0.4" in title for title in page.locator("h3").all_text_contents()) == 1
+    assert page.locator('table[data-name="other_runs"]').count() == 0

@@ -48,5 +48,8 @@ def ablation_table(results: Results) -> Table:
         gains = {f"gain, {name}": wording.difference(rotating.minus(fixed, m)) for name, m in MEASURES.items()}
         lines.append({"method": wording.method_label(rotating.label, rotating.config), **gains})
     subject = "Final test accuracy (%) of the mean and the worst worker with single parts of AL-DSGD switched on."
-    notes = "Gains are in points over the first row of the block. The lowest-loss leader's coefficient comes first."
+    notes = (
+        "Gains are in points over the first row of the block. "
+        "The lowest-loss leader's coefficient comes first. An isolated worker has no leader."
+    )
     return wording.make_table(wording.caption(results, subject, notes), lines, title=wording.title("Ablation", results))

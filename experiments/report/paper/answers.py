@@ -8,18 +8,18 @@ from pathlib import Path
 from typing import NamedTuple
 
 from experiments.report.full_size_claims import recorded_gain, summarize_bytes, summarize_speed
-from experiments.report.paper import main_result
+from experiments.report.paper import main_result, wording
 from experiments.report.paper.base_gains import ON_MATCHA
 from experiments.report.paper.full_size import MATCHA, matcha_threshold, sparse_outcome
 from experiments.report.paper.full_size_curves import DENSE, SPARSE, load_levels, measure_progress
-from experiments.report.paper.main_result import AL_DSGD, BASELINE, CONTROL, Gains
-from experiments.shared.trials import AUTHORS
+from experiments.report.paper.main_result import AL_DSGD, BASELINE, CONTROL, EVERY_EDGE, Gains
+from experiments.shared.trials import AUTHORS, EQUAL_TERMS
 from experiments.study.catalogue import load_study
 from experiments.study.results import worst_worker
 
 _REPRODUCES = {"yes": "reproduces", "partly": "partly reproduces", "no": "does not reproduce"}
 _SOURCES = {
-    "from reconnecting the workers": ", but it comes from a baseline that disconnects two of the eight workers",
+    "from reconnecting the workers": ", but only because that baseline disconnects two of the eight workers",
     "from the leaders": ", and it comes from the leaders",
 }
 
@@ -42,7 +42,16 @@ def main_gains(root: Path) -> Gains | None:
 def finding(gains: Gains) -> str:
     """Return the two pre-registered verdicts as one sentence."""
     source = _SOURCES.get(main_result.source_verdict(gains) or "", "")
-    return f"The announced gain of AL-DSGD {_REPRODUCES[main_result.reproduction_verdict(gains)]}{source}."
+    outcome = _REPRODUCES[main_result.reproduction_verdict(gains)]
+    return f"Against the baseline in its code, AL-DSGD's announced gain {outcome}{source}."
+
+
+def corrected_gain(root: Path) -> float | None:
+    """Return the worst worker's gain, in points, from using every edge, or None if that run is missing."""
+    results = load_study("main_result").load(root, "paper")
+    corrected = results.find(EVERY_EDGE, AUTHORS)
+    gain = results.gain(corrected, worst_worker) if corrected else None
+    return None if gain is None else 100 * gain.mean
 
 
 def _answer_main_result(root: Path) -> str:
@@ -74,8 +83,9 @@ def _answer_convergence(root: Path) -> str:
     progress = measure_progress(levels)
     lead = progress[DENSE, AL_DSGD].average_accuracy - progress[DENSE, CONTROL].average_accuracy
     return (
-        f"{summary.verdict}: averaged over training, AL-DSGD's mean worker is {abs(lead):.1f} points "
-        f"{'ahead of' if lead > 0 else 'behind'} the control of experiment 1, and the gains below include rotation."
+        f"{summary.verdict}: the table's gains compare runs with and without rotation, and against the control of "
+        f"experiment 1, which also rotates, AL-DSGD's mean worker is {abs(lead):.1f} points "
+        f"{'ahead' if lead > 0 else 'behind'} on average over training."
     )
 
 
@@ -85,26 +95,30 @@ def _answer_sparsity(root: Path) -> str:
     if dense is None or sparse is None:
         return ""
     return (
-        f"{sparse_outcome(sparse)}: over the authors' D-PSGD, the mean worker gains {sparse:+z.2f} points with 7 "
-        f"edges, where that baseline disconnects more workers, and {dense:+z.2f} with 12."
+        f"{sparse_outcome(sparse)}: over the authors' D-PSGD, the mean worker gains {sparse:+z.2f} points on three "
+        f"graphs of 7 edges, where that baseline disconnects more workers, and {dense:+z.2f} on two graphs of 12."
     )
 
 
 def _answer_communication(root: Path) -> str:
     if (summary := summarize_bytes(load_levels(root))) is None:
         return ""
-    return f"{summary.verdict.partition(':')[0]}: compared with its base algorithm, AL-DSGD sends {summary.number}."
+    return (
+        f"{summary.verdict.partition(':')[0]}: compared with its base algorithm, AL-DSGD sends {summary.number} (the "
+        "table counts only until the target is first reached)."
+    )
 
 
 def _answer_ablation(root: Path) -> str:
     results = load_study("ablation").load(root, "mid")
-    rows = [results.find(label, AUTHORS) for label in ("rotation only", "leaders only")]
+    rows = [results.find("rotation only", AUTHORS), results.find("AL-DSGD", EQUAL_TERMS)]
     rotation, leaders = (results.gain(row, worst_worker) if row else None for row in rows)
     if rotation is None or leaders is None:
         return ""
     return (
-        f"Added to the authors' D-PSGD with the small ResNet, rotation alone gives the worst worker "
-        f"{100 * rotation.mean:+z.2f} points, and the leaders alone give it {100 * leaders.mean:+z.2f}."
+        f"With the small ResNet, adding rotation to the authors' D-PSGD changes the worst worker's accuracy by "
+        f"{wording.difference(rotation)} points, and adding the leaders to a D-PSGD that connects all workers changes "
+        f"it by {wording.difference(leaders)}."
     )
 
 

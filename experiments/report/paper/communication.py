@@ -92,5 +92,8 @@ def communication_table(results: Results) -> Table:
     subject = "Bytes sent by all workers together, and test accuracy (%) after the last epoch."
     note = "" if reference is None else target_note(reference) + lost_target_note(results, target)
     return wording.make_table(
-        wording.caption(results, subject, note), lines, title=wording.title("Communication", results)
+        wording.caption(results, subject, note),
+        lines,
+        title=wording.title("Communication", results),
+        shown={f"{unit} to target": f"{unit} to first reach the target"},
     )

@@ -186,6 +186,7 @@ def main_result_table(results: Results) -> Table:
     if results.find(EVERY_EDGE, AUTHORS):
         notes.append("The row with every edge is our correction of the baseline.")
     if has_papers_task(results) and THIRD_PARTY_LOG.exists():
+        notes.append("The outside check ran the authors' AL-DSGD on graph A alone, so two workers stay disconnected.")
         lines += [
             wording.heading("Outside check: a third party's full-size run, as two group means (1 seed)"),
             third_party_line(),
