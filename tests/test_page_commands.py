@@ -167,7 +167,7 @@ def check_plan(command):
 def check_smoke_run(command):
     output = shell(command)
     script_and_preset(command, output)
-    assert "use --preset mid" in output.splitlines()[1] and table_rows(output) and "Not recorded" not in output
+    assert "use --preset paper or mid" in output.splitlines()[1] and table_rows(output) and "Not recorded" not in output
 
 
 def check_change_on_digits(command):

@@ -202,6 +202,14 @@ def column_gap(columns: Sequence[Column], page_width: float) -> float:
     return min(COLUMN_GAP, math.floor(2 * available) / 2) if available >= NARROWEST_GAP else COLUMN_GAP
 
 
+def _wrap_names(columns: list[Column], names: Sequence[str], page_width: float) -> list[Column]:
+    """Let the names in the first column take two lines, if that alone keeps the table in one panel."""
+    first, *others = columns
+    room = page_width - sum(column.least_width + NARROWEST_GAP for column in others)
+    narrowest = max(first.natural_width / 2, longest_word([first.title, *names])) + 2 * INDENT
+    return [replace(first, least_width=room - 1), *others] if narrowest < room < first.least_width else columns
+
+
 def narrow_to_page(panel: Sequence[Column], page_width: float) -> None:
     """Narrow the text columns of a panel until it fits, each in proportion to what it can give."""
     excess = total_width([column.width for column in panel]) - page_width
@@ -279,6 +287,7 @@ def to_latex(table: Table, label: str = "", page_width: float = PAGE_WIDTH) -> s
     escape = latex if table.is_markdown else _escape_latex
     columns = [replace(column, escape=escape) for column in columns]
     width = page_width * POINTS_PER_INCH
+    columns = _wrap_names(columns, [row[0] for row in cells], width)
     gap = column_gap(columns, width)
     room = width + (COLUMN_GAP - gap) * (len(columns) - 1)  # the layout counts with the usual gap
     panels = split_columns(columns, rows, room)

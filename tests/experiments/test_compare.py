@@ -251,7 +251,7 @@ def test_a_name_with_dollars_is_no_formula(store, tmp_path):
     for width in ("7", "3.5"):
         ended = call(compare, "$x^{2$@method=dpsgd,graph=ring", "$a$_@method=my.module:Mine", "--results", store,
                      "--out", tmp_path, "--width", width)  # fmt: skip
-        assert ended.code == 0 and "minus $x^{2$" in ended.out and ended.err == ""
+        assert ended.code == 0 and r"minus \$x^{2\$" in ended.out and ended.err == ""
     with style.sheet():
         fig = style.empty(2)
         style.legend(fig, ["$x^{2$"])

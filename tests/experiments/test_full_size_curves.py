@@ -74,7 +74,7 @@ def test_bytes_are_saved_only_if_the_accuracy_stays_above_the_target(curve, cell
     assert summary.verdict.startswith(verdict) and ("same" in summary.verdict) == ("same" in verdict)
     assert summary.number.startswith(ratio)
     caption = paper_tables.table("paper_communication.paper", tmp_path).caption
-    assert ("of AL-DSGD on D-PSGD falls below it again" in caption) == (cells[0] != cells[1])
+    assert ("of AL-DSGD on authors' D-PSGD falls below it again" in caption) == (cells[0] != cells[1])
 
 
 def test_a_base_algorithm_that_misses_the_target_is_behind(tmp_path):

@@ -151,7 +151,7 @@ def test_the_script_gives_each_verdict_as_soon_as_its_runs_are_copied_in(tmp_pat
     record(Path("results"), 580, 210, 600, names=("control",))
     after = run_study(main_result).out
     assert "\nDoes the result reproduce? Yes." in after and "narrow ResNet-50" in after
-    assert re.search(r"\| AL-DSGD +\|.* \+2\.10 \| +\+5\.80 \|", after)
+    assert re.search(r"\| AL-DSGD on authors' D-PSGD +\|.* \+2\.10 \| +\+5\.80 \|", after)
     assert re.search(r"announced gain .* \+2\.1 \| +\+5\.8 \|", after)
     assert re.search(r"their code.* 86\.8 \| 91\.7 .* 90\.5 ", after)
     assert Path("my_figures/main_result_paper.png").is_file()

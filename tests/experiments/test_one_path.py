@@ -2,6 +2,7 @@
 
 import math
 import os
+import re
 import runpy
 import subprocess
 import sys
@@ -132,7 +133,7 @@ def test_the_runs_of_the_grid_give_the_six_tables_and_figures(capsys):
     assert call(paper_grid, "--preset", "mid", "--results", "mine").code == 0
     assert paper_tables.main(["--paper", "--results", "mine"]) == 0
     expected = [paper_tables.render(f"{study.output}.mid", ROOT / "results") for study in SIX]
-    assert capsys.readouterr().out == "\n\n".join(expected) + "\n"
+    assert re.sub(r"Table \d\. ", "", capsys.readouterr().out) == "\n\n".join(expected) + "\n"
     drawn = [path.stem for path in all_figures.draw(Path("mine"), Path("out")) if path.suffix == ".pdf"]
     assert drawn[:6] == [study.output for study in SIX]
 
