@@ -4,6 +4,7 @@ import os
 import shlex
 from argparse import Namespace
 from collections.abc import Sequence
+from contextlib import suppress
 from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any
@@ -54,14 +55,17 @@ class Request:
 
     def with_default_coefficients(self) -> "Request":
         """Return the same request without the changed coefficients."""
-        return self.with_defaults()[0] if self.typed.coefficients else self
+        return next(iter(self.with_defaults()), self) if self.typed.coefficients else self
 
     def with_defaults(self) -> list["Request"]:
         """Return the requests that the changed settings can be compared with, the closest first."""
-        return [
-            replace(self, typed=typed, overrides=_on_digits(typed) if self.moved_to_digits else typed)
-            for typed in self.typed.defaults()
-        ]
+        requests = []
+        for typed in self.typed.defaults():
+            overrides = _on_digits(typed) if self.moved_to_digits else typed
+            with suppress(ConfigError):  # an added method may need the change, such as another graph
+                self.study.plan(self.preset, overrides=overrides)
+                requests.append(replace(self, typed=typed, overrides=overrides))
+        return requests
 
     def change_note(self) -> str:
         """Return the sentences that say what the user changed, and what was chosen for lack of data."""

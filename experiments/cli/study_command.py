@@ -138,7 +138,7 @@ def _trains_defaults(request: Request) -> bool:
 def runs_to_store(request: Request, run_lists: Sequence[RunList]) -> list[Planned]:
     """Return the runs that the results folder needs: those of the lists, unless another folder provides them."""
     if _trains_defaults(request):
-        run_lists = [*run_lists, *plan(request.with_defaults()[0])]
+        run_lists = [*run_lists, *(run_list for default in request.with_defaults()[:1] for run_list in plan(default))]
     runs = distinct(run for run_list in run_lists for run in run_list.runs)
     elsewhere = find_runs([config for _, _, config in runs], request.folders[1:])
     return [run for run, found in zip(runs, elsewhere, strict=True) if found is None]
@@ -258,7 +258,7 @@ def print_effect(request: Request, results: Results) -> None:
         if output.show_effect(request.study, results, defaults, **_output_options(request.options)):
             break
     else:
-        if not (_asks_question(request.typed) and results.has_runs):
+        if not (candidates and _asks_question(request.typed) and results.has_runs):
             return
         default, defaults = candidates[0], candidates[0].load()
     unaffected = {row.config.key for row in results.rows}

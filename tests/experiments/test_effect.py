@@ -3,6 +3,7 @@
 import pandas as pd
 import pytest
 
+from aldsgd.records.store import RunStore
 from experiments import final_accuracy
 from experiments.study.overrides import Overrides
 from figures import style
@@ -58,3 +59,28 @@ def test_without_the_default_runs_their_command_is_printed(tmp_path):
     command = show(tmp_path, "--momentum", 0.9).splitlines()[-1]
     assert "experiments.final_accuracy --preset cpu" in command and "--momentum" not in command
     assert not list(tmp_path.glob("*_effect*"))
+
+
+RING_ONLY = """
+from typing import Annotated
+
+from aldsgd import DPSGD, ConfigError
+from aldsgd.method.catalogue import Option
+
+
+class RingOnly(DPSGD):
+    def __init__(self, graphs, width: Annotated[int, Option("unused")] = 1):
+        super().__init__(graphs)
+        if len(self.graphs[0].edges) != 8:
+            raise ConfigError("this method needs a ring")
+"""
+
+
+def test_a_method_keeps_its_own_width_and_may_need_the_changed_setting(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    monkeypatch.syspath_prepend(tmp_path)
+    (tmp_path / "ring_only.py").write_text(RING_ONLY)
+    options = "--preset smoke --seeds 0 --jobs 1 --results mine --methods ring_only:RingOnly --graph ring --width 100"
+    ended = run_study(final_accuracy, *options.split())
+    assert ended.code == 0 and "RingOnly" in ended.out, ended.err
+    assert {run.config.get("width") for run in RunStore("mine").runs()} == {None, 100}
