@@ -12,7 +12,7 @@ import numpy as np
 
 from aldsgd.compat.names import told
 from aldsgd.graphs.matchings import Edge, Matching, edge_count, is_number, matchings_of, worker_count
-from aldsgd.graphs.paper import MATCHA, MATCHA_WORKERS, PAPER, PAPER_WORKERS, matchings_from_text
+from aldsgd.graphs.paper import EXCHANGED, MATCHA, MATCHA_WORKERS, PAPER, PAPER_WORKERS, matchings_from_text
 from aldsgd.graphs.topology import Topology
 from aldsgd.support import streams
 from aldsgd.support.as_python import python
@@ -25,7 +25,7 @@ __all__ = [
 ]  # fmt: skip
 
 KNOWN = (
-    "paper:LEVEL[:A|B|C] (LEVEL 100, 84.6, 69.2, 53.8, 38.5), matcha:1..4, ring, line, star, complete, "
+    "paper:LEVEL[:A|B|C][:exchanged] (LEVEL 100, 84.6, 69.2, 53.8, 38.5), matcha:1..4, ring, line, star, complete, "
     "exponential, torus:ROWSxCOLS, erdos_renyi:P[:SEED], geometric:RADIUS[:SEED], file:PATH"
 )
 MOST_GRAPHS = 64  # of a set in turn; each is the best of 64 trials
@@ -52,6 +52,12 @@ def paper_set(level: float | str, count: int = 3) -> tuple[Topology, ...]:
     if count not in (1, 2, 3):
         raise ConfigError(f"the paper's sets have graphs A, B and C: ask for 1 to 3 graphs, not {brief(count)}")
     return tuple(paper_graph(level, which) for which in "ABC"[:count])
+
+
+def _exchange_matchings(graph: Topology) -> Topology:
+    """Return the same graph with its second and third matchings exchanged."""
+    first, second, third, *others = graph.matchings
+    return replace(graph, matchings=(first, third, second, *others), name=graph.name + EXCHANGED)
 
 
 def matcha_graph(k: int) -> Topology:
@@ -199,7 +205,8 @@ def parse(spec: str, workers: int | None = None, seed: int = 0) -> Topology:
 
     Args:
         spec: The name. A random graph may give its seed after another colon, as in ``erdos_renyi:0.4:7``; the default
-            is 0.
+            is 0. ``:exchanged`` after one of the paper's graphs exchanges its second and third matchings, which changes
+            the edges that the authors' D-PSGD schedule uses.
         workers: The number of workers. None uses the graph's own number, if it has one.
         seed: The seed of a random graph. Deprecated: put it into the name.
 
@@ -231,7 +238,9 @@ def parse(spec: str, workers: int | None = None, seed: int = 0) -> Topology:
     if kind == "file":
         return Topology.from_file(rest, workers)
     if kind == "paper":
-        graph = paper_graph(*rest.split(":", 1))
+        graph = paper_graph(*rest.removesuffix(EXCHANGED).split(":", 1))
+        if rest.endswith(EXCHANGED):
+            graph = _exchange_matchings(graph)
     elif kind == "matcha":
         graph = matcha_graph(int(rest) if is_number(rest) else rest)
     elif kind == "torus":
@@ -252,8 +261,10 @@ def parse_set(spec: str, count: int, workers: int | None = None, seed: int = 0) 
     """Return ``count`` rotating graphs: the paper's A, B and C for ``paper:LEVEL``, and otherwise ``dynamic_set``."""
     _set_size(count)
     first = parse(spec, workers, seed)
-    if spec.startswith("paper:") and spec.count(":") == 1:
-        return paper_set(spec.removeprefix("paper:"), count)
+    unchanged = spec.removesuffix(EXCHANGED)
+    if unchanged.startswith("paper:") and unchanged.count(":") == 1:
+        graphs = paper_set(unchanged.removeprefix("paper:"), count)
+        return graphs if spec == unchanged else tuple(map(_exchange_matchings, graphs))
     return dynamic_set(first, count)
 
 

@@ -34,6 +34,8 @@ PAPER = {
     },
 }
 PAPER_WORKERS = 8
+#: After the name of one of these graphs, this exchanges its second and third matchings.
+EXCHANGED = ":exchanged"
 
 # MATCHA: sixteen workers, graphs 1 to 4. Graph 1 is MATCHA's own list: AL-DSGD's copy repeats a matching.
 MATCHA = {

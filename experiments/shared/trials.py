@@ -2,6 +2,7 @@
 
 from dataclasses import dataclass
 
+from aldsgd.graphs.paper import EXCHANGED
 from experiments.running.configuration import RunConfig
 
 AUTHORS = "as the authors compare"
@@ -31,7 +32,8 @@ class Trial:
     @property
     def group(self) -> tuple[str, str, str, str]:
         """Rows are compared only with rows of the same dataset, model, graph and comparison."""
-        return self.config.dataset, self.config.model, self.config.graph, self.comparison
+        graph = self.config.graph.removesuffix(EXCHANGED)  # the same edges in another order
+        return self.config.dataset, self.config.model, graph, self.comparison
 
 
 def equivalent_configs(config: RunConfig) -> list[RunConfig]:

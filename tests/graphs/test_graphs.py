@@ -207,6 +207,20 @@ def test_paper_lists_are_the_released_ones():
     assert parse("paper:53.8:B").name == "paper:53.8:B"
 
 
+def test_exchanging_two_matchings_lets_the_first_two_connect_graph_a_with_seven_edges():
+    graph, exchanged = parse("paper:100"), parse("paper:100:exchanged")
+    assert exchanged.matchings == tuple(graph.matchings[index] for index in (0, 2, 1, 3, 4))
+    used = [Topology(8, each.matchings[:2]) for each in (graph, exchanged)]
+    assert [(len(each.edges), each.is_connected) for each in used] == [(6, False), (7, True)]
+
+
+def test_each_of_the_rotating_graphs_has_its_matchings_exchanged():
+    graphs = parse_set("paper:53.8:exchanged", 3)
+    assert graphs == tuple(parse(f"paper:53.8:{which}:exchanged") for which in "ABC")
+    assert [graph.matchings[1] for graph in graphs] == [graph.matchings[2] for graph in paper_set(53.8)]
+    assert graphs[1].name == "paper:53.8:B:exchanged"
+
+
 @pytest.mark.parametrize("which", "ABC")
 def test_each_level_thins_the_one_above(which):
     for denser, sparser in zip(LEVELS, LEVELS[1:], strict=False):

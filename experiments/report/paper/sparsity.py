@@ -15,7 +15,8 @@ TWO_GRAPHS = "AL-DSGD on D-PSGD, two graphs"
 
 def total_degree(config: RunConfig) -> int:
     """Return the paper's total degree of a run's graphs: 13, 11, 9, 7 or 5."""
-    return round(FULL_DEGREE * float(config.graph.removeprefix("paper:")) / 100)
+    level = config.graph.split(":")[1].removesuffix("%")
+    return round(FULL_DEGREE * float(level) / 100)
 
 
 def num_edges(config: RunConfig) -> int:

@@ -2,6 +2,7 @@
 
 from collections.abc import Callable, Iterable, Mapping, Sequence
 
+from aldsgd.graphs.paper import EXCHANGED
 from aldsgd.support.errors import amount
 from aldsgd.support.statistics import Interval
 from experiments.report.captions import SPOKEN, listed, span
@@ -50,6 +51,7 @@ _ROLES = {
     "D-PSGD (baseline)": " (baseline)",
     "D-PSGD (control)": " (control)",
     "D-PSGD, every edge": " (every edge)",
+    "D-PSGD, matchings exchanged": " (matchings exchanged)",
     "AL-DSGD on D-PSGD, two graphs": " (two graphs)",
 }
 
@@ -86,7 +88,7 @@ def level_of(config: RunConfig) -> str:
     """Return the paper's name of a sparsity level, such as "53.8 %". Any other graph keeps its own name."""
     if not config.graph.startswith("paper:"):
         return config.graph
-    return f"{config.graph.removeprefix('paper:')} %"
+    return f"{config.graph.removeprefix('paper:').removesuffix(EXCHANGED)} %"
 
 
 def graphs_of(config: RunConfig) -> str:
