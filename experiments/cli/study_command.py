@@ -224,15 +224,15 @@ def show_rows(request: Request) -> None:
 
 
 def print_verdicts(request: Request) -> None:
-    study = request.study
-    if not study.verdicts or request.overrides or "paper" not in study.seeds:
+    study, preset = request.study, request.study.verdict_preset
+    if not study.verdicts or request.overrides or preset not in study.seeds:
         return
-    full_size = study.load(request.options.results or default_folder([study], "paper"), "paper")
-    if "paper" in request.shown_presets:
-        output.print_paragraphs(study.verdicts(full_size))
-    elif full_size.has_runs and request.preset != "smoke":
-        notice = f"The verdicts use only preset paper. The table below shows preset {request.preset}."
-        output.print_paragraphs([*study.verdicts(full_size), notice])
+    judged = study.load(request.options.results or default_folder([study], preset), preset)
+    if preset in request.shown_presets:
+        output.print_paragraphs(study.verdicts(judged))
+    elif judged.has_runs and request.preset != "smoke":
+        notice = f"The verdicts use only preset {preset}. The table below shows preset {request.preset}."
+        output.print_paragraphs([*study.verdicts(judged), notice])
 
 
 def _output_options(options: Namespace) -> dict[str, Any]:

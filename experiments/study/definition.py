@@ -56,7 +56,8 @@ class Study:
         table: Builds the table from what ``load`` returns.
         figures: The modules that draw its figures. They are given by name so that matplotlib loads late. A study
             that is not fixed has at most one, which defines a ``FIGURE`` as those in ``figures/paper`` do.
-        verdicts: Returns the sentences of a pre-registered rule from the results of preset paper.
+        verdicts: Returns the sentences of a pre-registered rule from the results of ``verdict_preset``.
+        verdict_preset: The preset for which that rule was written.
         full_size_first: Whether the runs of preset paper are shown before those of preset mid, instead of replacing
             them. The former are too slow to repeat, so only the latter give intervals.
         last: Labels that are trained after all others.
@@ -72,6 +73,7 @@ class Study:
     table: Callable[[Any], Any]
     figures: Sequence[str] = ("figures.paper.final_accuracy",)
     verdicts: Callable[[Results], list[str]] | None = None
+    verdict_preset: str = "paper"
     full_size_first: bool = False
     last: Collection[str] = ()
     fixed: bool = False
