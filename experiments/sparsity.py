@@ -12,7 +12,8 @@ leaves out MATCHA, and preset paper adds AL-DSGD on two graphs, as in the author
     python -m experiments.sparsity --lambda-n 0.1  try another coefficient
 
 experiments/README.md has the running times. The script also trains the extended study in
-experiments/studies/extended/sparsity.py, whose table --details prints.
+experiments/studies/extended/sparsity.py, whose table --details prints. The rules for the three
+verdicts of preset paper, on the reported range of gains, are in docs/preregistration.md.
 """
 
 import sys
@@ -24,6 +25,7 @@ if not __package__:  # started by its path instead of with python -m
 
 from aldsgd.compat.names import lost
 from experiments.cli.study_command import main
+from experiments.report.paper.gain_range import range_verdicts
 from experiments.report.paper.sparsity import TWO_GRAPHS, sparsity_table
 from experiments.shared.comparisons import FEW_SEEDS, as_the_authors_compare, on_equal_terms
 from experiments.shared.scales import CIFAR10, LEVELS, MID_SEEDS
@@ -52,6 +54,7 @@ STUDY = Study(
     trials=trials,
     seeds=SEEDS,
     table=sparsity_table,
+    verdicts=range_verdicts,
     figures=["figures.paper.sparsity"],
     full_size_first=True,
 )

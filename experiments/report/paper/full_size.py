@@ -32,6 +32,7 @@ MATCHA_YES, MATCHA_NO = 1.5, 1.0
 SPARSE_PREDICTED, SPARSE_ANNOUNCED = 6.7, 5.5
 #: Size of a connected group -> the prediction for the authors' D-PSGD on graph A at 53.8 %.
 PREDICTED = {1: Band(82.8, 2), 2: Band(87.4, 1), 3: Band(89.4, 1)}
+SINGLE_RUNS_NOTE = "The verdicts use one run of each method (seed 0) with the paper's network and 200 epochs."
 
 
 def fitted_accuracy(group_size: float) -> float:
@@ -149,5 +150,5 @@ def sparse_graph_verdicts(results: Results) -> list[str]:
         f"Does the size of a worker's connected group predict its accuracy? {group_sizes}",
         f"Is the gain larger on the sparse graph (C3)? {sparse_gain}",
         f"Does AL-DSGD improve MATCHA (C8)? {matcha_gain}",
-        "The verdicts use one run of each method (seed 0) with the paper's network and 200 epochs.",
+        SINGLE_RUNS_NOTE,
     ]

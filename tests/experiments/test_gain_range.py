@@ -1,0 +1,187 @@
+"""The five verdicts on the range of gains and its causes, computed a second time in exact arithmetic from the logs."""
+
+import re
+from fractions import Fraction
+from pathlib import Path
+
+import pandas as pd
+import pytest
+
+from aldsgd.graphs import paper_graph
+from aldsgd.graphs.weights import matcha_weights
+from experiments import sparsity
+from experiments.report.paper.connectivity import predicted_gain
+from experiments.studies.robustness import causes
+from tests.helpers.made_up_runs import write_run
+from tests.helpers.studies import run_study
+
+pytestmark = pytest.mark.long
+
+ROOT = Path(__file__).parents[2]
+#: The full-size runs, numbered as in docs/preregistration.md.
+KEYS = {6: "7768a220d7cb", 7: "e93202e3444d", 8: "2a98bac35607", 9: "992a4413f15c"}
+FULL_SIZE = {trial.config.key: trial.config for trial in sparsity.trials("paper")}
+#: The rows of the script causes, in its order.
+SMALL = dict(zip(("matcha", "rotation", "leaders", "dpsgd", "exchanged"), causes.trials("mid"), strict=True))
+QUESTIONS = {
+    "sparsest": "Does AL-DSGD improve MATCHA on the sparsest graph?",
+    "upper end": "Does the upper end reproduce?",
+    "curve": "Does the curve predict the gains?",
+    "rotation": "Is a gain over MATCHA due to rotation?",
+    "connectivity": "Is connectivity alone enough?",
+}
+PENDING = "No verdict yet"
+
+
+def record_full_size(root, means):
+    """Record run number -> mean accuracy in percent. The worst worker's gain differs from that of the mean."""
+    for number, mean in means.items():
+        spread = 0.3 if number in (6, 8) else 0.01
+        accuracies = [mean - 7 * spread, *[mean + spread] * 7]
+        write_run(root, FULL_SIZE[KEYS[number]], [each / 100 for each in accuracies])
+
+
+def record_small(root, worst):
+    """Record row -> the worst worker's accuracy in percent, for each seed. All other workers have 90 %."""
+    for name, accuracies in worst.items():
+        for seed, accuracy in enumerate(accuracies):
+            write_run(root, SMALL[name].config.but(seed=seed), [accuracy / 100, *[0.9] * 7])
+
+
+def final_accuracies(root, key, epoch):
+    """Return each worker's last test accuracy in percent, from the run's own log or from a packed one."""
+    logs = [pd.read_csv(path) for path in root.glob(f"runs/*-{key}.csv")]
+    for path in (*root.glob("experiments/causes.mid.csv"), *root.glob("experiments/published.mid.csv")):
+        if key in path.read_text(encoding="utf-8"):
+            logs.append(pd.read_csv(path, dtype={"key": str}).query("key == @key"))
+    if not logs:
+        return None
+    rows = logs[0].query("epoch == @epoch and worker >= 0")
+    assert len(rows) == 8
+    return [Fraction(round(10000 * accuracy), 100) for accuracy in rows["test_accuracy"]]
+
+
+def full_size_verdicts_from_logs(root):
+    runs = {number: final_accuracies(root, key, 200) for number, key in KEYS.items()}
+    gains = {
+        number: (sum(runs[number]) - sum(runs[number - 1])) / 8
+        for number in (7, 9)
+        if runs[number] and runs[number - 1]
+    }
+    found = dict.fromkeys(("sparsest", "upper end", "curve"), PENDING)
+    if 7 in gains:
+        found["sparsest"] = "Yes" if gains[7] >= 1.5 else "No" if gains[7] < 1 else "Undecided"
+    if 9 in gains:
+        found["upper end"] = "Yes" if 4.5 <= gains[9] <= 6.5 else "No"
+    if len(gains) == 2:
+        is_close = abs(gains[7] - Fraction("3.3")) <= 1 and abs(gains[9] - Fraction("5.6")) <= 1
+        found["curve"] = "Yes" if is_close else "No"
+    return found
+
+
+def small_verdicts_from_logs(root):
+    worst = {}
+    for name, trial in SMALL.items():
+        runs = [final_accuracies(root, trial.config.but(seed=seed).key, 20) for seed in range(5)]
+        if all(runs):
+            worst[name] = sum(map(min, runs)) / 5
+    found = dict.fromkeys(("rotation", "connectivity"), PENDING)
+    if {"matcha", "rotation", "leaders"} <= worst.keys():
+        rotation, whole = worst["rotation"] - worst["matcha"], worst["leaders"] - worst["matcha"]
+        found["rotation"] = (
+            "There is no gain to explain" if whole <= 0 else "Yes" if 5 * rotation >= 4 * whole else "No"
+        )
+    if {"dpsgd", "exchanged"} <= worst.keys():
+        found["connectivity"] = "Yes" if worst["exchanged"] - worst["dpsgd"] > 3 else "No"
+    return found
+
+
+def outcomes(text):
+    """Return the first words of the answer to each question that the text has."""
+    found = {name: re.search(rf"{re.escape(question)} ([^.:]+)", text) for name, question in QUESTIONS.items()}
+    return {name: match[1] for name, match in found.items() if match}
+
+
+def verdicts(script, root):
+    return " ".join(script.STUDY.verdicts(script.STUDY.load(root, script.STUDY.verdict_preset)))
+
+
+@pytest.mark.parametrize(
+    ("question", "means", "expected"),
+    [
+        ("sparsest", {6: 88, 7: 89.5}, "Yes"),
+        ("sparsest", {6: 88, 7: 89.49}, "Undecided"),
+        ("sparsest", {6: 88, 7: 89}, "Undecided"),
+        ("sparsest", {6: 88, 7: 88.99}, "No"),
+        ("upper end", {8: 87, 9: 91.49}, "No"),
+        ("upper end", {8: 87, 9: 91.5}, "Yes"),
+        ("upper end", {8: 87, 9: 93.5}, "Yes"),
+        ("upper end", {8: 87, 9: 93.51}, "No"),
+        ("curve", {6: 88, 7: 90.3, 8: 87, 9: 91.6}, "Yes"),
+        ("curve", {6: 88, 7: 92.3, 8: 87, 9: 93.6}, "Yes"),
+        ("curve", {6: 88, 7: 90.29, 8: 87, 9: 92.6}, "No"),
+        ("curve", {6: 88, 7: 91.3, 8: 87, 9: 93.61}, "No"),
+        ("curve", {6: 88, 7: 91.3, 9: 92.6}, PENDING),
+    ],
+)
+def test_each_full_size_verdict_follows_its_rule_at_the_thresholds(tmp_path, question, means, expected):
+    record_full_size(tmp_path, means)
+    printed = outcomes(verdicts(sparsity, tmp_path))
+    assert printed == full_size_verdicts_from_logs(tmp_path)
+    assert printed[question] == expected
+
+
+@pytest.mark.parametrize(
+    ("question", "worst", "expected"),
+    [
+        ("rotation", {"matcha": [60] * 5, "rotation": [66, 67, 68, 69, 70], "leaders": [70] * 5}, "Yes"),
+        ("rotation", {"matcha": [60] * 5, "rotation": [66, 67, 68, 69, 69.99], "leaders": [70] * 5}, "No"),
+        ("rotation", {"matcha": [60] * 5, "rotation": [70] * 5, "leaders": [60] * 5}, "There is no gain to explain"),
+        ("rotation", {"matcha": [60] * 5, "rotation": [70] * 4, "leaders": [70] * 5}, PENDING),
+        ("connectivity", {"dpsgd": [67] * 5, "exchanged": [70, 70, 70, 70, 70.01]}, "Yes"),
+        ("connectivity", {"dpsgd": [67] * 5, "exchanged": [70] * 5}, "No"),
+    ],
+)
+def test_each_verdict_on_a_cause_follows_its_rule_at_the_thresholds(tmp_path, question, worst, expected):
+    record_small(tmp_path, worst)
+    printed = outcomes(verdicts(causes, tmp_path))
+    assert printed == small_verdicts_from_logs(tmp_path)
+    assert printed[question] == expected
+
+
+def test_further_seeds_do_not_change_a_verdict(tmp_path):
+    record_small(tmp_path, {"dpsgd": [67] * 6, "exchanged": [68] * 5 + [89]})
+    results = causes.STUDY.load(tmp_path, "mid", seeds=range(6))
+    assert outcomes(" ".join(causes.STUDY.verdicts(results)))["connectivity"] == "No"
+
+
+def test_the_verdicts_state_the_mixing_weight_and_the_choice_of_the_level(tmp_path):
+    record_full_size(tmp_path, {6: 88, 7: 91.3, 8: 87, 9: 92.6})
+    text = verdicts(sparsity, tmp_path)
+    assert f"α = {matcha_weights(paper_graph(38.5), 0.5).alpha:.3f}" in text
+    assert "0.41 to 0.45" in text and "maximum" in text
+    predicted = [f"{predicted_gain(FULL_SIZE[KEYS[number]]):.1f}" for number in (7, 9)]
+    assert re.findall(r"predicted: ([\d.]+)", text) == predicted
+
+
+def test_the_questions_and_runs_are_the_preregistered_ones():
+    page = (ROOT / "docs" / "preregistration.md").read_text(encoding="utf-8")
+    assert all(text in page for text in [*KEYS.values(), *QUESTIONS.values()])
+    configs = [trial.config for trial in SMALL.values()]
+    assert [(each.method, each.graph, each.graphs) for each in configs] == [
+        ("matcha", "paper:38.5", 1),
+        ("matcha", "paper:38.5", 3),
+        ("aldsgd", "paper:38.5", 3),
+        ("dpsgd_released", "paper:100", 1),
+        ("dpsgd_released", "paper:100:exchanged", 1),
+    ]
+    assert SMALL["leaders"].config.core == "matcha"
+
+
+def test_the_scripts_print_the_independent_verdicts_on_the_committed_results(tmp_path):
+    results = ROOT / "results"
+    printed = [
+        run_study(script, "--show", "--results", results, "--out", tmp_path).out for script in (sparsity, causes)
+    ]
+    expected = full_size_verdicts_from_logs(results) | small_verdicts_from_logs(results)
+    assert outcomes(" ".join(" ".join(printed).split())) == expected
