@@ -6,11 +6,15 @@ import os
 import sys
 from pathlib import Path
 
+import hypothesis
 import pytest
 
 os.environ.setdefault("OMP_NUM_THREADS", "1")
 os.environ.pop("PYTHONDONTWRITEBYTECODE", None)
 sys.dont_write_bytecode = False
+# Property-based tests draw the same examples every time, so that a failure can be repeated.
+hypothesis.settings.register_profile("seeded", derandomize=True)
+hypothesis.settings.load_profile("seeded")
 
 #: Files that take more than a minute of a slow core, longest first: begun last, one of them would run alone at the end.
 LONGEST = (
