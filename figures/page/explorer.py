@@ -26,7 +26,7 @@ _GRAPHS = {1: "one (A)", 2: "two (A, B)", 3: "three (A, B, C)"}
 
 
 @dataclass(frozen=True)
-class Line:
+class _Line:
     """One worker, or a summary of all. Accuracies are in percent, and a measured one is None without a run."""
 
     name: str
@@ -38,15 +38,15 @@ class Line:
 
 
 @dataclass(frozen=True)
-class State:
+class _State:
     """What the page shows for one choice. ``key`` joins the values of the controls."""
 
     key: str
     base_name: str
     setting: Setting
     image: str
-    workers: list[Line]
-    summaries: list[Line]
+    workers: list[_Line]
+    summaries: list[_Line]
 
 
 def controls() -> dict[str, dict[str, str]]:
@@ -68,13 +68,13 @@ def _draw_image(setting: Setting) -> str:
     return f"data:image/svg+xml;base64,{base64.b64encode(svg.getvalue()).decode()}"
 
 
-def _summarize(name: str, combine: Callable[[Iterable[float]], float], *accuracies: Mapping[int, float]) -> Line:
+def _summarize(name: str, combine: Callable[[Iterable[float]], float], *accuracies: Mapping[int, float]) -> _Line:
     predicted, *measured = accuracies
     base, with_leaders = (combine(each.values()) if each else None for each in measured)
-    return Line(name, combine(predicted.values()), base, with_leaders)
+    return _Line(name, combine(predicted.values()), base, with_leaders)
 
 
-def _make_state(key: str, config: RunConfig, folder: Path) -> State:
+def _make_state(key: str, config: RunConfig, folder: Path) -> _State:
     setting, predicted = schedule_of(config), predicted_accuracies(config)
     runs = find_runs([config, config.but(method="aldsgd", core=config.method)], [folder])
     measured, with_leaders = (
@@ -84,7 +84,7 @@ def _make_state(key: str, config: RunConfig, folder: Path) -> State:
     groups = sorted(setting.groups.members, key=len)
     cut_off = outside_largest_group(groups)
     workers = [
-        Line(
+        _Line(
             str(worker),
             predicted[worker],
             measured.get(worker),
@@ -97,10 +97,10 @@ def _make_state(key: str, config: RunConfig, folder: Path) -> State:
     ]
     summaries = [_summarize("mean", fmean, predicted, measured, with_leaders)]
     summaries += [_summarize("worst", min, predicted, measured, with_leaders)]
-    return State(key, wording.BASE_NAMES[config.method], setting, _draw_image(setting), workers, summaries)
+    return _State(key, wording.BASE_NAMES[config.method], setting, _draw_image(setting), workers, summaries)
 
 
-def states(folder: Path) -> list[State]:
+def states(folder: Path) -> list[_State]:
     """Return the state of every choice, with seed 0 of the full-size runs that a results folder has."""
     found = []
     for level, base, graphs in product(LEVELS, BASE_ALGORITHMS, _GRAPHS):

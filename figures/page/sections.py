@@ -35,7 +35,7 @@ _PHONE_DPI = 250
 
 
 @dataclass(frozen=True)
-class Image:
+class _Image:
     """A figure. Its paths, like all that the page links to, are relative to the page."""
 
     png: str
@@ -45,12 +45,12 @@ class Image:
 
 
 @dataclass(frozen=True)
-class Part:
+class _Part:
     """One table with its figures. ``files`` maps the text of a link to its path."""
 
     name: str
     table: Table
-    images: list[Image]
+    images: list[_Image]
     files: dict[str, str]
     command: str
 
@@ -61,7 +61,7 @@ class Section:
 
     question: str
     answer: str
-    parts: list[Part]
+    parts: list[_Part]
     note: str = ""
 
 
@@ -81,7 +81,7 @@ class Writer:
     written: list[Path] = field(default_factory=list)
     shown_keys: set[str] = field(default_factory=set)
 
-    def _images(self, paths: Sequence[Path], phone_png: str = "") -> list[Image]:
+    def _images(self, paths: Sequence[Path], phone_png: str = "") -> list[_Image]:
         self.written += paths
         images = []
         for stem in (path.name.removesuffix(".png") for path in paths if path.suffix == ".png"):
@@ -89,14 +89,14 @@ class Writer:
             existing = {text: name for text, name in files.items() if (self.out / name).exists()}
             caption = self.out / f"{stem}.caption.txt"
             text = caption.read_text(encoding="utf-8").strip() if caption.exists() else ""
-            images.append(Image(f"{stem}.png", text, existing, phone_png))
+            images.append(_Image(f"{stem}.png", text, existing, phone_png))
         return images
 
-    def _part(self, name: str, table: Table, images: list[Image], command: str) -> Part:
+    def _part(self, name: str, table: Table, images: list[_Image], command: str) -> _Part:
         files = {"LaTeX": f"{_ASSETS}/{name}.tex", "CSV": f"{_ASSETS}/{name}.csv"}
         for path, text in zip(files.values(), (to_latex(table, name), to_csv(table)), strict=True):
             style.write_file(self.out / path, f"{text}\n".encode())
-        return Part(name, table, images, files, command)
+        return _Part(name, table, images, files, command)
 
     def _draw_for_phones(self, study: Study, results: Results) -> str:
         """Draw a figure in the layout of one column, whose text can be read on a narrow screen."""
@@ -114,7 +114,7 @@ class Writer:
         # This sentence is for a script, which can train the missing rows.
         return table._replace(caption=table.caption.replace(f" {wording.omitted_note(shown)}", ""))
 
-    def _study_part(self, study: Study, name: str, *, is_first: bool) -> Part:
+    def _study_part(self, study: Study, name: str, *, is_first: bool) -> _Part:
         preset = name.partition(".")[2]
         results = study.load(self.results, preset or None)
         paths = [path for draw in draw_functions(study, preset) for path in draw(self.results, self.out, self.width)]
@@ -126,7 +126,7 @@ class Writer:
         command = call(study.name, "--preset", results.preset, "--show", results=folder)
         return self._part(name, self._rows_table(study, results), self._images(paths, phone_png), command)
 
-    def _effect_parts(self, experiment: ChangedExperiment, changed: Results, command: str) -> list[Part]:
+    def _effect_parts(self, experiment: ChangedExperiment, changed: Results, command: str) -> list[_Part]:
         """Return the comparison with the closest default that has runs, if there is one."""
         for overrides in experiment.defaults:
             defaults, name = experiment.load(self.results, overrides), f"{experiment.name}_effect"

@@ -42,7 +42,7 @@ def _plot_effect(accuracies: Axes, differences: Axes, position: int, effect: Eff
         record_gain(differences, effect.changed, effect.default, MEASURES[name], worker=name, setting=values[1])
 
 
-def plot_effect(changed: Results, defaults: Results) -> Figure:
+def _plot_effect(changed: Results, defaults: Results) -> Figure:
     """Draw one line per row that the change affects. There must be at least one."""
     blocks = effect_blocks(changed, defaults)
     effects = [effect for block in blocks.values() for effect in block]
@@ -75,4 +75,4 @@ def plot_effect(changed: Results, defaults: Results) -> Figure:
 def save_effect(changed: Results, defaults: Results, stem: Path, width: float = style.PAGE_WIDTH) -> list[Path]:
     """Write the figure as ``style.save`` does, and return the files."""
     with paper_sheet(changed, width):
-        return style.save(plot_effect(changed, defaults), stem)
+        return style.save(_plot_effect(changed, defaults), stem)
