@@ -28,7 +28,7 @@ _OFFSET = 0.16
 _WORKER_MARKERS = {"worst": "D", "mean": "s"}
 
 
-def _plot_effect(accuracies: Axes, differences: Axes, position: int, effect: Effect, values: tuple[str, str]) -> None:
+def _plot_line(accuracies: Axes, differences: Axes, position: int, effect: Effect, values: tuple[str, str]) -> None:
     color = look_of(effect.changed).color
     look = {"color": color, "markeredgecolor": color, "markerfacecolor": color}
     sides = (effect.default, -_OFFSET, "white"), (effect.changed, _OFFSET, color)
@@ -53,7 +53,7 @@ def _plot_effect(changed: Results, defaults: Results) -> Figure:
     for name, block in blocks.items():
         lines.append((name, None))
         for effect in block:
-            _plot_effect(accuracies, differences, len(lines), effect, values)
+            _plot_line(accuracies, differences, len(lines), effect, values)
             lines.append((wording.name_of(effect.changed), effect.changed))
     differences.axvline(0, color="0.3", linewidth=0.7, zorder=1)
     accuracies.set(title="Worst worker", xlabel=ACCURACY)
