@@ -1,4 +1,4 @@
-"""The worst worker's accuracy and its gain over D-PSGD, one line per row, for ``ablation`` and ``replication``."""
+"""The worst worker's accuracy and its gain over the first row of a block, with one line per row."""
 
 from collections.abc import Sequence
 from dataclasses import replace
@@ -87,7 +87,8 @@ def name_lines(axes: Axes, lines: Sequence[tuple[str, Row | None]]) -> None:
             axes.axhline(position, color="0.8", linewidth=0.6)
 
 
-def plot_gains(results: Results) -> Figure:
+def plot_gains(results: Results, *, notes: str = "") -> Figure:
+    """Draw the rows of an experiment. ``notes`` replaces the caption's general definitions of the methods."""
     # None stands for the heading of the group that follows it.
     lines: list[tuple[str, Row | None]] = []
     for rows in recorded_groups(results):
@@ -117,6 +118,6 @@ def plot_gains(results: Results) -> Figure:
     )
     second = SECOND_SET if has_second_set else ""
     parts = PARTS if any(name == "weights only" for name, _ in lines) else ""
-    comparisons = explain_comparisons(results).replace(wording.COMPARISONS[AUTHORS], _FIRST_BLOCK)
+    comparisons = notes or explain_comparisons(results).replace(wording.COMPARISONS[AUTHORS], _FIRST_BLOCK)
     add_caption(figure, results, subject, second, comparisons, parts)
     return finish_panels(figure)

@@ -18,6 +18,7 @@ from tests.helpers.plotted import assert_shows
 
 ROOT = Path(__file__).parents[2]
 SCRIPTS = "main_result final_accuracy convergence sparsity communication ablation baseline_audit replication".split()
+SCRIPTS += ["causes"]
 
 
 @pytest.mark.parametrize("name", SCRIPTS)

@@ -4,13 +4,10 @@ from collections.abc import Callable
 from functools import partial
 from pathlib import Path
 
-from experiments.report.paper import wording
-from experiments.report.paper.base_gains import ON_MATCHA, recorded_gains
+from experiments.report.paper.base_gains import ON_MATCHA
 from experiments.report.paper.explanation import load_preregistered_runs
 from experiments.report.paper.full_size import MATCHA
 from experiments.report.paper.main_result import AL_DSGD, CONTROL
-from experiments.shared.trials import AUTHORS
-from experiments.study.catalogue import load_study
 
 _LAST_EVALUATIONS = 10
 
@@ -22,12 +19,6 @@ def _average_late_gain(root: Path, *, script: str, labels: tuple[str, str], colu
     return f"{100 * gain:+z.2f}"
 
 
-def _small_cnn_gain_over_matcha(root: Path, *, worker: str) -> str:
-    """Return the gain on the sparsest graphs, where only AL-DSGD rotates, with its interval over seeds."""
-    gains = recorded_gains(load_study("sparsity").load(root, "cpu"), ON_MATCHA, AUTHORS, worker)
-    return str(wording.difference(next((gain for row, gain in gains if row.config.graph == "paper:38.5"), None)))
-
-
 NUMBERS: dict[str, Callable[[Path], str]] = {
     "late gain over the control": partial(
         _average_late_gain, script="main_result", labels=(AL_DSGD, CONTROL), column="worst_accuracy"
@@ -35,6 +26,4 @@ NUMBERS: dict[str, Callable[[Path], str]] = {
     "late gain over MATCHA": partial(
         _average_late_gain, script="final_accuracy", labels=(ON_MATCHA, MATCHA), column="mean_accuracy"
     ),
-    "small CNN's mean gain over MATCHA": partial(_small_cnn_gain_over_matcha, worker="mean"),
-    "small CNN's worst gain over MATCHA": partial(_small_cnn_gain_over_matcha, worker="worst"),
 }
