@@ -75,9 +75,12 @@ def plot_gain(axes: Axes, position: int, results: Results, row: Row) -> bool:
     return repeated is not None
 
 
+def _wrap_names(lines: Sequence[tuple[str, Row | None]]) -> list[str]:
+    return [style.wrapped(style.verbatim(name), 7, 1.5 if style.narrow() else 2.1) for name, _ in lines]
+
+
 def name_lines(axes: Axes, lines: Sequence[tuple[str, Row | None]]) -> None:
-    names = [style.wrapped(style.verbatim(name), 7, 1.5 if style.narrow() else 2.1) for name, _ in lines]
-    axes.set_yticks(range(len(lines)), names)
+    axes.set_yticks(range(len(lines)), _wrap_names(lines))
     axes.set_ylim(len(lines) - 0.4, -0.6)
     axes.yaxis.grid(False)
     axes.tick_params(axis="y", length=0)
@@ -96,7 +99,9 @@ def plot_gains(results: Results, *, notes: str = "") -> Figure:
             (name_block(wording.group_name(results, rows[0])), None),
             *((wording.name_of(row), row) for row in rows),
         ]
-    height = 0.6 + LINE_HEIGHT * len(lines)
+    # LINE_HEIGHT has room for a name that is wrapped once.
+    text_lines = max([2, *(len(name.splitlines()) for name in _wrap_names(lines))])
+    height = 0.6 + LINE_HEIGHT * text_lines / 2 * len(lines)
     figure, ((accuracies, gains),) = style.grid(1, 2, height + 0.4, height, sharey="all", width_ratios=[1, 1.7])
     has_second_set = False
     for position, (_, row) in enumerate(lines):
