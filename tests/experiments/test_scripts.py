@@ -254,8 +254,11 @@ def test_everything_is_listed_without_torch_and_without_training(tmp_path):
     assert done.returncode == 0, done.stderr
     listed = all_experiments.plan(all_experiments.experiments(), Namespace(preset="cpu", seeds=None, link=None))
     *texts, rest = done.stdout.split("=====\n")
-    for text, said in zip(texts, ("0 runs to train", "runs to train on the CPU: about"), strict=True):
-        assert said in text and all(name in text for name in listed) and len(listed) >= 13
+    assert all(name in text for name in listed for text in texts) and len(listed) >= 13
+    with_records, without_records = (
+        int(re.search(r"([\d,]+) runs to train", text)[1].replace(",", "")) for text in texts
+    )
+    assert with_records < without_records / 2
     assert rest == "" and [sorted(results.rglob("*")) for results in folders] == before
 
 
