@@ -109,10 +109,14 @@ def _narrowed(image: Any, path: Path | Sent, bits: int) -> Any:
             return swapped(mode[0]), *mode[1:]
         return re.sub(";16([LBN])", lambda mark: f";16{order[mark[1]]}", mode)
 
+    def swapped_tile(tile: Any) -> Any:
+        fields = (*tile[:3], swapped(tile[3]))
+        # Pillow 11 and later use named tuples, and read their fields by name.
+        return tile._make(fields) if hasattr(tile, "_make") else fields
+
     again = Sent(path.getvalue()) if isinstance(path, Sent) else path  # each reads at a place of its own
     with Image.open(again) as low:  # read with its bytes swapped, it has the lower 8
-        tiles: Any = [(*place, swapped(mode)) for *place, mode in low.tile]
-        low.tile = tiles
+        low.tile = [swapped_tile(tile) for tile in low.tile]
         values = np.asarray(image).astype(np.uint16) << 8 | np.asarray(low)
     found = Image.fromarray(np.minimum(values >> (bits - 8), 255).astype(np.uint8))
     found.getexif()[ORIENTATION] = image.getexif().get(ORIENTATION, 1)

@@ -5,7 +5,7 @@ import zlib
 
 import numpy as np
 import pytest
-from PIL import Image
+from PIL import Image, TiffImagePlugin, TiffTags
 
 from aldsgd import ConfigError, load
 from aldsgd.files.images import pictures as decoded
@@ -38,17 +38,40 @@ def png(pixels):
     return b"\x89PNG\r\n\x1a\n" + chunk(b"IHDR", head) + chunk(b"IDAT", zlib.compress(rows)) + chunk(b"IEND", b"")
 
 
+def tiff(pixels):
+    """A TIFF in colour with 16 bits and one strip per row, which Pillow reads as several tiles."""
+    height, width, _ = pixels.shape
+    row_bytes = 6 * width
+    rows = pixels.astype("<u2").tobytes()
+    strips = np.array([8 + row_bytes * np.arange(height), [row_bytes] * height], dtype="<u4").tobytes()
+    strips_start = 8 + len(rows)
+    tags = [  # (tag, number of values, the value or the offset of the values)
+        (TiffImagePlugin.IMAGEWIDTH, 1, width),
+        (TiffImagePlugin.IMAGELENGTH, 1, height),
+        (TiffImagePlugin.BITSPERSAMPLE, 1, 16),
+        (TiffImagePlugin.PHOTOMETRIC_INTERPRETATION, 1, 2),
+        (TiffImagePlugin.STRIPOFFSETS, height, strips_start),
+        (TiffImagePlugin.SAMPLESPERPIXEL, 1, 3),
+        (TiffImagePlugin.ROWSPERSTRIP, 1, 1),
+        (TiffImagePlugin.STRIPBYTECOUNTS, height, strips_start + 4 * height),
+    ]
+    head = b"II" + struct.pack("<HI", 42, strips_start + len(strips))
+    entries = b"".join(struct.pack("<HHII", tag, TiffTags.LONG, count, value) for tag, count, value in tags)
+    return head + rows + strips + struct.pack("<H", len(tags)) + entries + struct.pack("<I", 0)
+
+
+@pytest.mark.parametrize(("suffix", "encode"), [("png", png), ("tif", tiff)], ids=["png", "tiff"])
 @pytest.mark.parametrize("bits", [12, 16])
-def test_colour_by_the_bits_that_it_uses(bits, tmp_path):
+def test_colour_by_the_bits_that_it_uses(bits, suffix, encode, tmp_path):
     values = np.arange(8 * 8 * 3).reshape(8, 8, 3) * (2**bits // 192)
     for name in ("day", "night"):
         (tmp_path / name).mkdir()
         for i in range(3):
-            (tmp_path / name / f"{i}.png").write_bytes(png(values // (1 + i)))
+            (tmp_path / name / f"{i}.{suffix}").write_bytes(encode(values // (1 + i)))
     data = load(f"folder:{tmp_path}")
     assert data.bits == bits and data.shape == (3, 8, 8)
     np.testing.assert_array_equal(
-        decoded(tmp_path / "day" / "1.png", (3, 8, 8), bits)[0].transpose(1, 2, 0), values // 2 >> bits - 8
+        decoded(tmp_path / "day" / f"1.{suffix}", (3, 8, 8), bits)[0].transpose(1, 2, 0), values // 2 >> bits - 8
     )
 
 
