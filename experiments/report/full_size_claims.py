@@ -2,13 +2,24 @@
 
 import math
 from collections.abc import Callable
+from functools import partial
 from pathlib import Path
 from typing import NamedTuple
 
 from aldsgd.compat.names import lost
+from aldsgd.records.listings import MissingRuns
 from experiments.report.paper.base_gains import ON_MATCHA
 from experiments.report.paper.full_size import MATCHA, MATCHA_NO, matcha_outcome, mean_gain, sparse_outcome
-from experiments.report.paper.full_size_curves import DENSE, SPARSE, Levels, Progress, load_levels, measure_progress
+from experiments.report.paper.full_size_curves import (
+    ALL_SOURCES,
+    DENSE,
+    SPARSE,
+    SPARSEST,
+    Levels,
+    Progress,
+    load_levels,
+    measure_progress,
+)
 from experiments.report.paper.main_result import AL_DSGD, BASELINE, CONTROL
 
 __getattr__ = lost(__name__)
@@ -96,12 +107,12 @@ def summarize_sparsity(levels: Levels) -> Summary | None:
 def summarize_matcha(levels: Levels) -> Summary | None:
     if (gain := recorded_gain(levels, SPARSE, ON_MATCHA, MATCHA)) is None:
         return None
-    outcome = f"Runs on both; {MATCHA_VERDICTS[matcha_outcome(gain)]}"
-    return Summary(
-        outcome,
-        f"{gain:+z.2f} for the mean worker, from the leaders and rotation together",
-        f"{SINGLE_RUNS}, {SPARSE} graphs",
-    )
+    outcome = f"Runs on both. On the sparse graph, {MATCHA_VERDICTS[matcha_outcome(gain)]}"
+    number = f"{gain:+z.2f} for the mean worker on the sparse graph"
+    if (sparsest_gain := recorded_gain(levels, SPARSEST, ON_MATCHA, MATCHA)) is not None:
+        outcome += f". On the sparsest, which is disconnected, {MATCHA_VERDICTS[matcha_outcome(sparsest_gain)]}"
+        number += f" and {sparsest_gain:+z.2f} on the sparsest"
+    return Summary(outcome, f"{number}, from the leaders and rotation together", SINGLE_RUNS)
 
 
 SUMMARIES: dict[str, Callable[[Levels], Summary | None]] = {
@@ -111,11 +122,24 @@ SUMMARIES: dict[str, Callable[[Levels], Summary | None]] = {
     "C8": summarize_matcha,
 }
 FINAL_ACCURACY = ("final_accuracy", "--preset", "paper", "--show")
+_SPARSITY = ("sparsity", "--preset", "paper", "--show")
 CURVES = ("tables", "--table", "full_size_curves")
 #: The command that prints the numbers of each summary.
-COMMANDS = {"C3": FINAL_ACCURACY, "C6": CURVES, "C7": CURVES, "C8": FINAL_ACCURACY}
+COMMANDS = {"C3": FINAL_ACCURACY, "C6": CURVES, "C7": CURVES, "C8": _SPARSITY}
 
 
 def summarize_full_size(claim: str, root: Path) -> Summary | None:
     """Return the verdict on a claim, or None if the results folder lacks the full-size runs for it."""
-    return SUMMARIES[claim](load_levels(root)) if claim in SUMMARIES else None
+    return SUMMARIES[claim](load_levels(root, ALL_SOURCES)) if claim in SUMMARIES else None
+
+
+def _quote_gain(root: Path, *, level: str, method: str, baseline: str) -> str:
+    if (gain := recorded_gain(load_levels(root, ALL_SOURCES), level, method, baseline)) is None:
+        raise MissingRuns(f'this number needs seed 0 of "{method}" and "{baseline}" at {level} and preset paper')
+    return f"{gain:+z.2f}"
+
+
+#: The mean worker's gains that the README and the report quote.
+NUMBERS: dict[str, Callable[[Path], str]] = {
+    "gain over MATCHA on the sparsest graph": partial(_quote_gain, level=SPARSEST, method=ON_MATCHA, baseline=MATCHA),
+}

@@ -9,7 +9,7 @@ import pytest
 
 import paper_tables
 from aldsgd.records.listings import MissingRuns
-from experiments import communication, convergence, final_accuracy, main_result
+from experiments import communication, convergence, final_accuracy, main_result, sparsity
 from experiments.report.paper.full_size import PREDICTED, fitted_accuracy
 from experiments.report.paper.main_result import headline_table
 from figures import explore
@@ -22,7 +22,9 @@ from tests.helpers.studies import run_study
 ROOT = Path(__file__).parents[2]
 KEYS = {1: "2c3a581f7e86", 2: "6b4c5cdb07b3", 3: "1518570c26f4", 4: "953571d9008c", 5: "2ab7b2a6733d"}
 CONFIGS = {
-    trial.config.key: trial.config for script in (main_result, final_accuracy) for trial in script.trials("paper")
+    trial.config.key: trial.config
+    for script in (main_result, final_accuracy, sparsity)
+    for trial in script.trials("paper")
 }
 QUESTIONS = {
     "corrected": "Does correcting the baseline replace AL-DSGD?",
@@ -244,5 +246,5 @@ def test_each_recorded_full_size_run_has_the_stored_model_of_its_worst_worker():
         for path in (ROOT / "results" / "runs").glob(f"*-{key}.csv"):
             accuracies = pd.read_csv(path).query("epoch == 200 and worker >= 0").set_index("worker")["test_accuracy"]
             expected.add(f"{path.stem}.worker-{int(accuracies.idxmin())}.safetensors")
-    assert len(expected) >= 8
+    assert len(expected) >= 10
     assert expected == {path.name for path in (ROOT / "results" / "models").iterdir()}

@@ -108,7 +108,8 @@ def test_both_tables_of_verdicts_follow_the_preregistered_rules(claim, run, gain
         (line,) = (line for line in table if f"**{claim}.**" in line)
         assert words in line and f"{gain:+.2f} for the mean worker" in line
         assert "Not measured" not in line
-    assert line.endswith("experiments.final_accuracy --preset paper --show`")  # only the long table has commands
+    script = {"C3": "final_accuracy", "C8": "sparsity"}[claim]
+    assert line.endswith(f"experiments.{script} --preset paper --show`")  # only the long table has commands
 
 
 @pytest.mark.parametrize(("curve", "ending"), [((50, 70, 80, 81), ", against +1.00 on the dense graph"), (None, "")])
@@ -129,9 +130,9 @@ def test_other_seeds_are_not_used(tmp_path):
         table_lines(tmp_path)
 
 
-def committed_curves():
+def committed_curves(keys=KEYS):
     """Return name -> the rows that summarize all workers, read with pandas alone."""
-    paths = {name: path for name, key in KEYS.items() for path in (RESULTS / "runs").glob(f"*-{key}.csv")}
+    paths = {name: path for name, key in keys.items() for path in (RESULTS / "runs").glob(f"*-{key}.csv")}
     return {name: pd.read_csv(path).query("worker.isna()").set_index("epoch") for name, path in paths.items()}
 
 
@@ -171,6 +172,15 @@ def test_the_reports_statements_on_speed_and_bytes_hold():
     al_dsgd, matcha = curves["sparse_al_dsgd"].loc[200], curves["matcha"].loc[200]
     assert al_dsgd["mean_accuracy"] == pytest.approx(matcha["mean_accuracy"], abs=0.001)
     assert al_dsgd["logical_bytes"] < matcha["logical_bytes"] / 2
+
+
+def test_the_reports_statements_on_speed_and_bytes_also_hold_on_the_sparsest_graph():
+    matcha, al_dsgd = committed_curves({"matcha": "7768a220d7cb", "on_matcha": "e93202e3444d"}).values()
+    assert al_dsgd["mean_accuracy"].mean() > matcha["mean_accuracy"].mean()
+    assert al_dsgd["train_loss"].mean() < matcha["train_loss"].mean()  # MATCHA isolates single workers here
+    target = 0.95 * matcha["mean_accuracy"][200]
+    for curve in (matcha, al_dsgd):
+        assert curve["mean_accuracy"][100] < target <= curve["mean_accuracy"].loc[105:].min()
 
 
 def test_the_figure_draws_every_committed_curve_against_epochs_and_bytes(tmp_path):

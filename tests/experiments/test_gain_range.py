@@ -9,7 +9,11 @@ import pytest
 
 from aldsgd.graphs import paper_graph
 from aldsgd.graphs.weights import matcha_weights
+from aldsgd.records.listings import MissingRuns
 from experiments import sparsity
+from experiments.report.full_size_claims import summarize_full_size
+from experiments.report.named import Numbers
+from experiments.report.paper import answers
 from experiments.report.paper.connectivity import predicted_gain
 from experiments.studies.robustness import causes
 from tests.helpers.made_up_runs import write_run
@@ -162,6 +166,38 @@ def test_the_verdicts_state_the_mixing_weight_and_the_choice_of_the_level(tmp_pa
     assert "0.41 to 0.45" in text and "maximum" in text
     predicted = [f"{predicted_gain(FULL_SIZE[KEYS[number]]):.1f}" for number in (7, 9)]
     assert re.findall(r"predicted: ([\d.]+)", text) == predicted
+
+
+@pytest.mark.parametrize(("gain", "words"), [(1.5, "it improves MATCHA"), (1, "undecided"), (0.99, "is below")])
+def test_claim_c8_has_a_verdict_for_each_level(tmp_path, gain, words):
+    record_full_size(tmp_path, {6: 88, 7: 88 + gain})
+    for number, accuracy in ((6, 0.9), (7, 0.904)):
+        write_run(tmp_path, FULL_SIZE[KEYS[number]].but(graph="paper:53.8", disconnected=False), [accuracy] * 8)
+    summary = summarize_full_size("C8", tmp_path)
+    sparse, sparsest = summary.verdict.split("On the sparsest")
+    assert "is below" in sparse and words in sparsest
+    assert re.findall(r"[+-][\d.]+", summary.number) == ["+0.40", f"{gain:+.2f}"]
+
+
+def test_the_pages_have_the_committed_gain_over_matcha_on_the_sparsest_graph():
+    results = ROOT / "results"
+    matcha, al_dsgd = (final_accuracies(results, KEYS[number], 200) for number in (6, 7))
+    gain = f"{float(sum(al_dsgd) - sum(matcha)) / 8:+.2f}"
+    assert gain in summarize_full_size("C8", results).number
+    assert gain in answers.QUESTIONS["sparsity"].answer(results)
+    assert Numbers(results).text("gain over MATCHA on the sparsest graph") == gain
+
+
+def test_a_quoted_gain_needs_both_runs(tmp_path):
+    record_full_size(tmp_path, {7: 92})
+    with pytest.raises(MissingRuns, match=r"38\.5 %"):
+        Numbers(tmp_path).text("gain over MATCHA on the sparsest graph")
+
+
+def test_the_report_gives_the_verdict_on_the_sparsest_graph():
+    report = (ROOT / "docs" / "report.md").read_text(encoding="utf-8")
+    verdict = full_size_verdicts_from_logs(ROOT / "results")["sparsest"]
+    assert f"**{verdict.lower()}** at 38.5 %" in report
 
 
 def test_the_questions_and_runs_are_the_preregistered_ones():

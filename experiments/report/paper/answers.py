@@ -11,7 +11,14 @@ from experiments.report.full_size_claims import recorded_gain, summarize_bytes, 
 from experiments.report.paper import main_result, wording
 from experiments.report.paper.base_gains import ON_MATCHA
 from experiments.report.paper.full_size import MATCHA, matcha_threshold, sparse_outcome
-from experiments.report.paper.full_size_curves import DENSE, SPARSE, load_levels, measure_progress
+from experiments.report.paper.full_size_curves import (
+    ALL_SOURCES,
+    DENSE,
+    SPARSE,
+    SPARSEST,
+    load_levels,
+    measure_progress,
+)
 from experiments.report.paper.main_result import AL_DSGD, BASELINE, CONTROL, EVERY_EDGE, Gains
 from experiments.shared.trials import AUTHORS, EQUAL_TERMS
 from experiments.study.catalogue import load_study
@@ -90,14 +97,17 @@ def _answer_convergence(root: Path) -> str:
 
 
 def _answer_sparsity(root: Path) -> str:
-    levels = load_levels(root)
+    levels = load_levels(root, ALL_SOURCES)
     dense, sparse = (recorded_gain(levels, level, AL_DSGD, BASELINE) for level in (DENSE, SPARSE))
     if dense is None or sparse is None:
         return ""
-    return (
+    answer = (
         f"{sparse_outcome(sparse)}: over the authors' D-PSGD, the mean worker gains {sparse:+z.2f} points on three "
-        f"graphs of 7 edges, where that baseline disconnects more workers, and {dense:+z.2f} on two graphs of 12."
+        f"graphs of 7 edges, where that baseline disconnects more workers, and {dense:+z.2f} on two graphs of 12"
     )
+    if (over_matcha := recorded_gain(levels, SPARSEST, ON_MATCHA, MATCHA)) is not None:
+        answer += f"; with 5 edges, MATCHA also disconnects workers, and the gain over it is {over_matcha:+z.2f}"
+    return f"{answer}."
 
 
 def _answer_communication(root: Path) -> str:

@@ -18,13 +18,16 @@ from experiments.report.paper.main_result import AL_DSGD, BASELINE, CONTROL, EVE
 from experiments.study.catalogue import load_study
 from experiments.study.results import Row
 
-DENSE, SPARSE = "100 %", "53.8 %"
+DENSE, SPARSE, SPARSEST = "100 %", "53.8 %", "38.5 %"
 #: Level of the graphs -> the script that trains its runs, and their labels there.
-SOURCES = {
+_Sources = dict[str, tuple[str, tuple[str, ...]]]
+SOURCES: _Sources = {
     DENSE: ("main_result", (BASELINE, AL_DSGD, CONTROL, EVERY_EDGE)),
     SPARSE: ("final_accuracy", (SPARSE_BASELINE, ON_DPSGD, MATCHA, ON_MATCHA)),
 }
-#: The two scripts have different labels for the same two methods.
+#: These also include the runs that were pre-registered only for their final accuracy.
+ALL_SOURCES: _Sources = SOURCES | {SPARSEST: ("sparsity", (MATCHA, ON_MATCHA))}
+#: The scripts have different labels for the same two methods.
 COMMON_LABELS = {SPARSE_BASELINE: BASELINE, ON_DPSGD: AL_DSGD}
 ACCURACIES = {"mean worker": "mean_accuracy", "worst worker": "worst_accuracy", "averaged model": "averaged_accuracy"}
 
@@ -40,11 +43,13 @@ class Progress(NamedTuple):
     bytes_to_stay: float
 
 
-def load_levels(root: Path) -> Levels:
-    """Return the recorded ones among the eight pre-registered runs, as rows that hold only seed 0."""
+def load_levels(root: Path, sources: _Sources = SOURCES) -> Levels:
+    """Return the recorded ones among the pre-registered runs, as rows that hold only seed 0."""
     levels: Levels = {}
-    for level, (script, labels) in SOURCES.items():
-        for row in select_rows(load_study(script).load(root, "paper"), *labels):
+    for level, (script, labels) in sources.items():
+        results = load_study(script).load(root, "paper")
+        at_level = replace(results, rows=[row for row in results.rows if wording.level_of(row.config) == level])
+        for row in select_rows(at_level, *labels):
             if 0 in row.runs:
                 trial = replace(row.trial, label=COMMON_LABELS.get(row.label, row.label))
                 levels.setdefault(level, []).append(Row(trial, [0], {0: row.runs[0]}))
