@@ -179,7 +179,8 @@ def check_change_on_digits(command):
 
 def check_preregistered_runs(command):
     rows = re.findall(r"\| `(--method .*)` \| `(\w{12})` \|", GUIDE)
-    assert len(rows) == 8
+    recorded = re.findall(r"-(\w{12})\.worker", " ".join(path.name for path in (ROOT / "results" / "models").iterdir()))
+    assert rows and sorted(key for _, key in rows) == sorted(recorded)
     for options, key in rows:
         words = command.replace("OPTIONS", options).split()[3:]
         assert configuration(run_parser("", words).parse_args(words)).key == key
