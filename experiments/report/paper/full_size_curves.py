@@ -21,11 +21,12 @@ from experiments.study.results import Row
 DENSE, SPARSE, SPARSEST = "100 %", "53.8 %", "38.5 %"
 #: Level of the graphs -> the script that trains its runs, and their labels there.
 _Sources = dict[str, tuple[str, tuple[str, ...]]]
+#: The runs in the table and the figure of the curves.
 SOURCES: _Sources = {
     DENSE: ("main_result", (BASELINE, AL_DSGD, CONTROL, EVERY_EDGE)),
     SPARSE: ("final_accuracy", (SPARSE_BASELINE, ON_DPSGD, MATCHA, ON_MATCHA)),
 }
-#: These also include the runs that were pre-registered only for their final accuracy.
+#: The runs that the verdicts on the claims use.
 ALL_SOURCES: _Sources = SOURCES | {SPARSEST: ("sparsity", (MATCHA, ON_MATCHA))}
 #: The scripts have different labels for the same two methods.
 COMMON_LABELS = {SPARSE_BASELINE: BASELINE, ON_DPSGD: AL_DSGD}
