@@ -246,5 +246,5 @@ def test_each_recorded_full_size_run_has_the_stored_model_of_its_worst_worker():
         for path in (ROOT / "results" / "runs").glob(f"*-{key}.csv"):
             accuracies = pd.read_csv(path).query("epoch == 200 and worker >= 0").set_index("worker")["test_accuracy"]
             expected.add(f"{path.stem}.worker-{int(accuracies.idxmin())}.safetensors")
-    assert len(expected) >= 10
+    assert len(expected) >= 12
     assert expected == {path.name for path in (ROOT / "results" / "models").iterdir()}
