@@ -23,7 +23,6 @@ from aldsgd.support.errors import ConfigError
 from aldsgd.training.start_run import train
 from baselines.dpsgd import DPSGD
 from experiments.report.named import NUMBER, Numbers
-from experiments.report.paper.full_size import SPARSE_ANNOUNCED, SPARSE_PREDICTED, SPARSE_YES
 from experiments.report.runs import Experiment
 from experiments.report.tables import faults as faults_tables
 from experiments.running.options import TIMEOUT
@@ -49,8 +48,8 @@ GUIDES = {
 
 #: Pre-registered thresholds, and the difference between the two announced gains. They are not measurements.
 FIXED_BY_RULE = {"1.5 points", "2.4 points", "3.7 points"}
-#: The rule for C3 also names a predicted and an announced gain.
-FIXED_BY_RULE |= {f"{points} points" for points in (SPARSE_YES, SPARSE_PREDICTED, SPARSE_ANNOUNCED)}
+#: The rules on the range of gains also name the reported range and a tolerance.
+FIXED_BY_RULE |= {"2.1 to 5.5 points", "5.5 points", "5.5", "1.0 point"}
 #: What docs/custom_methods.md shows how to add.
 WRITTEN_BY_THE_READER = {"experiments.larger"}
 

@@ -1,4 +1,4 @@
-"""The comparisons with which version 0.7 worded claims C6 and C7."""
+"""The comparisons and the command with which version 0.7 worded claims C3 and C6 to C8."""
 
 from collections.abc import Mapping
 
@@ -16,6 +16,7 @@ COMPARISONS = {
     "MATCHA when added to it": (SPARSE, ON_MATCHA, MATCHA),
     "the control": (DENSE, AL_DSGD, CONTROL),
 }
+FINAL_ACCURACY = ("final_accuracy", "--preset", "paper", "--show")
 
 
 def compare_progress(levels: Levels) -> dict[str, tuple[Progress, Progress]]:

@@ -9,10 +9,18 @@ from typing import NamedTuple
 from aldsgd.compat.names import lost
 from aldsgd.records.listings import MissingRuns
 from experiments.report.paper.base_gains import ON_MATCHA
-from experiments.report.paper.full_size import MATCHA, MATCHA_NO, matcha_outcome, mean_gain, sparse_outcome
+from experiments.report.paper.full_size import (
+    MATCHA,
+    MATCHA_NO,
+    SPARSE_ANNOUNCED,
+    matcha_outcome,
+    mean_gain,
+    sparse_outcome,
+)
 from experiments.report.paper.full_size_curves import (
     ALL_SOURCES,
     DENSE,
+    MEDIUM,
     SPARSE,
     SPARSEST,
     Levels,
@@ -20,7 +28,9 @@ from experiments.report.paper.full_size_curves import (
     load_levels,
     measure_progress,
 )
+from experiments.report.paper.gain_range import reproduces_upper_end
 from experiments.report.paper.main_result import AL_DSGD, BASELINE, CONTROL
+from experiments.shared.scales import LEVELS
 
 __getattr__ = lost(__name__)
 
@@ -95,13 +105,21 @@ def recorded_gain(levels: Levels, level: str, label: str, baseline: str) -> floa
 
 
 def summarize_sparsity(levels: Levels) -> Summary | None:
-    if (gain := recorded_gain(levels, SPARSE, AL_DSGD, BASELINE)) is None:
+    gains = [recorded_gain(levels, level, AL_DSGD, BASELINE) for level in (DENSE, MEDIUM, SPARSE)]
+    dense, medium, sparse = gains
+    if sparse is None:
         return None
-    number = f"{gain:+z.2f} for the mean worker"
-    if (dense_gain := recorded_gain(levels, DENSE, AL_DSGD, BASELINE)) is not None:
-        number += f", against {dense_gain:+z.2f} on the dense graph"
-    setting = f"{SINGLE_RUNS}, the baseline that we infer, two of five levels of sparsity"
-    return Summary(SPARSE_VERDICTS[sparse_outcome(gain)], number, setting)
+    outcome, number = SPARSE_VERDICTS[sparse_outcome(sparse)], f"{sparse:+z.2f} for the mean worker"
+    measured = sum(gain is not None for gain in gains)
+    setting = f"{SINGLE_RUNS}, the baseline that we infer, {measured} of {len(LEVELS)} levels of sparsity"
+    if dense is not None:
+        number += f", against {dense:+z.2f} on the dense graph"
+    if medium is not None:
+        reproduces = "reproduces" if reproduces_upper_end(medium) else "does not reproduce"
+        outcome += f". The largest reported gain, {SPARSE_ANNOUNCED} points, {reproduces} on the medium graph"
+        number += f"; {medium:+z.2f} on the medium graph"
+        setting += "; we chose the medium graph because we predicted that gain there"
+    return Summary(outcome, number, setting)
 
 
 def summarize_matcha(levels: Levels) -> Summary | None:
@@ -121,11 +139,10 @@ SUMMARIES: dict[str, Callable[[Levels], Summary | None]] = {
     "C7": summarize_speed,
     "C8": summarize_matcha,
 }
-FINAL_ACCURACY = ("final_accuracy", "--preset", "paper", "--show")
 _SPARSITY = ("sparsity", "--preset", "paper", "--show")
 CURVES = ("tables", "--table", "full_size_curves")
 #: The command that prints the numbers of each summary.
-COMMANDS = {"C3": FINAL_ACCURACY, "C6": CURVES, "C7": CURVES, "C8": _SPARSITY}
+COMMANDS = {"C3": _SPARSITY, "C6": CURVES, "C7": CURVES, "C8": _SPARSITY}
 
 
 def summarize_full_size(claim: str, root: Path) -> Summary | None:
@@ -141,5 +158,6 @@ def _quote_gain(root: Path, *, level: str, method: str, baseline: str) -> str:
 
 #: The mean worker's gains that the README and the report quote.
 NUMBERS: dict[str, Callable[[Path], str]] = {
+    "gain at the upper end": partial(_quote_gain, level=MEDIUM, method=AL_DSGD, baseline=BASELINE),
     "gain over MATCHA on the sparsest graph": partial(_quote_gain, level=SPARSEST, method=ON_MATCHA, baseline=MATCHA),
 }

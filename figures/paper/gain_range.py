@@ -59,8 +59,10 @@ def _plot_measurement(axes: Axes, results: Results, row: Row, baseline: Row, han
     edges, label = num_edges(row.config), f"measured, {name}"
     axes.errorbar(edges, mean, error, color=look_of(row).color, marker=marker, markersize=7, elinewidth=1, zorder=3)
     (handles[label],) = axes.plot([], [], marker, color="0.1", markersize=6, label=label)
-    offset = {"xytext": (0, -6 if mean > 1 else 6), "textcoords": "offset points"}
-    side = {"ha": "center", "va": "top" if mean > 1 else "bottom"}
+    # The label goes on the side away from the predicted line, which mostly rises to the right.
+    is_above = mean > predicted_gain(row.config)
+    offset = {"xytext": (-6, 6) if is_above else (6, -7), "textcoords": "offset points"}
+    side = {"ha": "center", "va": "bottom" if is_above else "top"}
     axes.annotate(f"{mean:+z.2f}", (edges, mean), **offset, **side, weight="bold")
     record_gain(axes, row, baseline, mean_worker, worker="mean", edges=edges)
 
@@ -80,7 +82,7 @@ def plot_gain_range(results: Results) -> Figure:
                 _plot_measurement(axes, results, row, baseline, handles)
         axes.set(title=f"AL-DSGD over {wording.BASE_NAMES[base]}", xlabel="edges per graph")
         axes.set_ylabel(f"mean worker's {GAIN}")
-        axes.margins(0.08)
+        axes.margins(0.12, 0.08)
     panels[0].xaxis.set_inverted(True)
     band = Patch(label="range in the paper's summary", **_BAND)
     style.key(figure, [*(handles[label] for label in sorted(handles)), band], columns=3, handlelength=2.5)

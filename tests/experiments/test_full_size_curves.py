@@ -108,8 +108,7 @@ def test_both_tables_of_verdicts_follow_the_preregistered_rules(claim, run, gain
         (line,) = (line for line in table if f"**{claim}.**" in line)
         assert words in line and f"{gain:+.2f} for the mean worker" in line
         assert "Not measured" not in line
-    script = {"C3": "final_accuracy", "C8": "sparsity"}[claim]
-    assert line.endswith(f"experiments.{script} --preset paper --show`")  # only the long table has commands
+    assert line.endswith("experiments.sparsity --preset paper --show`")  # only the long table has commands
 
 
 @pytest.mark.parametrize(("curve", "ending"), [((50, 70, 80, 81), ", against +1.00 on the dense graph"), (None, "")])
@@ -174,12 +173,17 @@ def test_the_reports_statements_on_speed_and_bytes_hold():
     assert al_dsgd["logical_bytes"] < matcha["logical_bytes"] / 2
 
 
-def test_the_reports_statements_on_speed_and_bytes_also_hold_on_the_sparsest_graph():
-    matcha, al_dsgd = committed_curves({"matcha": "7768a220d7cb", "on_matcha": "e93202e3444d"}).values()
-    assert al_dsgd["mean_accuracy"].mean() > matcha["mean_accuracy"].mean()
-    assert al_dsgd["train_loss"].mean() < matcha["train_loss"].mean()  # MATCHA isolates single workers here
-    target = 0.95 * matcha["mean_accuracy"][200]
-    for curve in (matcha, al_dsgd):
+@pytest.mark.parametrize(
+    "keys",
+    [{"base": "7768a220d7cb", "al_dsgd": "e93202e3444d"}, {"base": "2a98bac35607", "al_dsgd": "992a4413f15c"}],
+    ids=["MATCHA at 38.5 %", "the authors' D-PSGD at 69.2 %"],
+)
+def test_the_reports_statements_on_speed_and_bytes_also_hold_for_the_runs_outside_its_table(keys):
+    base, al_dsgd = committed_curves(keys).values()
+    assert al_dsgd["mean_accuracy"].mean() > base["mean_accuracy"].mean()
+    assert al_dsgd["train_loss"].mean() < base["train_loss"].mean()  # both base algorithms isolate single workers
+    target = 0.95 * base["mean_accuracy"][200]
+    for curve in (base, al_dsgd):
         assert curve["mean_accuracy"][100] < target <= curve["mean_accuracy"].loc[105:].min()
 
 

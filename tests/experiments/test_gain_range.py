@@ -179,13 +179,28 @@ def test_claim_c8_has_a_verdict_for_each_level(tmp_path, gain, words):
     assert re.findall(r"[+-][\d.]+", summary.number) == ["+0.40", f"{gain:+.2f}"]
 
 
-def test_the_pages_have_the_committed_gain_over_matcha_on_the_sparsest_graph():
+@pytest.mark.parametrize(("gain", "reproduces"), [(4.49, False), (4.5, True), (6.5, True), (6.51, False)])
+def test_claim_c3_has_the_verdict_on_the_upper_end(tmp_path, gain, reproduces):
+    record_full_size(tmp_path, {8: 87, 9: 87 + gain})
+    for number, graphs, accuracy in ((8, 1, 0.86), (9, 3, 0.92)):
+        write_run(tmp_path, FULL_SIZE[KEYS[number]].but(graph="paper:53.8", graphs=graphs), [accuracy] * 8)
+    summary = summarize_full_size("C3", tmp_path)
+    assert ("reproduces" if reproduces else "does not reproduce") in summary.verdict
+    assert re.findall(r"[+-][\d.]+", summary.number) == ["+6.00", f"{gain:+.2f}"]
+    assert "we chose" in summary.setting
+
+
+@pytest.mark.parametrize(
+    ("number", "claim", "name"),
+    [(7, "C8", "gain over MATCHA on the sparsest graph"), (9, "C3", "gain at the upper end")],
+)
+def test_the_pages_have_the_committed_gains(number, claim, name):
     results = ROOT / "results"
-    matcha, al_dsgd = (final_accuracies(results, KEYS[number], 200) for number in (6, 7))
-    gain = f"{float(sum(al_dsgd) - sum(matcha)) / 8:+.2f}"
-    assert gain in summarize_full_size("C8", results).number
+    baseline, al_dsgd = (final_accuracies(results, KEYS[each], 200) for each in (number - 1, number))
+    gain = f"{float(sum(al_dsgd) - sum(baseline)) / 8:+.2f}"
+    assert gain in summarize_full_size(claim, results).number
     assert gain in answers.QUESTIONS["sparsity"].answer(results)
-    assert Numbers(results).text("gain over MATCHA on the sparsest graph") == gain
+    assert Numbers(results).text(name) == gain
 
 
 def test_a_quoted_gain_needs_both_runs(tmp_path):
@@ -194,10 +209,12 @@ def test_a_quoted_gain_needs_both_runs(tmp_path):
         Numbers(tmp_path).text("gain over MATCHA on the sparsest graph")
 
 
-def test_the_report_gives_the_verdict_on_the_sparsest_graph():
+def test_the_report_gives_the_three_full_size_verdicts():
     report = (ROOT / "docs" / "report.md").read_text(encoding="utf-8")
-    verdict = full_size_verdicts_from_logs(ROOT / "results")["sparsest"]
-    assert f"**{verdict.lower()}** at 38.5 %" in report
+    expected = full_size_verdicts_from_logs(ROOT / "results")
+    assert f"**{expected['sparsest'].lower()}** at 38.5 %" in report
+    assert f"### {QUESTIONS['upper end']}\n\n**{expected['upper end']}**" in report
+    assert ("**The curve predicts the gains**" in report) == (expected["curve"] == "Yes")
 
 
 def test_the_questions_and_runs_are_the_preregistered_ones():

@@ -7,6 +7,7 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import NamedTuple
 
+from experiments.report.captions import listed
 from experiments.report.full_size_claims import recorded_gain, summarize_bytes, summarize_speed
 from experiments.report.paper import main_result, wording
 from experiments.report.paper.base_gains import ON_MATCHA
@@ -14,6 +15,7 @@ from experiments.report.paper.full_size import MATCHA, matcha_threshold, sparse_
 from experiments.report.paper.full_size_curves import (
     ALL_SOURCES,
     DENSE,
+    MEDIUM,
     SPARSE,
     SPARSEST,
     load_levels,
@@ -101,9 +103,12 @@ def _answer_sparsity(root: Path) -> str:
     dense, sparse = (recorded_gain(levels, level, AL_DSGD, BASELINE) for level in (DENSE, SPARSE))
     if dense is None or sparse is None:
         return ""
+    gains = [f"{dense:+z.2f} points on two graphs of 12 edges", f"{sparse:+z.2f} on three of 7"]
+    if (medium := recorded_gain(levels, MEDIUM, AL_DSGD, BASELINE)) is not None:
+        gains.insert(1, f"{medium:+z.2f} on two of 9")
     answer = (
-        f"{sparse_outcome(sparse)}: over the authors' D-PSGD, the mean worker gains {sparse:+z.2f} points on three "
-        f"graphs of 7 edges, where that baseline disconnects more workers, and {dense:+z.2f} on two graphs of 12"
+        f"{sparse_outcome(sparse)}: over the authors' D-PSGD, which disconnects more workers on sparser graphs, the "
+        f"mean worker gains {listed(gains)}"
     )
     if (over_matcha := recorded_gain(levels, SPARSEST, ON_MATCHA, MATCHA)) is not None:
         answer += f"; with 5 edges, MATCHA also disconnects workers, and the gain over it is {over_matcha:+z.2f}"

@@ -15,10 +15,11 @@ from experiments.report.paper.communication import bytes_to_reach, target_accura
 from experiments.report.paper.explanation import SETTING
 from experiments.report.paper.full_size import MATCHA, SPARSE_BASELINE, select_rows
 from experiments.report.paper.main_result import AL_DSGD, BASELINE, CONTROL, EVERY_EDGE
+from experiments.report.paper.sparsity import TWO_GRAPHS
 from experiments.study.catalogue import load_study
-from experiments.study.results import Row
+from experiments.study.results import Results, Row
 
-DENSE, SPARSE, SPARSEST = "100 %", "53.8 %", "38.5 %"
+DENSE, MEDIUM, SPARSE, SPARSEST = "100 %", "69.2 %", "53.8 %", "38.5 %"
 #: Level of the graphs -> the script that trains its runs, and their labels there.
 _Sources = dict[str, tuple[str, tuple[str, ...]]]
 #: The runs in the table and the figure of the curves.
@@ -27,9 +28,12 @@ SOURCES: _Sources = {
     SPARSE: ("final_accuracy", (SPARSE_BASELINE, ON_DPSGD, MATCHA, ON_MATCHA)),
 }
 #: The runs that the verdicts on the claims use.
-ALL_SOURCES: _Sources = SOURCES | {SPARSEST: ("sparsity", (MATCHA, ON_MATCHA))}
+ALL_SOURCES: _Sources = SOURCES | {
+    MEDIUM: ("sparsity", (SPARSE_BASELINE, TWO_GRAPHS)),
+    SPARSEST: ("sparsity", (MATCHA, ON_MATCHA)),
+}
 #: The scripts have different labels for the same two methods.
-COMMON_LABELS = {SPARSE_BASELINE: BASELINE, ON_DPSGD: AL_DSGD}
+COMMON_LABELS = {SPARSE_BASELINE: BASELINE, ON_DPSGD: AL_DSGD, TWO_GRAPHS: AL_DSGD}
 ACCURACIES = {"mean worker": "mean_accuracy", "worst worker": "worst_accuracy", "averaged model": "averaged_accuracy"}
 
 #: Level of the graphs -> its recorded rows.
@@ -44,13 +48,17 @@ class Progress(NamedTuple):
     bytes_to_stay: float
 
 
+def select_level(results: Results, level: str, *labels: str) -> list[Row]:
+    """Return the rows with these labels at one level of the graphs."""
+    at_level = [row for row in results.rows if wording.level_of(row.config) == level]
+    return select_rows(replace(results, rows=at_level), *labels)
+
+
 def load_levels(root: Path, sources: _Sources = SOURCES) -> Levels:
     """Return the recorded ones among the pre-registered runs, as rows that hold only seed 0."""
     levels: Levels = {}
     for level, (script, labels) in sources.items():
-        results = load_study(script).load(root, "paper")
-        at_level = replace(results, rows=[row for row in results.rows if wording.level_of(row.config) == level])
-        for row in select_rows(at_level, *labels):
+        for row in select_level(load_study(script).load(root, "paper"), level, *labels):
             if 0 in row.runs:
                 trial = replace(row.trial, label=COMMON_LABELS.get(row.label, row.label))
                 levels.setdefault(level, []).append(Row(trial, [0], {0: row.runs[0]}))

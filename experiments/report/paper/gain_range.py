@@ -13,14 +13,13 @@ from experiments.report.paper.full_size import (
     judge_matcha_gain,
     mean_gain,
 )
+from experiments.report.paper.full_size_curves import MEDIUM, SPARSEST, select_level
 from experiments.report.paper.main_result import exceeds
 from experiments.report.paper.sparsity import TWO_GRAPHS
 from experiments.study.results import Results
 
 #: The labels of AL-DSGD and of its baseline in each pre-registered pair of runs.
 _OVER_MATCHA, _OVER_DPSGD = (ON_MATCHA, MATCHA), (TWO_GRAPHS, SPARSE_BASELINE)
-#: Label -> the level at which that row is pre-registered.
-_GRAPHS = dict.fromkeys(_OVER_MATCHA, "paper:38.5") | dict.fromkeys(_OVER_DPSGD, "paper:69.2")
 #: The gains that the curve of group sizes predicts, and the tolerance of two of the rules, in points.
 _PREDICTED_OVER_MATCHA, _PREDICTED_OVER_DPSGD = 3.3, 5.6
 _TOLERANCE = 1.0
@@ -28,6 +27,11 @@ _TOLERANCE = 1.0
 
 def _is_within_tolerance(gain: float, expected: float) -> bool:
     return not exceeds(abs(gain - expected), _TOLERANCE)
+
+
+def reproduces_upper_end(gain: float) -> bool:
+    """Return whether the mean worker's gain, in points, matches the largest gain in the paper's public summary."""
+    return _is_within_tolerance(gain, SPARSE_ANNOUNCED)
 
 
 def _judge_sparsest_graph(al_dsgd: Run, matcha: Run) -> str:
@@ -40,7 +44,7 @@ def _judge_sparsest_graph(al_dsgd: Run, matcha: Run) -> str:
 
 def _judge_upper_end(al_dsgd: Run, baseline: Run) -> str:
     gain = mean_gain(al_dsgd, baseline)
-    outcome, position = ("Yes", "within") if _is_within_tolerance(gain, SPARSE_ANNOUNCED) else ("No", "outside")
+    outcome, position = ("Yes", "within") if reproduces_upper_end(gain) else ("No", "outside")
     return (
         f"{outcome}. On two graphs at 69.2 %, the mean worker gains {gain:+z.2f} points over the authors' D-PSGD, "
         f"which is {position} the pre-registered {SPARSE_ANNOUNCED} ± {_TOLERANCE}. We chose this level and two graphs "
@@ -61,7 +65,8 @@ def _judge_predictions(on_matcha: Run, matcha: Run, on_dpsgd: Run, dpsgd: Run) -
 
 def range_verdicts(results: Results) -> list[str]:
     """Return the verdicts of ``sparsity`` from its results at preset paper."""
-    judged = replace(results, rows=[row for row in results.rows if _GRAPHS.get(row.label) == row.config.graph])
+    rows = [*select_level(results, SPARSEST, *_OVER_MATCHA), *select_level(results, MEDIUM, *_OVER_DPSGD)]
+    judged = replace(results, rows=rows)
     sparsest_graph = apply_rule(judged, _judge_sparsest_graph, *_OVER_MATCHA)
     upper_end = apply_rule(judged, _judge_upper_end, *_OVER_DPSGD)
     predictions = apply_rule(judged, _judge_predictions, *_OVER_MATCHA, *_OVER_DPSGD)
