@@ -1,4 +1,4 @@
-"""The comparisons and the command with which version 0.7 worded claims C3 and C6 to C8."""
+"""Released names that version 0.7 used for the verdicts on claims C3 and C6 to C8."""
 
 from collections.abc import Mapping
 

@@ -116,7 +116,8 @@ def summarize_sparsity(levels: Levels) -> Summary | None:
         number += f", against {dense:+z.2f} on the dense graph"
     if medium is not None:
         reproduces = "reproduces within 1 point" if reproduces_upper_end(medium) else "does not reproduce"
-        outcome += f". The largest reported gain, {SPARSE_ANNOUNCED} points, {reproduces} on the medium graph"
+        reported = f"The largest gain in the paper's public summary, {SPARSE_ANNOUNCED} points,"
+        outcome += f". {reported} {reproduces} on the medium graph"
         number += f"; {medium:+z.2f} on the medium graph"
         setting += "; we chose the medium graph because we predicted that gain there"
     return Summary(outcome, number, setting)

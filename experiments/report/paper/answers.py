@@ -103,9 +103,9 @@ def _answer_sparsity(root: Path) -> str:
     dense, sparse = (recorded_gain(levels, level, AL_DSGD, BASELINE) for level in (DENSE, SPARSE))
     if dense is None or sparse is None:
         return ""
-    gains = [f"{dense:+z.2f} points on two graphs of 12 edges", f"{sparse:+z.2f} on three of 7"]
+    gains = [f"{dense:+z.2f} points on two graphs of 12 edges", f"{sparse:+z.2f} on three graphs of 7 edges"]
     if (medium := recorded_gain(levels, MEDIUM, AL_DSGD, BASELINE)) is not None:
-        gains.insert(1, f"{medium:+z.2f} on two of 9")
+        gains.insert(1, f"{medium:+z.2f} on two graphs of 9 edges")
     answer = (
         f"{sparse_outcome(sparse)}: over the authors' D-PSGD, which disconnects more workers on sparser graphs, the "
         f"mean worker gains {listed(gains)}"
