@@ -6,6 +6,7 @@ neither handles nor ignores itself. This module does not import torch.
 
 import os
 import signal
+import sys
 import threading
 import time
 import warnings
@@ -24,8 +25,6 @@ STOP_SIGNALS = tuple(
 #: A second Ctrl-C within so many seconds counts as the same one: wrappers forward what the terminal has sent already.
 REPEAT_SECONDS = 1.0
 
-#: Seconds after which a signal that came during the import of a library is tried again.
-_RETRY_SECONDS = 0.05
 _received: set[int] = set()
 
 Handler = Callable[[int, FrameType | None], None]
@@ -107,25 +106,37 @@ def has_hung_up() -> bool:
     return getattr(signal, "SIGHUP", None) in _received
 
 
-def _is_importing_library(frame: FrameType | None) -> bool:
-    while frame is not None and frame.f_back is not None:
-        is_import = frame.f_code.co_name == "<module>" and "importlib" in frame.f_back.f_code.co_filename
-        if is_import and "-packages" in frame.f_code.co_filename:
-            return True
+def _library_import(frame: FrameType | None) -> FrameType | None:
+    """Return the frame of importlib whose return ends the outermost import of a library, or None outside one."""
+    outermost = None
+    while frame is not None:
+        if frame.f_code.co_name == "<module>" and "-packages" in frame.f_code.co_filename:
+            while frame.f_back is not None and "importlib" in frame.f_back.f_code.co_filename:
+                outermost = frame = frame.f_back
         frame = frame.f_back
-    return False
+    return outermost
+
+
+def _raise_on_return(frame: FrameType, stop: BaseException) -> None:
+    """Raise ``stop`` when ``frame`` returns. The exception also makes Python turn tracing off again."""
+
+    def trace(_frame: FrameType, event: str, _argument: object) -> Any:
+        if event == "return":
+            raise stop
+        return trace
+
+    frame.f_trace = trace
+    sys.settrace(lambda *_: None)  # turns tracing on, but for no other frame
 
 
 def _stop_now(number: int, frame: FrameType | None) -> None:
     _received.add(number)
-    if _is_importing_library(frame):  # C++ code such as torch's aborts on an exception while it initialises
-        retry = threading.Timer(_RETRY_SECONDS, signal.raise_signal, [number])
-        retry.daemon = True
-        retry.start()
-    elif number == signal.SIGINT:
-        raise KeyboardInterrupt
-    else:
-        raise_stop(number)
+    stop = KeyboardInterrupt() if number == signal.SIGINT else Terminated(number)
+    if (importing := _library_import(frame)) is None:
+        raise stop
+    # C++ code such as torch's aborts on an exception while it initialises. Trying again after a delay is not enough:
+    # the next attempt may fall into the next import, while the program carries on between the two.
+    _raise_on_return(importing, stop)
 
 
 @contextmanager
