@@ -27,6 +27,8 @@ from aldsgd.support import installation
 _INHERITED = "ALDSGD_INHERITED_SOURCE"
 _SUFFIXES = (".py", ".h", ".cpp")
 _IMPORTED_AT = time.time()
+#: Looked up before ``_CopyFinder`` is installed: sysconfig imports a module, and on Python 3.13 it is not reentrant.
+_STANDARD_LIBRARY = sysconfig.get_path("stdlib") + os.sep
 
 #: The contents of source files, by their absolute paths.
 _copies: dict[str, bytes] = {}
@@ -134,13 +136,8 @@ def _project_paths() -> frozenset[str]:
     return frozenset(project_files().values())
 
 
-@cache
-def _standard_library() -> str:
-    return sysconfig.get_path("stdlib") + os.sep
-
-
 def _is_installed(path: str) -> bool:
-    return "site-packages" in path or "dist-packages" in path or path.startswith(_standard_library())
+    return "site-packages" in path or "dist-packages" in path or path.startswith(_STANDARD_LIBRARY)
 
 
 def _loaded_files() -> list[str]:

@@ -1,7 +1,9 @@
 """Which source a process compares with others, and which commit its records name."""
 
+import subprocess
 import sys
 from importlib import import_module
+from pathlib import Path
 
 import pytest
 
@@ -17,6 +19,16 @@ from experiments.running.options import Execution
 
 def test_importing_the_library_freezes_nothing():
     assert not source.is_frozen()
+
+
+def test_the_import_hook_imports_nothing_itself():
+    # Such an import would enter the hook again. It needs a new process, in which hardly anything is loaded yet.
+    code = (
+        "import sys; from aldsgd.support import source; loaded = set(sys.modules); "
+        "source._CopyFinder.find_spec('colorsys'); print(sorted(set(sys.modules) - loaded))"
+    )
+    root = Path(__file__).resolve().parents[2]
+    assert subprocess.check_output([sys.executable, "-c", code], cwd=root, text=True).strip() == "[]"
 
 
 def test_the_users_modules_are_those_that_an_object_uses(tmp_path, monkeypatch):
