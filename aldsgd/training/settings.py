@@ -1,5 +1,6 @@
 """How a run trains, checked before anything is built."""
 
+import inspect
 import math
 from collections.abc import Sequence
 from dataclasses import dataclass, field, fields
@@ -132,7 +133,8 @@ class Settings(TrainingOptions, RecordsGiven):
         Defence(self.defence, self.radius, self.trim, self.lead_cap)
 
 
-Settings.__doc__ = f"{Settings.__doc__}\n{described(TrainingOptions)}"
+# Python 3.13 removes the indentation of docstrings and earlier versions keep it, so remove it before appending.
+Settings.__doc__ = f"{inspect.getdoc(Settings)}\n\n{described(TrainingOptions)}"
 
 
 def several(value) -> bool:
