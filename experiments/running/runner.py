@@ -25,6 +25,7 @@ from aldsgd.records.writer import Busy
 from aldsgd.support import attempt
 from aldsgd.support.choices import BY_COLUMN
 from aldsgd.support.errors import ConfigError, package
+from aldsgd.support.pool import avoid_tqdm_semaphore
 from aldsgd.training.signals import signals_as_exceptions
 from aldsgd.training.watching import bar
 from experiments.running.command import Session
@@ -116,6 +117,8 @@ def train_missing(
         # With --gpus, only the processes of the pool open CUDA contexts.
         with join("cpu" if execution.gpus else execution.device, execution.timeout) as world:
             session.world = world
+            if session.shared:
+                avoid_tqdm_semaphore()  # Session.end skips the interpreter's clean-up
             world.together(lambda: prepare_process(execution, world))
             agree_on_source((config for _, _, config in entries), world)
             world.together(lambda: [config.hold() for _, _, config in entries])  # on every rank

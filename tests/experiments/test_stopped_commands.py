@@ -1,7 +1,10 @@
 """Commands that a signal or --time-limit stops resume to the same rows: alone, with --jobs, and on two processes."""
 
 import json
+import os
 import shutil
+import subprocess
+import sys
 from pathlib import Path
 
 import pytest
@@ -57,6 +60,17 @@ def test_without_checkpoints_a_signal_stops_at_once(tmp_path):
     done = start(tmp_path, "--checkpoint-every", "0", signal="SIGTERM:6:0:self")
     assert done.returncode == 143 and done.stderr.startswith("stopped by SIGTERM; complete runs are kept")
     assert not checkpointed_steps(tmp_path)
+
+
+def test_tasks_leak_no_semaphore_where_multiprocessing_spawns_as_on_macos(tmp_path):
+    program = (
+        "import multiprocessing, runpy; multiprocessing.set_start_method('spawn'); "
+        "runpy.run_module('tests.helpers.signalled', run_name='__main__')"
+    )
+    command = [sys.executable, "-c", program, *OPTIONS, "--results", tmp_path]
+    environment = os.environ | {"ALDSGD_TASKS": "2"}
+    done = subprocess.run(command, cwd=ROOT, env=environment, capture_output=True, text=True, timeout=300)
+    assert "exit codes [0, 0]" in done.stdout and "semaphore" not in done.stderr, done.stderr
 
 
 def test_a_signal_to_one_task_of_srun_stops_both_and_they_resume_bit_for_bit(tmp_path):
