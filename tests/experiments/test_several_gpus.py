@@ -89,6 +89,12 @@ def test_the_models_equal_those_of_one_cpu_process(tmp_path, gpus, seeds, proces
     assert len(contexts) == (used if processes == 1 else used * seeds)  # nobody shares a GPU
 
 
+def start_paused(folder, gpus, seeds, *, epochs, options="--gpus all", **variables):
+    """Start a command whose runs wait for Ctrl-C after an epoch. Otherwise one could finish before another begins."""
+    options += " --checkpoint-every 1"
+    return start(folder, gpus, seeds, epochs=epochs, options=options, SIMULATED_PAUSE="1", **variables)
+
+
 def interrupt(command, folder, runs):
     """Press Ctrl-C once this command has written a checkpoint of so many runs. Until then, it has nothing to save."""
     earlier = set(folder.glob("runs/checkpoints/*/epoch-*"))
@@ -102,8 +108,7 @@ def interrupt(command, folder, runs):
 
 
 def test_runs_side_by_side_stop_and_resume_spread(tmp_path):
-    options = "--gpus all --checkpoint-every 1"
-    first = start(tmp_path, 8, 2, epochs=25, options=options, CUDA_VISIBLE_DEVICES="GPU-6,GPU-3")
+    first = start_paused(tmp_path, 8, 2, epochs=25, CUDA_VISIBLE_DEVICES="GPU-6,GPU-3")
     interrupt(first, tmp_path, 2)
     assert {gpu for _, gpu in logged(tmp_path, "context")} == {"6", "3"}
     assert finish(start(tmp_path, 3, 2, epochs=25)).count("resuming") == 2
@@ -112,8 +117,8 @@ def test_runs_side_by_side_stop_and_resume_spread(tmp_path):
 
 
 def test_a_spread_run_stops_and_resumes_on_one_gpu_and_then_on_a_cpu(tmp_path):
-    interrupt(start(tmp_path, 2, 1, epochs=50, options="--gpus all --checkpoint-every 1"), tmp_path, 1)
-    second = start(tmp_path, 2, 1, epochs=50, options="--gpus 1 --checkpoint-every 1")
+    interrupt(start_paused(tmp_path, 2, 1, epochs=50), tmp_path, 1)
+    second = start_paused(tmp_path, 2, 1, epochs=50, options="--gpus 1")
     assert "resuming" in interrupt(second, tmp_path, 1)
     assert "resuming" in call(run, *words(tmp_path, 1, 50, "--jobs 1")).out
     assert_trained_once_as_on_a_cpu(tmp_path, 1, epochs=50)

@@ -4,7 +4,8 @@
 
 docs/gpu.md lists the variables that describe the machine. A process opens a context on a GPU when it selects it or
 computes on it, and a second context is an error. For tests, SIMULATED_LOG names a file that gets the lines
-"context PID GPU", "hang PID GPU", and "run KEY GPU" for a finished run.
+"context PID GPU", "hang PID GPU", and "run KEY GPU" for a finished run. With SIMULATED_PAUSE, every run waits after
+an epoch until it is asked to stop.
 """
 
 import contextlib
@@ -19,6 +20,7 @@ import torch.distributed as dist
 
 from aldsgd.records.writer import RunWriter
 from aldsgd.support.pool import Pool
+from aldsgd.training.checkpointer import Checkpointer
 from tests.helpers import pretended_gpu
 
 
@@ -71,6 +73,7 @@ def _run_simulated(work, *arguments):
 def simulated_machine():
     """The simulated GPUs, for this process and for those that its pools start."""
     devices, init_group, init_pool, finish = _Devices(), dist.init_process_group, Pool.__init__, RunWriter.finish
+    after_epoch = Checkpointer.after_epoch
 
     def init_with_gloo(backend, **options):
         assert backend == "nccl"
@@ -83,6 +86,14 @@ def simulated_machine():
         run = finish(writer, *arguments)
         _log("run", run.key, devices.opened)
         return run
+
+    def pause_after_epoch(checkpointer, epoch):
+        after_epoch(checkpointer, epoch)
+        if os.environ.get("SIMULATED_PAUSE") and checkpointer.trainer.network.rank == 0:
+            deadline = time.monotonic() + 300
+            while not checkpointer.control.request.pending():
+                assert time.monotonic() < deadline, "the paused run was not asked to stop"
+                time.sleep(0.02)
 
     def hang(_operations):
         _log("hang", os.getpid(), devices.opened)
@@ -107,5 +118,6 @@ def simulated_machine():
         patch.multiple(dist, init_process_group=init_with_gloo, batch_isend_irecv=batch),
         patch.object(Pool, "__init__", start_simulated),
         patch.object(RunWriter, "finish", finish_logged),
+        patch.object(Checkpointer, "after_epoch", pause_after_epoch),
     ):
         yield
