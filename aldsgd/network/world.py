@@ -94,7 +94,7 @@ class World:
 
     def __exit__(self, _kind, error, _trace) -> None:
         if error is None:
-            self._wait_for_readers()
+            self._wait_for_readers(self.timeout)
             self.leave()
         else:
             error.world = self
@@ -332,13 +332,13 @@ class World:
             if self.steps and not hasattr(sys, "last_value"):  # else an error ended this process, and not its loop
                 self._tell_end()
 
-    def _wait_for_readers(self) -> None:
+    def _wait_for_readers(self, seconds: float) -> None:
         """Keep rank 0, which may host the store, until every rank has read its last text. The work is done by now."""
         if self.size == 1:
             return
         with suppress(RuntimeError):
             self._store.set(f"done/{self.rank}", "1")
-            deadline, keys = time.monotonic() + self.timeout, [f"done/{rank}" for rank in range(self.size)]
+            deadline, keys = time.monotonic() + seconds, [f"done/{rank}" for rank in range(self.size)]
             while self.rank == 0 and not self._store.check(keys) and time.monotonic() < deadline:
                 time.sleep(0.005)
 
@@ -347,6 +347,12 @@ class World:
         self.rest()
         if self.owner and dist.is_initialized():
             dist.destroy_process_group()
+
+    def leave_at_exit(self) -> None:
+        """Like ``leave``, at the end of a user's script. Rank 0 waits only briefly, since another rank may be lost."""
+        self.rest()
+        self._wait_for_readers(LISTEN)
+        self.leave()
 
 
 def _describe_step(step: int | None) -> str:

@@ -169,7 +169,7 @@ def meet(device: torch.device, timeout: float | None) -> World:
         world = join(str(device) if there else device.type, TIMEOUT if timeout is None else timeout)
         world.ending = GO_ON
         if world.size > 1:
-            atexit.register(world.leave)
+            atexit.register(world.leave_at_exit)
             JOBS.setdefault(dist.group.WORLD, {})[device] = world
     if timeout not in (None, world.timeout):
         world.wait_for(timeout)
