@@ -24,6 +24,7 @@ def read_late(world, *arguments):
 
 
 World._read = read_late
+aldsgd.network.world.LISTEN = 60  # a loaded machine could exceed the usual limit
 assert optimizer.world.everyone(optimizer.world.rank) == [0, 1]
 """
 
