@@ -1,4 +1,4 @@
-"""A program that runs under 3b9a5476 and every later version: it builds each method and pickles it.
+"""Build each method and pickle it.
 
 ``python methods.py FOLDER``, run with a release on PYTHONPATH, wrote ``methods.pickle.gz`` in that release's folder.
 The file maps a name to the pickled method and to the ``trajectory`` that the release computed with it.
@@ -12,14 +12,14 @@ import warnings
 from pathlib import Path
 
 import torch
-from aldsgd.iteration import advance, started
-from baselines.registry import METHODS
-from experiments.configuration import RunConfig
+from aldsgd.method.iteration import advance, started
+from baselines.discovery import METHODS
+from experiments.running.configuration import RunConfig
 
 import aldsgd
 from aldsgd import ALDSGD, DPSGD, Settings
 from aldsgd.graphs import ring
-from aldsgd.network import LocalNetwork
+from aldsgd.network.one_process import LocalNetwork
 from aldsgd.workers.optimizer import LocalRule
 
 STEPS = 7
