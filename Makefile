@@ -52,7 +52,7 @@ tables: $(VENV)/installed
 	$(BIN)/python paper_tables.py --results $(RESULTS) --out $(RESULTS)/tables.md
 endif
 
-# The quick tests. `make test-all` runs the rest: those marked long, in tests/slow.txt or in LONGEST of tests/conftest.py.
+# The quick tests. `make test-all` runs the rest, which are marked long.
 test: $(VENV)/installed
 	$(BIN)/python -m pytest -n 2 --dist loadfile -m "not long"
 

@@ -23,7 +23,6 @@ import sys
 from functools import partial
 from pathlib import Path
 
-from aldsgd.compat.names import lost
 from aldsgd.support.cache import replace_file
 from aldsgd.support.errors import ConfigError
 from experiments.report import claims_page
@@ -33,8 +32,6 @@ from experiments.report.named import NUMBER, Numbers, table
 from experiments.running.command import plain_warnings
 from experiments.running.options import Parser, add_wide
 from experiments.study.catalogue import folder_for, recorded_studies, studies_of
-
-__getattr__ = lost(__name__)
 
 #: Option -> those that it leaves nothing to do.
 WITHOUT = {

@@ -6,7 +6,6 @@ therefore import each other with relative imports. ``baselines.NAME`` is a secon
 
 from typing import TYPE_CHECKING
 
-from aldsgd.compat.names import lost_or_method
 from aldsgd.support.shared_names import share_name
 
 if TYPE_CHECKING:  # the types of ``from aldsgd import DPSGD``
@@ -61,7 +60,6 @@ if TYPE_CHECKING:  # the types of ``from aldsgd import DPSGD``
     from .single import Apart as Apart
     from .single import Single as Single
 
-__getattr__ = lost_or_method(__name__)
 
 if __name__ == "baselines":
     share_name(__name__)

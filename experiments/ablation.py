@@ -19,7 +19,6 @@ from pathlib import Path
 if not __package__:  # started by its path instead of with python -m
     sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
 
-from aldsgd.compat.names import lost
 from experiments.cli.study_command import main
 from experiments.report.paper.ablation import ablation_table
 from experiments.shared.comparisons import ROTATING
@@ -65,7 +64,6 @@ STUDY = Study(
     table=ablation_table,
     figures=["figures.paper.ablation"],
 )
-__getattr__ = lost(__name__)  # names of earlier versions; a new script does not need this
 
 if __name__ == "__main__":
     main(STUDY, __doc__)

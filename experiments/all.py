@@ -23,7 +23,6 @@ from pathlib import Path
 if not __package__:  # started by its path instead of with python -m
     sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
 
-from aldsgd.compat.names import lost
 from aldsgd.records.store import RunStore
 from aldsgd.support.commands import registry
 from aldsgd.support.errors import ConfigError
@@ -40,8 +39,6 @@ from experiments.shared.rates import NoRate
 from experiments.study.catalogue import paper_studies, studies_of
 from experiments.study.definition import Study
 from experiments.study.lookup import Planned
-
-__getattr__ = lost(__name__)
 
 Runs = Sequence[Planned]
 

@@ -19,7 +19,6 @@ from pathlib import Path
 if not __package__:  # started by its path instead of with python -m
     sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
 
-from aldsgd.compat.names import lost
 from experiments.cli.study_command import main
 from experiments.report.paper.workers import workers_table
 from experiments.shared.comparisons import on_equal_terms
@@ -46,7 +45,6 @@ STUDY = Study(
     table=workers_table,
     figures=["figures.paper.baseline_audit"],
 )
-__getattr__ = lost(__name__)  # names of earlier versions; a new script does not need this
 
 if __name__ == "__main__":
     main(STUDY, __doc__)

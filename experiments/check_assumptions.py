@@ -30,7 +30,7 @@ from typing import Any
 if not __package__:  # started by its path instead of with python -m
     sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
 
-from aldsgd.graphs import KNOWN, schedules
+from aldsgd.graphs import KNOWN, SCHEDULES
 from aldsgd.network.cluster import current_task
 from aldsgd.support.errors import ConfigError
 from aldsgd.theory.assumptions import Check, check_assumptions
@@ -109,7 +109,7 @@ def build_parser() -> Parser:
         "--graph",
         action="append",
         metavar="NAME",
-        help=f"the path of a graph file, one of {KNOWN}, or one of the schedules {schedules.KNOWN}; "
+        help=f"the path of a graph file, one of {KNOWN}, or one of the schedules {SCHEDULES}; "
         "FILE:NAME chooses one array of a file; repeat the option to rotate several graphs",
     )
     add("--workers", type=int, metavar="N", help=f"number of workers for a graph such as ring (2 to {MOST_WORKERS})")

@@ -24,7 +24,6 @@ from pathlib import Path
 if not __package__:  # started by its path instead of with python -m
     sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
 
-from aldsgd.compat.names import lost
 from experiments.cli.study_command import main
 from experiments.report.paper.full_size import sparse_graph_verdicts
 from experiments.report.paper.workers import workers_table
@@ -59,7 +58,6 @@ STUDY = Study(
     figures=["figures.paper.final_accuracy"],
     full_size_first=True,
 )
-__getattr__ = lost(__name__)  # names of earlier versions; a new script does not need this
 
 if __name__ == "__main__":
     main(STUDY, __doc__)

@@ -28,7 +28,6 @@ from pathlib import Path
 if not __package__:  # started by its path instead of with python -m
     sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
 
-from aldsgd.compat.names import lost
 from experiments.cli.study_command import main
 from experiments.report.paper.full_size import dense_graph_verdicts
 from experiments.report.paper.main_result import AL_DSGD, BASELINE, CONTROL, EVERY_EDGE, main_result_table
@@ -59,7 +58,6 @@ STUDY = Study(
     verdicts=dense_graph_verdicts,
     figures=["figures.paper.main_result"],
 )
-__getattr__ = lost("experiments.published")  # names of earlier versions; a new script does not need this
 
 if __name__ == "__main__":
     main(STUDY, __doc__)

@@ -25,20 +25,17 @@ from pathlib import Path
 if not __package__:  # started by its path instead of with python -m
     sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
 
-from aldsgd.compat.names import lost
 from aldsgd.records.store import RunStore
 from aldsgd.support.errors import ConfigError
 from experiments.cli import training
+from experiments.cli.grid import comparison, listing
 from experiments.cli.heading import print_heading
 from experiments.cli.paper_plan import PRESETS, SCRIPT_STAGES, SCRIPTS, STAGES, Line, grid, prepare_weights
-from experiments.report.paper.grid import comparison, listing
 from experiments.running.command import Session, command
 from experiments.running.gpus import with_working_gpus
 from experiments.running.options import Execution, Parser, execution, parser
 from experiments.study.catalogue import RESULTS, default_folder
 from experiments.study.lookup import Planned, as_stored
-
-__getattr__ = lost(__name__)
 
 #: The third release numbered the stages in their order: that number -> the number in all other releases.
 COUNTED = {place: stage.number for place, stage in enumerate(STAGES, 1)}

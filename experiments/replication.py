@@ -22,7 +22,6 @@ from pathlib import Path
 if not __package__:  # started by its path instead of with python -m
     sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
 
-from aldsgd.compat.names import lost
 from experiments.cli.study_command import main
 from experiments.report.paper.replication import PREREGISTERED_SEEDS, replication_table
 from experiments.shared.comparisons import ROTATING
@@ -51,7 +50,6 @@ STUDY = Study(
     table=replication_table,
     figures=["figures.paper.replication"],
 )
-__getattr__ = lost(__name__)
 
 if __name__ == "__main__":
     main(STUDY, __doc__)

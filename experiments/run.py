@@ -17,7 +17,6 @@ from pathlib import Path
 if not __package__:  # started by its path instead of with python -m
     sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
 
-from aldsgd.compat.names import lost
 from aldsgd.records.store import Run, RunStore
 from aldsgd.support.commands import call
 from experiments.cli.heading import describe_runs
@@ -26,8 +25,6 @@ from experiments.running.configuration import linked
 from experiments.running.gpus import with_working_gpus
 from experiments.running.options import OWN, execution
 from experiments.running.run_options import configuration, run_parser
-
-__getattr__ = lost(__name__)
 
 
 def main(session: Session) -> None:

@@ -23,7 +23,6 @@ from pathlib import Path
 if not __package__:  # started by its path instead of with python -m
     sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
 
-from aldsgd.compat.names import lost
 from experiments.cli.study_command import main
 from experiments.report.paper.gain_range import range_verdicts
 from experiments.report.paper.sparsity import TWO_GRAPHS, sparsity_table
@@ -58,7 +57,6 @@ STUDY = Study(
     figures=["figures.paper.sparsity"],
     full_size_first=True,
 )
-__getattr__ = lost(__name__)  # names of earlier versions; a new script does not need this
 
 if __name__ == "__main__":
     main(STUDY, __doc__)

@@ -3,10 +3,8 @@
 import sys
 from importlib import import_module
 
-from aldsgd.compat.names import lost
 from aldsgd.support.shared_names import names_are_claimed, share_name
 
-__getattr__ = lost(__name__)
 share_name(__name__)
 
 # Python is looking for a script of this package.

@@ -15,7 +15,6 @@ from pathlib import Path
 if not __package__:  # started by its path instead of with python -m
     sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
 
-from aldsgd.compat.names import lost
 from aldsgd.records.listings import MissingRuns, NoExperiments, lists
 from aldsgd.support.commands import find, registry
 from aldsgd.support.errors import ConfigError
@@ -30,8 +29,6 @@ from figures.catalogue import Draw, draw_functions
 from figures.common import holds_committed_runs, script
 from figures.page.index import write_page
 from figures.worker_curves import draw_logs, logs_outside_experiments
-
-__getattr__ = lost(__name__)
 
 #: Learning-rate searches are drawn only on request, since their tables say what they chose.
 SEARCHES = tuple(name for name, entry in registry().items() if entry.module.startswith("experiments.searches."))

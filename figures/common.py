@@ -12,7 +12,6 @@ import pandas as pd
 from matplotlib.axes import Axes
 from matplotlib.figure import Figure
 
-from aldsgd.compat.names import lost
 from aldsgd.records.runs import Run
 from aldsgd.support.errors import ConfigError
 from aldsgd.support.statistics import Interval, mean_interval
@@ -25,8 +24,6 @@ from experiments.study.catalogue import BUNDLED, folder_for
 from figures import style
 from figures.options import GENERATED, OWN_FIGURES, parser
 from figures.sheets import requested
-
-__getattr__ = lost(__name__)
 
 #: What a run has reached at its last epoch -> what it is.
 ENDS = {"worst": "worst worker", "mean": "mean worker", "averaged": "averaged model"}

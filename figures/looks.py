@@ -9,7 +9,6 @@ from typing import Any
 
 from matplotlib.colors import to_rgb
 
-from aldsgd.compat.training import formerly
 from aldsgd.method.catalogue import Look
 from baselines import discovery
 from baselines.discovery import MARKERS, SPARE, VARIANTS, variant_of
@@ -39,7 +38,6 @@ def assigned_look(index: int) -> Look:
 ASSIGNED = {variant: assigned_look(index) for index, variant in enumerate(UNSTYLED)}
 
 
-@formerly({"label": "variant"})
 def look(variant: str) -> Look:
     """Return the look of a method, given by the name that ``variant_of`` derives from a run's configuration."""
     return ASSIGNED.get(variant) or discovery.look(variant)
@@ -64,7 +62,6 @@ def _distinct_color(wanted: str, taken: Collection[str]) -> str:
     return wanted if distance(wanted) >= LEAST_DISTANCE else max((wanted, *SPARE), key=distance)
 
 
-@formerly({"labels": "names"})
 def looks(names: Collection[str], configs: Mapping[str, Mapping[str, Any]] | None = None) -> dict[str, Look]:
     """Return distinct looks for the curves of one panel.
 

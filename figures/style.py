@@ -19,7 +19,6 @@ from matplotlib.lines import Line2D
 from matplotlib.ticker import LogLocator, MaxNLocator
 from matplotlib.transforms import ScaledTranslation
 
-from aldsgd.compat.names import lost
 from aldsgd.records.store import check_folder
 from aldsgd.support.cache import replace_file
 from aldsgd.support.errors import ConfigError
@@ -28,8 +27,6 @@ from figures import source_data
 from figures.looks import Look, look, look_of, looks  # noqa: F401
 from figures.options import COLUMN_WIDTH, PAGE_WIDTH, WIDTHS  # noqa: F401
 from figures.sheets import SMALLEST, figure_size, magnification, magnify_marks, narrow, sheet, small, warn_if_too_high  # noqa: F401
-
-__getattr__ = lost(__name__)
 
 FEW = 8  # a curve of more points has its interval shaded
 BESIDE = 12  # points over which curves of few points stand beside one another

@@ -3,8 +3,8 @@ project's modules compiled, also where Python is told to write none, and those o
 
 import contextlib
 import os
+import signal
 import sys
-from pathlib import Path
 
 import hypothesis
 import pytest
@@ -12,6 +12,10 @@ import pytest
 os.environ.setdefault("OMP_NUM_THREADS", "1")
 os.environ.pop("PYTHONDONTWRITEBYTECODE", None)
 sys.dont_write_bytecode = False
+# A background job starts with these signals ignored, and the commands that the tests interrupt would inherit that.
+signal.signal(signal.SIGINT, signal.default_int_handler)
+signal.signal(signal.SIGHUP, signal.SIG_DFL)
+signal.signal(signal.SIGQUIT, signal.SIG_DFL)
 # Property-based tests draw the same examples every time, so that a failure can be repeated.
 hypothesis.settings.register_profile("seeded", derandomize=True)
 hypothesis.settings.load_profile("seeded")
@@ -40,12 +44,6 @@ def pytest_configure(config):
 
 def pytest_collection_modifyitems(items):
     order = {f"test_{name}": place for place, name in enumerate(LONGEST)}
-    tests = Path(__file__).parent
-    slow = set((tests / "slow.txt").read_text(encoding="utf-8").splitlines())
-    for item in items:
-        file = item.path.relative_to(tests).as_posix() if item.path.is_relative_to(tests) else ""
-        if item.path.stem in order or file in slow or f"{file}::{item.name.partition('[')[0]}" in slow:
-            item.add_marker("long")
     items.sort(key=lambda item: order.get(item.path.stem, len(order)))
 
 

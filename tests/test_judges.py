@@ -6,11 +6,13 @@ import torch
 from torch import nn
 
 from aldsgd import train
-from aldsgd.al_dsgd_variants import ALDSGD, JUDGES, MEMORY
+from aldsgd.al_dsgd import ALDSGD
 from aldsgd.data.datasets import load
 from aldsgd.data.shards import normalise
 from aldsgd.graphs import paper_graph, ring
 from aldsgd.graphs.links import Link
+from aldsgd.method.leader_options import JUDGES
+from aldsgd.method.leader_variants import MEMORY
 from aldsgd.method.step import Meter, Step
 from aldsgd.network.one_process import LocalNetwork
 from aldsgd.support.errors import ConfigError

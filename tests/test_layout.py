@@ -60,6 +60,7 @@ def named(text: ast.expr, known: dict[str, Path]) -> list[str]:
     return [module for module in known if re.fullmatch(pattern, module)]
 
 
+@pytest.mark.long
 def test_no_circle_of_imports():
     graph = imports()
     assert graph.has_edge("aldsgd.training.trainer", "aldsgd.training.stepper")  # it sees something at all
@@ -93,9 +94,9 @@ def test_the_layers_of_the_experiments_import_in_one_direction():
     assert edges(running, report) == edges(study, (report, cli)) == edges(running, f"{running}script") == []
     assert {source for source, _ in edges(running, (study, cli))} == {f"{running}script"}
     assert {target for _, target in edges(study, running)} == {f"{running}configuration"}
-    assert edges("", "experiments.compat") == edges("experiments.compat", "experiments.compat")
 
 
+@pytest.mark.long
 def test_any_room_can_be_the_first_that_is_imported():
     for room in ("files.graph_file", "graphs.topology", "method.step", "support.console"):
         subprocess.run([sys.executable, "-c", f"import aldsgd.{room}"], check=True, cwd=ROOT)
@@ -123,19 +124,11 @@ def test_the_registry_lists_every_script_with_its_tables_and_figures():
     assert drawing == runnable_modules("figures") - {"figures.all"}
 
 
-def test_old_names_of_moved_scripts_give_the_same_module_and_all_that_it_held():
-    from experiments.report.tables.field import at_budget
-
-    assert import_module("experiments.field") is import_module("experiments.studies.other_methods.field")
-    with pytest.warns(DeprecationWarning, match="experiments.report.tables.field.at_budget"):
-        assert import_module("experiments.field").at_budget is at_budget
-
-
 def test_no_script_is_imported_except_through_the_registry():
     """Neither by another script, nor by a figure, a report or shared code."""
     scripts = {script.module for script in registry().values()} - {"experiments.tools.bench"}
     assert {"experiments.sparsity", "experiments.theory.rate"} <= scripts
-    found = [edge for edge in imports().edges if edge[1] in scripts and not edge[0].startswith("experiments.compat")]
+    found = [edge for edge in imports().edges if edge[1] in scripts]
     assert found == []
 
 

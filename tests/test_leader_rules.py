@@ -5,14 +5,14 @@ import numpy as np
 import pytest
 import torch
 
-from aldsgd.al_dsgd_variants import ALDSGD
-from aldsgd.compat.identity import exchanges_hash
+from aldsgd.al_dsgd import ALDSGD
 from aldsgd.data.shards import set_apart
 from aldsgd.graphs import complete, paper_graph
 from aldsgd.graphs.links import Link
 from aldsgd.method.step import Meter, Step
 from aldsgd.network.one_process import LocalNetwork
 from aldsgd.support.errors import ConfigError
+from aldsgd.training.migrations import exchanges_hash
 from baselines.dpsgd import DPSGD
 from experiments.running.configuration import RunConfig, from_record
 from tests.helpers import reference

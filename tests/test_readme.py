@@ -77,6 +77,7 @@ def test_the_library_listing_trains(capsys):
     assert "worst worker" in capsys.readouterr().out
 
 
+@pytest.mark.long
 def test_the_listings_for_other_data_and_matrices_train(capsys):
     found = run("matrix")
     (exchange,) = found["gossip"].step(0).after
@@ -127,6 +128,7 @@ def test_the_method_that_looks_at_each_neighbour_finds_the_farthest():
         np.testing.assert_allclose(after["x"], x, rtol=0, atol=1e-12)
 
 
+@pytest.mark.long
 def test_models_are_saved_loaded_and_fine_tuned(tmp_path, monkeypatch, capsys):
     monkeypatch.chdir(tmp_path)
     scope = run("saving")
@@ -138,6 +140,7 @@ def test_models_are_saved_loaded_and_fine_tuned(tmp_path, monkeypatch, capsys):
     assert "accuracy of the averaged model" in capsys.readouterr().out
 
 
+@pytest.mark.long
 def test_the_tables_are_those_of_the_committed_runs():
     for path, page in PAGES.items():
         if "<!-- table: " in page or "<!-- = " in page:
@@ -219,6 +222,7 @@ def options_of(script: str) -> set[str]:
     return set(re.findall(r"^ +(?:-h[^,]*, )?(--[\w-]+)", out.getvalue(), re.MULTILINE))
 
 
+@pytest.mark.long
 def test_every_option_that_a_page_names_exists():
     """Of the commands that a reader would copy, from a page or from the help of a script: what they call understands
     their options."""

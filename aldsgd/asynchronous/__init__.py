@@ -9,7 +9,6 @@ of the world: ``net.x`` (n + c, P) the models, ``net.now`` the time in units of 
 from functools import lru_cache
 from typing import TYPE_CHECKING
 
-from aldsgd.compat.names import lost
 from aldsgd.graphs.links import AllReduce
 from aldsgd.method.algorithm import Algorithm, is_plain
 from aldsgd.method.step import Exchange, Step
@@ -20,8 +19,6 @@ if TYPE_CHECKING:
 
     from aldsgd.asynchronous.events import Events
     from aldsgd.asynchronous.mailbox import Message
-
-__getattr__ = lost(__name__)
 
 
 class Asynchronous(Algorithm):

@@ -17,9 +17,9 @@ from typing import Any
 import torch
 from torch import Tensor
 
-from aldsgd.asynchronous.clocks import ComputeTimes
 from aldsgd.asynchronous.mailbox import Message, Versions
 from aldsgd.graphs.links import Link
+from aldsgd.network.clocks import ComputeTimes
 from aldsgd.workers.optimizer import LocalRule
 from aldsgd.workers.virtual_workers import Workers
 

@@ -17,10 +17,10 @@ import torch
 from torch import Tensor
 
 from aldsgd.asynchronous import Asynchronous
-from aldsgd.asynchronous.clocks import ComputeTimes, Moment, SynchronousClock
 from aldsgd.asynchronous.events import Events
 from aldsgd.data.shards import EpochPlan
 from aldsgd.method.algorithm import Algorithm
+from aldsgd.network.clocks import ComputeTimes, Moment, SynchronousClock
 from aldsgd.network.one_process import LocalNetwork
 from aldsgd.support.errors import ConfigError
 from aldsgd.training.gradients import Passes, batch_of

@@ -5,11 +5,9 @@ Only a checkout has this file. An installation puts that folder here instead (py
 
 from typing import TYPE_CHECKING
 
-from aldsgd.compat.names import lost_or_method
 from aldsgd.support.installation import baselines_folder
 
 if TYPE_CHECKING:
     from baselines import *  # noqa: F403
 
 __path__ = [str(baselines_folder())]
-__getattr__ = lost_or_method(__name__)

@@ -18,7 +18,6 @@ import numpy as np
 import torch
 from torch import Tensor
 
-from aldsgd.compat.training import IMAGES, formerly
 from aldsgd.data import public_sets, shakespeare
 from aldsgd.data.arrays import checked_arrays, columns_of, turns
 from aldsgd.data.origin import Origin, after
@@ -39,7 +38,6 @@ if TYPE_CHECKING:
     from aldsgd.files.tables import Table
 
 
-@formerly(IMAGES | {"classes": "outputs"})
 @dataclass(repr=False)
 class Data:
     """A training set and a test set in memory. Printing it shows what was read and the score of a trivial guess.
@@ -88,7 +86,6 @@ class Data:
         return self.table.scale if self.table else None
 
     @classmethod
-    @formerly(IMAGES)
     def from_arrays(
         cls,
         train_inputs,

@@ -10,7 +10,6 @@ from dataclasses import dataclass, replace
 
 import numpy as np
 
-from aldsgd.compat.names import told
 from aldsgd.graphs.matchings import Edge, Matching, edge_count, is_number, matchings_of, worker_count
 from aldsgd.graphs.paper import EXCHANGED, MATCHA, MATCHA_WORKERS, PAPER, PAPER_WORKERS, matchings_from_text
 from aldsgd.graphs.topology import Topology
@@ -28,6 +27,8 @@ KNOWN = (
     "paper:LEVEL[:A|B|C][:exchanged] (LEVEL 100, 84.6, 69.2, 53.8, 38.5), matcha:1..4, ring, line, star, complete, "
     "exponential, torus:ROWSxCOLS, erdos_renyi:P[:SEED], geometric:RADIUS[:SEED], file:PATH"
 )
+#: The names of the time-varying graphs in ``aldsgd.graphs.schedules``.
+SCHEDULES = "hypercube, one_peer, base:K (K = 2, 3, ...), equidyn[:H], matching"
 MOST_GRAPHS = 64  # of a set in turn; each is the best of 64 trials
 
 
@@ -208,7 +209,7 @@ def parse(spec: str, workers: int | None = None, seed: int = 0) -> Topology:
             is 0. ``:exchanged`` after one of the paper's graphs exchanges its second and third matchings, which changes
             the edges that the authors' D-PSGD schedule uses.
         workers: The number of workers. None uses the graph's own number, if it has one.
-        seed: The seed of a random graph. Deprecated: put it into the name.
+        seed: The seed of a random graph whose name has none.
 
     Raises:
         ConfigError: The name is unknown, the number of workers does not match, or the graph is too large.
@@ -220,7 +221,6 @@ def parse(spec: str, workers: int | None = None, seed: int = 0) -> Topology:
     sized = {"ring": ring, "line": line, "star": star, "complete": complete, "exponential": exponential}
     random = {"erdos_renyi": erdos_renyi, "geometric": geometric}
     if seed and kind in random:
-        told("the seed of a random graph", "in its name")
         rest += f":{seed}"
     if workers is None and (spec in sized or kind in random):
         raise ConfigError(f"graph {brief(spec)} has no fixed size: give the number of workers")
@@ -249,9 +249,7 @@ def parse(spec: str, workers: int | None = None, seed: int = 0) -> Topology:
             raise ConfigError(f"graph {brief(spec)} needs its sides, such as torus:4x4")
         graph = torus(*map(int, sides))
     else:
-        from aldsgd.graphs import schedules  # which need this package
-
-        raise ConfigError(f"unknown graph {brief(spec)}: known are {KNOWN}, and the schedules {schedules.KNOWN}")
+        raise ConfigError(f"unknown graph {brief(spec)}: known are {KNOWN}, and the schedules {SCHEDULES}")
     if workers is not None and graph.n != workers:
         raise ConfigError(f"graph {plain(spec)} has {graph.n} workers, not the {workers} asked for: make them agree")
     return graph

@@ -1,7 +1,6 @@
 """Schedules of links and weights: W_t as a pure function of t, and of a seed where it is random.
 
-By name (`KNOWN`) they stand in place of a graph for every method that takes its W_t from D-PSGD. torch is never
-imported.
+By name they stand in place of a graph for every method that takes its W_t from D-PSGD. torch is never imported.
 """
 
 import math
@@ -16,7 +15,6 @@ from aldsgd.method.step import EdgeWeights, Exchange, Gossip
 from aldsgd.support.errors import ConfigError, brief
 from aldsgd.support.streams import rng
 
-KNOWN = "hypercube, one_peer, base:K (K = 2, 3, ...), equidyn[:H], matching"
 #: Weights of the edges of one step.
 Weighted = dict[Edge, float]
 

@@ -12,17 +12,15 @@ from collections import Counter
 from collections.abc import Iterator, Mapping
 from fractions import Fraction
 from functools import lru_cache
-from inspect import stack
-from types import SimpleNamespace
+from inspect import signature, stack
+from types import FunctionType, SimpleNamespace
 from typing import TYPE_CHECKING, Any
 
-from aldsgd.compat import hooks
-from aldsgd.compat.methods import Earlier, translated, untranslated
 from aldsgd.graphs import Topology
 from aldsgd.graphs.links import AllReduce
 from aldsgd.method.catalogue import remembers
 from aldsgd.method.step import ALONE, DRAWS, Exchange, Step
-from aldsgd.support.as_python import scalar
+from aldsgd.support.as_python import ours, scalar
 from aldsgd.support.errors import ConfigError, brief
 
 if TYPE_CHECKING:
@@ -35,9 +33,22 @@ SHAPES = ("row", "number", "tensors")
 GIVEN = ("x", "sizes", "shapes", "losses", *DRAWS)
 #: Functions that every method has.
 HOOKS = ("step", "begin", "update", "description", "in_virtual_time")
+#: Functions that a method could override before version 0.9, and how many arguments each took besides ``self``.
+UNCALLED_HOOKS = {
+    "observe": 2,
+    "move": 4,
+    "before_sending": 4,
+    "settle": 3,
+    "matchings": 1,
+    "needs_loss": 1,
+    "before": 3,
+    "after": 2,
+    "gossip_rows": 2,
+    "leaders": 1,
+}
 
 
-class Algorithm(Earlier):
+class Algorithm:
     """The base class of all synchronous methods. Override ``step``, and also ``update`` if the method keeps state.
 
     Attributes:
@@ -83,8 +94,6 @@ class Algorithm(Earlier):
         super().__init_subclass__(**options)
         if "__init__" in vars(cls):
             cls.__init__ = remembers(cls.__init__)  # type: ignore[method-assign]
-        hooks.install(cls)
-        translated(cls)
 
     def __repr__(self) -> str:
         """Its class, and what it works on: "ALDSGD(DPSGD(ring, 8 workers))"."""
@@ -133,22 +142,21 @@ class Algorithm(Earlier):
         return self
 
 
-hooks.install(Algorithm)
+def nested(method: Any) -> Iterator[Any]:
+    """Yield a method, its base algorithm, the base algorithm of that, and so on."""
+    while isinstance(method, Algorithm):
+        yield method
+        method = getattr(method, "core", None)
 
 
-def is_plain(method: Algorithm, *, may_observe: bool = False) -> bool:
-    """Whether workers move by the local rule along their gradients, and nothing but models is kept.
-
-    may_observe: whether the method may have the old hook ``observe``, because the caller passes that on.
-    """
-    inherits_update = next(hooks.updates(method)).owner is Algorithm and hooks.instance_update(method) is None
-    old_hooks = set(hooks.attached(method)) - ({"observe"} if may_observe else set())
-    return not method.state and inherits_update and not old_hooks
+def is_plain(method: Algorithm) -> bool:
+    """Whether workers move by the local rule along their gradients, and nothing but models is kept."""
+    return not method.state and getattr(method.update, "__func__", None) is Algorithm.update
 
 
 def check_core(wrapper: "Wrapper", core: Algorithm) -> None:
     """Raise ConfigError if a wrapper would skip the way in which its core moves the workers, or overwrite its state."""
-    skipped = wrapper.moves and not is_plain(core, may_observe=hooks.has_released_hooks(wrapper))
+    skipped = wrapper.moves and not is_plain(core)
     if skipped or set(core.state) & set(wrapper.own):
         raise ConfigError(
             f"{type(core).__name__} has its own update rule, and so does {type(wrapper).__name__}; choose another base "
@@ -257,7 +265,7 @@ class Wrapper(Algorithm):
 
 def set_same_start(algorithm: Algorithm, same_start: bool) -> None:
     """Tell a method, and those inside it, whether all workers start from one model. Call it after ``begin``."""
-    for method in hooks.nested(algorithm):
+    for method in nested(algorithm):
         if getattr(method, "same_start", same_start) != same_start and hasattr(type(method), "same_start"):
             method.same_start = same_start
 
@@ -323,7 +331,7 @@ def checked(algorithm: Algorithm | AllReduce) -> Algorithm:
             f"{type(algorithm).__name__} is not a method; pass an instance of an aldsgd.Algorithm, such as DPSGD(graph)"
         )
     check_names(algorithm)
-    check_old_hooks(algorithm)
+    check_hooks(algorithm)
     n = scalar(getattr(algorithm, "n", None))
     if isinstance(n, int) and type(algorithm.n) is not type(n):
         algorithm.n = n  # counted by another library
@@ -341,16 +349,39 @@ def checked(algorithm: Algorithm | AllReduce) -> Algorithm:
     return algorithm
 
 
-def check_old_hooks(algorithm: Algorithm) -> None:
-    """Warn, or raise ConfigError, if a hook was attached after the method was built and would not be called."""
-    for method in hooks.nested(algorithm):
-        for name in untranslated(method):
-            warn_caller(
-                f"{type(method).__name__}.{name} is not called, because it was attached after the class was defined. "
-                "Define it in the class body, or override step(t), which returns an aldsgd.Step"
-            )
-        if isinstance(method, Wrapper) and hasattr(method, "core") and hooks.attached(method.core):
-            check_core(method, method.core)
+def check_hooks(algorithm: Algorithm) -> None:
+    """Raise ConfigError if a method has a hook that training never calls, since another method would be trained."""
+    for method in nested(algorithm):
+        name = type(method).__name__
+        if method.asynchronous:
+            continue
+        if not _accepts(method.update, 4):
+            raise ConfigError(f"{name}.update must take (step, state, gradients, local); rename it if it is a helper")
+        for hook, arguments in UNCALLED_HOOKS.items():
+            function = getattr(method, hook, None)
+            if _accepts(function, arguments) and not _is_helper(method, hook):
+                raise ConfigError(
+                    f"{name}.{hook} is never called; move its code into update(step, state, gradients, local) or "
+                    "step(t) (docs/upgrading.md)"
+                )
+
+
+def _accepts(function: Any, arguments: int) -> bool:
+    """Return whether a function can be called with so many positional arguments."""
+    try:
+        signature(function).bind(*range(arguments))
+    except (TypeError, ValueError):
+        return False
+    return True
+
+
+def _is_helper(method: Algorithm, name: str) -> bool:
+    """Return whether a function is one of this package, or another function of the method refers to its name."""
+    if name not in vars(method) and ours(next(kind for kind in type(method).__mro__ if name in vars(kind))):
+        return True
+    bodies = (vars(kind).items() for kind in type(method).__mro__ if not ours(kind))
+    functions = (function for body in bodies for key, function in body if key not in UNCALLED_HOOKS)
+    return any(name in function.__code__.co_names for function in functions if isinstance(function, FunctionType))
 
 
 def check_names(method: Algorithm) -> None:

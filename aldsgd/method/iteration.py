@@ -10,7 +10,6 @@ from fractions import Fraction
 from types import SimpleNamespace
 from typing import TYPE_CHECKING, Any
 
-from aldsgd.compat.hooks import update_of
 from aldsgd.graphs.links import AllReduce
 from aldsgd.method.algorithm import Algorithm
 from aldsgd.method.step import DRAWS, Exchange, Step
@@ -91,7 +90,7 @@ def advance(
     state.losses = losses
     scores = LeaderScores(network, step, state)
     held = algorithm.follows_gradients and getattr(local, "lost", False)
-    for exchange in step.exchanges if held else update_of(algorithm)(step, state, gradients, local):
+    for exchange in step.exchanges if held else algorithm.update(step, state, gradients, local):
         carry_out(exchange, network, state, scores, local.lr)
 
 

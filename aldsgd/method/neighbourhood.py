@@ -101,6 +101,16 @@ class Neighbourhood:
         rank = (position * first).cummax(0).values - self.pointer[row]
         return torch.empty_like(score).index_copy_(0, order, rank.to(score))
 
+    def of_candidates(self, score: Tensor, losses: Tensor, candidates: str) -> Tensor:
+        """Return ``score`` (E,), with infinity for the workers that cannot lead.
+
+        These are the workers without a finite loss and, if ``candidates`` is "neighbours", the worker itself.
+        """
+        barred = ~losses.isfinite()
+        if candidates == "neighbours":
+            barred = barred | self.itself
+        return score.masked_fill(barred, torch.inf)
+
     def first_smallest(self, score: Tensor) -> Tensor:
         """Position (w,) of the smallest ``score`` (E,) in each row; ties go to the earliest; no NaN."""
         position = torch.arange(len(score), device=score.device)

@@ -23,11 +23,10 @@ from aldsgd.network.processes import ProcessNetwork
 from aldsgd.network.world import TIMEOUT, World, complete, join
 from aldsgd.own_loop.model_row import Gathered
 from aldsgd.support.errors import ConfigError
+from aldsgd.training.unused_settings import FEW
 from aldsgd.workers.flat_models import assign, check_sizes
 
 GO_ON = "restart all processes from your saved states"
-#: So many steps without an exchange come up by chance, where links are drawn.
-FEW = 3
 #: Process group -> device -> the job there. All its optimizers share one, so that rounds leave no threads behind.
 JOBS: WeakKeyDictionary[Any, dict[torch.device, World]] = WeakKeyDictionary()
 

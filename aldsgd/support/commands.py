@@ -12,10 +12,7 @@ from functools import cache
 from pathlib import Path
 from textwrap import shorten
 
-from aldsgd.compat.names import lost
 from aldsgd.support.installation import INSTALLED, folder
-
-__getattr__ = lost(__name__)
 
 #: The optional line in the docstring of a user's one-file study: "Topic:    Learning rates: is a larger one better?"
 TOPIC_LINE = re.compile(r"^Topic: +(.+?): (.+)$", re.MULTILINE)

@@ -1,4 +1,4 @@
-"""Who gets the top-level names ``baselines``, ``experiments``, ``figures`` and ``tables``: the user or this project.
+"""Who gets the top-level names ``baselines``, ``experiments`` and ``figures``: the user or this project.
 
 In a user's program, a name belongs to the user if they have a module, a package or a folder of Python files with that
 name. In a command of this project the name is ours, and modules that we do not have are taken from the user's folder.

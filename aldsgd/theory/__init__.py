@@ -2,7 +2,3 @@
 
 torch is imported only by the modules that run a method or a network.
 """
-
-from aldsgd.compat.names import lost
-
-__getattr__ = lost(__name__)

@@ -8,7 +8,7 @@ from typing import Any
 
 import numpy as np
 
-from aldsgd.graphs import KNOWN, Topology, parse, schedules
+from aldsgd.graphs import KNOWN, SCHEDULES, Topology, parse, schedules
 from aldsgd.support.errors import ConfigError, brief, plain
 from aldsgd.support.paths import user_path
 from aldsgd.theory.sequence import MixingSequence, as_sequence, check_worker_count, order_by_name, split_array_name
@@ -54,7 +54,7 @@ def _as_topology(graph: Any, workers: int | None) -> Topology:
     if not os.path.exists(user_path(graph)):
         raise ConfigError(
             f"{brief(graph)} is neither an existing file, nor one of the graphs {KNOWN}, nor one of the schedules "
-            f"{schedules.KNOWN}"
+            f"{SCHEDULES}"
         )
     try:
         return Topology.from_file(graph, workers)

@@ -15,13 +15,10 @@ from functools import reduce
 
 import numpy as np
 
-from aldsgd.compat.names import lost
 from aldsgd.graphs import Matching, Rotation, Topology, as_graphs
 from aldsgd.graphs.weights import check_gossip_matrix, equal_weight_alpha, matcha_weights
 from aldsgd.support.errors import ConfigError, brief
 from aldsgd.theory.spectra import disagreement_basis
-
-__getattr__ = lost(__name__)
 
 #: c1, c2, p1 and p2 that the README of the released code names, which are the method's defaults here.
 README = (0.3, 0.1, 0.2, 0.2)

@@ -9,7 +9,6 @@ from typing import Any
 
 import numpy as np
 
-from aldsgd.compat.names import lost
 from aldsgd.graphs import Topology, as_graphs, dynamic_set, parse_set
 from aldsgd.graphs.groups import Groups
 from aldsgd.graphs.schedules import Schedule
@@ -39,8 +38,6 @@ from aldsgd.theory.sequence import (
 from aldsgd.theory.sequence import MOST_WORKERS as MOST_WORKERS
 from aldsgd.theory.spectra import groups_of_matrices
 from aldsgd.theory.written_weights import clean_weights
-
-__getattr__ = lost(__name__)
 
 #: This limit on the constants of the bound keeps every product within the range of floats.
 LARGEST_CONSTANT = 1e15

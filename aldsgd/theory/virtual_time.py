@@ -9,11 +9,11 @@ import numpy as np
 import torch
 
 from aldsgd.asynchronous import Asynchronous
-from aldsgd.asynchronous.clocks import Clock, ComputeTimes, SynchronousClock
 from aldsgd.asynchronous.events import Events
 from aldsgd.graphs.links import AllReduce, Link
 from aldsgd.method.iteration import started
 from aldsgd.method.step import Exchange, Meter, Step
+from aldsgd.network.clocks import Clock, ComputeTimes, SynchronousClock
 from aldsgd.theory.staleness import led, most_drag
 from aldsgd.training.settings import Settings
 from aldsgd.workers.optimizer import LocalRule

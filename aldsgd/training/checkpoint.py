@@ -12,7 +12,7 @@ all that format 5 adds to format 4. The optional entries ``cpu_engine`` and ``cp
 the same engine, processes and threads, and ``sources`` shows whether the code has changed during the run.
 
 Runs resume from the earlier formats as well. Formats 2 and 3 described runs in other words
-(``aldsgd.compat.identity``); format 1 kept neither identity nor names: the files hold a list of parameters and
+(``aldsgd.training.migrations``); format 1 kept neither identity nor names: the files hold a list of parameters and
 buffers.
 """
 

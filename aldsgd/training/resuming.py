@@ -6,10 +6,10 @@ from typing import Any
 
 from torch import Tensor
 
-from aldsgd.compat.identity import came_later, completed, recount
 from aldsgd.support.errors import brief
 from aldsgd.training.checkpoint import Snapshot, layout
 from aldsgd.training.mid_epoch import MidEpoch
+from aldsgd.training.migrations import came_later, completed, recount
 
 
 def check_snapshot(trainer: Any, snapshot: Snapshot) -> None:

@@ -6,9 +6,8 @@ from collections.abc import Sequence
 from dataclasses import dataclass, field, fields
 from typing import TYPE_CHECKING, Any
 
-from aldsgd.asynchronous.clocks import Clock
-from aldsgd.compat.training import in_order
 from aldsgd.graphs.links import Link
+from aldsgd.network.clocks import Clock
 from aldsgd.network.defences import Defence
 from aldsgd.network.faults import fault_of
 from aldsgd.support.as_python import python
@@ -79,7 +78,6 @@ class Settings(TrainingOptions, RecordsGiven):
         return mine == theirs and self.left_to_optimizer == other.left_to_optimizer
 
     def __post_init__(self):
-        in_order(self)
         for entry in fields(self):
             if entry.name != "split":  # whose arrays may be large
                 object.__setattr__(self, entry.name, python(getattr(self, entry.name)))

@@ -11,12 +11,12 @@ from typing import Any
 from torch import nn
 
 from aldsgd.asynchronous import Asynchronous
-from aldsgd.asynchronous.clocks import Clock
 from aldsgd.asynchronous.peers import PeerStepper
 from aldsgd.asynchronous.virtual_time import AsynchronousStepper, TimedStepper
 from aldsgd.data.datasets import Data
 from aldsgd.data.tasks import Loss
 from aldsgd.method.algorithm import Algorithm, checked
+from aldsgd.network.clocks import Clock
 from aldsgd.network.one_process import LocalNetwork
 from aldsgd.network.processes import ProcessNetwork
 from aldsgd.network.world import join, processes

@@ -14,8 +14,6 @@ from typing import Any
 import torch
 from torch import Tensor, nn
 
-from aldsgd.compat.identity import compared_then
-from aldsgd.compat.training import Earlier, kept_by_place, set_rate
 from aldsgd.data.datasets import Data
 from aldsgd.data.shards import Batches
 from aldsgd.data.tasks import Loss
@@ -31,6 +29,7 @@ from aldsgd.training.fused_check import check_or_fall_back
 from aldsgd.training.gradients import Passes, batch_of
 from aldsgd.training.identity import beginning, common_of, identity_of
 from aldsgd.training.mid_epoch import MidEpoch
+from aldsgd.training.migrations import compared_then
 from aldsgd.training.result import Result
 from aldsgd.training.resuming import check_snapshot, restore_counters, restore_tensors
 from aldsgd.training.samples import Samples
@@ -51,7 +50,7 @@ def report_step(progress_bar: Any, on_step: OnStep | None, step: int, losses: Te
         on_step(step, losses)
 
 
-class Trainer(Earlier):
+class Trainer:
     """One training run, for programs that need more control than ``train`` gives.
 
     Args:
@@ -172,7 +171,6 @@ class Trainer(Earlier):
         """Train one epoch (counted from 0) and return the mean training loss of each worker in this process, in
         float64.
         """
-        set_rate(self, epoch)
         unfinished, self.unfinished = self.unfinished, None
         if unfinished is not None and unfinished.train_loss is not None:
             if self.stepper.apart:  # the models are evaluated where the gradients are taken
@@ -305,7 +303,6 @@ class Trainer(Earlier):
         Raises:
             ConfigError: a negative interval, or a deadline without checkpoints.
         """
-        place, checkpoints, checkpoint_every, deadline = kept_by_place(place, checkpoints, checkpoint_every, deadline)
         policy = CheckpointPolicy.checked(
             checkpoints, epochs=checkpoint_every, seconds=checkpoint_seconds, deadline=deadline
         )

@@ -10,10 +10,12 @@ from torch.nn import functional as F
 
 from aldsgd.data.arrays import classes_in
 from aldsgd.method.algorithm import Algorithm
-from aldsgd.own_loop.one_worker import FEW
 from aldsgd.support.as_python import ours
 from aldsgd.training.result import Result
 from aldsgd.training.trainer import Trainer
+
+#: So many steps without an exchange come up by chance, where links are drawn.
+FEW = 3
 
 #: Share by which a loss must have grown since the first test to be more than noise.
 RISE = 0.02

@@ -19,8 +19,8 @@ import math
 from dataclasses import dataclass
 from typing import Annotated
 
-from aldsgd.al_dsgd import C1, C2, P1, P2
 from aldsgd.method.catalogue import Look, Method, OnCore, Option, Variant
+from aldsgd.method.leader_options import C1, C2, P1, P2
 
 from ..arguments import above_zero
 from .adsgd import ADSGD

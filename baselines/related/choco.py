@@ -18,7 +18,6 @@ where less is sent.
 from dataclasses import dataclass, replace
 from typing import Annotated
 
-from aldsgd.compat.names import lost
 from aldsgd.method.algorithm import Algorithm, Wrapper
 from aldsgd.method.catalogue import Method, OnCore, Option, option
 from aldsgd.method.step import Codec, Step
@@ -26,8 +25,6 @@ from aldsgd.support.errors import ConfigError
 
 from ..arguments import above_zero
 from ..dpsgd import PositiveWeights
-
-__getattr__ = lost(__name__)
 
 COMPRESSORS = ("topk", "randomk", "sign", "qsgd")
 Consensus = Annotated[float, Option("consensus step size of compressed gossip", above_zero)]

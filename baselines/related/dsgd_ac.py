@@ -11,15 +11,12 @@ so that leaders fade as well.
 from dataclasses import dataclass, field
 from typing import Annotated
 
-from aldsgd.compat.names import lost
 from aldsgd.method.algorithm import Wrapper
 from aldsgd.method.catalogue import Method, Option, Variant, option
 from aldsgd.method.step import Step
 from aldsgd.support.errors import ConfigError, checked_numbers
 
 from ..dpsgd import PositiveWeights
-
-__getattr__ = lost(__name__)
 
 Power = Annotated[
     float,

@@ -12,7 +12,8 @@ was fixed before its runs, ``experiments.proposal`` says what became of it on fr
 
 from dataclasses import dataclass
 
-from aldsgd.al_dsgd_variants import ALDSGD, TIMINGS, Timed
+from aldsgd.al_dsgd import ALDSGD
+from aldsgd.al_dsgd_variants import TIMINGS, Timed
 from aldsgd.method.catalogue import Method, option
 
 

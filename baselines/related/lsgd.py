@@ -18,7 +18,6 @@ import math
 from dataclasses import dataclass
 from typing import Annotated, Any
 
-from aldsgd.compat.names import lost
 from aldsgd.graphs.links import Broadcast
 from aldsgd.method.algorithm import Algorithm
 from aldsgd.method.catalogue import Look, Method, Option, Options, Variant, option
@@ -26,8 +25,6 @@ from aldsgd.method.step import Exchange, Gossip, Step
 from aldsgd.support.errors import ConfigError, checked_counts
 
 from ..arguments import Period, Prox, Pull, share
-
-__getattr__ = lost(__name__)
 
 
 def apart(o: Any) -> bool:

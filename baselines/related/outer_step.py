@@ -15,7 +15,6 @@ nu / (1 - mu) = 7 times as far as the workers went, and want a smaller inner rat
 
 from functools import partial
 
-from aldsgd.compat.names import lost
 from aldsgd.graphs.links import AllReduce
 from aldsgd.method.algorithm import Algorithm, Wrapper, by_row
 from aldsgd.method.catalogue import Inside, Method
@@ -24,8 +23,6 @@ from aldsgd.support.errors import ConfigError, checked_choice
 
 from ..arguments import OuterMomentum, OuterRate, Period
 from ..single import Single
-
-__getattr__ = lost(__name__)
 
 FORMS = ("slowmo", "diloco")
 

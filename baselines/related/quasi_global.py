@@ -11,14 +11,11 @@ authors' code keeps 0.9 of M whatever beta is.
 
 from typing import Annotated
 
-from aldsgd.compat.names import lost
 from aldsgd.method.algorithm import Wrapper, by_row
 from aldsgd.method.catalogue import Method, Option
 
 from ..arguments import MethodMomentum
 from ..dpsgd import Weights
-
-__getattr__ = lost(__name__)
 
 Form = Annotated[
     str,

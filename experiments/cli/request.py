@@ -9,7 +9,6 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any
 
-from aldsgd.compat.names import old_attribute
 from aldsgd.records.store import RunStore
 from aldsgd.support.commands import call
 from aldsgd.support.errors import ConfigError
@@ -46,8 +45,6 @@ class Request:
     #: The studies that are trained after ``study``. Changed settings have none.
     extended: Sequence[Study] = ()
     action: Action = Action.SHOW
-
-    details = old_attribute("experiments.compat.study_command:requested_details")
 
     @property
     def moved_to_digits(self) -> bool:

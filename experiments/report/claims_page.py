@@ -8,7 +8,6 @@ from functools import cache
 from pathlib import Path
 from typing import Any
 
-from aldsgd.compat.names import lost
 from aldsgd.support.commands import call
 from aldsgd.support.paths import user_path
 from aldsgd.support.statistics import MIN_PAIRS, Interval, verdict
@@ -28,8 +27,6 @@ from experiments.shared.rates import OWN_RATES
 from experiments.shared.scales import OTHERWISE
 from experiments.shared.setups.paper import CONTROL
 from experiments.study.catalogue import report_modules
-
-__getattr__ = lost(__name__)
 
 
 def on(runs: Any) -> str:

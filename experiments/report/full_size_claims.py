@@ -6,7 +6,6 @@ from functools import partial
 from pathlib import Path
 from typing import NamedTuple
 
-from aldsgd.compat.names import lost
 from aldsgd.records.listings import MissingRuns
 from experiments.report.paper.base_gains import ON_MATCHA
 from experiments.report.paper.full_size import (
@@ -31,8 +30,6 @@ from experiments.report.paper.full_size_curves import (
 from experiments.report.paper.gain_range import reproduces_upper_end
 from experiments.report.paper.main_result import AL_DSGD, BASELINE, CONTROL
 from experiments.shared.scales import LEVELS
-
-__getattr__ = lost(__name__)
 
 #: The level of the graphs, and the labels of AL-DSGD and of its base algorithm.
 _BASE_PAIRS = ((DENSE, AL_DSGD, BASELINE), (SPARSE, AL_DSGD, BASELINE), (SPARSE, ON_MATCHA, MATCHA))

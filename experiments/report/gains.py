@@ -8,9 +8,7 @@ from pathlib import Path
 from aldsgd.support.statistics import LEVEL, Interval, mean_interval
 from experiments.report.captions import PRESETS, brief, span
 from experiments.report.cells import PERCENT, UNKNOWN, Cell, Table
-from experiments.report.primary_comparisons import points
-from experiments.report.runs import Experiment, Runs
-from experiments.shared.claimed import (
+from experiments.report.claimed import (
     AGAIN,
     BESIDE,
     BUDGET,
@@ -26,7 +24,9 @@ from experiments.shared.claimed import (
     repeated,
     search_of,
 )
-from experiments.shared.verdicts import (
+from experiments.report.primary_comparisons import points
+from experiments.report.runs import Experiment, Runs
+from experiments.report.verdicts import (
     CONFIRMED,
     Decision,
     at_edge,

@@ -12,13 +12,10 @@ from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass, field, replace
 from itertools import groupby
 
-from aldsgd.compat.names import lost
 from experiments.report.captions import for_print
 from experiments.report.cells import Table
 from experiments.report.escaping import latex_character, printable
 from experiments.report.terminal import is_heading
-
-__getattr__ = lost(__name__)
 
 #: Text width of a two-column page in inches. Most conference styles have a little more.
 PAGE_WIDTH = 6.5

@@ -7,15 +7,12 @@ from collections.abc import Callable, Mapping
 from pathlib import Path
 from typing import Any
 
-from aldsgd.compat.names import lost
 from aldsgd.support.statistics import Interval
 from experiments.report.cells import Cell, Estimate, Table, escaped
 from experiments.report.escaping import escape_comment, escape_formula, escape_markdown, escape_paragraph
 from experiments.report.latex_tables import PAGE_WIDTH, to_latex
 from experiments.report.latex_tables import latex as latex
 from experiments.report.terminal import is_heading, to_terminal
-
-__getattr__ = lost(__name__)
 
 
 def holds_sentences(cells: list[str]) -> bool:

@@ -10,14 +10,11 @@ from typing import Any, NamedTuple
 
 import numpy as np
 
-from aldsgd.compat.names import lost
 from aldsgd.graphs import paper_graph
 from aldsgd.support.statistics import Interval, mean_interval, paired_interval, position
 from aldsgd.theory.bounds import largest_step
 from aldsgd.theory.spectra import fastest_rho, spectrum
 from experiments.shared.theory_common import Frame, Series
-
-__getattr__ = lost(__name__)
 
 BELOW_ONE = 1 - 1e-9
 CONFIRMED, REFUTED, OPEN = "confirmed", "refuted", "no difference found"

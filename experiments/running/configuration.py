@@ -7,13 +7,13 @@ from functools import lru_cache, partial, wraps
 from itertools import chain
 from typing import Any
 
-from aldsgd.asynchronous.clocks import TIMES, Clock
 from aldsgd.files.cells import Asked
 from aldsgd.files.data_names import files_hash, own_data
 from aldsgd.graphs import Topology, parse
 from aldsgd.graphs.links import LINKS, Link
 from aldsgd.method.algorithm import set_same_start
 from aldsgd.method.catalogue import Method, Options, Setting, option
+from aldsgd.network.clocks import TIMES, Clock
 from aldsgd.records.store import key
 from aldsgd.support import choices
 from aldsgd.support.as_python import digest, tuples

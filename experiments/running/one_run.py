@@ -12,12 +12,12 @@ from pathlib import Path
 
 import torch
 
-from aldsgd.asynchronous.clocks import ComputeTimes
 from aldsgd.data.datasets import Data
 from aldsgd.data.shards import steps_per_epoch
 from aldsgd.graphs import worker_count
 from aldsgd.method.algorithm import Algorithm, checked
 from aldsgd.network import faulty_network as distrust
+from aldsgd.network.clocks import ComputeTimes
 from aldsgd.network.processes import ProcessNetwork
 from aldsgd.network.world import World
 from aldsgd.records.provenance import environment

@@ -14,7 +14,6 @@ from pathlib import Path
 from textwrap import shorten
 from typing import TYPE_CHECKING
 
-from aldsgd.compat.names import lost
 from aldsgd.files.data_names import own_data
 from aldsgd.graphs import parse
 from aldsgd.network.cluster import independence_hint
@@ -50,7 +49,6 @@ from experiments.running.wrapping import wrapped
 if TYPE_CHECKING:
     from aldsgd.network.world import World
 
-__getattr__ = lost(__name__)
 
 NOTHING_TO_TRAIN = "nothing is trained: all runs are recorded; use a new --results DIR to retrain"
 

@@ -9,15 +9,12 @@ from pathlib import Path
 from pkgutil import resolve_name
 from typing import Any
 
-from aldsgd.compat.names import lost
 from aldsgd.support.commands import find
 from experiments.cli.study_command import run_studies
 from experiments.running.command import command
 from experiments.shared.scales import SEEDS
 from experiments.study.catalogue import DEFAULT_TABLE
 from experiments.study.definition import Configurations, Study
-
-__getattr__ = lost(__name__)
 
 
 def script(

@@ -8,10 +8,6 @@ have the paper's rate, and a tenth of it where momentum multiplies steps by ten.
 from collections.abc import Callable, Iterable
 from typing import Any, NamedTuple
 
-from experiments.report import columns
-from experiments.report.cells import Cell
-from experiments.report.columns import Column
-from experiments.report.runs import Runs
 from experiments.running.configuration import RunConfig
 from experiments.shared.rates import chosen
 from experiments.shared.scales import GRAPH, PAPER_CIFAR10, PLAIN, SMOKE, Entry
@@ -60,26 +56,3 @@ def at_rates(
 def longer(config: RunConfig, epochs: int) -> RunConfig:
     """The same run over other epochs, its schedule of rates stretched over them, tested at the end."""
     return config.but(epochs=epochs, eval_every=epochs)
-
-
-def plain(row: columns.Row) -> Runs:
-    """D-PSGD under the same condition."""
-    return row.here.select(method="dpsgd").first
-
-
-def core(row: columns.Row) -> Runs:
-    """What AL-DSGD wraps, under the same condition."""
-    return row.here.select(method=row.config["core"]).first if row.config["method"] == "aldsgd" else Runs(())
-
-
-#: Of every comparison.
-table = columns.by_label(
-    [
-        *columns.ENDS,
-        Column.less("mean, less D-PSGD's", plain, "mean", name="mean gain"),
-        Column.less("averaged, less D-PSGD's", plain, "averaged"),
-        Column.less("mean, less its core's", core, "mean", optional=True, name="mean gain on core"),
-        columns.RATE, Column("epochs", lambda row: Cell(row.config["epochs"])), columns.MEGABYTES,
-    ],
-    "Differences are to D-PSGD, or to a method's base algorithm, under the same condition.",
-)  # fmt: skip

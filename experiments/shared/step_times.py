@@ -4,11 +4,11 @@ import csv
 from collections.abc import Sequence
 from pathlib import Path
 
-from aldsgd.asynchronous.clocks import Clock, ComputeTimes, SynchronousClock
 from aldsgd.graphs.links import Link
 from aldsgd.method.algorithm import Algorithm
 from aldsgd.method.iteration import widths
 from aldsgd.method.step import Meter
+from aldsgd.network.clocks import Clock, ComputeTimes, SynchronousClock
 from experiments.running.configuration import RunConfig
 
 #: Times of DiLoCo that others measured; its head says who.

@@ -8,7 +8,6 @@ from inspect import signature
 from pathlib import Path
 from typing import Any, NamedTuple
 
-from aldsgd.compat.names import old_attribute
 from aldsgd.records.listings import lists
 from aldsgd.support.commands import find
 from aldsgd.support.errors import ConfigError
@@ -78,8 +77,6 @@ class Study:
     last: Collection[str] = ()
     fixed: bool = False
     in_all: bool = True
-
-    details = old_attribute("experiments.compat.study:details_of")
 
     def __post_init__(self) -> None:
         object.__setattr__(self, "output", self.output or self.name)

@@ -18,8 +18,8 @@ from itertools import product
 
 import numpy as np
 
-from aldsgd.asynchronous.clocks import Clock
 from aldsgd.graphs import paper_graph
+from aldsgd.network.clocks import Clock
 from aldsgd.support.statistics import mean_interval
 from aldsgd.theory.leaders import README
 from aldsgd.theory.quadratics import Quadratics

@@ -20,10 +20,10 @@ from pathlib import Path
 
 from aldsgd.support import attempt
 from aldsgd.support.errors import ConfigError
+from experiments.cli.offline_machines import LOADS, prepare, unpack
 from experiments.cli.paper_plan import cifar10_stages
 from experiments.running.command import Session, command
 from experiments.running.options import Parser
-from experiments.shared.offline_machines import LOADS, prepare, unpack
 
 TESTS = ("tests/workers/test_stacked.py", "tests/training/test_replayed.py", "tests/experiments/test_paper_grid.py")
 CASE = ("experiments.tools.bench.gpu", "--models", "resnet50_narrow", "--workers", "8", "--batches", "16")

@@ -13,7 +13,6 @@ from matplotlib.axes import Axes
 from matplotlib.figure import Figure
 from matplotlib.lines import Line2D
 
-from aldsgd.compat.names import lost
 from aldsgd.records.listings import MissingRuns
 from aldsgd.support.commands import call
 from aldsgd.support.statistics import Interval, mean_interval
@@ -29,8 +28,6 @@ from experiments.study.catalogue import load_study
 from experiments.study.results import Measure, Results, Row
 from figures import source_data, style
 from figures.common import ends, script, within_percent
-
-__getattr__ = lost(__name__)
 
 MARKERS_PER_CURVE = 5
 ACCURACY, GAIN = "test accuracy (%)", "gain (percentage points)"

@@ -7,7 +7,6 @@ from statistics import fmean
 from matplotlib.axes import Axes
 from matplotlib.figure import Figure
 
-from aldsgd.compat.names import lost
 from aldsgd.records.runs import Run
 from experiments.report.paper.communication import (
     byte_unit,
@@ -31,8 +30,6 @@ from figures.paper.common import (
     plot_curves,
     recorded_groups,
 )
-
-__getattr__ = lost(__name__)
 
 CURVES = {"mean": mean_accuracy, "worst": worst_accuracy}
 _SCHEDULE = (

@@ -8,7 +8,6 @@ from matplotlib.axes import Axes
 from matplotlib.figure import Figure
 from matplotlib.lines import Line2D
 
-from aldsgd.compat.names import lost
 from aldsgd.graphs import parse_set
 from aldsgd.records.runs import Run
 from experiments.report.captions import listed
@@ -36,8 +35,6 @@ from figures.paper.common import (
 )
 from figures.paper.graph import MARKED, OTHERS, POSITIONS, UNUSED_EDGE, USED_EDGE, draw_edges, draw_workers
 from figures.paper.workers import plot_final_workers
-
-__getattr__ = lost(__name__)
 
 PAPER_GRAPH = "paper:100"
 #: The authors' schedule uses this many matchings of a graph.

@@ -7,9 +7,9 @@ from matplotlib.lines import Line2D
 
 from aldsgd.records.listings import MissingRuns
 from aldsgd.support.commands import call
+from experiments.report.claimed import MARGIN, claims_of, looks
 from experiments.report.runs import Runs
 from experiments.report.tables.tuning_debt import WITHIN, every, itself, reaching
-from experiments.shared.claimed import MARGIN, claims_of, looks
 from figures import style
 from figures.common import Figure, figure, script
 

@@ -9,14 +9,11 @@ graphs. The 95 % intervals over runs are mostly narrower than a marker.
 
 from pathlib import Path
 
-from aldsgd.compat.names import lost
 from aldsgd.theory import records
 from experiments.report.tables.theory_floor import FLOOR_TESTS, PROBLEM_HEADINGS
 from figures import style
 from figures.common import Figure, figure, script
 from figures.theory.common import Frames, frames, ticks_at
-
-__getattr__ = lost(__name__)
 
 
 def read(results: Path, name: str) -> Frames:

@@ -2,6 +2,8 @@
 
 import signal
 
+import pytest
+
 from aldsgd.records.store import RunStore
 from aldsgd.training.checkpoint import Snapshot
 from experiments.running.one_run import train_run
@@ -21,6 +23,7 @@ def started(results, events, kill="-1:-1"):
     return warm.run(command, ROOT, ALDSGD_RUN=RUN, ALDSGD_KILL=kill, ALDSGD_EVENTS=str(events))
 
 
+@pytest.mark.long
 def test_kill_9_amid_an_epoch_of_an_asynchronous_run_changes_no_row_and_no_event(tmp_path, monkeypatch):
     """Messages are lost, one worker is slow, one pauses, one has left, and one is away while the process is killed."""
     whole, hit, again = (tmp_path / name for name in ("whole.txt", "hit.txt", "again.txt"))

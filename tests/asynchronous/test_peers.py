@@ -8,7 +8,7 @@ from dataclasses import replace
 import numpy as np
 import pytest
 
-from aldsgd.asynchronous.clocks import Clock
+from aldsgd.network.clocks import Clock
 from aldsgd.support.errors import ConfigError
 from aldsgd.training.start_run import trainer_for
 from experiments.running.configuration import RunConfig
@@ -16,6 +16,7 @@ from tests.asynchronous.test_virtual_time import BASE, DATA
 from tests.helpers.processes import launch
 
 
+@pytest.mark.long
 def test_pairs_average_on_any_connected_graph_and_conserve_the_sum(tmp_path):
     done = launch("peers:pairs", 4, tmp_path, 120)
     assert json.loads((tmp_path / "codes.json").read_text()) == [0] * 4, done.stderr
@@ -24,12 +25,14 @@ def test_pairs_average_on_any_connected_graph_and_conserve_the_sum(tmp_path):
     assert (distance < 0.5).all() and (sent > 4 * 20 * 650 * 8).all()
 
 
+@pytest.mark.long
 def test_a_server_between_processes_learns(tmp_path):
     done = launch("peers:server", 2, tmp_path, 120)
     assert json.loads((tmp_path / "codes.json").read_text()) == [0] * 2, done.stderr
     assert (np.load(tmp_path / "peers_server.npy")[:, 4] < 1.5).all()
 
 
+@pytest.mark.long
 def test_a_server_goes_on_from_a_checkpoint_at_the_rate_where_it_was(tmp_path):
     done = launch("peers_resumed", 2, tmp_path, 120)
     assert json.loads((tmp_path / "codes.json").read_text()) == [0] * 2, done.stderr
@@ -47,6 +50,7 @@ def test_what_an_asynchronous_method_would_pass_over_is_refused(real):
             trainer_for(config.algorithm(3), config.build(DATA), DATA, config.settings())
 
 
+@pytest.mark.long
 def test_a_killed_process_ends_the_others_with_one_sentence(tmp_path):
     began = time.monotonic()
     done = launch("peers:pairs:killed", 4, tmp_path, 120)

@@ -12,13 +12,13 @@ import torch
 from torch import nn
 from torch.nn.functional import cross_entropy
 
-from aldsgd.asynchronous.clocks import Clock, ComputeTimes, SynchronousClock
 from aldsgd.asynchronous.events import Events
 from aldsgd.data.datasets import load
 from aldsgd.data.shards import normalise
 from aldsgd.graphs.links import AllReduce, Broadcast, Link, Pairs
 from aldsgd.method.iteration import started
 from aldsgd.method.step import Exchange, Gossip, Meter, Step
+from aldsgd.network.clocks import Clock, ComputeTimes, SynchronousClock
 from aldsgd.support.errors import ConfigError
 from aldsgd.training.settings import Settings
 from aldsgd.training.start_run import trainer_for
@@ -273,6 +273,7 @@ FAULTY = dict(
 )  # fmt: skip
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     "changes",
     [FAULTY, dict(method="async_server", workers=4, epochs=5, times="pareto", message_loss=0.3, model="resnet_small",

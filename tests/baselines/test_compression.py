@@ -8,7 +8,7 @@ import pytest
 import torch
 
 from aldsgd import Data
-from aldsgd.al_dsgd_variants import ALDSGD
+from aldsgd.al_dsgd import ALDSGD
 from aldsgd.graphs import paper_graph, paper_set
 from aldsgd.graphs.links import AllReduce, Link
 from aldsgd.graphs.schedules import hypercube
@@ -102,6 +102,7 @@ def test_of_a_long_row_the_same_entries_are_kept_however_they_are_sought():
             assert (kept != 0).sum() <= k and bool(((kept == row) | (kept == 0) | row.isnan()).all())
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("bits", [1, 4])
 def test_qsgd_is_unbiased_where_it_says_so_and_its_levels_are_those_of_the_norm(bits):
     v = torch.tensor(np.random.default_rng(2).normal(size=50))
@@ -141,6 +142,7 @@ def test_draws_are_uniform_and_belong_to_seed_worker_and_step():
 # CHOCO-SGD
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("codec", [None, *CODECS.values()], ids=["none", *CODECS])
 def test_choco_equals_its_transcription(codec):
     graph, problem = random_graph(6, 3), Quadratics(6, p=12, seed=3)
@@ -170,6 +172,7 @@ def test_without_compression_it_is_combine_while_adapting_after_a_first_step_wit
         np.testing.assert_allclose(x, first, rtol=0, atol=1e-12)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("codec", CODECS.values(), ids=CODECS)
 def test_the_mean_moves_as_without_gossip_and_agreement_is_reached(codec):
     problem, core = Quadratics(6, p=12), DPSGD(random_graph(6, 5))
@@ -214,6 +217,7 @@ def test_a_momentum_in_the_core_is_kept():
 # BEER and MoTEF
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("codec", [None, *CODECS.values()], ids=["none", *CODECS])
 @pytest.mark.parametrize("beta", [0.0, 0.8])
 def test_beer_and_motef_equal_their_transcription(beta, codec):
@@ -271,6 +275,7 @@ def test_without_compression_beer_is_gradient_tracking_after_a_first_step_alone(
     np.testing.assert_array_equal(without, end(BEER(core, Sparse(2), 0.3), problem))
 
 
+@pytest.mark.long
 def test_compressed_tracking_reaches_the_optimum_with_a_constant_rate_and_choco_does_not():
     core, problem = DPSGD(random_graph(6, 5), weights="metropolis"), Quadratics(6, noise=0.0)
     gaps = [

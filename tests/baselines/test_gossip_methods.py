@@ -7,7 +7,6 @@ import pytest
 import torch
 
 from aldsgd.al_dsgd import ALDSGD
-from aldsgd.compat import identity as old_identity
 from aldsgd.graphs import Rotation, complete, paper_graph, ring
 from aldsgd.support.errors import ConfigError
 from baselines.allreduce import AllReduce
@@ -118,6 +117,7 @@ METHODS = {
 }
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("seed", range(3))
 @pytest.mark.parametrize("name", list(METHODS))
 def test_every_method_equals_its_transcription(name, seed):
@@ -247,6 +247,7 @@ def test_exact_diffusion_is_d2_with_the_lazy_matrix():
     )
 
 
+@pytest.mark.long
 def test_corrected_methods_reach_the_optimum_with_a_constant_rate_and_dpsgd_does_not():
     problem, graph = Quadratics(6, seed=5, noise=0.0), random_graph(6, 5)
     core = DPSGD(graph, weights="metropolis")
@@ -418,10 +419,3 @@ def test_python_says_what_to_write_where_a_core_has_weights_below_zero(make):
     with warnings.catch_warnings():
         warnings.simplefilter("error")
         make(DPSGD(paper_graph(53.8), weights="metropolis"))
-
-
-def test_a_class_with_a_new_name_has_the_old_one_too():
-    with pytest.warns(DeprecationWarning):
-        from baselines.annealed import AnnealedConsensus
-    assert AnnealedConsensus is AdaptiveConsensus
-    assert old_identity.RENAMED == {"AnnealedConsensus": AdaptiveConsensus.__name__}

@@ -110,6 +110,7 @@ def trained(tmp_path_factory) -> tuple[Path, Path]:
     return folder, csv
 
 
+@pytest.mark.long
 def test_a_method_of_ones_own_is_one_file(trained):
     folder, _ = trained
     trains(folder, "easgd:EASGD", "--tau", "3")

@@ -48,6 +48,7 @@ def test_the_page_s_checker_confirms_each_from_its_equation(name, tmp_path, monk
     np.testing.assert_allclose(steps, json.loads((FOLDER / f"{name}.json").read_text())["models"], rtol=0, atol=1e-11)
 
 
+@pytest.mark.long
 def test_the_library_does_what_is_recorded():
     assert [text for text, right in check.own() if not right] == []
 

@@ -53,6 +53,7 @@ def error_of(name, root, **options):
     return str(caught.value)
 
 
+@pytest.mark.long
 @pytest.mark.filterwarnings("error")
 @pytest.mark.parametrize("write", sets.WRITERS)
 @pytest.mark.parametrize("name", NAMES)

@@ -10,7 +10,7 @@ from torch import nn
 from torch.nn import functional as F
 from torch.utils.data import TensorDataset
 
-from aldsgd.al_dsgd_variants import ALDSGD
+from aldsgd.al_dsgd import ALDSGD
 from aldsgd.data import tasks
 from aldsgd.data.datasets import Data, load
 from aldsgd.data.heterogeneity import label_noise
@@ -83,6 +83,7 @@ def check_worst_and_best(result, metric, more_is_better):
     assert final[f"mean_{metric}"] == pytest.approx(np.mean(values)) and low < high
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("loss", [None, F.l1_loss, F.huber_loss, nn.SmoothL1Loss(beta=0.5), F.mse_loss])
 @pytest.mark.parametrize("data", [regression(), regression(3, shift=5.0)], ids=["one output", "three"])
 def test_regression_is_measured_as_by_scikit_learn(data, loss):
@@ -163,6 +164,7 @@ def slow_tokens(model, inputs, targets):
     return right / count, np.exp(surprise / count)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("smoothed", [False, True])
 def test_tokens_are_classified_one_by_one(smoothed):
     data = sequences(per_token=True)
@@ -183,6 +185,7 @@ def test_tokens_are_classified_one_by_one(smoothed):
     check_worst_and_best(result, "perplexity", False)
 
 
+@pytest.mark.long
 def test_a_text_is_learnt(tmp_path):
     data = load(writing(tmp_path))
     build = lambda: models.build("gru", data.outputs, data.shape, data.task, data.vocabulary)  # noqa: E731
@@ -200,6 +203,7 @@ def test_a_text_is_learnt(tmp_path):
     assert result.final["averaged_perplexity"] < unigram
 
 
+@pytest.mark.long
 def test_several_workers_train_a_gpt_on_a_text(tmp_path):
     # Words of one length would stand at the same places in every window, where a GPT that knows places finds them.
     data = load(writing(tmp_path, ["a", "bc", "dcb", "acdab"])).subset(64, 8)

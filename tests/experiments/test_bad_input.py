@@ -32,6 +32,7 @@ ROOT = Path(__file__).parents[2]
 CASES = [tuple(line.split(" | ")) for line in (ROOT / "tests" / "refused.txt").read_text().splitlines()]
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("options, said", CASES, ids=[options for options, _ in CASES])
 def test_is_refused_in_one_line(tmp_path, options, said):
     ended = call(run, *SHORT, "--results", tmp_path / "results", *options.split(" "))
@@ -113,6 +114,7 @@ def command_lines(draw) -> list[str]:
     return [f"--{name}={draw(st.sampled_from(kind.split()))}" for name, kind in zip(names, kinds, strict=True)]
 
 
+@pytest.mark.long
 def test_any_options_train_or_are_refused():
     codes = []
 
@@ -275,6 +277,7 @@ def test_a_whole_run_of_other_data_is_not_taken_for_this_ones(tmp_path, monkeypa
 CONFIG = RunConfig(model="logistic", train_images=64, test_images=16, batch=8, epochs=3, lr=0.1)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     "changes, said",
     [

@@ -23,6 +23,8 @@ from experiments.tools.bench.ranks import on_ranks
 from tests.helpers import launched
 from tests.helpers.calling import call, files
 
+pytestmark = pytest.mark.long
+
 ROW = {"what": "nothing", "value": 1.0, "reference": None, "unit": "ms", "ratio": None, "bar": None, "met": None}
 
 
@@ -157,7 +159,6 @@ def test_every_part_between_processes_measures(monkeypatch, tmp_path):
         assert ended.code == 0 and len(pd.read_csv(f"mine/bench/{name}.csv")) == rows, ended.err
 
 
-@pytest.mark.long
 def test_new_processes_give_what_rank_0_found_or_say_that_one_failed(capsys):
     assert on_ranks(2, getattr, "rank") == 0
     with pytest.raises(ConfigError, match="'getattr' failed on 1 processes"):

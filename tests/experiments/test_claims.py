@@ -21,6 +21,8 @@ from experiments.report.inventory import cost
 from experiments.report.runs import experiment
 from tests.helpers.second import records
 
+pytestmark = pytest.mark.long
+
 CLAIMS = claims()
 ROOT = Path(__file__).parents[2]
 UP, DOWN, OPEN = Interval(0.03, 0.01, 5), Interval(-0.03, 0.01, 5), Interval(0.01, 0.02, 5)

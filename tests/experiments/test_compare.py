@@ -128,6 +128,7 @@ def test_no_curve_joins_tests_on_different_samples(tmp_path, monkeypatch):
     assert "Curves are evaluated on 200 test images" in told and "evaluated" not in untold
 
 
+@pytest.mark.long
 def test_a_single_test_is_its_own_curve(tmp_path):
     """Of runs that took a part of the images before the last test, but had no test before it."""
     for method, epochs in (("dpsgd", 1), ("single", 3)):
@@ -247,6 +248,7 @@ def test_a_table_for_a_program_holds_no_paths_of_figures(store, tmp_path):
     assert len(pd.read_csv(StringIO(ended.out), comment="#")) == 2 and str(tmp_path / "compare.png") in ended.err
 
 
+@pytest.mark.long
 def test_a_name_with_dollars_is_no_formula(store, tmp_path):
     for width in ("7", "3.5"):
         ended = call(compare, "$x^{2$@method=dpsgd,graph=ring", "$a$_@method=my.module:Mine", "--results", store,

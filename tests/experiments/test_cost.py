@@ -17,6 +17,7 @@ def files() -> dict[str, dict]:
     return records(ROOT)
 
 
+@pytest.mark.long
 def test_hours_are_those_of_the_records_and_no_run_counts_twice(files):
     rows = {row["experiment"]: row for row in cost(ROOT).rows.to_dict("records")}
     counted: set[str] = set()

@@ -8,11 +8,10 @@ import numpy as np
 import pytest
 
 from aldsgd.support.errors import ConfigError
-from experiments.report import gains
+from experiments.report import gains, verdicts
+from experiments.report.claimed import BUDGET, claims_of, search_of
 from experiments.report.comparison import at_any_rate
 from experiments.report.runs import Experiment
-from experiments.shared import verdicts
-from experiments.shared.claimed import BUDGET, claims_of, search_of
 from experiments.studies.other_methods import referee
 from experiments.tools.pack import pack
 from tests.helpers.calling import call
@@ -53,6 +52,7 @@ def check(folder: Path) -> None:
         assert all(at_any_rate(one.run.config, theirs[0].run.config) for one in ours), "another condition"
 
 
+@pytest.mark.long
 def test_what_is_entered_follows_the_rule_and_so_does_the_file_of_a_run_of_ones_own(tmp_path, monkeypatch):
     for entered in ENTRIES.glob("*/"):
         check(entered)

@@ -21,6 +21,7 @@ def cells(name: str) -> dict[str, dict[str, str]]:
     return {first: dict(zip(head[1:], others, strict=True)) for first, *others in rows}
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("name", EXCERPTS)
 def test_every_row_and_column_shows_something(name):
     found = cells(name)

@@ -5,6 +5,7 @@ import json
 import re
 import subprocess
 import sys
+from dataclasses import replace
 from pathlib import Path
 from types import SimpleNamespace
 
@@ -18,7 +19,7 @@ from aldsgd.records.listings import load_experiment, write_experiment
 from aldsgd.records.store import RunStore
 from baselines.discovery import VARIANTS
 from experiments import communication as traffic_of
-from experiments.all import experiments, missing, plan
+from experiments.all import labelled, plan_commands
 from experiments.report.links import seconds_on
 from experiments.report.runs import Entry, Experiment, Runs, rate_of
 from experiments.report.tables.communication import target_of
@@ -26,6 +27,7 @@ from experiments.report.tables.searches import chosen
 from experiments.report.tables.who_leads import mean_gain, times
 from experiments.running import one_run
 from experiments.running.configuration import RunConfig
+from experiments.running.forecast import missing_runs
 from experiments.running.one_run import prepare, train_run
 from experiments.running.options import Execution
 from experiments.searches.leader_rates import at
@@ -48,15 +50,22 @@ from experiments.shared.setups.paper import islands
 from experiments.studies.leader_choice import equal_time
 from experiments.studies.leader_choice.proposal import less_best
 from experiments.studies.robustness import half_rates
-from experiments.study.catalogue import script_modules
+from experiments.study.catalogue import listed_study, script_modules
 from figures import all as figures
 from figures import style
 from figures.extended import baseline_audit as audit
 from figures.extended import communication as traffic
 from tests.helpers.calling import surroundings
 
+pytestmark = pytest.mark.long
+
 ROOT = Path(__file__).parents[2]
-EXPERIMENTS = tuple(experiments())
+EXPERIMENTS = tuple(name for name in script_modules() if listed_study(name).in_all)
+
+
+def plan(names, options):
+    plans, _ = plan_commands({name: [replace(listed_study(name), last=())] for name in names}, options, "results")
+    return {name: list(run_list.runs) for name, (run_list,) in plans.items()}
 
 
 @pytest.fixture(scope="module")
@@ -68,7 +77,7 @@ def smoke(tmp_path_factory):
     store = RunStore(root)
     with pytest.MonkeyPatch.context() as patch:
         patch.setattr(one_run, "environment", surroundings)
-        for _, _, config in missing(entries, store):
+        for _, _, config in missing_runs(store, labelled(entries)):
             train_run(store, config, execution)
     for name, runs in entries.items():
         conditions = conditions_of(script_modules()[name].configurations, "smoke")

@@ -35,6 +35,8 @@ from experiments.shared.setups.heterogeneous import spread_rates
 from experiments.study.catalogue import script_modules
 from tests.helpers import warm
 
+pytestmark = pytest.mark.long
+
 ROOT = Path(__file__).parents[2]
 ENVIRONMENT = {**os.environ, "OMP_NUM_THREADS": "1"}
 

@@ -61,6 +61,7 @@ def test_the_paper_preset_names_its_time_and_the_cheaper_choices_before_torch_is
         assert f"\n  {choice} " in said
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("script", ["run", "quickstart --preset smoke", "all --preset smoke --only degree_effect"])
 def test_a_short_job_gets_its_time_and_no_advice(tmp_path, script):
     said = printed_before_torch(*f"experiments.{script}".split(), "--results", tmp_path)
@@ -122,6 +123,7 @@ def test_the_stopwatch_leaves_out_the_first_step_and_evaluations(clock):
     assert paces == [Pace(2.0, 44, 100)]
 
 
+@pytest.mark.long
 def test_a_script_prints_the_speed_that_it_measures(tmp_path, monkeypatch):
     monkeypatch.setattr(forecasting, "MEASURE_SECONDS", 0.0)
     monkeypatch.setattr(forecasting, "REPEAT_SECONDS", 0.0)

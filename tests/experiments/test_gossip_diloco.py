@@ -95,6 +95,7 @@ def test_each_verdict_follows_from_the_log():
         assert row["verdict"] == ("holds" if mean + half < limit else contrary)
 
 
+@pytest.mark.long
 def test_preset_smoke_trains_is_drawn_and_decides_nothing(tmp_path):
     entries = study.configurations("smoke", 0)
     for _, config, _ in entries:

@@ -7,7 +7,7 @@ import pytest
 import torch
 
 from aldsgd.support.errors import ConfigError
-from experiments.shared import offline_machines as travel
+from experiments.cli import offline_machines as travel
 from experiments.tools import half_hour
 from tests.helpers.calling import call
 

@@ -6,9 +6,9 @@ from types import SimpleNamespace
 import pandas as pd
 import pytest
 
-from aldsgd.asynchronous.clocks import Clock, ComputeTimes, SynchronousClock
 from aldsgd.graphs.links import AllReduce, Link, Pairs
 from aldsgd.method.step import Exchange, Gossip, Meter, Step
+from aldsgd.network.clocks import Clock, ComputeTimes, SynchronousClock
 from aldsgd.records.listings import lists
 from experiments.report.runs import experiment, rate_of
 from experiments.report.tables import language as language_tables

@@ -135,6 +135,7 @@ def test_al_dsgd_minus_the_control_averages_almost_zero_over_the_last_ten_evalua
     assert (difference.idxmax() == 200).all()
 
 
+@pytest.mark.long
 def test_the_script_gives_each_verdict_as_soon_as_its_runs_are_copied_in(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     for trial in list(main_result.trials("mid"))[:3]:

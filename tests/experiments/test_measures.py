@@ -21,6 +21,7 @@ def ends(values: pd.Series) -> tuple[float, float]:
     return values.mean(), stats.t.ppf(0.975, 4) * values.std() / 5**0.5
 
 
+@pytest.mark.long
 def test_bytes_to_the_target_as_by_hand():
     """The target and what shall reach it are of the same images: all tests but the last."""
     runs = read(RESULTS, "communication").query("condition == 'own rates' and graph == 'paper:53.8'")
@@ -44,6 +45,7 @@ def test_bytes_to_the_target_as_by_hand():
             assert (saving.mean, saving.half_width) == pytest.approx(ends(ours / spent(**plain) - 1))
 
 
+@pytest.mark.long
 def test_gains_of_leaders_on_sparse_and_dense_graphs_as_by_hand():
     cells, worst = read(RESULTS, "sparsity").query("graphs == 3"), last("worst_accuracy")
     gains = {

@@ -18,14 +18,16 @@ from aldsgd.support.errors import ConfigError
 from aldsgd.training.trainer import Trainer
 from aldsgd.workers import models
 from experiments import paper_grid
-from experiments.report.paper import grid as grid_report
-from experiments.running import paper_plan
+from experiments.cli import grid as grid_report
+from experiments.cli import paper_plan
 from experiments.running.command import Session
 from experiments.study.catalogue import load_study
 from experiments.study.lookup import find_runs
 from tests.helpers.calling import call
 from tests.helpers.made_up_runs import write_run
 from tests.helpers.pretended_gpu import GPU
+
+pytestmark = pytest.mark.long
 
 ROOT = Path(__file__).parents[2]
 #: What a machine that trains need not have: all that is asked for, but torch and NumPy.

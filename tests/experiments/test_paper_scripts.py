@@ -70,6 +70,7 @@ def test_the_two_comparisons_are_what_their_names_say(script, preset):
             assert baseline.method != "dpsgd_released" and config.but(method=baseline.method).key == baseline.key
 
 
+@pytest.mark.long
 @every_script
 def test_a_script_shows_the_recorded_runs_without_data_and_changes_nothing(script, tmp_path):
     before = sorted((ROOT / "results").rglob("*"))

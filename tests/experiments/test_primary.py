@@ -21,6 +21,8 @@ from experiments.shared.rates import OWN_RATES
 from experiments.shared.scales import TWICE
 from tests.helpers.second import area, last, read, series
 
+pytestmark = pytest.mark.long
+
 ROOT = Path(__file__).parents[2]
 MAIN = ("D-PSGD", "MATCHA", "all-reduce", "AL-DSGD on D-PSGD", "AL-DSGD, three graphs", "AL-DSGD on MATCHA")
 GOSSIP = {"D-PSGD": "dpsgd", "AL-DSGD on D-PSGD": "aldsgd"}
@@ -156,7 +158,6 @@ def test_a_second_computation_gives_the_same(made_up):
     assert len(agree(made_up)) == len(PRIMARY)
 
 
-@pytest.mark.long
 def test_a_second_computation_of_the_committed_runs_gives_the_same():
     assert agree(ROOT / "results") == {one.name for one in PRIMARY}
 

@@ -14,8 +14,8 @@ import pytest
 from scipy import stats
 
 import paper_tables
-from aldsgd.records import RunStore
 from aldsgd.records.listings import lists, write_experiment
+from aldsgd.records.store import RunStore
 from aldsgd.support.errors import ConfigError
 from aldsgd.support.statistics import Interval
 from experiments import final_accuracy, main_result
@@ -98,6 +98,7 @@ if listing(ROOT / "results", "published")["runs"]:
     STORES.append(committed)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("store", STORES)
 def test_pandas_and_scipy_find_the_same_differences_and_verdict(store, tmp_path):
     root = store(tmp_path)
@@ -286,6 +287,7 @@ def test_the_recorded_headline_and_what_is_said_of_it_follow_from_the_rows_of_th
     assert all(ends[run].max() - ends[run].min() < 0.6 for run in (*ours, *theirs))
 
 
+@pytest.mark.long
 def test_long_runs_never_take_the_place_of_those_that_the_pages_show(tmp_path):
     """A list of preset long beside the packed ones of preset mid."""
     shutil.copytree(ROOT / "results" / "experiments", tmp_path / "experiments")
@@ -372,6 +374,7 @@ def test_the_public_log_has_its_source():
     assert (log["workers_0_and_4"] < log["other_six"]).all()
 
 
+@pytest.mark.long
 def test_what_is_said_of_leaders_set_otherwise_follows_from_the_rows_of_the_workers():
     """By the rule in the head of ``doubts``, and what weakens it: another rate, and Holm's correction."""
     runs = read(ROOT / "results", "doubts").query("seed < 5")

@@ -18,8 +18,8 @@ from aldsgd.records.listings import write_experiment
 from aldsgd.support.errors import ConfigError
 from aldsgd.support.statistics import LEVEL, Interval
 from baselines.discovery import METHODS, VARIANTS
-from experiments.shared import verdicts
-from experiments.shared.claimed import (
+from experiments.report import verdicts
+from experiments.report.claimed import (
     BUDGET,
     CLAIMS,
     CONDITIONS,
@@ -39,6 +39,8 @@ from figures.studies import referee as figure
 from tests.helpers.calling import call
 from tests.helpers.pretended_runs import as_if_trained, record
 from tests.helpers.second import last, read, series
+
+pytestmark = pytest.mark.long
 
 ROOT = Path(__file__).parents[2]
 PLACES = referee.places(CLAIMS, "cpu")

@@ -109,6 +109,7 @@ def test_damaged_data_is_named(tmp_path):
     assert ended.refused and "ubyte" in ended.err
 
 
+@pytest.mark.long
 def test_quickstart_as_a_user_runs_it(tmp_path):
     """As a subprocess: the table on stdout; then the facts that hold at any length of training."""
     done = warm.run(["-m", "experiments.quickstart", "--preset", "smoke", "--seeds", "0", "--results", tmp_path], ROOT)
@@ -215,6 +216,7 @@ def test_every_script_has_help(monkeypatch, capsys, name):
     assert source.split('"""')[1].splitlines()[0] in out
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("name", [name for name in SCRIPTS if "script(__file__" in SOURCES[name]])
 def test_a_smoke_preset_never_touches_the_results(monkeypatch, capsys, tmp_path, name):
     """Its runs and its list are in a folder of the cache, unless it is told another; nothing appears elsewhere."""
@@ -299,6 +301,7 @@ def test_every_committed_run_is_found_by_its_configuration():
     assert len(store.runs()) > 2400 and len(found) > 1400
 
 
+@pytest.mark.long
 def test_a_reader_that_has_enough_ends_the_script_quietly():
     code = f"{sys.executable} -m experiments.quickstart --preset cpu | head -1"
     done = subprocess.run(["bash", "-o", "pipefail", "-c", code], cwd=ROOT, capture_output=True, text=True)
@@ -313,6 +316,7 @@ def test_a_run_has_no_presets(monkeypatch, tmp_path):
     assert execution(run_parser("").parse_args([]), OWN).results == "my_results"
 
 
+@pytest.mark.long
 def test_what_is_recorded_is_shown_and_what_is_not_is_trained_at_preset_cpu(monkeypatch, capsys, tmp_path):
     made = []
     monkeypatch.setattr(
@@ -421,6 +425,7 @@ print(*{"torch", "matplotlib", "networkx", "pandas"} & {*sys.modules})
 """
 
 
+@pytest.mark.long
 def test_help_loads_nothing_large():
     """Of figures and of every script, which also shows that importing any of them does not."""
     own = [name for name in SCRIPTS if "/bench/" not in name]

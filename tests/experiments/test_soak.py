@@ -10,6 +10,8 @@ from aldsgd.support.errors import ConfigError
 from experiments.tools.soak import configured, differs, drawn, soak, wrong
 from tests.helpers import warm
 
+pytestmark = pytest.mark.long
+
 ROOT = Path(__file__).parents[2]
 
 

@@ -44,6 +44,7 @@ def whole(tmp_path_factory):
     return rows(results)
 
 
+@pytest.mark.long
 def test_each_signal_stops_a_command_with_one_line_and_it_resumes(tmp_path, whole):
     for name, step, code, said in (
         ("SIGINT", 6, 130, "stopped by Ctrl-C; checkpoint written after step 7 of epoch 1 of 2"),
@@ -73,6 +74,7 @@ def test_tasks_leak_no_semaphore_where_multiprocessing_spawns_as_on_macos(tmp_pa
     assert "exit codes [0, 0]" in done.stdout and "semaphore" not in done.stderr, done.stderr
 
 
+@pytest.mark.long
 def test_a_signal_to_one_task_of_srun_stops_both_and_they_resume_bit_for_bit(tmp_path):
     assert "exit codes [0, 0]" in (done := start(tmp_path / "whole", tasks=2)).stdout, done.stderr
     assert RunStore(tmp_path / "whole").runs()[0].meta["extra"]["processes"] == 2
@@ -91,6 +93,7 @@ def test_a_signal_to_one_task_of_srun_stops_both_and_they_resume_bit_for_bit(tmp
     assert alone == pytest.approx(both, rel=1e-4)
 
 
+@pytest.mark.long
 def test_a_run_in_real_time_stops_at_the_end_of_its_epoch(tmp_path):
     options = "--method", "adpsgd", "--real", "--workers", 2, "--graph", "line", "--train-images", 40
     done = start(tmp_path, *options, signal="SIGTERM:25:1:self", tasks=2)

@@ -13,12 +13,38 @@ from aldsgd.support import commands, console
 from experiments.all import select_commands
 from experiments.study.catalogue import script_modules
 from figures import all as all_figures
-from tests.compat.test_released import LISTINGS
 from tests.experiments.test_tables import network_row
 from tests.helpers.studies import run_study
 from tests.test_readme import listing
 
 ROOT = Path(__file__).resolve().parents[2]
+CONFIGURATIONS = '''"""Does D-PSGD reach a higher accuracy with a larger learning rate?
+
+This script trains D-PSGD with two learning rates, using 8 workers on the paper's 53.8 % graph and
+five seeds. We expect the 95 % confidence interval of the difference, paired by seed, to lie
+above zero.
+
+    python -m experiments.larger --data DIR
+
+Topic: Learning rates: is a larger one better?
+"""
+
+from experiments.report.columns import ENDS, Column, by_label
+from experiments.shared.scales import SMALL, Entry, method
+from experiments.running.script import script
+
+
+def configurations(preset: str, seed: int) -> list[Entry]:
+    """Return one configuration per learning rate, with a label such as "lr 0.1"."""
+    base = method(SMALL[preset].but(seed=seed), "D-PSGD")
+    return [(f"lr {lr:g}", base.but(lr=lr)) for lr in (0.1, 0.2)]
+
+
+table = by_label([*ENDS, Column.less("mean, minus at 0.1", lambda row: row.runs.select(lr=0.1), "mean")])
+
+if __name__ == "__main__":
+    script(__file__, __doc__, configurations, table=table)
+'''
 
 
 @pytest.fixture
@@ -50,7 +76,7 @@ def test_a_new_study_needs_one_file(larger, tmp_path):
     assert tmp_path / "out" / "larger.pdf" in all_figures.draw(tmp_path / "mine", tmp_path / "out")
 
 
-@pytest.mark.parametrize("larger", [LISTINGS["e499cb71", "study"]], indirect=True, ids=["e499cb71"])
+@pytest.mark.parametrize("larger", [CONFIGURATIONS], indirect=True, ids=["configurations"])
 def test_a_study_of_configurations_needs_one_file(larger, tmp_path):
     assert "larger" in select_commands()
     assert "  larger                is a larger one better?" in console.listed()

@@ -290,6 +290,7 @@ def test_a_difference_is_to_one_label_of_one_metric_on_what_was_tested(tmp_path)
         paper_tables.table("mixed", tmp_path)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("better", ["higher", "lower"])
 def test_metrics_that_are_no_accuracy_are_plain_numbers(tmp_path, better):
     entries = []
@@ -452,6 +453,7 @@ def test_a_bad_out_is_noticed_before_the_work(small, tmp_path, monkeypatch, caps
     assert capsys.readouterr().err.count("\n") == 2
 
 
+@pytest.mark.long
 def test_a_full_disk_keeps_what_was_there(small, tmp_path, monkeypatch, capsys):
     (tmp_path / "table.md").write_text("old")
 
@@ -468,6 +470,7 @@ def test_a_full_disk_keeps_what_was_there(small, tmp_path, monkeypatch, capsys):
     assert (tmp_path / "table.md").read_text() == "old"
 
 
+@pytest.mark.long
 @pytest.mark.skipif(not Path("/dev/full").exists(), reason="no device that is always full")
 def test_a_full_standard_output(small):
     command = [sys.executable, "paper_tables.py", "--results", str(small)]

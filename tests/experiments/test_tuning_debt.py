@@ -11,8 +11,8 @@ import pytest
 from aldsgd.records.listings import write_experiment
 from aldsgd.records.store import RunStore
 from experiments.report import gains
+from experiments.report.claimed import CLAIMS, CONDITIONS, looks
 from experiments.report.tables import tuning_debt as tuning_debt_tables
-from experiments.shared.claimed import CLAIMS, CONDITIONS, looks
 from tests.helpers.pretended_runs import record
 
 ROOT = Path(__file__).parents[2]
@@ -52,6 +52,7 @@ def best_of(found: pd.DataFrame, tried: int) -> float:
     return float(np.median([judged(draw) for draw in combinations(range(len(values)), tried)]))
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("method", CHECKED)
 def test_every_draw_gives_the_same_curve(recorded, method):
     claim = next(one for one in CLAIMS if one.method == method)

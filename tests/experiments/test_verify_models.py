@@ -27,6 +27,7 @@ def results(trained, tmp_path):
     return shutil.copytree(trained / "results", tmp_path / "results")
 
 
+@pytest.mark.long
 def test_the_worst_worker_is_stored_in_half_precision_and_agrees(trained, results, monkeypatch):
     monkeypatch.setattr(verify_models, "TOLERANCE", 0.3)  # one of the few test digits may flip in half precision
     ended = call(verify_models, "--results", results, "--add", *(trained / "saved").iterdir())

@@ -172,6 +172,7 @@ def test_a_figure_without_a_script_of_its_name_is_found_in_its_subfolder(name, m
     assert all_figures.figure_of(name) is import_module(f"figures.{module}").draw
 
 
+@pytest.mark.long
 def test_all_figures(tmp_path, capsys):
     """Each listing is drawn by the module of its name, others as an overview; what is missing is said."""
     entry = record(tmp_path, "D-PSGD", 0, [network_row(0.5, 0.6, 0.7, 1.0, 1)])
@@ -204,6 +205,7 @@ def test_figure_errors_take_one_line(store, tmp_path, capsys):
         assert error.count("\n") == 1 and words in error
 
 
+@pytest.mark.long
 def test_a_method_that_nobody_knows_is_in_tables_and_figures(tmp_path):
     entries = []
     for seed in range(5):

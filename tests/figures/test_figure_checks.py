@@ -22,6 +22,8 @@ from figures.theory import common as theory_common
 from tests.experiments.test_tables import network_row, record
 from tests.helpers.studies import PAPER_OUTPUTS
 
+pytestmark = pytest.mark.long
+
 ROOT = Path(__file__).resolve().parents[2]
 RESULTS = ROOT / "results"
 #: Curves that leave their panel on purpose: what no longer trains, far below the rest.

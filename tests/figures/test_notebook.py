@@ -20,6 +20,8 @@ from experiments.report.runs import Experiment
 from figures import explore
 from tests.helpers.calling import SHORT, call
 
+pytestmark = pytest.mark.long
+
 ROOT = Path(__file__).parents[2]
 NOTEBOOK = ROOT / "figures" / "explore.ipynb"
 CELLS = [cell for cell in json.loads(NOTEBOOK.read_text(encoding="utf-8"))["cells"] if cell["cell_type"] == "code"]

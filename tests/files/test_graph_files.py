@@ -40,6 +40,7 @@ def node_links(graph: nx.Graph) -> dict:
     return nx.node_link_data(graph, **named)
 
 
+@pytest.mark.long
 @pytest.mark.filterwarnings("ignore:.*numbered", "ignore:.*weights", "ignore:.*are no links")
 @given(ENCODED.map(lambda t: t[1].join(t[0]).encode(t[2])) | st.binary(max_size=40), st.none() | st.integers(1, 13))
 @settings(max_examples=500, deadline=None, derandomize=True)
@@ -69,6 +70,7 @@ CELLS = st.sampled_from(
 TABLES = st.tuples(st.lists(st.lists(CELLS, max_size=5), max_size=5), st.sampled_from([",", ";", "\t", " "]))
 
 
+@pytest.mark.long
 @pytest.mark.filterwarnings("ignore")
 @given(TABLES.map(lambda table: "\n".join(map(table[1].join, table[0]))), st.sampled_from([None, 3, 4]))
 @settings(max_examples=500, deadline=None)

@@ -197,6 +197,7 @@ WORDS = st.sampled_from(
 )
 
 
+@pytest.mark.long
 @given(st.lists(WORDS, max_size=6).map("".join) | st.text(max_size=20), st.none() | st.integers(-2, 40))
 @settings(max_examples=500, deadline=None)
 def test_any_name_is_a_graph_or_one_sentence(spec, workers):
@@ -209,6 +210,7 @@ def test_any_name_is_a_graph_or_one_sentence(spec, workers):
         assert_matchings(graph.matchings, graph.edges)
 
 
+@pytest.mark.long
 def test_a_graph_of_the_largest_size_is_built():
     assert len(exponential(4096).edges) == 4096 * 11 + 2048
     assert len(complete(1024).edges) == 523_776

@@ -44,6 +44,7 @@ GRAPHS += [nx.path_graph(5), nx.star_graph(4), nx.wheel_graph(6), nx.petersen_gr
 GRAPHS += [nx.gnp_random_graph(7, 0.5, seed=seed) for seed in range(5)]
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("separator", [" ", ","])
 @pytest.mark.parametrize("form", ["plain", "from 1", "with a count", "with itself", "printed"])
 def test_line_i_lists_the_neighbours_of_worker_i(form, separator, read):

@@ -583,6 +583,7 @@ def test_numbers_of_a_database_have_decimal_points():
     np.testing.assert_array_equal(measured(frame["x"], Spelling(), "x", "t").values, [1.125, np.nan, 2.25])
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(("content", "options", "said"), TABLES.values(), ids=TABLES)
 def test_a_table_reads_right_or_says_why(content, options, said, tmp_path):
     (tmp_path / "t.csv").write_bytes(content if isinstance(content, bytes) else content.encode())

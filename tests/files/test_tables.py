@@ -117,6 +117,7 @@ def plain(tmp_path_factory):
     return data
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("content", WRITTEN.values(), ids=WRITTEN)
 def test_a_table_written_in_another_way_reads_the_same(content, plain, tmp_path):
     (tmp_path / "flats.csv").write_text(content, encoding="utf-8")
@@ -532,6 +533,7 @@ def test_many_rows_are_standardised_exactly(tmp_path):
     np.testing.assert_allclose(inputs.std(dim=0, correction=0), [1, 0], atol=1e-6)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("visits", [1, 2, 20])
 def test_an_id_of_text_takes_memory_by_the_rows(visits, tmp_path):
     rows = 5000

@@ -123,13 +123,11 @@ def test_files_are_matched_by_their_labels(tmp_path):
     assert sequence.names == ("a", "b", "c") and np.array_equal(*sequence.matrices)
 
 
-def test_the_released_reader_still_reads_a_pipe():
-    from aldsgd.files.matrix_file import read_matrix
-
+def test_a_matrix_is_read_from_a_pipe():
     reader, writer = os.pipe()
     os.write(writer, b"1 0\n0 1\n")
     os.close(writer)
-    assert np.array_equal(read_matrix(f"/dev/fd/{reader}"), np.eye(2))
+    assert np.array_equal(as_sequence(f"/dev/fd/{reader}").matrices[0], np.eye(2))
     os.close(reader)
 
 

@@ -66,6 +66,7 @@ def coloured(topology):
 # Matchings
 
 
+@pytest.mark.long
 @given(simple_graphs())
 @settings(max_examples=300, deadline=None)
 def test_matchings_of_any_simple_graph(graph):

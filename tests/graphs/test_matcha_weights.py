@@ -99,6 +99,7 @@ def test_expected_matcha_against_all_activations(graph, data):
 # MATCHA's solution
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("budget", [0.1, 0.5, 0.9])
 @pytest.mark.parametrize(
     "graph",
@@ -193,6 +194,7 @@ def test_matcha_without_edges():
     assert (alone.probabilities, alone.alpha, alone.rho) == ((), 0, pytest.approx(1, abs=1e-12))
 
 
+@pytest.mark.long
 def test_matcha_of_64_workers():
     # The trace bounds lambda_2 by n sum_j p_j / (n - 1), which only equal p_j reach; E[W^T W] then has one eigenvalue
     # 1 - 2 alpha c n + alpha^2 (c^2 n^2 + 2 c (1 - c) n), least at alpha = 1 / (c n + 2 (1 - c)).

@@ -3,7 +3,7 @@
 import numpy as np
 import pytest
 
-from aldsgd.al_dsgd_variants import ALDSGD
+from aldsgd.al_dsgd import ALDSGD
 from aldsgd.graphs import complete, line, ring
 from aldsgd.graphs.links import Arcs, Link
 from aldsgd.graphs.schedules import base, drawn, equidyn, hypercube, one_peer, parse, random_matching, shifted
@@ -155,6 +155,7 @@ def test_links_are_billed_as_many_messages_as_are_sent(name, messages):
     assert isinstance(algorithm.step(0).links, Arcs) == (name == "one_peer")
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("name", ["hypercube", "one_peer", "base:2", "base:3", "equidyn", "equidyn:1", "matching"])
 def test_every_method_takes_schedules_by_name(name):
     problem = Quadratics(8)

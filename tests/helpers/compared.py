@@ -4,8 +4,8 @@ import numpy as np
 import torch
 
 from aldsgd.al_dsgd import Averaging, Force, best_worker, maximum_degree_worker
-from aldsgd.al_dsgd_variants import Following
 from aldsgd.data.datasets import load
+from aldsgd.method.leader_variants import Following
 from aldsgd.network.one_process import LocalNetwork
 from aldsgd.network.processes import ProcessNetwork
 from aldsgd.network.world import World

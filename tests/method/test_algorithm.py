@@ -55,6 +55,7 @@ def situations(draw):
     return rng.normal(size=(n, 5)), rng.normal(size=(n, 5)), losses, active, rng
 
 
+@pytest.mark.long
 @settings(deadline=None, max_examples=150)
 @given(situations(), st.sampled_from(["closed", "neighbours"]))
 def test_released_order_equals_the_transcription(situation, candidates):
@@ -65,6 +66,7 @@ def test_released_order_equals_the_transcription(situation, candidates):
     np.testing.assert_allclose(advance(fast, x, grads, losses, 0.1), slow, rtol=0, atol=1e-12)
 
 
+@pytest.mark.long
 @settings(deadline=None, max_examples=150)
 @given(situations(), st.sampled_from(["one", "lr"]), st.sampled_from(["closed", "neighbours"]))
 def test_printed_order_equals_the_transcription(situation, force_scale, candidates):

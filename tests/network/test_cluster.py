@@ -177,6 +177,7 @@ print("imported", len(modules))
 """
 
 
+@pytest.mark.long
 @pytest.mark.skipif(sys.platform == "win32", reason="this simulates Windows elsewhere")
 def test_without_what_windows_lacks_a_run_trains_and_every_module_imports(tmp_path):
     (tmp_path / "windows.py").write_text(WINDOWS)

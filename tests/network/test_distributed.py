@@ -26,6 +26,8 @@ from tests.helpers import warm
 from tests.helpers.compared import CONFIGURATIONS, GOSSIP, METHODS, trained
 from tests.helpers.processes import ROOT, graph_algorithm, launch, walk
 
+pytestmark = pytest.mark.long
+
 STEPS, EDGES, PARAMETERS = 10, 7, 650  # 53.8 % graph A; the logistic model on digits, 64 x 10 + 10
 
 

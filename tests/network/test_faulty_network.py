@@ -8,11 +8,11 @@ import pytest
 import torch
 
 from aldsgd.al_dsgd import ALDSGD
-from aldsgd.asynchronous.clocks import Clock
 from aldsgd.data.datasets import content_hash, load
 from aldsgd.data.shards import shards_of
 from aldsgd.graphs import complete, paper_graph, ring
 from aldsgd.graphs.links import Pairs
+from aldsgd.network.clocks import Clock
 from aldsgd.network.defences import Defence, breakdown
 from aldsgd.network.faults import FAULTS, Fault, taught
 from aldsgd.network.faulty_network import FaultyNetwork, distrusted
@@ -317,6 +317,7 @@ class Stop(Exception):
     """The run is cut off here."""
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("kind", ["stopped", "noise", "growing"])
 def test_a_run_with_faults_goes_on_from_a_checkpoint_as_if_nothing_had_happened(tmp_path, kind):
     config = BASE.but(fault=kind, faulty=(2,), lies=True, lead_cap=3, fault_from=3, eval_every=1, defence="clip")

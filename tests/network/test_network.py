@@ -25,6 +25,7 @@ from experiments.running.configuration import RunConfig, linked
 from tests.helpers.stepping import take
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("n, size", [(8, 5), (3, 3 * BLOCK), (40, BLOCK // 8)])
 def test_both_products_equal_the_matrix_whatever_the_blocks(n, size):
     rng = np.random.default_rng(n)

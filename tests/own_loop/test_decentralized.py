@@ -24,6 +24,8 @@ from tests.helpers.own_loop import CASES
 from tests.helpers.processes import ROOT, launch
 from tests.test_readme import listing
 
+pytestmark = pytest.mark.long
+
 FEW = "dpsgd_cwa,aldsgd,choco"
 
 

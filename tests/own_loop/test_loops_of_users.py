@@ -343,6 +343,7 @@ def test_hooks_of_torch_are_called():
     assert seen == list(names)
 
 
+@pytest.mark.long
 def test_what_workers_have_apart_is_known(tmp_path):
     done = launched.launch(tmp_path, APART, 2)
     assert done.returncode == 0, done.stderr
@@ -381,6 +382,7 @@ assert abs(model.weight.item() - 8 / 3) < 1e-3, model.weight  # where the gradie
 """
 
 
+@pytest.mark.long
 def test_a_state_knows_its_worker(tmp_path):
     done = launched.launch(tmp_path, SAVED_BY_ONE, 2)
     assert done.returncode == 0, done.stderr

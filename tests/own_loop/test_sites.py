@@ -129,6 +129,7 @@ def test_a_site_that_is_tested_alone_is_named(tmp_path):
         shards_of(data, 3, Settings(split="column:site"))
 
 
+@pytest.mark.long
 def test_two_sites_train_one_model_and_predict_with_it(tmp_path):
     for seed, name in enumerate(("north", "west")):
         frame = patients(150 - 90 * seed, seed)
@@ -143,6 +144,7 @@ def test_two_sites_train_one_model_and_predict_with_it(tmp_path):
         assert np.mean(np.array(saved.predict(tmp_path / name)) == answers) > 0.8
 
 
+@pytest.mark.long
 def test_diagnoses_that_the_first_site_lacks_are_told_apart(tmp_path):
     for name, ill, well in (("north", "I21", "I50"), ("west", "E11", "N17")):
         rows = {"age": np.arange(20, 100), "code": [ill, well] * 40, "readmitted": ["yes", "no"] * 40}

@@ -84,6 +84,7 @@ assert everyone(torch.tensor(result.final["worst_accuracy"])).diff(dim=0) == 0
 """
 
 
+@pytest.mark.long
 def test_an_optimizer_made_anew_goes_on_with_each_workers_own(tmp_path):
     done = launched.launch(tmp_path, SHARED + STARTS, 2)
     assert done.returncode == 0, done.stderr
@@ -132,6 +133,7 @@ model(torch.ones(4)).backward()
 """
 
 
+@pytest.mark.long
 def test_stages_and_rounds_are_one_job(tmp_path):
     done = launched.launch(tmp_path, SHARED + STAGES, 2)
     assert done.returncode == 0, done.stderr
@@ -226,6 +228,7 @@ for model, name in models:
 """
 
 
+@pytest.mark.long
 def test_buffers_become_those_of_all_samples_or_of_one_worker(tmp_path):
     done = launched.launch(tmp_path, SHARED + BUFFERS, 2)
     assert done.returncode == 0, done.stderr
@@ -311,6 +314,7 @@ else:
 """
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("before", ["", "torch.distributed.init_process_group('gloo')"], ids=["made here", "there"])
 def test_the_time_out_holds_where_torch_looks_at_each_operation(before, tmp_path):
     done = launched.launch(tmp_path, LATE.replace("BEFORE", before), 2, TORCH_DISTRIBUTED_DEBUG="DETAIL")

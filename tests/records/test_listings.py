@@ -1,6 +1,7 @@
 """Lists of runs: which runs an experiment or a command has, and what never replaces them."""
 
 import json
+from dataclasses import replace
 from itertools import combinations
 
 import numpy as np
@@ -22,8 +23,9 @@ from aldsgd.records.store import RunStore, key
 from aldsgd.support import commands
 from aldsgd.support.errors import ConfigError
 from aldsgd.theory import records
-from experiments.all import write_lists
+from experiments.cli.training import plan_command
 from experiments.running.configuration import RunConfig
+from experiments.study.catalogue import listed_study
 from tests.records.test_records import CONFIG, record
 
 
@@ -129,6 +131,12 @@ def test_presets_are_listed_side_by_side_and_the_larger_is_shown(tmp_path, prese
     path.write_text("half of a li")
     write_experiment(tmp_path, "quickstart", presets[first], [(presets[first], 0, CONFIG)])
     assert path.read_bytes() == before
+
+
+def write_lists(entries, store, preset):
+    for name, runs in entries.items():
+        (declared,) = plan_command([listed_study(name)], preset, str(store.root), seeds=[0])
+        replace(declared, runs=runs).write(str(store.root))
 
 
 def test_one_command_lists_what_is_complete(tmp_path):

@@ -281,6 +281,7 @@ def test_an_unfinished_experiment_does_not_hide_a_damaged_or_lost_run(tmp_path, 
     assert (snapshot(ours / "experiments"), snapshot(ours / "runs")) == before
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("again", [False, True])
 def test_whenever_packing_stops_every_run_is_whole(root, tmp_path, again):
     """Whichever access fails, of a first packing, and of one after which another log has the shared run."""
@@ -341,6 +342,7 @@ def test_the_results_page_works_out_the_difference_of_the_table_gain(monkeypatch
     assert f"{mean:+.2f} ± {half:.2f} |" in paper_tables.render("gain", ROOT / "results")
 
 
+@pytest.mark.long
 def test_the_committed_logs_are_what_packing_writes():
     """Each as a person can open it, with rows of shared runs as in the log that has them."""
     assert max(path.stat().st_size for path in (ROOT / "results").rglob("*") if path.is_file()) < 12e6

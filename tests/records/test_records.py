@@ -12,15 +12,15 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from aldsgd.compat import identity
-from aldsgd.compat.identity import exchanges_hash
 from aldsgd.records import provenance as environment
 from aldsgd.records import store as records
 from aldsgd.records.listings import write_experiment
 from aldsgd.records.store import RunStore, key
 from aldsgd.records.writer import COLUMNS, _cell, columns
 from aldsgd.support.errors import ConfigError
+from aldsgd.training import migrations as identity
 from aldsgd.training.identity import first_steps
+from aldsgd.training.migrations import exchanges_hash
 from baselines import dpsgd
 from experiments.running.configuration import from_record
 
@@ -166,6 +166,7 @@ def test_rows_can_be_watched_before_the_run_ends(tmp_path):
         assert [path.name for path in store.folder.iterdir()] == [writer.part.name]
 
 
+@pytest.mark.long
 def test_what_was_read_is_kept_until_the_files_change(tmp_path, monkeypatch):
     monkeypatch.setattr(records, "SETTLED", -1)
     store = RunStore(tmp_path)
@@ -321,6 +322,7 @@ def test_extra_and_environment_stay_valid_json(tmp_path):
     assert meta["extra"] == {"count": 3, "rho": 0.5, "loss": "inf", "list": [1, "nan"]}
 
 
+@pytest.mark.long
 def test_no_recorded_run_gets_another_key():
     """As it would where a field that is new were in every record."""
     runs = RunStore(ROOT / "results").runs()

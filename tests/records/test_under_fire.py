@@ -67,6 +67,7 @@ def everywhere(folder: Path, work, check, before=lambda: None, most: int = 400) 
     raise AssertionError("it never ends")
 
 
+@pytest.mark.long
 def test_a_run_whose_disk_fails_anywhere_is_one_line_and_loses_nothing(tmp_path):
     """Rows, JSON, checkpoints and models; a complete run stays as it was, and the same command goes on."""
     results, models = tmp_path / "results", tmp_path / "models"
@@ -94,6 +95,7 @@ def test_a_run_whose_disk_fails_anywhere_is_one_line_and_loses_nothing(tmp_path)
     assert len(RunStore(results).runs()) == 2
 
 
+@pytest.mark.long
 def test_tables_reports_and_figures_are_whole_or_as_they_were(tmp_path, monkeypatch):
     """The CSVs of a theory script, a text with tables, a figure: whichever access fails, it is said, and nothing is
     left half written."""
@@ -349,6 +351,7 @@ def test_loading_a_strangers_models_runs_no_code(tmp_path):
 # Signals
 
 
+@pytest.mark.long
 def test_ctrl_c_is_one_line_while_torch_is_imported(tmp_path):
     command = [
         sys.executable,
@@ -376,6 +379,7 @@ def test_ctrl_c_is_one_line_while_torch_is_imported(tmp_path):
     assert not files(tmp_path)
 
 
+@pytest.mark.long
 def test_a_report_that_cannot_be_written_is_one_line(tmp_path, capsys):
     code = theory_report.main(["--out", str(tmp_path / "no" / "such\0place")])
     assert code == 2 and capsys.readouterr().err.count("\n") == 1

@@ -21,6 +21,7 @@ def test_a_closed_pipe_ends_the_command_quietly(unbuffered):
     assert (done.returncode, done.stderr) == (141, b"")
 
 
+@pytest.mark.long
 def test_outside_a_checkout_a_script_says_where_the_recorded_runs_are(tmp_path):
     command = [sys.executable, "-m", "aldsgd", "non_iid"]
     environment = ENVIRONMENT | {"ALDSGD_DATA": str(tmp_path / "missing")}

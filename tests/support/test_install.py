@@ -23,6 +23,8 @@ from tests.helpers.studies import PAPER_OUTPUTS
 from tests.helpers.user_project import CHECK_MOVED, CHECK_OURS, CHECK_USERS, write_project
 from tests.support.test_packaging import source_files
 
+pytestmark = pytest.mark.long
+
 ROOT = Path(__file__).resolve().parents[2]
 
 
@@ -291,7 +293,7 @@ def test_libraries_may_lie_in_any_folder(tmp_path):
     "words, loaded",
     [
         (("-m", "experiments.run"), "numpy"),
-        (("-m", "experiments.run"), "aldsgd.compat.places"),
+        (("-m", "experiments.run"), "aldsgd.support.finder"),
         (("-m", "aldsgd", "run"), "numpy"),
         (("theory_report.py",), "numpy"),
         (("-m", "aldsgd.own_loop.launch"), "numpy.linalg"),  # whose first import is of torch

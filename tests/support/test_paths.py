@@ -6,8 +6,8 @@ import torch
 from PIL import Image
 
 import aldsgd
-from aldsgd.asynchronous.clocks import trace
 from aldsgd.graphs import parse
+from aldsgd.network.clocks import trace
 from aldsgd.records.listings import load_experiment, names, write_experiment
 from aldsgd.records.store import RunStore
 from aldsgd.support.cache import cache_dir

@@ -40,6 +40,7 @@ def test_functions_of_other_libraries_can_be_pickled_without_loading_torch(tmp_p
     assert "torch" not in python(tmp_path, "-c", program).stdout.split()
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     "with_init, project_is_first, ours_first",
     [(True, True, True), (True, True, False), (False, True, True), (False, True, False), (True, False, False)],
@@ -50,6 +51,7 @@ def test_the_users_packages_and_ours_work_side_by_side(with_init, project_is_fir
     python(project if project_is_first else tmp_path, "-c", program, path=(ROOT, project))
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("first", ["baselines.dpsgd", "aldsgd.baselines.dpsgd"])
 def test_no_class_exists_twice(first, tmp_path):
     (tmp_path / "baselines").mkdir()  # a folder without code does not take the name
@@ -116,15 +118,6 @@ def test_a_script_named_like_ours_keeps_its_excepthook(file, arguments, tmp_path
     (tmp_path / file).parent.mkdir(exist_ok=True)
     (tmp_path / file).write_text("import sys, aldsgd; print(sys.excepthook is sys.__excepthook__)")
     assert python(tmp_path, *arguments).stdout == "True\n"
-
-
-def test_pytables_does_not_appear_to_be_installed(tmp_path):
-    from aldsgd.compat.names import pytables
-
-    if pytables():
-        pytest.skip("PyTables is installed")
-    assert "No module named 'tables'" in python(tmp_path, "-c", "import aldsgd, tables", code=1).stderr
-    assert python(tmp_path, "-c", "from tables import prose; print(prose.__name__)").stdout == "tables.prose\n"
 
 
 @pytest.mark.long

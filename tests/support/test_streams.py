@@ -101,6 +101,7 @@ def test_torch_draws_from_as_many_streams(n, seed):
     assert len(torch.unique(draws, dim=0)) == len(kept)
 
 
+@pytest.mark.long
 def test_torch_streams_of_one_run_differ_by_construction():
     # 1.6 million seeds of 32 bits drawn by chance would hold some 300 pairs.
     steps = np.arange(100_000)
@@ -119,6 +120,7 @@ numbers = st.integers(0, 3) | st.integers(0, 2**32 - 1)
 declared = st.tuples(st.sampled_from(PURPOSES), numbers, st.lists(numbers, max_size=3)).map(lambda t: (*t[:2], *t[2]))
 
 
+@pytest.mark.long
 @given(declared, declared)
 @settings(max_examples=500, deadline=None)
 def test_declared_streams_differ_whatever_their_numbers(one, other):
@@ -128,6 +130,7 @@ def test_declared_streams_differ_whatever_their_numbers(one, other):
     assert torch_seed(*one) != torch_seed(one[0], (one[1] + 1024) % 2**32, *one[2:])
 
 
+@pytest.mark.long
 @given(declared, st.sampled_from(sorted(RECORDED)), numbers, st.integers(0, 50), st.integers(0, 50))
 @settings(max_examples=300, deadline=None)
 def test_declared_streams_are_none_of_the_recorded(one, purpose, seed, first, second):

@@ -181,12 +181,14 @@ def compare(checks, reference):
         assert math.isnan(checks["bound"].low) and checks["bound"].holds is False
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("level", LEVELS)
 @pytest.mark.parametrize("base, count", [("dpsgd", 1), ("dpsgd", 3), ("authors", 1), ("authors", 2), ("matcha", 1)])
 def test_the_papers_graphs_agree_with_numpy(level, base, count):
     compare(checked(graph=f"paper:{level}", base=base, graphs=count), Reference(paper_set(level, count), base))
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("seed", range(50))
 def test_random_graphs_and_coefficients_agree_with_numpy(seed):
     rng = np.random.default_rng(seed)
@@ -199,6 +201,7 @@ def test_random_graphs_and_coefficients_agree_with_numpy(seed):
     compare(check_assumptions(graph=graph, **options), Reference([graph], **options))
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     "level, base, count", [("100", "authors", 2), ("100", "dpsgd", 1), ("38.5", "dpsgd", 3), ("53.8", "matcha", 1)]
 )
@@ -300,7 +303,12 @@ def test_the_default_schedule_is_the_one_that_training_runs():
     method = ReleasedDPSGD(paper_set("100", 2), Rotation(2, "released", 391))
     expected = reduce(np.matmul, [step.gossip for step in reversed(Setting().schedule)])
     assert np.allclose(products(method, 4)[-1], expected)
-    assert tuple(ALDSGD(method).given.values()) == (Setting.w_n, Setting.w_tau, Setting.lambda_n, Setting.lambda_tau)
+    assert tuple(ALDSGD(method).coefficients_at(0)) == (
+        Setting.w_n,
+        Setting.w_tau,
+        Setting.lambda_n,
+        Setting.lambda_tau,
+    )
 
 
 def test_the_authors_schedule_on_graph_a_disconnects_workers_0_and_4():
@@ -326,6 +334,7 @@ def test_the_estimate_is_close_to_the_exact_value(monkeypatch, options):
     assert [exact.rate(weights, alpha) for alpha in alphas] == pytest.approx(expected, rel=0.03)
 
 
+@pytest.mark.long
 def test_a_large_graph_is_estimated_and_says_so():
     setting = Setting(graph="ring", workers=20)
     checks = check_assumptions(setting)
@@ -447,6 +456,7 @@ def test_impossible_input_gets_one_line(monkeypatch, tmp_path, capsys, arguments
     assert stop.value.code == 2 and message in error and error.count("\n") == 1
 
 
+@pytest.mark.long
 def test_the_command_does_not_load_torch():
     code = "import sys; from experiments.check_assumptions import main; main(); sys.exit('torch' in sys.modules)"
     done = subprocess.run([sys.executable, "-c", code], cwd=Path(__file__).parents[2], capture_output=True, check=True)

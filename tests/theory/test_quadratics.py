@@ -90,6 +90,7 @@ CASES = {
 }
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("case", CASES)
 def test_exact_moments_against_many_runs(case):
     schedule, weights = CASES[case]
@@ -101,6 +102,7 @@ def test_exact_moments_against_many_runs(case):
         assert (abs(values.mean(axis=0) - expected[[0, 1, 2, 5, 10, 30, 60]]) <= 5 * error + 1e-12).all()
 
 
+@pytest.mark.long
 def test_the_exact_recursion_against_one_long_simulation():
     schedule, weights = CASES["three graphs"]
     stationary = [values[-3:].mean() for values in exact(schedule, weights, 600)]
@@ -161,6 +163,7 @@ def test_the_selection_floor_in_closed_form():
     assert selection_floor({1: 1.0}, 1, 1.0) == pytest.approx(0, abs=1e-8)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("judge", ["own", "second"])
 def test_aldsgd_stops_at_the_selection_floor_unless_losses_are_fresh(judge):
     n, d, sigma2, eta = 16, 10, 4.0, 0.01

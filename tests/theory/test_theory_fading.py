@@ -6,7 +6,7 @@ import math
 import numpy as np
 import pytest
 
-from aldsgd.al_dsgd_variants import ALDSGD
+from aldsgd.al_dsgd import ALDSGD
 from aldsgd.graphs import complete, paper_graph, paper_set
 from aldsgd.graphs.weights import gossip_matrix
 from aldsgd.theory.fading import (
@@ -122,7 +122,7 @@ def test_the_exchange_is_the_library_s_with_scaled_coefficients():
         score = np.broadcast_to(losses, (1, 8, 8))
         np.testing.assert_allclose(exchange(y, score, GRAPH, faded(README, s))[0], slow @ y[0], atol=1e-12)
     assert faded(README, 1.0) == pulls(*README) and faded(README, 0.0) == (1, 0, 0)
-    assert ALDSGD(DPSGD(GRAPH)).given == dict(zip(NAMES, README, strict=True))  # README: the library's defaults
+    assert ALDSGD(DPSGD(GRAPH)).coefficients_at(0) == list(README)  # README: the library's defaults
 
 
 def test_norms_and_rate_by_all_orders_of_five_losses():

@@ -63,6 +63,7 @@ def test_where_dpsgd_rests_is_a_linear_system():
     assert np.isinf(rest(DPSGD(graph), problem, 4.0, 4000).worst)
 
 
+@pytest.mark.long
 def test_the_script_and_its_verdicts(tmp_path, monkeypatch):
     monkeypatch.setattr(theory_gossip, "METHODS", {m: theory_gossip.METHODS[m] for m in ("D-PSGD", "AL-DSGD", "D2")})
     monkeypatch.setattr(sys, "argv", ["theory_gossip", "--preset", "smoke", "--seeds", "0", "--results", str(tmp_path)])

@@ -94,6 +94,7 @@ def test_random_rank_moments_by_enumeration(graph):
     assert np.allclose(joint, np.einsum("rik,rjl->ikjl", chosen, chosen) / len(orders))
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("schedule", [
     leaders.dpsgd_schedule([paper_graph(53.8)]), leaders.matcha_schedule([paper_graph(53.8)], 0.5),
     leaders.dpsgd_schedule(paper_set(84.6, 2)),
@@ -199,6 +200,7 @@ def test_drift_of_the_mean_is_bounded_and_the_bound_is_met():
     assert moved <= exact["drift"] ** 2 * np.square(x - x.mean(axis=0)).sum() / 8 * 1.05
 
 
+@pytest.mark.long
 def test_adversarial_bounds_enclose_what_adversaries_can_play():
     (step,) = leaders.dpsgd_schedule([paper_graph(84.6)])
     orders, exhaustive = adversary.loss_orders(8, 0)

@@ -87,6 +87,7 @@ def test_mirrored_starts_stay_mirrored_to_the_last_bit(name):
         assert not path.x.sum(axis=1).any() and not np.nan_to_num(path.centre).any()
 
 
+@pytest.mark.long
 def test_the_script_writes_what_the_statements_read(monkeypatch, tmp_path):
     arguments = ["theory_lsgd", "--preset", "smoke", "--seeds", "0", "1", "--results", str(tmp_path)]
     monkeypatch.setattr(sys, "argv", arguments)
@@ -121,6 +122,7 @@ def traffic(models: float, seconds: float) -> pd.DataFrame:
     return pd.DataFrame([{"workers": 4, "method": m, "models": a, "seconds": b} for m, a, b in rows])
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     "name, bad, said, word",
     [

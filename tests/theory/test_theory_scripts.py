@@ -52,6 +52,8 @@ from experiments.theory.rate import statements as rate_statements
 from experiments.theory.scaling import sooner
 from experiments.theory.scaling import statements as scaling_statements
 
+pytestmark = pytest.mark.long
+
 ROOT = Path(__file__).resolve().parents[2]
 SCRIPTS = theory_report.SCRIPTS
 FIGURES = ("theory_spectrum", "theory_leader_mixing", "theory_leader_map", "theory_assumptions", "theory_rate",

@@ -107,6 +107,7 @@ def test_agreeing_at_once_on_a_kept_mean_is_sgd():
     np.testing.assert_allclose(*both, atol=1e-12)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("graph", [complete(8), paper_graph(53.8)])
 def test_it_settles_at_the_mixture_and_with_a_second_draw_at_f(graph):
     problem, schedule, leading = RareClass.random(8, samples=500), dpsgd_schedule([graph]), Leading.released(*README)

@@ -94,6 +94,7 @@ def test_an_event_against_a_plain_account_of_who_was_where(clock):
     assert len(told) > 50 and events["unlike"].max() < 1e-15
 
 
+@pytest.mark.long
 def test_the_script_and_its_verdicts(tmp_path, monkeypatch):
     monkeypatch.setattr(theory_staleness, "UNITS", {"smoke": 40})
     monkeypatch.setattr(

@@ -49,6 +49,7 @@ def test_curvature_is_the_largest_eigenvalue(small):
     assert trajectories.difference_quotient(objective, theta, near) <= size * 1.05
 
 
+@pytest.mark.long
 def test_gradient_variance_of_batches_without_replacement(small):
     objective, theta = small
     single = torch.stack([objective.gradient(theta, torch.tensor([k])) for k in range(30)])

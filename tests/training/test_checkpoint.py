@@ -10,11 +10,11 @@ from pathlib import Path
 import pytest
 import torch
 
-from aldsgd.compat.identity import agreed
 from aldsgd.data.datasets import load
 from aldsgd.records.writer import CLOCK_COLUMNS
 from aldsgd.support.errors import ConfigError
 from aldsgd.training.checkpoint import Checkpoints
+from aldsgd.training.migrations import agreed
 from aldsgd.training.trainer import Trainer
 from baselines import dpsgd
 from experiments.running.configuration import RunConfig
@@ -39,6 +39,7 @@ REMEMBERING = {
 }
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     "changes",
     [dict(eval_every=1), dict(eval_every=3)]
@@ -67,6 +68,7 @@ def test_a_run_that_crashed_goes_on_bit_for_bit(tmp_path, changes):
     assert result.rows[-1]["seconds_compute"] > crashed.seconds_compute
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     "method",
     [
@@ -218,6 +220,7 @@ OTHER_RUNS = {
 }
 
 
+@pytest.mark.long
 def test_a_trainer_does_not_go_on_from_another_run(tmp_path):
     stopped = trainer(epochs=3)
     stopped.save(Checkpoints(tmp_path / "run", stopped.identity()), 2, [])
@@ -313,6 +316,7 @@ WORKERS = {
 }
 
 
+@pytest.mark.long
 def test_what_was_stopped_goes_on_to_the_rows_of_a_whole_run(tmp_path, whole_rows):
     started(tmp_path / "run")
     assert without_clocks(trainer(epochs=4).run(checkpoints=tmp_path / "run").rows) == whole_rows
@@ -323,6 +327,7 @@ def whole_rows():
     return without_clocks(trainer(epochs=4).run().rows)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("change", [("state", name) for name in STATES] + [("workers", name) for name in WORKERS])
 def test_a_state_that_this_run_cannot_have_is_passed_over(tmp_path, change):
     kind, name = change
@@ -334,6 +339,7 @@ def test_a_state_that_this_run_cannot_have_is_passed_over(tmp_path, change):
     assert torch.equal(run.workers.parameters, before)
 
 
+@pytest.mark.long
 def test_a_state_file_that_was_edited_is_passed_over(tmp_path, whole_rows):
     started(tmp_path / "run")
     path = tmp_path / "run" / "epoch-000002" / "state.json"

@@ -8,8 +8,8 @@ import torch
 from torch import nn
 
 from aldsgd import DPSGD, Data, Settings
-from aldsgd.asynchronous.clocks import Clock
 from aldsgd.graphs import line
+from aldsgd.network.clocks import Clock
 from aldsgd.records.store import RunStore
 from aldsgd.training.start_run import trainer_for
 from aldsgd.training.trainer import Trainer

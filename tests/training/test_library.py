@@ -53,6 +53,7 @@ def test_the_same_script_is_spread_over_the_processes_of_torchrun(tmp_path):
         torch.testing.assert_close(two, one, rtol=1e-9, atol=1e-12)
 
 
+@pytest.mark.long
 def test_the_first_lines_that_a_reader_types(capsys, tmp_path):
     scope = {}
     exec(listing("first"), scope)

@@ -27,10 +27,10 @@ from aldsgd import (
     load_model,
 )
 from aldsgd.asynchronous import Asynchronous
-from aldsgd.asynchronous.clocks import Clock
 from aldsgd.graphs import line
 from aldsgd.method.algorithm import Averaged, Wrapper
 from aldsgd.method.step import Given
+from aldsgd.network.clocks import Clock
 from aldsgd.training.settings import Settings
 from aldsgd.training.start_run import train, trainer_for
 from aldsgd.workers.saved_models import fitted

@@ -42,6 +42,8 @@ from baselines.single import Single
 from experiments.cli.paper_plan import SMOKE
 from tests.helpers.pretended_gpu import GPU, aside
 
+pytestmark = pytest.mark.long
+
 ALGORITHMS = {
     "single": lambda: Single(8),
     "all-reduce": lambda: AllReduce(8),

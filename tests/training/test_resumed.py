@@ -18,6 +18,8 @@ from tests.helpers.crashing import crash
 from tests.helpers.killed_run import RUN, RUNS
 from tests.training.test_checkpoint import without_clocks
 
+pytestmark = pytest.mark.long
+
 ROOT = Path(__file__).resolve().parents[2]
 
 

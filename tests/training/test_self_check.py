@@ -104,6 +104,7 @@ FAULTS = {
 }
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("fault, reason", FAULTS.values(), ids=FAULTS)
 def test_a_faulty_fast_path_falls_back_to_the_loop(fault, reason):
     with fault(), pytest.warns(UserWarning, match=f"stacked engine failed its self-check: {reason}.*plain loop"):

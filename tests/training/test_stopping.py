@@ -77,6 +77,7 @@ def finish_step_by_step(make_trainer, folder):
     raise AssertionError(f"the run makes no progress: {names}")
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("case", CASES)
 def test_a_run_that_is_stopped_after_every_step_ends_bit_for_bit_the_same(tmp_path, case):
     whole = make(**CASES[case])

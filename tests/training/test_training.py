@@ -87,6 +87,7 @@ def test_a_run_equals_plain_pytorch_workers_in_a_loop():
     np.testing.assert_allclose(trainer.workers.parameters.numpy(), expected, rtol=0, atol=1e-11)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("build", [digits_mlp, with_batchnorm, with_dropout])
 @pytest.mark.parametrize(
     "algorithm",

@@ -91,6 +91,7 @@ def test_units():
     assert [duration(x) for x in (40, 700, 11100)] == ["40 s", "12 min", "3 h 05 min"]
 
 
+@pytest.mark.long
 def test_on_a_terminal_two_bars_fit_eighty_columns(tmp_path):
     """In a real pseudo-terminal of 80 columns: whatever is drawn, no line is longer."""
     command = [sys.executable, "-m", "experiments.run", *SHOWN, "--epochs", "2", "--seeds", "0", "1", "--graph", "ring",

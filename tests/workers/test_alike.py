@@ -128,6 +128,7 @@ def test_schedule_free_optimizers_without_a_mode_among_their_options_have_two_po
         assert len(row) == 2 * 15 and torch.equal(row[:15], row[15:])
 
 
+@pytest.mark.long
 def test_both_points_of_a_schedule_free_optimizer_are_exchanged(tmp_path):
     done = launched.launch(tmp_path, TWO_POINTS, 2)
     assert done.returncode == 0 and "the model differs from the one saved" not in done.stderr, done.stderr

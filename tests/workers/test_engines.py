@@ -50,6 +50,7 @@ def assert_same(found, expected):
     torch.testing.assert_close(found[1], expected[1], rtol=0, atol=1e-9, equal_nan=True)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("engine", ENGINES)
 @pytest.mark.parametrize("name", zoo.MODELS)
 def test_an_engine_gives_the_numbers_of_the_loop_or_refuses(name, engine):
@@ -86,6 +87,7 @@ def test_compiled_gradients_of_some_workers_leave_the_others_as_they_are():
             each.parameters.sub_(each.gradients, alpha=0.1)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("name", zoo.MODELS)
 def test_auto_always_runs_and_gives_the_numbers_of_the_loop(name):
     expected = by_loop(name)
@@ -119,6 +121,7 @@ def test_each_engine_runs_several_models_of_the_zoo():
         assert "mlp" in ran and len(ran) >= 5
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("engine", QUICK)
 @pytest.mark.parametrize("policy", POLICIES)
 @pytest.mark.parametrize("name", ["convolutions", "one_norm_twice"])
@@ -132,6 +135,7 @@ def test_policies_give_the_same_on_every_engine(name, policy, engine):
     assert_same(found, by_loop(name, **settings))
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("name", [n for n in zoo.MODELS if n != "shared_backbone"])
 def test_what_is_not_trained_is_that_of_worker_0_for_all(name):
     first = initial_model(zoo.MODELS[name][0], 3, 0)
@@ -142,6 +146,7 @@ def test_what_is_not_trained_is_that_of_worker_0_for_all(name):
                 torch.testing.assert_close(own, expected.to(own.dtype), rtol=0, atol=0, equal_nan=True)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("name", zoo.MODELS)
 def test_a_worker_is_the_same_whoever_else_is_hosted(name):
     """As on one process, on three and on two: what a worker computes, keeps, and answers when it is tested."""
@@ -178,6 +183,7 @@ def test_any_number_of_processes_gives_the_same_models(processes, tmp_path):
         np.testing.assert_allclose(found["numbers"], expected, rtol=0, atol=1e-9, err_msg=name)
 
 
+@pytest.mark.long
 def test_what_differs_between_processes_is_named_before_the_first_step(tmp_path):
     """Data, shards, settings, versions; and at last a builder that gives another model, with which the script ends."""
     done = launch("unlike", 2, tmp_path)
@@ -214,6 +220,7 @@ def test_gradients_of_some_workers_are_those_of_the_full_call(name, engine):
             torch.testing.assert_close(a, b, rtol=0, atol=1e-12)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("name", zoo.MODELS)
 def test_the_probe_leaves_no_trace(name):
     build, kind = zoo.MODELS[name]
@@ -234,6 +241,7 @@ def test_the_probe_leaves_no_trace(name):
         assert all(p.untyped_storage().data_ptr() == trainer.workers.rows.untyped_storage().data_ptr() for p in own)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("name", zoo.MODELS)
 def test_tests_change_nothing_but_the_records(name):
     """How often a run is tested does not show in the models."""
@@ -254,6 +262,7 @@ def trained(name, every):
 # ---- losses ----
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("engine", ["auto", *QUICK])
 @pytest.mark.parametrize(
     "loss",

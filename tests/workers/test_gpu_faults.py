@@ -72,6 +72,7 @@ class Products(TorchDispatchMode):
         return func(*args, **(kwargs or {}))
 
 
+@pytest.mark.long
 @pytest.mark.filterwarnings("ignore")
 @pytest.mark.parametrize(
     "options", [{}, {"defence": "clip"}, {"method": "demo"}, {"method": "demuon"}], ids=lambda options: str(options)
@@ -102,6 +103,7 @@ def test_a_numbered_gpu_is_current_during_the_run(simulated_gpu):
         assert current[-1] == 1
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("device", ["cuda", "cpu"])
 @pytest.mark.parametrize("start", ["different", "mean"])
 def test_a_builder_may_end_in_cuda(device, start, simulated_gpu):
@@ -149,6 +151,7 @@ def test_parameters_that_a_model_moves_to_new_memory_keep_training(method):
     assert moving.final["averaged_loss"] == pytest.approx(still.final["averaged_loss"])
 
 
+@pytest.mark.long
 @pytest.mark.filterwarnings("ignore")
 @pytest.mark.parametrize("method", ["adsgd", "async_aldsgd", "adpsgd"])
 def test_messages_that_are_kept_on_the_host_give_the_same_run(method, simulated_gpu):

@@ -47,6 +47,7 @@ def test_paper_models_have_a_bias_in_every_convolution_and_pool_over_8x8(name):
     assert seen == [(256 if name == "resnet50_narrow" else 640, 8, 8)]
 
 
+@pytest.mark.long
 @pytest.mark.parametrize(
     ("name", "shape"),
     [(name, (3, 32, 32)) for name in NAMES]

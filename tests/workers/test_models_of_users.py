@@ -11,7 +11,7 @@ from torch import nn
 from torch.nn import functional as F
 
 from aldsgd import DPSGD, AllReduce, ConfigError, Data, Topology, load_model, train
-from aldsgd.asynchronous.clocks import Clock
+from aldsgd.network.clocks import Clock
 from aldsgd.workers.virtual_workers import Workers
 from baselines.related.adpsgd import ADPSGD
 from baselines.related.lgd import LGD
@@ -91,6 +91,7 @@ def test_groups_of_parameters_have_their_own_rates_where_a_method_divides_by_the
         trained(LGD(2), optimizer=groups, lr=0.01)
 
 
+@pytest.mark.long
 def test_a_finished_run_leaves_memory_at_once(monkeypatch):
     known, begin = [], Workers.__init__
 

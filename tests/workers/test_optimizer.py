@@ -105,6 +105,7 @@ def slow_step(name, x, grads, losses, matchings, alpha, moves, lr):
     return reference.released_step(y, zero, losses, matchings, alpha, 0.0, C["c1"], C["c2"], p1, p2)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("optimizer", list(SETTINGS))
 @pytest.mark.parametrize("name", list(METHODS))
 def test_methods_with_every_optimizer_equal_the_transcription(name, optimizer):
@@ -159,6 +160,7 @@ def perceptron(bias=True):
     return nn.Sequential(nn.Flatten(), nn.Linear(64, 16, bias), nn.ReLU(), nn.Linear(16, 10, bias))
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("rates", [0.05, tuple(0.01 * k for k in range(1, 9))])
 @pytest.mark.parametrize("settings", [dict(), *SETTINGS.values()], ids=["sgd", *SETTINGS])
 def test_without_exchange_workers_are_torchs_own_optimizers_bit_for_bit(settings, rates):
@@ -207,6 +209,7 @@ LOOKING = {
 }
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("rates", [0.02, (0.01, 0.02, 0.03)])
 @pytest.mark.parametrize("name", LOOKING)
 def test_an_optimizer_sees_the_tensors_of_one_worker(name, rates):

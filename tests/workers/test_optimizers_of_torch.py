@@ -50,6 +50,7 @@ def moved(info, options, sparse, method):
     return list(model.parameters()), inner.state_dict()["state"]
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("method", METHODS)
 @pytest.mark.parametrize("info", listed.optim_db, ids=lambda info: info.name)
 def test_wrapped_is_what_it_is_alone(info, method):

@@ -40,6 +40,8 @@ from experiments.tools.bench.common import Steps
 from tests.helpers.pretended_gpu import GPU, NAME, REAL_GPU
 from tests.helpers.stepping import take
 
+pytestmark = pytest.mark.long
+
 
 def run_both(name, n, b, shape, steps, lr, precision="float64", synced=False, allowed=1e-9):
     """Plain and stacked workers after ``steps`` steps, never further apart than ``allowed``; with ``synced`` each

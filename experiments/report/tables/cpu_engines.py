@@ -3,12 +3,9 @@
 import csv
 from pathlib import Path
 
-from aldsgd.compat.names import lost
 from aldsgd.support.commands import call
 from experiments.report.captions import SPOKEN
 from experiments.report.cells import Cell, Table
-
-__getattr__ = lost(__name__)
 
 
 def read_rows(path: Path) -> list[dict[str, str]]:

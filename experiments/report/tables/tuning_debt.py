@@ -8,8 +8,8 @@ import numpy as np
 
 from aldsgd.support.commands import call
 from experiments.report.cells import Cell, Table
+from experiments.report.claimed import CLAIMS, CONDITIONS, MARGIN, Claim, claims_of, looks, search_of
 from experiments.report.runs import Runs
-from experiments.shared.claimed import CLAIMS, CONDITIONS, MARGIN, Claim, claims_of, looks, search_of
 
 #: Title of a column -> how many configurations a baseline has tried.
 TRIED = {f"{count} tried": count for count in (1, 2, 3, 6, 12)} | {"all tried": 10**6}

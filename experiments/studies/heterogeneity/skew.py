@@ -28,9 +28,10 @@ Cost: one CPU core; 290 runs of about 2 s.
 
 from collections.abc import Iterator
 
+from experiments.report.tables.modern_gossip import table
 from experiments.running.configuration import RunConfig
 from experiments.running.script import script
-from experiments.shared.modern_gossip import Row, at_rates, table
+from experiments.shared.modern_gossip import Row, at_rates
 from experiments.shared.scales import Entry
 from experiments.shared.setups.skew import rows
 

@@ -19,8 +19,9 @@ worker accuracy minus D-PSGD's, paired by seed, contains zero.
 Cost: one CPU core; 50 runs of about 3 s.
 """
 
+from experiments.report.tables.modern_gossip import table
 from experiments.running.script import script
-from experiments.shared.modern_gossip import at_rates, table
+from experiments.shared.modern_gossip import at_rates
 from experiments.shared.scales import Entry
 from experiments.shared.setups.compression import rows
 

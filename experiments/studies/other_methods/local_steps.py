@@ -30,8 +30,9 @@ confidence interval of this difference lies above zero.
 Cost: one CPU core; 105 runs of about 2 s.
 """
 
+from experiments.report.tables.modern_gossip import table
 from experiments.running.script import script
-from experiments.shared.modern_gossip import at_rates, table
+from experiments.shared.modern_gossip import at_rates
 from experiments.shared.scales import Entry
 from experiments.shared.setups.local_steps import rows
 

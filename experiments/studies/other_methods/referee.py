@@ -95,13 +95,7 @@ from aldsgd.support.errors import ConfigError
 from aldsgd.support.installation import folder
 from baselines import discovery as registry
 from experiments.cli import training
-from experiments.report.gains import in_short, table
-from experiments.report.layouts import print_table
-from experiments.report.runs import Experiment, experiment
-from experiments.running.command import Session, command
-from experiments.running.configuration import RunConfig
-from experiments.running.options import OWN, RECORDED, Execution, add_wide, execution, launched, parser
-from experiments.shared.claimed import (
+from experiments.report.claimed import (
     AGAIN,
     BESIDE,
     BUDGET,
@@ -116,9 +110,15 @@ from experiments.shared.claimed import (
     folder_of,
     search_of,
 )
+from experiments.report.gains import in_short, table
+from experiments.report.layouts import print_table
+from experiments.report.runs import Experiment, experiment
+from experiments.report.verdicts import CONFIRMED, best, decisions, difference, main_parameter  # fmt: skip
+from experiments.running.command import Session, command
+from experiments.running.configuration import RunConfig
+from experiments.running.options import OWN, RECORDED, Execution, add_wide, execution, launched, parser
 from experiments.shared.modern_gossip import BASES, COSINE, NESTEROV, heavy
 from experiments.shared.scales import MID_CNN, Entry, conditions_of, entries_of, method
-from experiments.shared.verdicts import CONFIRMED, best, decisions, difference, main_parameter  # fmt: skip
 
 NAME = "referee"
 CHOOSING = {"smoke": (100,), "cpu": (100, 101, 102), "mid": (100,)}

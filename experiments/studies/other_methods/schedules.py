@@ -43,9 +43,10 @@ from experiments.report.cells import PERCENT, Cell, Table, number
 from experiments.report.columns import AVERAGED, MEAN, WORST
 from experiments.report.primary_comparisons import NO_DIFFERENCE, points
 from experiments.report.runs import Runs, experiment
+from experiments.report.tables.modern_gossip import table
 from experiments.running.configuration import RunConfig
 from experiments.running.script import script
-from experiments.shared.modern_gossip import Row, at_rates, table
+from experiments.shared.modern_gossip import Row, at_rates
 from experiments.shared.scales import Entry
 from experiments.shared.setups.schedules import (
     rows,

@@ -1,4 +1,4 @@
-"""A program of 3b9a5476: a method with all of that version's hooks, and a run that goes on where it was cut off.
+"""A program of 3b9a5476: a method whose four hooks were since moved into ``update``, as docs/upgrading.md says.
 
 ``python hooked.py`` made the checkpoint and the rows beside it.
 """
@@ -23,17 +23,13 @@ class Careful(Algorithm):
     def begin(self, state):
         state.loss.fill_(2.0)
 
-    def observe(self, step, state):
+    def update(self, step, state, gradients, local):
         state.loss.lerp_(state.losses[:, None].to(state.loss), 0.5)
-
-    def move(self, step, state, gradients, local):
         local(gradients)
         state.own.copy_(state.x)
-
-    def before_sending(self, step, exchange, state, local):
-        state.x.lerp_(state.own, 0.1)
-
-    def settle(self, step, state, local):
+        for exchange in step.after:
+            state.x.lerp_(state.own, 0.1)
+            yield exchange
         state.x.lerp_(state.own, state.loss / (4 + state.loss))
 
 

@@ -8,10 +8,10 @@ import numpy as np
 
 from aldsgd.support.statistics import Interval, corrected, mean_interval, paired_by_seed, position
 from experiments.report.cells import UNKNOWN
+from experiments.report.claimed import AGAIN, CONDITIONS, MARGIN, SEARCH, SEARCHES, SEEDS, UNREAD, Claim, search_of
 from experiments.report.comparison import Selection, common_end, values_at
 from experiments.report.primary_comparisons import NO_DIFFERENCE
 from experiments.report.runs import Runs
-from experiments.shared.claimed import AGAIN, CONDITIONS, MARGIN, SEARCH, SEARCHES, SEEDS, UNREAD, Claim, search_of
 
 CONFIRMED, REFUTED = "confirmed", "worse here"
 TOO_SMALL, ANOTHER = "not testable at this scale", "made for another condition"

@@ -1,6 +1,6 @@
 """Which messages are lost on their way in virtual time (``message_loss``). torch is never imported.
 
-A synchronous method sends a lost message again until it arrives (``aldsgd.asynchronous.clocks``); an asynchronous one
+A synchronous method sends a lost message again until it arrives (``aldsgd.network.clocks``); an asynchronous one
 goes on without it, unless it asked for another try (``aldsgd.asynchronous.events``).
 """
 

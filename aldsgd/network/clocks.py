@@ -12,9 +12,9 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass, replace
 from functools import lru_cache
 
-from aldsgd.asynchronous.lost_messages import LostMessages
 from aldsgd.graphs.links import AllReduce, Broadcast, Link, ServerReduce
 from aldsgd.method.step import FORWARD, Step, costs
+from aldsgd.network.lost_messages import LostMessages
 from aldsgd.support.errors import ConfigError, brief, checked_counts, checked_numbers
 from aldsgd.support.paths import user_path
 from aldsgd.support.streams import Draws, rng

@@ -12,11 +12,10 @@ from typing import Any
 
 from torch import Tensor, nn
 
-from aldsgd.asynchronous.clocks import Clock
-from aldsgd.compat.hooks import nested
 from aldsgd.graphs.links import Link
-from aldsgd.method.algorithm import Algorithm
+from aldsgd.method.algorithm import Algorithm, nested
 from aldsgd.method.step import Step
+from aldsgd.network.clocks import Clock
 from aldsgd.support.as_python import DIGITS, digest, plain, python
 from aldsgd.training.identity import ADDRESS, ELSEWHERE, FIRST, LONGEST
 from aldsgd.training.settings import Settings, several
@@ -26,6 +25,8 @@ from aldsgd.workers.optimizer import OPTIMIZERS
 BIAS = re.compile(r"(affine=\w+)(?:, bias=\w+)?")
 #: A number as Python writes it, unless it is whole.
 FRACTION = re.compile(r"-?\d+(\.\d+(e[-+]?\d+)?|e[-+]?\d+)")
+#: The fields of ``Averaging`` were fields of ``Following`` itself.
+FOLLOWING = re.compile(r"Following\(paper=Averaging\((.*?)\), selection=")
 #: Methods whose classes had other names.
 RENAMED = {"AnnealedConsensus": "AdaptiveConsensus"}
 #: What the name of a hash of code begins with in format 3.
@@ -144,7 +145,7 @@ def agreed(text: str) -> str:
 
 def text_of(step: Step) -> str:
     """A step as text, which a judge other than the first one has joined since there were checkpoints."""
-    text = ADDRESS.sub("", repr(step))
+    text = FOLLOWING.sub(r"Following(\1, selection=", ADDRESS.sub("", repr(step)))
     if (fades := getattr(step, "fades", None)) is not None:  # DSGD-AC, which exchanged a copy of the models
         text = text.replace("Fading(", "Step(").replace(
             "payload=('x',)", "payload=('y',)" if fades else "payload=('x',)"

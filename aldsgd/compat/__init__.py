@@ -1,1 +1,0 @@
-"""What keeps programs and files of released versions working."""

@@ -1,0 +1,43 @@
+"""The annotations of AL-DSGD's arguments. Each makes its argument an option of the command line, checks its value, and
+decides whether it is part of a run's key."""
+
+import math
+from typing import Annotated, Any
+
+from aldsgd.method.catalogue import Option
+from aldsgd.support.errors import ConfigError, checked_counts
+
+
+def check_coefficient(given: dict[str, float]) -> None:
+    """Raise ConfigError unless each value is a finite number, zero or more."""
+    for name, value in given.items():
+        if not (isinstance(value, int | float) and math.isfinite(value) and value >= 0):
+            raise ConfigError(f"{name} = {value} is not a coefficient; give a finite number, zero or more")
+
+
+def check_schedulable(given: dict[str, Any]) -> None:
+    """Raise ConfigError unless each value is a coefficient or a function."""
+    check_coefficient({name: value for name, value in given.items() if not callable(value)})
+
+
+JUDGES = ("batch", "second", "average", "shared", "gradient", "receiver", "random", "none")
+SELECTIONS = ("argmin", "soft", "rank")
+_ORDER = "order of AL-DSGD's update: 'released' (the authors' code) averages first, and 'printed' pulls first"
+_SCALE = "with --order printed, 'lr' multiplies the pull by the learning rate, and 'one' does not"
+_CANDIDATES = "who may lead a worker; closed includes the worker itself"
+_SHARPNESS = "with --selection soft or rank, how strongly the best worker is preferred"
+_SHIFT = "step size from the neighbourhood mean toward the best worker"
+_SHARED = "number of samples that all workers share, for --judge shared"
+C1 = Annotated[float, Option("averaging weight of the lowest-loss leader (w_N)", check_schedulable)]
+C2 = Annotated[float, Option("averaging weight of the highest-degree leader (w_tau)", check_schedulable)]
+P1 = Annotated[float, Option("pull toward the lowest-loss leader (lambda_N)", check_schedulable)]
+P2 = Annotated[float, Option("pull toward the highest-degree leader (lambda_tau)", check_schedulable)]
+Order = Annotated[str, Option(_ORDER, choices=("released", "printed"))]
+Scale = Annotated[str, Option(_SCALE, choices=("one", "lr"), when=lambda o: o.order != "released")]
+Period = Annotated[int, Option("number of steps between leader updates, counted within each epoch", checked_counts)]
+Candidates = Annotated[str, Option(_CANDIDATES, choices=("closed", "neighbours"))]
+Judge = Annotated[str, Option("the score by which the best worker is chosen", choices=JUDGES, recorded=False)]
+Selection = Annotated[str, Option("how the leader is selected from the scores", choices=SELECTIONS, recorded=False)]
+Sharpness = Annotated[float, Option(_SHARPNESS, check_coefficient, when=lambda o: o.selection != "argmin")]
+Shift = Annotated[float, Option(_SHIFT, check_coefficient, recorded=False)]
+Shared = Annotated[int, Option(_SHARED, checked_counts, when=lambda o: o.judge == "shared")]
