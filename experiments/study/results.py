@@ -1,73 +1,124 @@
-"""The recorded runs of a study, from which its table and figure are made."""
+"""The recorded runs of a study, from which its table and figure are made.
 
-from collections.abc import Callable, Mapping, Sequence
+``Results`` has a ``Row`` for each configuration, and a row has a run for each seed. ``Results.frame`` gives the same
+runs to pandas. Differences between rows are always paired by seed.
+"""
+
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import KW_ONLY, dataclass, replace
+from functools import cached_property
 from pathlib import Path
+from typing import TYPE_CHECKING, Any, NamedTuple
+
+import numpy as np
 
 from aldsgd.records.runs import Run
-from aldsgd.support.statistics import Interval, over_seeds, paired_by_seed
-from experiments.running.configuration import RunConfig
+from aldsgd.records.same_data import check_same_data
+from aldsgd.support.errors import ConfigError
+from aldsgd.support.statistics import Interval, by_seed, over_seeds, paired_by_seed
+from baselines.discovery import VARIANTS, variant_of
+from experiments.running.configuration import RunConfig, from_record
 from experiments.shared.trials import Trial
+from experiments.study.fields import ROW_FIELDS, STANDARD_FIELDS, Record, check_field, condition_of
+from experiments.study.measures import VALUES, Measure
 
-#: Reads one number from a run.
-Measure = Callable[[Run], float]
+if TYPE_CHECKING:
+    import pandas as pd
 
-
-def worst_worker(run: Run) -> float:
-    """Return the lowest test accuracy of any worker after the last epoch."""
-    return run.final["worst_accuracy"]
-
-
-def mean_worker(run: Run) -> float:
-    """Return the workers' mean test accuracy after the last epoch."""
-    return run.final["mean_accuracy"]
-
-
+worst_worker, mean_worker = VALUES["worst"], VALUES["mean"]
 MEASURES: dict[str, Measure] = {"mean": mean_worker, "worst": worst_worker}
+
+
+class Entry(NamedTuple):
+    """A run, with the label of its row."""
+
+    label: str
+    seed: int
+    run: Run
+
+
+@dataclass(frozen=True)
+class ListedTrial:
+    """A trial that is known only from a stored list. ``record`` is empty if none of its runs is complete."""
+
+    label: str
+    comparison: str
+    record: Record
+    baseline: None = None
+
+    @property
+    def config(self) -> RunConfig:
+        """This imports a custom method, so code that only reads results uses ``record``."""
+        return from_record(self.record)
+
+    @property
+    def group(self) -> tuple[str]:
+        return (self.comparison,)
 
 
 @dataclass(frozen=True)
 class Row:
-    """A trial, the seeds that are planned for it, and the recorded runs among them (seed -> run)."""
+    """A trial, the seeds that are planned for it, and the recorded runs among them (seed -> run).
 
-    trial: Trial
+    ``borrowed`` says that its runs are the project's, and are shown beside the user's own.
+    """
+
+    trial: Trial | ListedTrial
     seeds: Sequence[int]
     runs: Mapping[int, Run]
+    borrowed: bool = False
 
     @property
     def label(self) -> str:
         return self.trial.label
 
     @property
+    def comparison(self) -> str:
+        return self.trial.comparison
+
+    @property
     def config(self) -> RunConfig:
         return self.trial.config
+
+    @cached_property
+    def record(self) -> Record:
+        """The configuration as the first run recorded it, or nothing if there is no run."""
+        return next((run.config for run in self.runs.values()), {})
+
+    @cached_property
+    def variant(self) -> str:
+        """The name of the method, such as "AL-DSGD, three graphs", whatever the row is labelled."""
+        return variant_of(self.record)
+
+    @cached_property
+    def family(self) -> str:
+        """The name that the method would have on one graph."""
+        return variant_of({**self.record, "graphs": 1})
 
     @property
     def missing_seeds(self) -> list[int]:
         return [seed for seed in self.seeds if seed not in self.runs]
 
-    def values(self, measure: Measure) -> dict[int, float]:
-        return {seed: measure(run) for seed, run in self.runs.items()}
+    def values(self, measure: Measure | str) -> dict[int, float]:
+        """Return seed -> value of a measure, which may be given by its name in ``VALUES``."""
+        read = VALUES[measure] if isinstance(measure, str) else measure
+        return {seed: read(run) for seed, run in self.runs.items()}
 
-    def interval(self, measure: Measure) -> Interval | None:
+    def interval(self, measure: Measure | str) -> Interval | None:
         """Return the mean over seeds with its 95 % interval, or None if no run is recorded."""
         return over_seeds(self.values(measure))
 
-    def minus(self, other: "Row | None", measure: Measure) -> Interval | None:
+    def minus(self, other: "Row | None", measure: Measure | str) -> Interval | None:
         """Return the difference to another row, paired by seed, or None if they share no seed."""
         return None if other is None else paired_by_seed(self.values(measure), other.values(measure))
 
 
+NO_ROW = Row(ListedTrial("", "", {}), (), {})
+
+
 @dataclass(frozen=True)
 class Recorded:
-    """What a results folder holds of one preset of a study.
-
-    Attributes:
-        preset: The scale of the runs.
-        folder: The results folder.
-        name: The name under which ``experiments.report.runs.Experiment`` reads the stored list of runs.
-        listed: Whether the folder has such a list, which shows that the study was trained there.
-    """
+    """What a results folder holds of one preset of a study whose table reads the stored list itself."""
 
     preset: str
     _: KW_ONLY
@@ -82,25 +133,87 @@ class Recorded:
 
 @dataclass(frozen=True)
 class Results(Recorded):
-    """The recorded runs of a study, arranged in the rows of its table.
+    """The recorded runs of a study, arranged in the rows of its table. Its length is the number of runs.
 
     Attributes:
+        preset: The scale of the runs.
         rows: One row per trial, including those without a recorded run.
         changes: The settings that the user changed, as command-line arguments. Empty for the study as declared.
         change_note: The sentences with which a caption states the changes. Selecting methods is not a change.
         chosen_seeds: The seeds that replace the preset's, if any.
         omitted_rows: The number of rows that ``without_missing_rows`` has removed.
+        folder: The results folder.
+        name: The name of the study's table, as NAME or NAME.PRESET.
+        listed: Whether the folder has a list of the study's runs, which shows that it was trained there.
     """
 
+    preset: str
     rows: Sequence[Row]
     changes: str = ""
     change_note: str = ""
     chosen_seeds: Sequence[int] = ()
     omitted_rows: int = 0
+    _: KW_ONLY
+    folder: Path = Path("results")
+    name: str = ""
+    listed: bool = False
+
+    def __len__(self) -> int:
+        return sum(len(row.runs) for row in self.rows)
+
+    def __iter__(self) -> Iterator[Entry]:
+        return (Entry(row.label, seed, run) for row in self.rows for seed, run in row.runs.items())
+
+    @property
+    def frame(self) -> "pd.DataFrame":
+        """A row per run: the columns of ``frame_of``, and the ``comparison`` and ``baseline`` of its trial."""
+        trials = [row.trial for row in self.rows for _ in row.runs]
+        return frame_of(self).assign(
+            comparison=[trial.comparison for trial in trials], baseline=[trial.baseline for trial in trials]
+        )
+
+    # What is recorded, and what is missing.
 
     @property
     def has_runs(self) -> bool:
         return any(row.runs for row in self.rows)
+
+    @cached_property
+    def recorded_rows(self) -> list[Row]:
+        return [row for row in self.rows if row.runs]
+
+    @property
+    def recorded_share(self) -> float:
+        """The fraction of the rows that have at least one run."""
+        return len(self.recorded_rows) / max(1, len(self.rows))
+
+    @property
+    def num_missing(self) -> int:
+        return sum(len(row.missing_seeds) for row in self.rows)
+
+    def missing(self) -> list[tuple[Row, int]]:
+        """Return (row, seed) of every run that is not recorded, seed by seed, each configuration once."""
+        pairs = sorted(((row, seed) for row in self.rows for seed in row.missing_seeds), key=lambda pair: pair[1])
+        distinct: dict[str, tuple[Row, int]] = {}
+        for row, seed in pairs:
+            distinct.setdefault(row.config.but(seed=seed).key, (row, seed))
+        return list(distinct.values())
+
+    def without_missing_rows(self) -> "Results":
+        """Return the rows that a table or figure shows. If nothing is recorded, all rows stay.
+
+        Groups share runs, so an incomplete group is left out if it only repeats runs of the groups before it.
+        """
+        groups, keys = set(), set[str]()
+        for rows in self.groups:
+            recorded = {next(iter(row.runs.values())).key for row in rows if row.runs}
+            if recorded - keys or all(row.runs for row in rows):
+                groups.add(rows[0].trial.group)
+            keys |= recorded
+        shown = [row for row in self.rows if row.runs and row.trial.group in groups] or self.rows
+        return replace(self, rows=shown, omitted_rows=self.omitted_rows + len(self.rows) - len(shown))
+
+    # The comparisons that a study declares.
 
     @property
     def groups(self) -> list[list[Row]]:
@@ -110,41 +223,172 @@ class Results(Recorded):
             groups.setdefault(row.trial.group, []).append(row)
         return list(groups.values())
 
-    @property
-    def recorded_share(self) -> float:
-        """The fraction of the rows that have at least one run."""
-        return sum(bool(row.runs) for row in self.rows) / len(self.rows)
-
-    def without_missing_rows(self) -> "Results":
-        """Return the rows that a table or figure shows. If nothing is recorded, all rows stay.
-
-        Groups share runs, so an incomplete group is left out if it only repeats runs of the groups before it.
-        """
-        groups, keys = set(), set[str]()
-        for rows in self.groups:
-            recorded = {row.config.key for row in rows if row.runs}
-            if recorded - keys or all(row.runs for row in rows):
-                groups.add(rows[0].trial.group)
-            keys |= recorded
-        shown = [row for row in self.rows if row.runs and row.trial.group in groups] or self.rows
-        return replace(self, rows=shown, omitted_rows=self.omitted_rows + len(self.rows) - len(shown))
-
     def find(self, label: str | None, comparison: str) -> Row | None:
         """Return the first row with this label in a comparison."""
-        return next((row for row in self.rows if (row.label, row.trial.comparison) == (label, comparison)), None)
+        return next((row for row in self.rows if (row.label, row.comparison) == (label, comparison)), None)
 
     def baseline_of(self, row: Row) -> Row | None:
         wanted = row.trial.group, row.trial.baseline
         return next((other for other in self.rows if (other.trial.group, other.label) == wanted), None)
 
-    def gain(self, row: Row, measure: Measure) -> Interval | None:
+    def gain(self, row: Row, measure: Measure | str) -> Interval | None:
         """Return a row minus its baseline, paired by seed."""
         return row.minus(self.baseline_of(row), measure)
 
-    def missing(self) -> list[tuple[Row, int]]:
-        """Return (row, seed) of every run that is not recorded, seed by seed, each configuration once."""
-        pairs = sorted(((row, seed) for row in self.rows for seed in row.missing_seeds), key=lambda pair: pair[1])
-        distinct: dict[str, tuple[Row, int]] = {}
-        for row, seed in pairs:
-            distinct.setdefault(row.config.but(seed=seed).key, (row, seed))
-        return list(distinct.values())
+    # Selecting recorded rows. Each of these returns results again, which may be empty.
+
+    def with_rows(self, rows: Iterable[Row]) -> "Results":
+        return Results(self.preset, list(rows), folder=self.folder, name=self.name, listed=self.listed)
+
+    def where(self, wanted: Callable[[Row], object]) -> "Results":
+        return self.with_rows(filter(wanted, self.recorded_rows))
+
+    def select(self, **fields: Any) -> "Results":
+        """Return the runs in which every field has the given value. Raises ConfigError for a misspelled field.
+
+        A field is one of the recorded configuration, or the ``label``, ``comparison``, ``variant`` or ``family``.
+        """
+        rows = self.recorded_rows
+        for name, wanted in fields.items():
+            self._check_field(name)
+            if name in ROW_FIELDS:
+                rows = [row for row in rows if getattr(row, name) == wanted]
+            elif name == "seed":
+                rows = [Row(row.trial, [wanted], {wanted: row.runs[wanted]}) for row in rows if wanted in row.runs]
+            else:
+                rows = [row for row in rows if row.record.get(name) == wanted]
+        return self.with_rows(rows)
+
+    def of(self, label: str) -> "Results":
+        return self.select(label=label)
+
+    def under(self, comparison: str) -> "Results":
+        return self.by_name.get(comparison) or self.with_rows([])
+
+    @property
+    def first(self) -> "Results":
+        return self.with_rows(self.recorded_rows[:1])
+
+    def best(self, measure: Measure | str) -> "Results":
+        """Return the first row with the largest mean. A run that diverged to NaN counts as 0."""
+        means = [np.nan_to_num([*row.values(measure).values()]).mean() for row in self.recorded_rows]
+        return self.with_rows([self.recorded_rows[np.argmax(means)]])
+
+    def _split(self, key: Callable[[Row], Any]) -> dict[Any, "Results"]:
+        parts: dict[Any, list[Row]] = {}
+        for row in self.recorded_rows:
+            parts.setdefault(key(row), []).append(row)
+        return {value: self.with_rows(rows) for value, rows in parts.items()}
+
+    @property
+    def by_label(self) -> dict[str, "Results"]:
+        return self._split(lambda row: row.label)
+
+    @cached_property
+    def by_name(self) -> dict[str, "Results"]:
+        """The rows of each comparison that has a name."""
+        return {name: part for name, part in self._split(lambda row: row.comparison).items() if name}
+
+    @cached_property
+    def conditions(self) -> list["Results"]:
+        """The rows of each named comparison. The others are split so that only the methods differ within a part."""
+        representatives: list[Record] = []
+        return list(self._split(lambda row: row.comparison or condition_of(row.record, representatives)).values())
+
+    def condition(self, row: Row) -> "Results":
+        """Return the one of ``conditions`` that has this row."""
+        return next(part for part in self.conditions if any(other is row for other in part.rows))
+
+    # Describing the recorded rows.
+
+    @property
+    def labels(self) -> list[str]:
+        return [row.label for row in self.recorded_rows]
+
+    @property
+    def variants(self) -> list[str]:
+        """The names of the methods: the built-in ones in the order of their registry, then the others."""
+        names = dict.fromkeys(row.variant for row in self.recorded_rows)
+        return [name for name in VARIANTS if name in names] + [name for name in names if name not in VARIANTS]
+
+    def field(self, name: str) -> list:
+        """Return the distinct values of a recorded field. Raises ConfigError for a misspelled one."""
+        self._check_field(name)
+        values = []
+        for row in self.rows:
+            for run in row.runs.values():
+                if run.config.get(name) not in values:
+                    values.append(run.config.get(name))
+        return values
+
+    def _check_field(self, name: str) -> None:
+        if name not in STANDARD_FIELDS:
+            check_field(name, [row.record for row in self.recorded_rows])
+
+    # The values of a selection of one row.
+
+    @property
+    def row(self) -> Row:
+        """The only recorded row, or an empty one if there is none. Raises ConfigError if there are several."""
+        if len(rows := self.recorded_rows) > 1:
+            raise ConfigError(
+                f"these runs have {len(rows)} labels, such as {rows[0].label!r} and {rows[1].label!r}; "
+                "choose one with .of(label), .select(...) or .first"
+            )
+        return rows[0] if rows else NO_ROW
+
+    def values(self, measure: Measure | str) -> dict[int, float]:
+        return self.row.values(measure)
+
+    def interval(self, measure: Measure | str) -> Interval | None:
+        return self.row.interval(measure)
+
+    def less(self, other: "Results", measure: Measure | str) -> Interval | None:
+        """Return this row minus another one, paired by seed, or None if they share no seed or are the same row."""
+        if not self.has_runs or not other.has_runs or self.row is other.row:
+            return None
+        return paired_by_seed(*self._paired_values(other, measure))
+
+    def minus(self, other: "Results", measure: Measure | str) -> dict[int, float]:
+        """Return seed -> this row's value minus another one's, for the seeds that both have."""
+        ours, theirs = self._paired_values(other, measure)
+        return {seed: ours[seed] - theirs[seed] for seed in sorted(ours.keys() & theirs.keys())}
+
+    def _paired_values(self, other: "Results", measure: Measure | str) -> tuple[dict[int, float], dict[int, float]]:
+        if not self.listed or (self.folder, self.name) != (other.folder, other.name):  # a list is checked when read
+            check_same_data(run for *_, run in (*self, *other))
+        return self.values(measure), other.values(measure)
+
+
+def frame_of(entries: Iterable[tuple[str, int, Run]]) -> "pd.DataFrame":
+    """Return a row per (label, seed, run), with its key, variant, family, recorded fields, ``VALUES`` and ``run``."""
+    import pandas as pd
+
+    lines = [
+        {
+            **run.config,
+            "label": label,
+            "seed": seed,
+            "key": run.key,
+            "variant": variant_of(run.config),
+            "family": variant_of(run.config | {"graphs": 1}),
+            **{name: read(run) for name, read in VALUES.items()},
+            "run": run,
+        }
+        for label, seed, run in entries
+    ]
+    columns = ["label", "seed", "key", "variant", "family", *(name for line in lines for name in line), *VALUES, "run"]
+    return pd.DataFrame(lines, columns=list(dict.fromkeys(columns)))
+
+
+def gain(frame: "pd.DataFrame", label: str, baseline: str, column: str) -> Interval | None:
+    """Return one label's values minus another's, paired by seed, or None if they share no seed.
+
+    Unlike a mean in pandas, this does not skip a seed that diverged to NaN. Raises ConfigError if a label has a seed
+    twice, so select one comparison first.
+    """
+    sides = [frame[frame["label"] == name] for name in (label, baseline)]
+    if "run" in frame:
+        check_same_data(run for side in sides for run in side["run"])
+    ours, theirs = (by_seed(zip(side["seed"], side[column], strict=True)) for side in sides)
+    return paired_by_seed(ours, theirs)

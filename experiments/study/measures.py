@@ -1,0 +1,44 @@
+"""The numbers that tables and figures read from a run."""
+
+import math
+from collections.abc import Callable
+from functools import partial
+
+from aldsgd.records.runs import Run
+
+#: Reads one number from a run.
+Measure = Callable[[Run], float]
+_MODELS = ("worst", "mean", "best", "averaged")
+
+
+def _final_metric(model: str, run: Run) -> float:
+    return run.final[f"{model}_{run.metrics[0]}"]
+
+
+def _if_evaluated(column: str, run: Run) -> float:
+    return run.final.get(column.format(metric=run.metrics[0]), math.nan)
+
+
+def _curve_end(run: Run) -> float:
+    return float(run.curve[f"mean_{run.metrics[0]}"].iloc[-1]) if len(run.curve) else math.nan
+
+
+#: The measures by name. Accuracies are fractions; a task without accuracy has its first metric in their place.
+VALUES: dict[str, Measure] = {
+    # The worst, mean and best worker and the averaged model, after the last epoch.
+    **{model: partial(_final_metric, model) for model in _MODELS},
+    "consensus": lambda run: run.final["consensus_distance"],
+    "megabytes": lambda run: run.final["logical_bytes"] / 1e6,
+    "seconds": lambda run: run.final["modelled_compute_s"] + run.final["modelled_communication_s"],
+    "loss": lambda run: run.final["train_loss"],
+    # The mean worker on the samples that are evaluated during training: the last value, and the mean over epochs.
+    "curve_end": _curve_end,
+    "area": lambda run: float(run.curve[f"mean_{run.metrics[0]}"].mean(skipna=False)),
+    # With other BatchNorm statistics, or on each worker's own labels. NaN if the run was not evaluated that way.
+    **{
+        f"{policy}_{model}": partial(_if_evaluated, f"{policy}_{model}_{{metric}}")
+        for policy in ("own", "fresh")
+        for model in _MODELS
+    },
+    **{f"personalised_{model}": partial(_if_evaluated, f"{model}_personalised_accuracy") for model in _MODELS},
+}
