@@ -8,11 +8,11 @@ POLICIES = ("own", "averaged", "augmented", "reestimated", "fresh")
 PRECISIONS = ("float32", "float64", "tf32", "bf16")
 ENGINES = ("auto", "loop", "vmap", "stacked", "compiled", "streams", "fused")
 MODELS = (
-    "resnet50_narrow", "wrn28_10", "vgg16_bn", "resnet_small", "resnet_small_gn", "cnn", "mlp", "mlp_narrow",
-    "logistic", "gru", "gpt",
+    "resnet50_narrow", "wrn28_10", "wrn28_10_authors", "vgg16_bn", "resnet_small", "resnet_small_gn", "cnn", "mlp",
+    "mlp_narrow", "logistic", "gru", "gpt",
 )  # fmt: skip
 #: Those of them that have BatchNorm.
-NORMALISED = ("resnet50_narrow", "wrn28_10", "vgg16_bn", "resnet_small", "cnn")
+NORMALISED = ("resnet50_narrow", "wrn28_10", "wrn28_10_authors", "vgg16_bn", "resnet_small", "cnn")
 #: The others, and fields of a run that change no number of theirs.
 UNNORMALISED = frozenset(MODELS).difference(NORMALISED)
 OF_BATCHNORM = frozenset({"batchnorm", "bn_images", "also"})

@@ -1,4 +1,6 @@
-"""The networks of the paper and small ones for CPUs, all by name: ``build(name, classes, shape)``.
+"""The built-in networks, all by name: ``build(name, classes, shape)``.
+
+``resnet50_narrow`` and ``wrn28_10_authors`` are those of the authors' code. The others are not.
 
 Every weight is drawn from PyTorch's global generator, with PyTorch's default initialisation except in ``GPT``, so
 ``torch.manual_seed(s)`` before ``build`` fixes the initial model. All work in float32 and float64.
@@ -67,11 +69,12 @@ def resnet50_narrow(classes: int, shape: tuple[int, int, int] = (3, 32, 32)) -> 
 class WideBlock(nn.Module):
     """Pre-activation, two 3x3 convolutions: (B, inputs, H, W) -> (B, width, H/stride, W/stride)."""
 
-    def __init__(self, inputs: int, width: int, stride: int):
+    def __init__(self, inputs: int, width: int, stride: int, *, stride_on_second: bool = False):
         super().__init__()
+        first, second = (1, stride) if stride_on_second else (stride, 1)
         self.body = nn.Sequential(
-            nn.BatchNorm2d(inputs), nn.ReLU(inplace=True), _conv(inputs, width, 3, stride),
-            nn.BatchNorm2d(width), nn.ReLU(inplace=True), _conv(width, width, 3),
+            nn.BatchNorm2d(inputs), nn.ReLU(inplace=True), _conv(inputs, width, 3, first),
+            nn.BatchNorm2d(width), nn.ReLU(inplace=True), _conv(width, width, 3, second),
         )  # fmt: skip
         self.shortcut = nn.Identity()
         if stride != 1 or inputs != width:
@@ -85,16 +88,31 @@ def wrn28_10(classes: int, shape: tuple[int, int, int] = (3, 32, 32)) -> nn.Modu
     """Wide ResNet 28-10 (Zagoruyko and Komodakis 2016), dropout 0: 36,546,980 parameters at 100 classes.
 
     Every convolution has a bias, those of the shortcuts too: the usual network without biases has 36,536,884.
-    Shortcuts have no BatchNorm and take the block's raw input. Not known: which convolution of a block has
-    the stride (here the first, as in the publication) and the initialisation (here PyTorch's).
+    Shortcuts have no BatchNorm and take the block's raw input. A block's first convolution has the stride, as
+    in the publication.
     """
+    return _wide_resnet(classes, shape, stride_on_second=False, last_momentum=0.1)
+
+
+def wrn28_10_authors(classes: int, shape: tuple[int, int, int] = (3, 32, 32)) -> nn.Module:
+    """The WRN-28-10 of the authors' code, with the same parameters as ``wrn28_10`` but other outputs.
+
+    A block's second convolution has the stride, and the last BatchNorm has the momentum 0.9. The weights have
+    PyTorch's default initialisation, because that code never calls its own.
+    """
+    return _wide_resnet(classes, shape, stride_on_second=True, last_momentum=0.9)
+
+
+def _wide_resnet(
+    classes: int, shape: tuple[int, int, int], *, stride_on_second: bool, last_momentum: float
+) -> nn.Module:
     layers: list[nn.Module] = [_conv(shape[0], 16, 3)]
     inputs = 16
     for width, stride in ((160, 1), (320, 2), (640, 2)):
         for block in range(4):
-            layers.append(WideBlock(inputs, width, stride if block == 0 else 1))
+            layers.append(WideBlock(inputs, width, stride if block == 0 else 1, stride_on_second=stride_on_second))
             inputs = width
-    layers += [nn.BatchNorm2d(inputs), nn.ReLU(inplace=True)]
+    layers += [nn.BatchNorm2d(inputs, momentum=last_momentum), nn.ReLU(inplace=True)]
     return nn.Sequential(*layers, *_pool_and_classify(inputs, classes))
 
 
@@ -104,6 +122,9 @@ def vgg16_bn(classes: int, shape: tuple[int, int, int] = (3, 32, 32)) -> nn.Modu
 
     The usual CIFAR form of Simonyan and Zisserman 2015 (configuration D) without the two 4096-wide layers.
     The poolings round up, which changes nothing at 32x32 and lets smaller images through.
+
+    It is not the VGG-16 of the authors' code, which ends in three linear layers with dropout, and draws its
+    convolutions from He's normal distribution.
     """
     layers: list[nn.Module] = []
     inputs = shape[0]
@@ -250,7 +271,7 @@ class GPT(nn.Module):
 
 
 _IMAGE_MODELS: dict[str, Callable[..., nn.Module]] = {
-    "resnet50_narrow": resnet50_narrow, "wrn28_10": wrn28_10,
+    "resnet50_narrow": resnet50_narrow, "wrn28_10": wrn28_10, "wrn28_10_authors": wrn28_10_authors,
     "vgg16_bn": vgg16_bn, "resnet_small": resnet_small, "resnet_small_gn": resnet_small_gn, "cnn": cnn,
 }  # fmt: skip
 _FLAT_MODELS: dict[str, Callable[..., nn.Module]] = {"mlp": mlp, "mlp_narrow": mlp_narrow, "logistic": logistic}

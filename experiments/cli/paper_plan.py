@@ -75,7 +75,9 @@ STAGES = (
     Stage(4, "CIFAR-10, 100 % A", FIVE, {"graph": "paper:100"}, (1, 2, 3, 4)),
     Stage(5, "CIFAR-10, 38.5 %", FIVE, APART, (0, 1, 2, 3, 4)),
     Stage(6, "CIFAR-100, 53.8 %", FIVE, {"dataset": "cifar100"}, (0, 1, 2, 3, 4)),
-    Stage(7, "CIFAR-100, WRN-28-10, 53.8 %", FIVE, {"dataset": "cifar100", "model": "wrn28_10"}, (0, 1, 2, 3, 4)),
+    Stage(
+        7, "CIFAR-100, WRN-28-10, 53.8 %", FIVE, {"dataset": "cifar100", "model": "wrn28_10_authors"}, (0, 1, 2, 3, 4)
+    ),
 )
 
 

@@ -20,6 +20,7 @@ SPOKEN = {
     "resnet_small": "small ResNet", "resnet_small_gn": "small ResNet with GroupNorm", "cnn": "small CNN", "mlp": "MLP",
     "mlp_narrow": "narrow MLP", "logistic": "logistic regression", "resnet50_narrow": "narrow ResNet-50",
     "wrn28_10": "WRN-28-10", "vgg16_bn": "VGG-16", "tinyshakespeare": "tinyshakespeare", "gpt": "small GPT",
+    "wrn28_10_authors": "authors' WRN-28-10",
 }  # fmt: skip
 #: The same for conditions; a number stands in the place of N.
 CONDITIONS = {

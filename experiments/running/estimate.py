@@ -21,6 +21,7 @@ from experiments.running.options import Execution, launched
 SAMPLE_MS = {
     "resnet50_narrow": 9.6,
     "wrn28_10": 200.0,
+    "wrn28_10_authors": 250.0,
     "vgg16_bn": 30.0,
     "resnet_small": 0.65,
     "resnet_small_gn": 0.9,

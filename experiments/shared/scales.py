@@ -78,7 +78,7 @@ PAPER_CIFAR10 = RunConfig(
     dataset="cifar10", model="resnet50_narrow", augment=True, graph=GRAPH,
     lr=0.4, lr_drops=((100, 0.1), (150, 0.1)), epochs=200, eval_every=5,
 )  # fmt: skip
-PAPER_CIFAR100 = PAPER_CIFAR10.but(dataset="cifar100", model="wrn28_10")
+PAPER_CIFAR100 = PAPER_CIFAR10.but(dataset="cifar100", model="wrn28_10_authors")
 
 CIFAR10 = {"smoke": SMOKE, "cpu": CPU_CIFAR10, "mid": MID, "long": LONG, "paper": PAPER_CIFAR10}
 CIFAR100 = {"smoke": SMOKE.but(model="logistic"), "cpu": CPU_CIFAR100, "paper": PAPER_CIFAR100}

@@ -150,7 +150,7 @@ def test_every_run_of_preset_paper_needs_less_than_12_gib():
     networks = defaultdict(list)
     for config in paper_runs():
         networks[config.model, config.batch, config.precision].append(config)
-    assert {"wrn28_10", "resnet50_narrow"} <= {model for model, *_ in networks}
+    assert {"wrn28_10_authors", "resnet50_narrow"} <= {model for model, *_ in networks}
     for runs in networks.values():
         runs.sort(key=lambda config: (math.prod(DATA_SETS[config.dataset][1]), config.workers))
         largest = runs[-1].but(workers=max(config.workers for config in runs))

@@ -66,7 +66,7 @@ def test_forward_shapes_and_a_gradient_for_every_parameter(name, shape):
     assert all(p.grad is not None and bool(torch.isfinite(p.grad).all()) for p in model.parameters())
 
 
-@pytest.mark.parametrize("name", [name for name in NAMES if name not in ("wrn28_10", "vgg16_bn")])
+@pytest.mark.parametrize("name", [name for name in NAMES if not name.startswith(("wrn", "vgg"))])
 def test_the_global_seed_fixes_the_initial_model(name):
     def flat(seed):
         torch.manual_seed(seed)
@@ -76,7 +76,7 @@ def test_the_global_seed_fixes_the_initial_model(name):
     assert not torch.equal(flat(5), flat(6))
 
 
-@pytest.mark.parametrize("name", [name for name in NAMES if name not in ("wrn28_10", "vgg16_bn")])
+@pytest.mark.parametrize("name", [name for name in NAMES if not name.startswith(("wrn", "vgg"))])
 def test_float64_agrees_with_float32(name):
     torch.manual_seed(0)
     single = build(name, 10, (3, 16, 16))
@@ -166,3 +166,21 @@ def test_models_and_inputs_that_do_not_fit(arguments):
 def test_bad_requests_say_what_to_do(name, classes, shape, words):
     with pytest.raises(ConfigError, match=words):
         build(name, classes, shape)
+
+
+@pytest.mark.long
+@pytest.mark.parametrize(
+    "name, in_training, in_evaluation",
+    [
+        # Recorded from Wide_ResNet(28, 10, 0, 100) of the authors' code at commit 6da2baa, under the same seed.
+        ("wrn28_10_authors", [0.1774, 0.2822, 0.2789, 0.3410], [0.0011, 0.2281, 0.0586, 0.3171]),
+        ("wrn28_10", [0.1764, 0.2435, 0.2880, 0.3549], [0.0431, 0.0155, 0.0043, 0.0840]),
+    ],
+)
+@torch.no_grad()
+def test_the_wide_resnets_give_their_recorded_outputs(name, in_training, in_evaluation):
+    torch.manual_seed(0)
+    model = build(name, 100, (3, 32, 32))
+    images = torch.arange(2 * 3 * 32 * 32.0).square().remainder(251).view(2, 3, 32, 32) / 125 - 1
+    assert model(images)[0, :4].tolist() == pytest.approx(in_training, abs=2e-4)
+    assert model.eval()(images)[0, :4].tolist() == pytest.approx(in_evaluation, abs=2e-4)
