@@ -5,6 +5,14 @@ from dataclasses import dataclass, fields
 from aldsgd.method.catalogue import option
 from aldsgd.support import choices
 
+#: The defaults of each optimizer: the paper's for SGD, and PyTorch's for the others.
+OPTIMIZER_DEFAULTS = {
+    "sgd": {"lr": 0.4, "weight_decay": 5e-4},
+    "adam": {"lr": 1e-3, "weight_decay": 0.0},
+    "adamw": {"lr": 1e-3, "weight_decay": 1e-2},
+    "muon": {"lr": 1e-3, "weight_decay": 0.1},
+}
+
 
 @dataclass(frozen=True)
 class TrainingOptions:
@@ -12,8 +20,12 @@ class TrainingOptions:
 
     epochs: int = option(10, "number of epochs")
     batch: int = option(16, "mini-batch size of each worker")
-    lr: float | tuple[float, ...] = option(0.4, "learning rate: one number, or one per worker")
-    weight_decay: float = option(5e-4, "weight decay, applied to all parameters")
+    lr: float | tuple[float, ...] = option(
+        0.4, "learning rate: one number, or one per worker; optimizers other than sgd default to 0.001"
+    )
+    weight_decay: float = option(
+        5e-4, "weight decay of all parameters; adam defaults to 0, adamw to 0.01, and muon to 0.1"
+    )
     optimizer: str = option(
         "sgd",
         "each worker's optimizer; muon uses AdamW for parameters that are not matrices, and turns DiLoCo into MuLoCo",
