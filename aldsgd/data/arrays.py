@@ -11,7 +11,6 @@ import torch
 from torch import Tensor
 
 from aldsgd.support.errors import ConfigError, brief, one_line, whole
-from aldsgd.support.streams import FIXED_SEED, rng
 
 #: Classes and different tokens: more are a mistake of numbering, and a layer for them would fill the memory.
 LARGEST = 10**6
@@ -22,9 +21,9 @@ def checked_arrays(
 ) -> tuple:
     """The fields of a ``Data`` from its inputs to its vocabulary, of what ``Data.from_arrays`` is given."""
     same_columns(train_inputs, test_inputs)
-    other_rows(train_inputs, test_inputs)
-    same_rows("train", train_inputs, train_targets)
-    same_rows("test", test_inputs, test_targets)
+    check_disjoint(train_inputs, test_inputs)
+    train_targets = aligned("train", train_inputs, train_targets)
+    test_targets = aligned("test", test_inputs, test_targets)
     inputs = [samples_of("train inputs", train_inputs), samples_of("test inputs", test_inputs)]
     same_kind("inputs", *inputs)
     same_scale("test inputs", inputs[1], white_of(inputs[0]))
@@ -33,7 +32,7 @@ def checked_arrays(
         targets_of("test targets", test_targets, inputs[1]),
     ]
     same_kind("targets", *targets)
-    for said in unlike(inputs[0], targets[0], classes):
+    for said in unlike(inputs[0], targets[0]):
         warnings.warn(said, stacklevel=4)
     task, outputs = "classification", targets[0].shape[-1]
     if targets[0].is_floating_point():
@@ -175,24 +174,31 @@ def same_kind(what: str, train: Tensor, test: Tensor) -> None:
         raise ConfigError(f"train {what} are {one} but test {what} {other}: give both the same shape and type")
 
 
-def same_rows(what: str, inputs: Any, targets: Any) -> None:
-    """Warn of a frame and targets whose rows have the same names in another order, as after sorting one of them."""
-    if hasattr(inputs, "iloc") and hasattr(targets, "iloc") and not inputs.index.equals(targets.index):
-        if len(inputs) == len(targets) and {*inputs.index} == {*targets.index}:
-            told = f"{what} inputs and targets have one index in two orders, and are taken as they stand"
-            warnings.warn(f"{told}: check that their rows belong together", stacklevel=5)
+def aligned(what: str, inputs: Any, targets: Any) -> Any:
+    """Return the targets in the order of a frame's rows if both have the same index, as after sorting one of them."""
+    if not (hasattr(inputs, "iloc") and hasattr(targets, "iloc")) or inputs.index.equals(targets.index):
+        return targets
+    if len(inputs) != len(targets) or {*inputs.index} != {*targets.index}:
+        return targets
+    if not inputs.index.is_unique:
+        raise ConfigError(
+            f"{what} inputs and targets have one index in two orders, and it repeats labels: give both one order"
+        )
+    return targets.reindex(inputs.index)
 
 
-def other_rows(train: Any, test: Any) -> None:
-    """Warn of rows that two frames share, by name and value, as where each was drawn from the whole."""
-    if all(hasattr(part, "iloc") and part.index.is_unique for part in (train, test)):
+def check_disjoint(train: Any, test: Any) -> None:
+    """Raise ConfigError if two frames share rows, by index and value, as when each was drawn from the whole.
+
+    Giving one frame twice is a request to evaluate on the training set.
+    """
+    if train is not test and all(hasattr(part, "iloc") and part.index.is_unique for part in (train, test)):
         both = train.index.intersection(test.index)
         # Rows of two files are numbered alike, and differ in the first one: all of them need not be copied.
         if len(both) and all(train.loc[some].equals(test.loc[some]) for some in (both[:1], both)):
-            told = f"{len(both)} of {len(test)} rows of the test inputs are in the train inputs, too"
-            warnings.warn(
-                f"{told}, so the test set says little about new samples: remove them from one of the two sets",
-                stacklevel=5,
+            raise ConfigError(
+                f"{len(both)} of {len(test)} rows of the test inputs are also in the train inputs: remove them from "
+                "one of the two sets"
             )
 
 
@@ -214,15 +220,8 @@ def same_scale(what: str, x: Tensor, white: int | None) -> None:
         )
 
 
-def unlike(inputs: Tensor, targets: Tensor, classes: int | None = None) -> Iterator[str]:
-    """What to say of numbers that are taken as they are, but look like something else; classes: how many there are,
-    where somebody said so."""
-    if classes is None and targets.ndim == 1 and (least := int(targets.min())) > 0:
-        count = int(targets.max()) + 1
-        yield (
-            f"the training labels begin at {least}, which makes {count} classes with those from 0 on: number them from "
-            f"0, give classes={count}, or floats if they are numbers to regress on"
-        )
+def unlike(inputs: Tensor, targets: Tensor) -> Iterator[str]:
+    """What to say of numbers that are taken as they are, but look like something else."""
     if inputs.ndim == 4 and inputs.shape[3] in (1, 3, 4) and min(inputs.shape[1:3]) > 4:
         yield f"inputs {described(inputs)} look like images with channels last, and models of images take (N, C, H, W)"
     if targets.is_floating_point() and targets.shape[1] > 1:
@@ -267,6 +266,11 @@ def targets_of(what: str, y: Any, inputs: Tensor) -> Tensor:
 def count_classes(labels: list[Tensor], classes: int | None) -> int:
     """How many classes there are. Raises ConfigError for labels that training cannot know, or above ``classes``."""
     train, test = (int(y.max()) for y in labels)
+    if classes is None and labels[0].ndim == 1 and (least := int(labels[0].min())) > 1:
+        raise ConfigError(
+            f"the training labels are integers from {least} to {train}: number classes from 0 or give "
+            f"classes={train + 1}, or give floats if they are numbers to regress on"
+        )
     if classes is None and test > train:
         raise ConfigError(
             f"label {test} is seen in the test set only, training has 0..{train}: correct it, or give classes"
@@ -289,25 +293,3 @@ def channel_statistics(images: Tensor) -> tuple[Tensor, Tensor]:
     std = ((weights * (values - mean[:, None]) ** 2).sum(1)).sqrt()
     # A constant channel carries nothing; any scale will do.
     return mean, torch.where(std > 0, std, torch.ones_like(std))
-
-
-def turns(classes: np.ndarray, draws: np.random.Generator) -> np.ndarray:
-    """The place (N,) of each sample among those of its class, in a random order."""
-    shuffled, turn = draws.permutation(len(classes)), np.empty(len(classes), dtype=np.int64)
-    for c in np.unique(classes):
-        members = shuffled[classes[shuffled] == c]
-        turn[members] = np.arange(len(members))
-    return turn
-
-
-TEST_SHARE = 0.2
-
-
-def held_out(classes: np.ndarray, place: str = "") -> np.ndarray:
-    """Which samples (N,) bool are the test set: a fixed fifth of each class, one at least where a class has two. Raises
-    ConfigError where none has."""
-    _, own, counts = np.unique(classes, return_inverse=True, return_counts=True)
-    test = turns(classes, rng("fixed choice", FIXED_SEED)) < np.maximum((TEST_SHARE * counts).round(), counts > 1)[own]
-    if not test.any():
-        raise ConfigError(f"{place} has one sample of each class: too few to train and to test on; give two or more")
-    return test

@@ -13,9 +13,11 @@ from pathlib import Path, PurePosixPath
 
 from aldsgd.data import formats
 from aldsgd.data.formats import Samples
-from aldsgd.data.torchvision_sets import Source, from_idx, from_torchvision, idx_files
+from aldsgd.data.torchvision_sets import Source, from_torchvision
 from aldsgd.files.data_names import IMAGES
-from aldsgd.files.images import from_folders, part_of
+from aldsgd.files.idx import from_idx, idx_files
+from aldsgd.files.images import cached, list_images, part_of
+from aldsgd.support.errors import ConfigError
 
 #: Limits of the search, so that a folder that also holds ImageNet is searched in seconds. Hugging Face's cache keeps
 #: the files six levels below ~/.cache.
@@ -119,7 +121,21 @@ def _read_idx(folder: Path) -> Samples:
 
 
 def _read_image_folders(name: str, source: Source, folder: Path, parts: tuple[str, str]) -> Samples:
-    arrays, fields = from_folders(name, source, folder, parts)
+    listed = {}
+    for part in parts:
+        with suppress(OSError):  # counted first, because listing a much larger data set would take minutes
+            if (count := sum(entry.is_dir() for entry in os.scandir(folder / part))) > 2 * source.classes:
+                raise ConfigError(f"{folder / part} has {count:,} class folders instead of {source.classes}")
+        listed[part] = list_images(folder / part) if os.path.lexists(folder / part) else {}
+    counts = [sum(map(len, found.values())) for found in listed.values()]
+    for part, found in listed.items():
+        if len(found) != source.classes:
+            raise ConfigError(
+                f"{folder / part} has {len(found)} class folders with images instead of {source.classes}, and there "
+                f"are {source.counted(*counts)}: complete it, with one folder of images per class"
+            )
+    source.check_sizes(folder, *counts)
+    arrays, fields = cached(name, folder, listed, source.shape)
     return arrays, fields["class_names"]
 
 

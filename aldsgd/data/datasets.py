@@ -6,29 +6,27 @@ Whole sets are held as uint8; ``aldsgd.data.shards`` normalises and augments a b
 
 import hashlib
 import os
-import warnings
 from collections.abc import Sequence
+from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from functools import cache
-from importlib.util import find_spec
 from pathlib import Path
 from typing import TYPE_CHECKING
+from zipfile import BadZipFile
 
 import numpy as np
 import torch
 from torch import Tensor
 
-from aldsgd.data import public_sets, shakespeare
-from aldsgd.data.arrays import checked_arrays, columns_of, turns
+from aldsgd.data import shakespeare
+from aldsgd.data.arrays import checked_arrays, columns_of
 from aldsgd.data.origin import Origin, after
-from aldsgd.data.sample_order import fingerprint
 from aldsgd.data.shards import Standardised
 from aldsgd.data.summary import summary
-from aldsgd.data.torch_datasets import numbers_of, read, shared
 from aldsgd.data.torchvision_sets import Source
-from aldsgd.files import loading as own_files
-from aldsgd.files.cells import Asked
-from aldsgd.files.data_names import FILES, own_data
+from aldsgd.files.data_names import FILES, Asked, own_data
+from aldsgd.files.holdout import first_copies, held_out, turns
+from aldsgd.support.cache import cache_dir, replace_file
 from aldsgd.support.choices import OF_TABLES
 from aldsgd.support.errors import ConfigError, brief, whole
 from aldsgd.support.paths import user_path
@@ -101,7 +99,7 @@ class Data:
 
         Inputs are uint8 images (N, C, H, W), floats of any shape (N, ...), or integer tokens (N, T). Integer targets
         (N,) are class labels, integer targets (N, T) are one label per token, and floating-point targets (N,) or (N, k)
-        make the task a regression.
+        make the task a regression. If inputs and targets are pandas objects with the same index, it pairs them.
 
         ``classes`` defaults to the largest label plus one. For uint8 images, ``mean`` and ``std`` default to those of
         the training images. Raises ConfigError if shapes, types or values do not fit together.
@@ -113,12 +111,13 @@ class Data:
     def from_dataset(cls, train, test, **options) -> "Data":
         """Read two map-style torch ``Dataset``s of (input, target) pairs into memory.
 
-        The options are those of ``from_arrays``. Each sample is read once, so random transforms would be frozen.
-        This method warns if it finds random transforms, or samples that are in both sets.
+        The options are those of ``from_arrays``. Each sample is read once, so leave random transforms out.
 
-        Raises ConfigError if the samples are not pairs of one shape, or if a class name has different numbers in the
-        two sets, as happens when one of two image folders lacks a class.
+        Raises ConfigError if the samples are random, are not pairs of one shape or are in both sets, or if a class name
+        has different numbers in the two sets, as happens when one of two image folders lacks a class.
         """
+        from aldsgd.data.torch_datasets import check_disjoint, numbers_of, read
+
         numbers = [numbers_of(dataset) for dataset in (train, test)]
         for name in sorted(numbers[0].keys() & numbers[1]):
             if numbers[0][name] != numbers[1][name]:
@@ -127,8 +126,7 @@ class Data:
                     "the test Dataset: give both all classes"
                 )
         arrays = [*read("train", train), *read("test", test)]
-        for said in shared(train, test):
-            warnings.warn(said, stacklevel=2)
+        check_disjoint(train, test)
         return cls.from_arrays(*arrays, **options)
 
     @property
@@ -163,18 +161,26 @@ class Data:
         """Return data whose test set is a validation set of ``count`` samples, taken out of the training set.
 
         Use it to tune hyperparameters without looking at the test set. The choice is fixed and spread evenly over the
-        classes. Raises ConfigError if either part would be empty.
+        classes. In your own data, copies of its samples leave the training set too. Raises ConfigError if either part
+        would be empty.
         """
         labels = self.train_targets
         if not 1 <= whole(count, "the number of samples held out") < len(labels):
             raise ConfigError(
                 f"{count} of {len(labels)} training samples cannot be held out; hold out fewer, but at least 1"
             )
-        held = self._balanced(labels, count)
+        held = unused = self._balanced(labels, count)
+        if self.origin is None and self.task != "tokens":  # the splits of public data sets are in the recorded runs
+            inputs = self.train_inputs.cpu()
+            inputs = inputs.float() if inputs.dtype == torch.bfloat16 else inputs  # which NumPy lacks
+            original = torch.from_numpy(first_copies(inputs.numpy())).to(held.device)
+            unused = torch.isin(original, original[held])
+        if unused.all():
+            raise ConfigError(f"all training samples are copies of the {count} that are held out; hold out fewer")
         return replace(
             self,
-            train_inputs=self.train_inputs[~held],
-            train_targets=labels[~held],
+            train_inputs=self.train_inputs[~unused],
+            train_targets=labels[~unused],
             test_inputs=self.train_inputs[held],
             test_targets=labels[held],
             origin=after(self.origin, Data.held_out, count),
@@ -295,6 +301,8 @@ def load(
         return Data.from_arrays(*map(np.copy, _digits()), 10, name="digits")
     root = user_path(root or os.environ.get("ALDSGD_DATA") or "data").absolute()
     if own_data(name) or name == shakespeare.NAME:
+        from aldsgd.files import loading as own_files
+
         place = name if own_data(name) else f"text:{shakespeare.text(root, download)}"
         task = "classification" if classes and name.startswith("table:") else task
         found = own_files.read(place, task, image_size, asked, table, few=bool(table or classes))
@@ -308,6 +316,9 @@ def load(
     if name not in SOURCES:
         known = ", ".join((*DATASETS, *(f"{kind}:PATH" for kind in FILES)))
         raise ConfigError(f"unknown data set {name!r}: choose one of {known}")
+    from aldsgd.data import public_sets
+    from aldsgd.data.sample_order import fingerprint
+
     source = SOURCES[name]
     copy = public_sets.obtain(name, source, root, download)
     splits, class_names = (copy.splits, copy.class_names) if file_order else copy.in_standard_order(name)
@@ -345,22 +356,24 @@ def _digits() -> tuple[np.ndarray, ...]:
     many short runs follow each other."""
     pixels, labels = _read_digits()
     images = np.rint(pixels.reshape(-1, 1, 8, 8) * (255 / 16)).astype(np.uint8)
-    test = own_files.held_out(labels)
+    test = held_out(labels)
     return images[~test], labels[~test], images[test], labels[test]
 
 
 def _read_digits() -> tuple[np.ndarray, np.ndarray]:
-    """Return the pixels and labels of ``load_digits``. Reading its file saves every new process seconds of imports."""
+    """Return the pixels and labels of ``load_digits``. They are cached, because scikit-learn takes a second to load."""
+    path = cache_dir() / "decoded" / "digits.npz"
+    with suppress(OSError, ValueError, KeyError, EOFError, BadZipFile), open(path, "rb") as file:
+        stored = np.load(file)
+        return stored["pixels"], stored["labels"]
     try:
-        if (package := find_spec("sklearn")) and package.origin:
-            file = Path(package.origin).parent / "datasets" / "data" / "digits.csv.gz"
-            if file.is_file():
-                table = np.loadtxt(file, delimiter=",")
-                return table[:, :-1], table[:, -1].astype(int)
         from sklearn.datasets import load_digits
     except ImportError:
         raise ConfigError("the digits come with scikit-learn: pip install scikit-learn") from None
-    return load_digits(return_X_y=True)
+    pixels, labels = load_digits(return_X_y=True)
+    with suppress(OSError):
+        replace_file(path, lambda temporary: np.savez(temporary, pixels=pixels, labels=labels))
+    return pixels, labels
 
 
 def content_hash(data: Data) -> str:

@@ -21,7 +21,8 @@ from typing import Any
 
 import numpy as np
 
-from aldsgd.data.torchvision_sets import IDX_FILES, Source, idx_array
+from aldsgd.data.torchvision_sets import Source
+from aldsgd.files.idx import IDX_FILES, idx_array
 from aldsgd.files.images import state_of
 from aldsgd.files.pixels import Sent, decoded
 from aldsgd.support.cache import cache_dir, replace_file

@@ -1,8 +1,7 @@
 """Torch ``Dataset``s of a user, read into memory: each sample a pair, all of one shape, or refused by its number."""
 
 import os
-import warnings
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from typing import Any
 
@@ -19,8 +18,8 @@ PARTS = ("input", "target")
 
 
 def read(what: str, dataset: Any) -> tuple[Tensor, Tensor]:
-    """Inputs (N, ...) and targets (N, ...) of the ``what`` Dataset. Warns where they are drawn at random, and raises
-    ConfigError where they are no equal pairs."""
+    """Inputs (N, ...) and targets (N, ...) of the ``what`` Dataset. Raises ConfigError where they are drawn at random,
+    or are no equal pairs."""
     name = f"the {what} Dataset"
     count, kept = _length(name, dataset), []
     if not count:
@@ -36,10 +35,9 @@ def read(what: str, dataset: Any) -> tuple[Tensor, Tensor]:
         again = (_pair(name, dataset, i) for i in range(min(AGAIN, count)))
         drawn = any(_differ(x, inputs[i]) or _differ(y, targets[i]) for i, (x, y) in enumerate(again))
     if drawn:
-        warnings.warn(
-            f"{name} gives other samples each time; they are read once here, and stay the same in every epoch: leave "
-            "random transforms out, and train with augment=True",
-            stacklevel=3,
+        raise ConfigError(
+            f"{name} gives other samples each time, but they are read only once: leave random transforms out and "
+            "train with augment=True, or give list(dataset) to keep one draw"
         )
     return inputs, targets
 
@@ -139,11 +137,11 @@ def numbers_of(dataset: Any) -> dict[str, int]:
     return {name: i for i, name in enumerate(names) if isinstance(name, str)} if isinstance(names, list | tuple) else {}
 
 
-def shared(train: Any, test: Any) -> Iterator[str]:
-    """What to say of test samples that are known from training, as where one Dataset was split twice."""
+def check_disjoint(train: Any, test: Any) -> None:
+    """Raise ConfigError for test samples that are known from training, as where one Dataset was split twice."""
     (one, known), (other, tested) = map(_origin, (train, test))
-    if _same(one, other) and (both := {*known}.intersection(tested)):
-        yield (
+    if train is not test and _same(one, other) and (both := {*known}.intersection(tested)):
+        raise ConfigError(
             f"{amount(len(both), 'sample')} of the test Dataset {'is' if len(both) == 1 else 'are'} in the train "
             "Dataset, too, so that the test says little of new samples: split once, and give each part its own"
         )

@@ -15,6 +15,7 @@ from typing import Literal
 
 import numpy as np
 
+from aldsgd.files.data_names import Asked as Asked
 from aldsgd.support.errors import ConfigError
 
 #: A cell without a value among numbers or dates, in lower case.
@@ -93,25 +94,6 @@ class Spelling:
         """With what this one leaves open by the first of the others that tells."""
         told = zip(*((each.mark, each.dayfirst) for each in (self, *others)), strict=True)
         return Spelling(*(next((answer for answer in answers if answer is not None), None) for answers in told))
-
-
-@dataclass(frozen=True)
-class Asked:
-    """What the user says of a file that can be read in two ways; None: the file has to tell.
-
-    decimal: the decimal sign. day_first: whether 01/02/2024 is in February. sheet: of a workbook. no_header: whether
-    the first row is a record.
-    """
-
-    decimal: str | None = None
-    day_first: bool | None = None
-    sheet: str | None = None
-    no_header: bool | None = None
-
-    @property
-    def spelt(self) -> Spelling:
-        """What that says of numbers and dates."""
-        return Spelling(self.decimal, self.day_first)
 
 
 def tidy(text: str, form: Literal["NFC", "NFKC"] = "NFKC") -> str:

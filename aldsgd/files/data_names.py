@@ -1,6 +1,7 @@
 """Names of data in files of one's own, and what they stand for. Loads no torch."""
 
 import hashlib
+from dataclasses import dataclass
 from functools import lru_cache
 from pathlib import Path
 
@@ -16,6 +17,20 @@ IMAGES = (
 )  # fmt: skip
 #: Endings of images that it does not read.
 UNREAD = (".heic", ".heif", ".svg", ".raw", ".dng", ".cr2", ".cr3", ".nef", ".arw", ".psd", ".dcm", ".pdf", ".npy")
+
+
+@dataclass(frozen=True)
+class Asked:
+    """What the user says of a file that can be read in two ways; None: the file has to tell.
+
+    decimal: the decimal sign. day_first: whether 01/02/2024 is in February. sheet: of a workbook. no_header: whether
+    the first row is a record.
+    """
+
+    decimal: str | None = None
+    day_first: bool | None = None
+    sheet: str | None = None
+    no_header: bool | None = None
 
 
 def own_data(name: str) -> bool:

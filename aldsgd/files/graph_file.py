@@ -16,19 +16,20 @@ import numpy as np
 import pandas as pd
 
 from aldsgd.files import encodings, table_formats
-from aldsgd.files.cells import Asked, same
+from aldsgd.files.cells import same
+from aldsgd.files.data_names import Asked
 from aldsgd.files.encodings import content_of, text_of
 from aldsgd.files.graph_damage import check_cells, check_names
 from aldsgd.files.graph_layouts import read_table
 from aldsgd.files.graph_matrix import Weights, weights_of_printed
 from aldsgd.files.graph_printed import holds_groups, parse_printed, read_matchings
-from aldsgd.files.graph_reading import NONE, Link, Reading, as_number, graph_of
+from aldsgd.files.graph_reading import NONE, Edge, Link, Reading, as_number, graph_of
 from aldsgd.files.graph_table import BY_LINE_HEADING, HEADING, NoLinkError, table_of, table_of_items
 from aldsgd.files.stored_arrays import NPY, load_archive, load_npy, to_numpy
 from aldsgd.files.text_rows import SEPARATORS
 from aldsgd.files.weights_text import parse_weights, weights_of_text
-from aldsgd.graphs.matchings import MOST_EDGES, Edge, edge_count, worker_count
 from aldsgd.support.errors import ConfigError, brief, one_line, plain
+from aldsgd.support.graph_limits import MOST_EDGES, edge_count, worker_count
 
 MOST_BYTES = 32 * MOST_EDGES
 #: numpy.savetxt writes 1,000 steps of 100 workers in 250 MB.

@@ -12,11 +12,11 @@ from aldsgd.files import graph_reading as said
 from aldsgd.files.cells import GAPS, is_date, same
 from aldsgd.files.graph_lines import ambiguity, may_be_directed, read_by_line
 from aldsgd.files.graph_matrix import LETTERS, MARKS, parse_entry, split_labels
-from aldsgd.files.graph_reading import FLAGS, LINK, NONE, ZERO, Reading, ends_of, graph_of, is_name, worker_number
+from aldsgd.files.graph_reading import FLAGS, LINK, NONE, ZERO, Edge, Reading, ends_of, graph_of, is_name, worker_number
 from aldsgd.files.graph_table import BY_LINE, NEAR, PAIR, NoLinkError, Row, Table
 from aldsgd.files.headings import counts_up
-from aldsgd.graphs.matchings import MOST_WORKERS, Edge, is_number
 from aldsgd.support.errors import ConfigError, amount, brief
+from aldsgd.support.graph_limits import MOST_WORKERS, is_number
 
 ARROWS = frozenset("-- -> --> <-> => → ↔".split())
 WRITE_ENDS = "write 'source' and 'target' above the two that hold the ends of a link"

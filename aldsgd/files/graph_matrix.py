@@ -12,8 +12,8 @@ from aldsgd.files.cells import GAPS, number
 from aldsgd.files.graph_reading import ERROR_CELL, LINK, NONE, is_name
 from aldsgd.files.graph_table import Table
 from aldsgd.files.named_arrays import choose_matrices
-from aldsgd.graphs.matchings import worker_count
 from aldsgd.support.errors import ConfigError, brief
+from aldsgd.support.graph_limits import worker_count
 
 #: What entries mean, beside numbers; and letters, where names above and beside a matrix tell that it is one.
 MARKS = dict.fromkeys(NONE | GAPS | {"inf", "infinity", "∞"}, 0.0) | dict.fromkeys(LINK | {"✓", "✔"}, 1.0)

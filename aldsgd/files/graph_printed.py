@@ -13,8 +13,8 @@ from itertools import chain
 from typing import Any
 
 from aldsgd.files.graph_reading import Reading
-from aldsgd.graphs.matchings import edge_count
 from aldsgd.support.errors import ConfigError, brief
+from aldsgd.support.graph_limits import edge_count
 
 #: Comments, then perhaps "name =" and a call such as "array(", then a bracket that does not open a single printed pair.
 START = re.compile(r"(?:\s|#[^\n]*\n)*+(?:[\w.]++\s*+=\s*+)?(?:[\w.]++\(\s*+)?(?:[\[{]|\(\s*+[\[(]|\([^()]*+\)\s*+,)")

@@ -11,8 +11,8 @@ from itertools import chain, product
 from typing import Any, NamedTuple
 
 from aldsgd.files.cells import same
-from aldsgd.graphs.matchings import Edge, is_number
 from aldsgd.support.errors import ConfigError, amount
+from aldsgd.support.graph_limits import is_number
 
 #: What says of a pair that it has no link: in numbers, also in words.
 ZERO = frozenset(("0", "0.0", "", "nan"))
@@ -42,6 +42,7 @@ NODE = re.compile(r"(?:id|person|user|name|site|station|agent|actor|vertex|city|
 #: What is said of links from one worker to another, and of weights that differ.
 ONE_WAY = "some links have one direction, and are taken in both"
 WEIGHTS = "it has weights, which are left out: each method weighs links by its own rule"
+Edge = tuple[int, int]
 #: The ends of a link, and its attributes.
 Link = tuple[Any, Any, Mapping]
 

@@ -8,11 +8,11 @@ from functools import cached_property
 import pandas as pd
 
 from aldsgd.files.cells import same, when
-from aldsgd.files.graph_reading import ENDS, ERROR_CELL, WEIGHTS, are_alike, check_weights, ends_of, is_name
+from aldsgd.files.graph_reading import ENDS, ERROR_CELL, WEIGHTS, Edge, are_alike, check_weights, ends_of, is_name
 from aldsgd.files.headings import counts_up
 from aldsgd.files.text_rows import DRAWN, SEPARATORS, cut, joined, split
-from aldsgd.graphs.matchings import Edge, edge_count
 from aldsgd.support.errors import ConfigError
+from aldsgd.support.graph_limits import edge_count
 
 #: Number of a line from 1, and its cells.
 Row = tuple[int, list[str]]

@@ -7,7 +7,8 @@ from collections.abc import Iterable, Mapping, Sequence
 from itertools import chain, pairwise
 from pathlib import Path
 
-from aldsgd.files.cells import UNMARKED, Asked, filled, is_date, is_value
+from aldsgd.files.cells import UNMARKED, filled, is_date, is_value
+from aldsgd.files.data_names import Asked
 from aldsgd.support.errors import ConfigError, brief
 
 #: Names of columns in a file that has no heading.

@@ -14,11 +14,10 @@ from typing import TYPE_CHECKING
 
 import numpy as np
 
-from aldsgd.data.arrays import held_out
-from aldsgd.data.torchvision_sets import from_idx, idx_files
-from aldsgd.files.cells import Asked
-from aldsgd.files.data_names import table_parts
+from aldsgd.files.data_names import Asked, table_parts
 from aldsgd.files.encodings import content_of, text_of
+from aldsgd.files.holdout import held_out
+from aldsgd.files.idx import from_idx, idx_files
 from aldsgd.files.images import own_folder
 from aldsgd.support.errors import ConfigError, brief
 from aldsgd.support.paths import user_path
@@ -97,5 +96,5 @@ def _folder(name: str, side: int | None, few: bool) -> Read:
     if len(arrays) == 4:
         return arrays, known
     inputs, targets = arrays
-    test = held_out(targets, name)
+    test = held_out(targets, name, inputs)
     return [inputs[~test], targets[~test], inputs[test], targets[test]], known

@@ -12,8 +12,7 @@ from typing import Any
 
 import numpy as np
 
-from aldsgd.graphs.groups import join_first
-from aldsgd.support.errors import ConfigError, plain
+from aldsgd.support.errors import ConfigError, join_first, plain
 
 #: The word before the number in the name of a step, as in "W0", "step_12" or NumPy's "arr_0".
 _STEP_WORDS = frozenset(

@@ -10,8 +10,8 @@ import numpy as np
 from numpy.lib import format as npy_format
 
 from aldsgd.files.encodings import reading
-from aldsgd.graphs.matchings import MOST_WORKERS
 from aldsgd.support.errors import ConfigError
+from aldsgd.support.graph_limits import MOST_WORKERS
 from aldsgd.support.paths import user_path
 
 NPY = b"\x93NUMPY"

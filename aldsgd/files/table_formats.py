@@ -14,7 +14,8 @@ import numpy as np
 import pandas as pd
 import pyarrow
 
-from aldsgd.files.cells import Asked, Spelling, is_value
+from aldsgd.files.cells import Spelling, is_value
+from aldsgd.files.data_names import Asked
 from aldsgd.files.encodings import content_of, reading, text_of
 from aldsgd.files.headings import Columns
 from aldsgd.files.text_rows import HEAD, Sheet, separated

@@ -15,8 +15,9 @@ import pandas as pd
 import pyarrow.csv
 from pyarrow import compute
 
-from aldsgd.files.cells import Asked, Spelling, filled, is_value, spelling, tidy
+from aldsgd.files.cells import Spelling, filled, is_value, spelling, tidy
 from aldsgd.files.cells import number as read_number
+from aldsgd.files.data_names import Asked
 from aldsgd.files.headings import Columns, are_names_of_rows, heading
 from aldsgd.files.total_rows import totals_in
 from aldsgd.support.errors import ConfigError, amount, brief
@@ -73,7 +74,9 @@ def separated(path: Path, text: str, known: Columns, asked: Asked) -> Sheet:
     if found is None:
         blank += takewhile(lambda j: names[j] not in known and frame[j].isna().all(), reversed(frame.columns))
     frame = frame.drop(columns=blank).rename(columns=dict(enumerate(names)))
-    spelt = asked.spelt.beside(spelling(zip(*usual, strict=True)), Spelling("." if points else None))
+    spelt = Spelling(asked.decimal, asked.day_first).beside(
+        spelling(zip(*usual, strict=True)), Spelling("." if points else None)
+    )
     frame = with_gaps(frame, "\n".join(line for _, line in head[first:]), known)
     typed = with_numbers(frame, spelt.mark, known)
     totals = [*totals_in(typed, spelt.mark)]

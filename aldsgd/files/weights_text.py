@@ -14,8 +14,8 @@ from aldsgd.files.graph_printed import START, parse_printed
 from aldsgd.files.graph_reading import MISSING
 from aldsgd.files.graph_table import Table, table_of
 from aldsgd.files.stored_arrays import MOST_ENTRIES
-from aldsgd.graphs.matchings import MOST_WORKERS
 from aldsgd.support.errors import ConfigError, brief
+from aldsgd.support.graph_limits import MOST_WORKERS
 
 #: Longer texts are first tried with NumPy's reader, which is many times faster and knows only plain numbers.
 _LONG_TEXT = 2**18

@@ -11,7 +11,8 @@ from typing import Any
 
 import pandas as pd
 
-from aldsgd.files.cells import UNMARKED, YEAR_LAST, Asked, filled, of_dates, of_numbers
+from aldsgd.files.cells import UNMARKED, YEAR_LAST, filled, of_dates, of_numbers
+from aldsgd.files.data_names import Asked
 from aldsgd.files.headings import Columns, top
 from aldsgd.support.errors import ConfigError, package
 

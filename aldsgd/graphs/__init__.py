@@ -10,12 +10,13 @@ from dataclasses import dataclass, replace
 
 import numpy as np
 
-from aldsgd.graphs.matchings import Edge, Matching, edge_count, is_number, matchings_of, worker_count
+from aldsgd.graphs.matchings import Edge, Matching, matchings_of
 from aldsgd.graphs.paper import EXCHANGED, MATCHA, MATCHA_WORKERS, PAPER, PAPER_WORKERS, matchings_from_text
 from aldsgd.graphs.topology import Topology
 from aldsgd.support import streams
 from aldsgd.support.as_python import python
 from aldsgd.support.errors import ConfigError, brief, package, plain, whole
+from aldsgd.support.graph_limits import edge_count, is_number, worker_count
 
 __all__ = [
     "KNOWN", "Matching", "Rotation", "Topology", "as_graphs", "complete", "dynamic_set", "erdos_renyi", "exponential",

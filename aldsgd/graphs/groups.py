@@ -5,7 +5,7 @@ from collections.abc import Iterable, Sequence
 from typing import NamedTuple
 
 from aldsgd.graphs.links import Arc
-from aldsgd.support.errors import plain
+from aldsgd.support.errors import join_first, plain
 
 
 class Groups(NamedTuple):
@@ -38,11 +38,6 @@ class Groups(NamedTuple):
         return (
             f"{text}; nothing from another group reaches {name_all(self.sources)}" if self.has_one_way_edges else text
         )
-
-
-def join_first(items: Sequence[str], most: int) -> str:
-    """Join the first items with commas, and count the rest."""
-    return ", ".join(items[:most]) + (f" and {len(items) - most} more" if len(items) > most else "")
 
 
 def _reachable(start: int, neighbours: defaultdict[int, set[int]]) -> set[int]:

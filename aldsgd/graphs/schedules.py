@@ -10,9 +10,10 @@ from functools import cache
 from itertools import combinations, zip_longest
 
 from aldsgd.graphs.links import Arcs, Pairs
-from aldsgd.graphs.matchings import Edge, Matching, is_number, matchings_of, worker_count
+from aldsgd.graphs.matchings import Edge, Matching, matchings_of
 from aldsgd.method.step import EdgeWeights, Exchange, Gossip
 from aldsgd.support.errors import ConfigError, brief
+from aldsgd.support.graph_limits import is_number, worker_count
 from aldsgd.support.streams import rng
 
 #: Weights of the edges of one step.

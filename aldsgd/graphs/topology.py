@@ -15,17 +15,9 @@ from typing import TYPE_CHECKING
 
 import numpy as np
 
-from aldsgd.graphs.matchings import (
-    Edge,
-    Matching,
-    checked_edges,
-    components,
-    edge_count,
-    listed,
-    matchings_of,
-    worker_count,
-)
+from aldsgd.graphs.matchings import Edge, Matching, checked_edges, components, listed, matchings_of
 from aldsgd.support.errors import ConfigError, brief, package, plain, whole
+from aldsgd.support.graph_limits import edge_count, worker_count
 
 if TYPE_CHECKING:
     import networkx as nx
@@ -44,7 +36,7 @@ class Topology:
     Raises:
         ConfigError: n is below 1, an id is outside 0..n-1, an edge is a self-loop or appears twice (in any direction
             or matching), two edges of one matching share a worker, or the graph exceeds the limits in
-            ``aldsgd.graphs.matchings``.
+            ``aldsgd.support.graph_limits``.
     """
 
     n: int

@@ -10,10 +10,10 @@ from collections.abc import Callable
 import torch
 import torch.distributed as dist
 
-from aldsgd.graphs.matchings import is_number
 from aldsgd.network.cluster import adopt_task, current_task, read_number
 from aldsgd.network.patience import Patient, reached
 from aldsgd.support.errors import ConfigError, amount, brief
+from aldsgd.support.graph_limits import is_number
 
 UNSET = "a launcher such as torchrun sets RANK, WORLD_SIZE and the like; unset them to run in one process"
 MEETING = "{}:{} must be an address of the host of rank 0 that all can reach, and a port that is free there"

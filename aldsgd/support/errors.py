@@ -3,7 +3,7 @@
 import math
 import operator
 import re
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Sequence
 from contextlib import contextmanager
 from importlib import import_module
 from types import ModuleType
@@ -118,3 +118,8 @@ def one_line(error: BaseException) -> str:
 def plain(text: str) -> str:
     """Text of the user's in a message, without quotes where it has nothing odd in it."""
     return text if text.isprintable() and len(text) <= 200 else brief(text, 200)
+
+
+def join_first(items: Sequence[str], most: int) -> str:
+    """Join the first items with commas, and count the rest."""
+    return ", ".join(items[:most]) + (f" and {len(items) - most} more" if len(items) > most else "")

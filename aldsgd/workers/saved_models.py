@@ -23,7 +23,6 @@ from aldsgd.data.arrays import in_order, same_scale, tensor_of, white_of
 from aldsgd.data.datasets import Data
 from aldsgd.data.shards import Standardised, normalise
 from aldsgd.data.tasks import Loss, ScaledLoss
-from aldsgd.files.images import pictures
 from aldsgd.support.cache import replace_file
 from aldsgd.support.errors import ConfigError, brief, checked_format, one_line, package, writing
 from aldsgd.support.paths import user_path
@@ -195,7 +194,8 @@ class Saved:
         """Inputs as training had them before it normalised them."""
         if self.about.get("table") and not isinstance(given, Standardised):
             package("pandas", "a model of a table")
-            from aldsgd.files.tables import Asked, Table
+            from aldsgd.files.data_names import Asked
+            from aldsgd.files.tables import Table
 
             return torch.from_numpy(Table.restored(self.about["table"]).inputs_of(given, Asked(**asked)))
         pixels = self.about.get("pixels")
@@ -208,6 +208,8 @@ class Saved:
             numbers = "white" in self.about and self.about["vocabulary"] is None
             return features(found, self.about["white"]) if numbers else found
         if pixels:
+            from aldsgd.files.images import pictures
+
             return torch.from_numpy(pictures(given, tuple(self.about["shape"]), self.about.get("bits", 16)))
         if self.about["task"] == "tokens" and isinstance(given, str) and self.about.get("class_names"):
             if os.path.isfile(given):

@@ -14,13 +14,13 @@ from pathlib import Path
 from typing import Any, NoReturn, get_args, get_type_hints
 
 from aldsgd.graphs.links import LINKS
-from aldsgd.graphs.matchings import is_number
 from aldsgd.method.catalogue import choices_of, option
 from aldsgd.network.cluster import under_torchrun
 from aldsgd.support.cache import cache_dir
 from aldsgd.support.choices import ENGINES
 from aldsgd.support.commands import call, registry
 from aldsgd.support.errors import ConfigError, checked_choice, plain
+from aldsgd.support.graph_limits import is_number
 from aldsgd.support.paths import expand_arguments, expand_value
 
 TIMEOUT = 300.0

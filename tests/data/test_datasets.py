@@ -154,26 +154,39 @@ def test_labels_in_a_column_and_truths_are_classes():
         assert data.train_targets.tolist() == labels.tolist() and data.outputs == 2
 
 
-def test_labels_that_do_not_begin_at_0_are_said(recwarn):
+def test_integer_targets_far_from_0_are_classes_only_if_their_count_is_given():
     inputs, labels = np.random.default_rng(0).normal(size=(6, 3)), np.arange(6) % 3 + 1
-    assert Data.from_arrays(inputs, labels, inputs, labels, classes=4).outputs == 4
-    assert not recwarn.list
-    with pytest.warns(UserWarning, match="labels begin at 1, which makes 4 classes .*: number them from 0, give"):
-        assert Data.from_arrays(inputs, labels, inputs, labels).outputs == 4
+    assert Data.from_arrays(inputs, labels, inputs, labels).outputs == 4
+    assert Data.from_arrays(inputs, labels + 20, inputs, labels + 20, classes=24).outputs == 24
+    with pytest.raises(ConfigError, match="classes=24"):
+        Data.from_arrays(inputs, labels + 20, inputs, labels + 20)
 
 
-def test_rows_in_two_orders_are_said():
-    inputs, targets = pd.DataFrame({"a": [0.3, 0.1, 0.2, 0.4]}), pd.Series([0, 1, 0, 1])
-    with pytest.warns(UserWarning, match="test inputs and targets have one index in two orders"):
-        Data.from_arrays(inputs, targets, inputs.sort_values("a"), targets)
+@pytest.mark.parametrize("as_frame", [False, True])
+def test_targets_follow_the_index_of_a_frame(as_frame):
+    inputs = pd.DataFrame({"a": [3.0, 1.0, 2.0, 4.0, 6.0, 5.0]})
+    targets = 10 * (inputs if as_frame else inputs["a"])
+    data = Data.from_arrays(inputs[:4].sort_values("a"), targets[:4], inputs[4:], targets[4:][::-1])
+    assert data.train_targets.tolist() == [[10], [20], [30], [40]] and data.test_targets.tolist() == [[60], [50]]
+    inputs.index = targets.index = [0, 1, 0, 1, 2, 3]
+    with pytest.raises(ConfigError, match="index"):
+        Data.from_arrays(inputs[:4].sort_values("a"), targets[:4], inputs[4:], targets[4:])
 
 
-def test_rows_for_both_training_and_test_are_said(recwarn):
+def test_copies_of_validation_samples_leave_the_training_set():
+    inputs = np.tile(np.random.default_rng(0).normal(size=(30, 2)), (3, 1))
+    labels = np.arange(90) % 2
+    data = Data.from_arrays(inputs, labels, inputs[:2] + 1, labels[:2]).held_out(10)
+    held, trained = ({*map(tuple, part.tolist())} for part in (data.test_inputs, data.train_inputs))
+    assert len(data.test_inputs) == 10 and held.isdisjoint(trained) and len(held | trained) == 30
+
+
+def test_rows_for_both_training_and_test_are_refused(recwarn):
     whole, labels = pd.DataFrame({"a": np.arange(10) / 8}), np.arange(10) % 2
     for test in (whole[6:], whole[6:].reset_index(drop=True)):
         Data.from_arrays(whole[:6], labels[:6], test, labels[6:])
     assert not recwarn.list
-    with pytest.warns(UserWarning, match="2 of 4 rows of the test inputs are in the train inputs, too"):
+    with pytest.raises(ConfigError, match="2 of 4 rows"):
         Data.from_arrays(whole[:8], labels[:8], whole[6:], labels[6:])
 
 

@@ -89,17 +89,15 @@ def test_datasets_that_cannot_be_read_are_refused_in_one_sentence(broken, words)
         assert "\n" not in str(caught.value)
 
 
-def test_samples_are_kept_as_first_read():
-    """Also where the Dataset changes its own in place, as by x /= 255."""
+def test_a_dataset_that_changes_its_samples_in_place_is_refused():
 
     class Scaled(Pairs):
         def __getitem__(self, i):
             self.items[i].div_(4)
             return self.items[i], 0
 
-    with pytest.warns(UserWarning, match="gives other samples each time"):
-        data = Data.from_dataset(Scaled(torch.full((3, 2), 8.0)), Pairs([(torch.zeros(2), 0)]))
-    assert data.train_inputs.unique().tolist() == [2]
+    with pytest.raises(ConfigError, match="gives other samples each time"):
+        Data.from_dataset(Scaled(torch.full((3, 2), 8.0)), Pairs([(torch.zeros(2), 0)]))
 
 
 def test_samples_are_copied_before_the_next_is_read(recwarn):
@@ -117,16 +115,16 @@ def test_samples_are_copied_before_the_next_is_read(recwarn):
     assert data.train_targets.tolist() == [[1], [0.5], [2]] and not recwarn.list
 
 
-def test_samples_for_both_training_and_test_are_said(recwarn):
+def test_samples_for_both_training_and_test_are_refused(recwarn):
     subset, whole = torch.utils.data.Subset, Pairs([(torch.ones(2) * k, k % 2) for k in range(10)])
     Data.from_dataset(subset(whole, range(6)), subset(subset(whole, range(4, 10)), [2, 3]))
     assert not recwarn.list
-    with pytest.warns(UserWarning, match="1 sample of the test Dataset is in the train Dataset"):
+    with pytest.raises(ConfigError, match="1 sample of the test Dataset is in the train Dataset"):
         Data.from_dataset(subset(whole, range(6)), subset(subset(whole, range(4, 10)), [1, 3]))
     folders = [Pairs(whole.items) for _ in range(2)]
     for folder in folders:  # as ImageFolder has them, of one folder with two transforms
         folder.samples = [(f"{k}.png", k % 2) for k in range(10)]
-    with pytest.warns(UserWarning, match="2 samples of the test Dataset are in the train Dataset"):
+    with pytest.raises(ConfigError, match="2 samples of the test Dataset are in the train Dataset"):
         Data.from_dataset(subset(folders[0], range(6)), subset(folders[1], [4, 5, 6]))
     parts = Pairs(whole.items[:6]), Pairs(whole.items[6:])
     for part in parts:  # which choose among all files by themselves
@@ -160,5 +158,5 @@ def test_a_transform_that_rarely_does_anything_is_noticed():
             self.reads += i == 40
             return torch.tensor([float(i), self.reads * (i == 40)]), 0
 
-    with pytest.warns(UserWarning, match="gives other samples each time"):
+    with pytest.raises(ConfigError, match="gives other samples each time"):
         Data.from_dataset(Rarely(range(50)), Pairs([(torch.zeros(2), 0)]))

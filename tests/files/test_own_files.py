@@ -11,10 +11,10 @@ import pytest
 import torch
 from PIL import Image
 
-from aldsgd.data.arrays import held_out
 from aldsgd.data.datasets import load
 from aldsgd.files import images as folders
 from aldsgd.files.data_names import files_hash
+from aldsgd.files.holdout import held_out
 from aldsgd.files.pixels import size_of
 from aldsgd.support.errors import ConfigError
 from experiments import run

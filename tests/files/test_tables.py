@@ -13,7 +13,8 @@ import pytest
 
 from aldsgd import ConfigError, Settings, load
 from aldsgd.data.shards import shards_of
-from aldsgd.files.cells import Asked, Spelling, spelling
+from aldsgd.files.cells import Spelling, spelling
+from aldsgd.files.data_names import Asked
 from aldsgd.files.tables import Column, Table
 
 #: Twelve flats: area, rooms, city, day and price.

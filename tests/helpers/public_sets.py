@@ -17,7 +17,7 @@ from PIL import Image
 from aldsgd.data import formats, sample_order
 from aldsgd.data.datasets import SOURCES
 from aldsgd.data.sample_order import Split, write_reference
-from aldsgd.data.torchvision_sets import IDX_FILES
+from aldsgd.files.idx import IDX_FILES
 
 
 def accept_any_images(monkeypatch, folder):

@@ -11,8 +11,8 @@ import torch
 from PIL import Image
 
 from aldsgd import DPSGD, ConfigError, DecentralizedOptimizer, Settings, load, load_model
-from aldsgd.data.arrays import held_out
 from aldsgd.data.shards import shards_of
+from aldsgd.files.holdout import held_out
 from aldsgd.files.tables import Table
 from aldsgd.graphs import line
 from baselines.related.gradient_tracking import GradientTracking

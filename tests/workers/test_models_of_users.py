@@ -110,15 +110,15 @@ def test_a_finished_run_leaves_memory_at_once(monkeypatch):
     assert len(known) == 2 and all(each() is None for each in known)
 
 
-@pytest.mark.parametrize("noise", [0.0, 0.1])
-def test_random_samples_are_frozen_with_a_warning(noise, recwarn):
+def test_random_samples_are_refused_unless_one_draw_is_asked_for():
     class Drawn(torch.utils.data.TensorDataset):
         def __getitem__(self, index):
             x, y = super().__getitem__(index)
-            return x + noise * torch.randn(4), y
+            return x + 0.1 * torch.randn(4), y
 
-    Data.from_dataset(Drawn(X, Y), Drawn(X, Y))
-    assert [("every epoch" in str(warning.message)) for warning in recwarn] == [True, True] * (noise > 0)
+    with pytest.raises(ConfigError, match="random transforms"):
+        Data.from_dataset(Drawn(X, Y), Drawn(X, Y))
+    assert len(Data.from_dataset(list(Drawn(X, Y)), list(Drawn(X, Y))).train_inputs) == len(X)
 
 
 class Viewed(nn.Module):
