@@ -55,7 +55,9 @@ WRITTEN_BY_THE_READER = {"experiments.larger"}
 
 
 def listing(name: str) -> str:
-    """A listing of the README or of a page of docs/."""
+    """A script of docs/examples, or a listing of the README or of a page of docs/."""
+    if (script := ROOT / "docs" / "examples" / f"{name}.py").is_file():
+        return script.read_text(encoding="utf-8")
     found = [re.search(rf"<!-- listing: {name} -->\n```python\n(.*?)```", page, re.DOTALL) for page in PAGES.values()]
     (match,) = filter(None, found)
     return match.group(1)
@@ -75,24 +77,6 @@ def test_the_library_listing_trains(capsys):
     final = run("library")["result"].final
     assert final["averaged_accuracy"] > 0.6
     assert "worst worker" in capsys.readouterr().out
-
-
-@pytest.mark.long
-def test_the_listings_for_other_data_and_matrices_train(capsys):
-    found = run("matrix")
-    (exchange,) = found["gossip"].step(0).after
-    assert np.array_equal(exchange.rule.matrix, found["W"])
-    assert found["result"].final["worst_accuracy"] > 0.8
-    final = run("regression")["result"].final
-    assert final["worst_r2"] > 0.7 and final["worst_rmse"] < 0.6
-    found = run("characters")
-    data = found["data"]
-    shares = torch.bincount(data.train_targets.flatten()) / data.train_targets.numel()
-    unigram = (-shares * shares.clamp(min=1e-9).log()).sum().exp()
-    assert found["result"].final["averaged_perplexity"] < unigram, "more is known than how frequent each character is"
-    gap = run("compare")["gap"]
-    assert gap.n == 5 and abs(gap.mean) < 0.05
-    assert "(95 %, 5 seeds)" in capsys.readouterr().out
 
 
 def test_the_listing_of_a_new_method_trains():
@@ -131,9 +115,8 @@ def test_the_method_that_looks_at_each_neighbour_finds_the_farthest():
 @pytest.mark.long
 def test_models_are_saved_loaded_and_fine_tuned(tmp_path, monkeypatch, capsys):
     monkeypatch.chdir(tmp_path)
-    scope = run("saving")
-    assert scope["right"].double().mean().item() == scope["result"].final["averaged_accuracy"] > 0.8
-    run("finetune", scope)
+    scope = run("fine_tune")
+    assert scope["right"].double().mean().item() == scope["saved"].about["final"]["averaged_accuracy"] > 0.8
     still = scope["body"]["1.weight"]
     assert all(torch.equal(module[1].weight, still) for module in scope["result"].workers.modules)
     assert scope["result"].final["averaged_accuracy"] > 0.5

@@ -262,10 +262,9 @@ class DecentralizedOptimizer(OptimizerProxy):
         if dist.is_initialized():
             check_unwrapped(self.parameters[0])
         if self.expected is not None and self.expected != self.exchanged.mark():
-            warnings.warn(
+            raise ConfigError(
                 "the model differs from the one saved with this optimizer state; load the model after creating the "
-                "DecentralizedOptimizer, which starts all workers from rank 0's model",
-                stacklevel=3,
+                "DecentralizedOptimizer, which starts all workers from rank 0's model"
             )
         if self.foreign:
             self.renew_memory(self.algorithm.lasting)
@@ -316,8 +315,8 @@ class DecentralizedOptimizer(OptimizerProxy):
         Every process must enter it. It costs as much as two all-reduces of the model.
 
         Args:
-            calibration: Batches from which the BatchNorm statistics are re-estimated. Without them the model has the
-                mean of the workers' statistics, which does not match the averaged weights.
+            calibration: Batches from which the BatchNorm statistics are re-estimated. A model with BatchNorm needs
+                them, because the workers' statistics do not fit the averaged weights.
         """
         self.exchanged.check(self.model, removed=True)
         return in_place(self, calibration)

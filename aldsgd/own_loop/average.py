@@ -16,6 +16,7 @@ from torch.nn.modules.batchnorm import _BatchNorm
 
 from aldsgd.own_loop.model_row import Gathered, bit_sum
 from aldsgd.own_loop.one_worker import checksum, look
+from aldsgd.support.errors import ConfigError
 from aldsgd.workers.evaluation import calibrate, renew_directions
 from aldsgd.workers.flat_models import assign, lent_out
 
@@ -90,12 +91,14 @@ def in_place(owner: Any, calibration: Iterable | None) -> Iterator[nn.Module]:
         if owner.members is None or not owner.members.again(owner):
             break
     taken = [name for name in real if name not in statistics and not DIRECTION.search(name)]
-    unfit = ["BatchNorm"] * (calibration is None and any(name.endswith("running_mean") for name in real))
+    if calibration is None and any(name.endswith("running_mean") for name in real):
+        raise ConfigError(
+            "the BatchNorm statistics do not fit the averaged weights; pass your training loader as calibration"
+        )
     passed = [] if calibration is None else uncalibrated(owner.model, statistics)
     for names, said in (
         (shaped, "has another shape or pattern in each process; the average keeps the local value"),
         (taken, "differs between workers, and may have no mean; the average holds that of rank 0"),
-        (unfit, "has the workers' statistics, which do not fit the average; give your training loader as calibration"),
         (passed, "stays as pooled from the workers; calibration reaches torch's BatchNorm alone, and no scripted one"),
     ):
         if names:

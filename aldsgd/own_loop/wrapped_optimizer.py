@@ -249,5 +249,5 @@ def check_unwrapped(parameter: nn.Parameter) -> None:
     if any(p is parameter for found in instances(DistributedDataParallel) for p in found.parameters()):
         raise ConfigError(
             "DistributedDataParallel averages the gradients of this model, so that nothing is left to gossip; "
-            "leave it out (docs/frameworks.md says how in Lightning and Hugging Face)"
+            "leave it out (docs/training_loop.md)"
         )

@@ -183,7 +183,7 @@ def perron_weights(schedule: Sequence[GossipStep], leading: Leading) -> list[np.
 
 
 def described(moments: Sequence[Moments]) -> dict[str, float]:
-    """What a period does to disagreement and to the mean, under the names of results/theory/README.md."""
+    """What a period does to disagreement and to the mean, under the names of docs/theory/results.md."""
     small = [compress(own.state) for own in moments]
     operators = [operator(moment) for moment in small]
     return {

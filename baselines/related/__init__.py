@@ -1,1 +1,1 @@
-"""Related methods that the paper does not compare with, one file each. docs/methods.md lists them."""
+"""Related methods that the paper does not compare with, one file each. docs/api.md lists them."""

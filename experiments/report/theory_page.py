@@ -1,24 +1,18 @@
-"""The numbers of THEORY.md, from the tables of the theory; its text is in pages/THEORY.md."""
+"""The tables and numbers of THEORY.md, from the records of the scripts in experiments/theory."""
 
 import math
-from collections.abc import Callable, Iterable, Mapping
-from functools import cache
+from collections.abc import Callable
+from pathlib import Path
 
-import numpy as np
 import pandas as pd
 
 from aldsgd.graphs import paper_graph
-from aldsgd.support.commands import call
-from aldsgd.support.statistics import Interval, mean_interval
-from aldsgd.theory.assumptions import check_assumptions
+from aldsgd.support.statistics import mean_interval
+from aldsgd.theory import records
 from aldsgd.theory.leaders import README, pulls
 from aldsgd.theory.rounding import round_down
-from aldsgd.theory.setting import Setting
-from experiments.report.assumptions_summary import paper_verdict
-from experiments.report.assumptions_table import as_labelled_lines, as_text
 from experiments.report.captions import listed
-from experiments.report.cells import markdown
-from experiments.report.pages import filled, template
+from experiments.report.cells import Table
 from experiments.report.statements import (
     CONFIRMED,
     LEARNING_RATES,
@@ -31,15 +25,8 @@ from experiments.report.statements import (
     spread,
     step_limits,
 )
-from experiments.report.tables.theory_floor import floor_rows, floor_summary
+from experiments.report.tables.theory_floor import floor_rows, floor_summary, recorded_floors
 from experiments.shared.theory_common import Frames
-
-#: Table that this page needs -> the script that makes it.
-SOURCES = {
-    "constants": "theory_constants",
-    "assumptions": "theory_assumptions", "floor": "theory_floor", "leader_mixing": "theory_leader_mixing",
-    "leader_runs": "theory_leader_mixing", "selection_points": "theory_selection", "selection_sets": "theory_selection",
-}  # fmt: skip
 
 #: The models and data sets of the table of assumptions, in words.
 IN_WORDS = {
@@ -53,6 +40,16 @@ IN_WORDS = {
 
 #: What tells one run from another in the table of assumptions, whose first row of each is of its start.
 RUN = ["dataset", "model", "split", "seed"]
+
+
+def read(root: Path, script: str) -> Frames:
+    """Return the tables of the script ``experiments.theory.SCRIPT``."""
+    return records.read(root, f"theory_{script}")[1]
+
+
+def table_of(caption: str, lines: list[list[str]]) -> Table:
+    """Return a table whose first line holds the titles."""
+    return Table.of(caption, [dict(zip(lines[0], line, strict=True)) for line in lines[1:]], is_markdown=True)
 
 
 def pick(rows: pd.DataFrame, **where: object) -> pd.DataFrame:
@@ -72,9 +69,9 @@ def over(rows: pd.DataFrame, column: str) -> str:
     return interval(mean_interval(rows[column].to_numpy())) if len(rows) else number(math.nan)
 
 
-def agreement(rows: pd.DataFrame) -> str:
+def consensus(root: Path) -> Table:
     """The rates of the paper's graphs."""
-    rows = pick(rows, core="dpsgd", graphs=1)
+    rows = pick(read(root, "leader_mixing")["leader_mixing"], core="dpsgd", graphs=1)
     lines = [["Graph", "r for D-PSGD", "r with random leaders", "One-step norm", "r with worst-case leaders"]]
     for level in [level for level in dict.fromkeys(rows["level"]) if level[0].isdigit()]:
         own = pick(rows, level=level)
@@ -85,7 +82,11 @@ def agreement(rows: pd.DataFrame) -> str:
             number(one(led, "one_step")),
             f"at least {number(one(worst, 'low'))}" if math.isnan(high) else spread([one(worst, "low"), high]),
         ])  # fmt: skip
-    return "\n".join(markdown(lines))
+    caption = (
+        "Graph A at the paper's five levels of density, with all edges active. At 38.5 % it is disconnected. The "
+        "one-step norm is ‖E[Cᵀ(I − J)C]‖."
+    )
+    return table_of(caption, lines)
 
 
 def describe_repeats(runs: pd.DataFrame) -> str:
@@ -97,10 +98,11 @@ def describe_repeats(runs: pd.DataFrame) -> str:
     return f"In training, the fraction of workers that keep their leader for the next step is {' and '.join(parts)}."
 
 
-def assumptions(frames: Mapping[str, Frames], limits: dict[tuple[str, str], Interval]) -> str:
+def assumptions(root: Path) -> Table:
     """Each assumption of the proof, whether AL-DSGD meets it, why, and a number."""
-    mixing, runs = (frames["theory_leader_mixing"][name] for name in ("leader_mixing", "leader_runs"))
-    training = frames["theory_assumptions"]["assumptions"]
+    mixing, runs = (read(root, "leader_mixing")[name] for name in ("leader_mixing", "leader_runs"))
+    training = read(root, "assumptions")["assumptions"]
+    limits = step_limits(read(root, "floor")["floor"], ["problem", "method"])
     led = pick(mixing, core="dpsgd", graphs=1, coefficients="README", leaders="random ranks")
     seen = pick(runs, core="dpsgd", graphs=1)
     seen = pick(seen, level=seen["level"].iloc[0])  # the densest graph
@@ -162,28 +164,12 @@ def assumptions(frames: Mapping[str, Frames], limits: dict[tuple[str, str], Inte
             f"In the same runs, ζ² reaches at most {number(spread_out)} times its initial value.",
         ],
     ]
-    return "\n".join(markdown(rows))
+    return table_of("The assumptions of the proof for MATCHA (arXiv 1905.09435).", rows)
 
 
-@cache
-def default_check() -> str:
-    """The output of ``experiments.check_assumptions`` without options."""
-    setting = Setting()
-    checks = check_assumptions(setting)
-    return f"{as_labelled_lines(paper_verdict(checks).items())}\n{as_text(setting, checks)}"
-
-
-@cache
-def example_check() -> str:
-    """The answer for the page's example, in which two pairs of workers never meet."""
-    steps = np.array([np.eye(4), np.eye(4)])
-    steps[0, :2, :2] = steps[1, 2:, 2:] = 0.5
-    setting = Setting(matrix=steps, graph="ring")
-    return as_text(setting, check_assumptions(setting)).partition("\n\n")[0]
-
-
-def network_constants(rows: pd.DataFrame) -> str:
+def constants(root: Path) -> Table:
     """The estimated constants, and which of the authors' learning rates meet the step-size condition."""
+    rows = read(root, "constants")["constants"]
     lines = [["Weights", "L", "σ", "ζ", "Largest η that the bound allows"]]
     for row in rows.itertuples():
         lines.append([row.weights, *map(number, (row.smoothness, row.sigma, row.zeta, round_down(row.largest_lr, 2)))])
@@ -198,51 +184,41 @@ def network_constants(rows: pd.DataFrame) -> str:
         f"The authors' learning rates are {listed(LEARNING_RATES)}. **The step-size condition is met by "
         f"{everywhere}.** {smallest} The condition is sufficient for convergence, but not necessary."
     )
-    return "\n".join([*markdown(lines), "", verdict])
+    return table_of(f"The limit on η is for D-PSGD on graph A. {verdict}", lines)
 
 
-def lacking(script: str) -> str:
-    """What stands in the place of numbers that no script has made."""
-    return f"not measured (run `{call(script)}`)"
-
-
-def render(frames: Mapping[str, Frames], more: Iterable[tuple[str, str]]) -> str:
-    """THEORY.md. frames: of the scripts that have tables; more: name and title of pages that its text does not list."""
-    tables = {name: table for own in frames.values() for name, table in own.items()}
-
-    def said(make: Callable[[], str], *needed: str) -> str:
-        """What the tables say, or that one of those it needs is lacking."""
-        script = next((SOURCES[name] for name in needed if name not in tables), None)
-        return lacking(script) if script else make()
-
-    limits = step_limits(tables["floor"], ["problem", "method"]) if "floor" in tables else {}
-
-    def floors() -> str:
-        rows = floor_rows(tables, "**{}**")
-        return "\n".join(markdown([list(rows[0]), *(list(row.values()) for row in rows)]))
-
-    def share(method: str) -> str:
-        return over(pick(tables["selection_points"], graph="complete", eta=0.4, method=method), "share")
-
-    def recall() -> str:
-        found = pick(tables["selection_sets"], graph="complete")
-        found = found.pivot(index="data_set", columns="method", values="recall")
-        return over((found["D-PSGD"] - found["AL-DSGD"]).to_frame("recall"), "recall")
-
-    return filled(
-        template("THEORY.md"),
-        example=example_check(),
-        constants=said(lambda: network_constants(tables["constants"]), "constants"),
-        output=default_check(),
-        answer=floor_summary(tables),
-        weights=", ".join(map("{:.2g}".format, pulls(*README))),
-        assumptions=said(lambda: assumptions(frames, limits), "leader_mixing", "leader_runs", "assumptions", "floor"),
-        agreement=said(lambda: agreement(tables["leader_mixing"]), "leader_mixing"),
-        drift=said(lambda: number(tables["leader_runs"]["drift"].max()), "leader_runs"),
-        mixture=said(lambda: share("AL-DSGD"), "selection_points"),
-        second=said(lambda: share("second draw"), "selection_points"),
-        recall=said(recall, "selection_sets"),
-        steps=math.ceil(8 / allowed_step() ** 2),
-        floors=said(floors, "floor"),
-        more=more,
+def floors(root: Path) -> Table:
+    caption = (
+        "The limit of ‖∇F‖², in bold if it is a floor. Weak leaders have a quarter of the default coefficients. A "
+        "second mini-batch chooses the leaders independently of the gradient."
     )
+    return Table.of(caption, floor_rows(read(root, "floor") | read(root, "floor_matcha"), "**{}**"), is_markdown=True)
+
+
+def position(root: Path, method: str) -> str:
+    """Return where a method ends between the minimum of F and the minimum of the mixture."""
+    return over(pick(read(root, "selection")["selection_points"], graph="complete", eta=0.4, method=method), "share")
+
+
+def lost_recall(root: Path) -> str:
+    """Return D-PSGD's recall on the rare class minus AL-DSGD's."""
+    rows = pick(read(root, "selection")["selection_sets"], graph="complete")
+    recall = rows.pivot(index="data_set", columns="method", values="recall")
+    return over((recall["D-PSGD"] - recall["AL-DSGD"]).to_frame("recall"), "recall")
+
+
+TABLES = {
+    "theory:assumptions": assumptions,
+    "theory:consensus": consensus,
+    "theory:constants": constants,
+    "theory:floors": floors,
+}
+NUMBERS: dict[str, Callable[[Path], str]] = {
+    "theory:floors": lambda root: floor_summary(recorded_floors(root)),
+    "theory:weights": lambda root: ", ".join(map("{:.2g}".format, pulls(*README))),
+    "theory:drift": lambda root: number(read(root, "leader_mixing")["leader_runs"]["drift"].max()),
+    "theory:mixture": lambda root: position(root, "AL-DSGD"),
+    "theory:second": lambda root: position(root, "second draw"),
+    "theory:recall": lost_recall,
+    "theory:steps": lambda root: str(math.ceil(8 / allowed_step() ** 2)),
+}

@@ -89,9 +89,9 @@ def main(study: Mapping[str, Any]) -> None:
         raise ConfigError("--seeds names a seed twice: runs with one seed are one run")
     configuration = {name: value for name, value in vars(options).items() if name not in PLACES}
     if options.results is None:
-        own = any(value != p.get_default(name) for name, value in configuration.items())
-        options.results = cache_dir() / "smoke" if options.preset == "smoke" else "my_results" if own else "results"
-        if own and options.preset != "smoke":  # tables by other options stay
+        if options.preset == "smoke":
+            options.results = cache_dir() / "smoke"
+        else:  # tables by other options stay
             places = chain(["my_results"], (f"my_results/{k}" for k in count(2)))
             options.results = next(place for place in places if not unlike(place, script, options, p))
     records.check_writable(options.results)

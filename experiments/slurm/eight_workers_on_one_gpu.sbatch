@@ -2,7 +2,7 @@
 # Train all workers in one process on one GPU. The arguments are a module and its options:
 #   sbatch experiments/slurm/eight_workers_on_one_gpu.sbatch experiments.final_accuracy --preset paper --data /path/to/data
 # Without arguments it trains on the bundled digits and stores the runs in my_results.
-# The job requeues itself until all runs are complete. In a job array, the index is the seed. See docs/clusters.md.
+# The job requeues itself until all runs are complete. In a job array, the index is the seed. See docs/running.md.
 #SBATCH --job-name=aldsgd
 #SBATCH --nodes=1
 #SBATCH --ntasks=1

@@ -2,6 +2,14 @@
 #
 # The shell and Python communicate through the folder $ALDSGD_ATTEMPT (aldsgd/support/attempt.py). Signals and exit
 # codes are not enough: torchrun dies on SIGUSR1, and restarts every process that exits with another code than 0.
+#
+# The job writes a checkpoint and requeues itself when a tenth of its time is left, at --time-limit, and on
+# scancel --signal=USR1. It fails if it stops without a new checkpoint or a finished run, or was submitted with
+# --no-requeue, and is COMPLETED only if no work is left. The theory scripts and the tools run once, on one node.
+#
+# PYTHON names the interpreter (default: .venv/bin/python). Set ALDSGD_JOB_FOLDER to a shared folder if the nodes cannot
+# write to the submission folder. The tasks meet on the first node, at a port between 20000 and 29999 that follows from
+# the job's ID; MASTER_ADDR and MASTER_PORT override both.
 
 # The plain ID of an array's last job would stand for the whole array.
 job_id=${SLURM_JOB_ID:-}

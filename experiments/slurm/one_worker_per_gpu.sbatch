@@ -3,7 +3,7 @@
 #   sbatch experiments/slurm/one_worker_per_gpu.sbatch experiments.final_accuracy --preset paper --data /path/to/data
 # For 2 nodes with 4 GPUs each, put --nodes=2 --gpus-per-node=4 after sbatch.
 # Without arguments it trains on the bundled digits and stores the runs in my_results.
-# The job requeues itself until all runs are complete. In a job array, the index is the seed. See docs/clusters.md.
+# The job requeues itself until all runs are complete. In a job array, the index is the seed. See docs/running.md.
 #
 # All nodes must share the results folder, because torchrun chooses where rank 0 runs, and must reach each other on any
 # port. NCCL chooses its own network interface. To choose another, export NCCL_SOCKET_IFNAME with its name.

@@ -6,6 +6,10 @@ What:     the tests that need a GPU, a benchmark and a profile of the paper's se
 Command:  python -m experiments.tools.half_hour --data DIR --download   on the GPU; repeat while the exit code is 3
           python -m experiments.tools.half_hour --pretend               a small dry run on the simulated GPU
           python -m experiments.tools.half_hour --prepare --data DIR    pack the data for a machine without a network
+Offline:  --prepare splits the data into the small folders loads/1, loads/2, ... Upload the checkout with one folder
+          at a time, and run this command without --data after each. Other commands then take
+          --data loads/unpacked/data and ALDSGD_CACHE=loads/unpacked/cache.
+Exit:     0 when done, 3 when the time is up, 1 when a step failed (see its .failed.log).
 Hardware: one GPU. It has only been run on a simulated one.
 """
 

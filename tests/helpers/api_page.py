@@ -13,6 +13,8 @@ from importlib import import_module
 from pathlib import Path
 
 import aldsgd
+import paper_tables
+from aldsgd.method import leader_variants
 
 ROOT = Path(__file__).resolve().parents[2]
 PAGE = ROOT / "docs" / "api.md"
@@ -20,10 +22,31 @@ PAGE = ROOT / "docs" / "api.md"
 INTRODUCTION = """\
 # API reference
 
-This page lists the public API of the library. Anything that is not listed here is internal and may move in a later
-version; the import paths of released versions [keep working](upgrading.md). [Use the library](library.md) has examples.
+This page lists the [commands](#commands), the [methods](#methods) and the public Python names. Anything that the manual
+does not show is internal. `make api` generates this page from the source code.
 
-`make api` generates this page from the source code, and a test fails when it is out of date.
+## Commands
+
+`python -m aldsgd NAME` runs a command by its short name, such as `momentum`, and `--help` explains its options.
+
+<!-- table: commands -->
+<!-- end -->
+
+## Methods
+
+Each source file starts with the method's equation and reference. Each method is tested against a literal implementation
+of its equations or, for some asynchronous methods, against mathematical identities.
+
+<!-- table: methods -->
+<!-- end -->
+
+A method that uses D-PSGD's weights can run on a [schedule](../aldsgd/graphs/schedules.py) instead of a fixed graph: set
+`--graph` to `hypercube`, `one_peer`, `base:2`, `equidyn` or `matching`. CHOCO-SGD, BEER and MoTEF need fixed edges, and D2
+needs undirected edges.
+
+MuLoCo is `--method diloco --optimizer muon`, which needs torch 2.9 or later, and SNOO is `--method diloco --workers 1`.
+Our GASLoC follows a public summary, because we had no access to the paper or its code. Factored Gossip DiLoCo is not
+included, because we could not find its complete update rule.
 """
 
 #: Heading -> the names under it. A name without a module is imported from ``aldsgd``.
@@ -141,7 +164,7 @@ def describe(qualified_name: str, whole: bool = True) -> str:
 
 def imported_in_the_manual() -> set[str]:
     """Return what the examples of the README and of docs/ import from submodules. That is public too."""
-    pages = [ROOT / "README.md", *(ROOT / "docs").glob("*.md")]
+    pages = [ROOT / "README.md", *(ROOT / "docs").glob("*.md"), *(ROOT / "docs" / "examples").glob("*.py")]
     text = "\n".join(page.read_text(encoding="utf-8") for page in pages if page.name not in ("api.md", "upgrading.md"))
     imports = re.findall(r"^from (aldsgd\.[\w.]+) import ([\w, ]+)$", text, re.MULTILINE)
     return {f"{module}.{name.split()[0]}" for module, names in imports for name in names.split(",")}
@@ -149,12 +172,13 @@ def imported_in_the_manual() -> set[str]:
 
 def render() -> str:
     """Return the text of the page."""
-    parts, listed = [INTRODUCTION], set()
+    parts, listed = [paper_tables.renew(INTRODUCTION, ROOT / "results")], set()
     for heading, names in SECTIONS.items():
         qualified_names = [f"aldsgd.{name}" for name in names.split()]
         parts += [f"## {heading}\n", *map(describe, qualified_names)]
         listed.update(qualified_names)
-    parts.append("## Other methods\n\n[The table of methods](methods.md) links to the equation and source of each.\n")
+    parts.append(f"## Variants of AL-DSGD\n\n```text\n{inspect.getdoc(leader_variants)}\n```\n")
+    parts.append("## Other methods\n\n[The table of methods](#methods) links to the equation and source of each.\n")
     parts += [describe(f"aldsgd.{name}", whole=False) for name in aldsgd._METHODS if f"aldsgd.{name}" not in listed]
     parts.append("## Other names that the examples use\n")
     parts += map(describe, sorted(imported_in_the_manual() - listed))

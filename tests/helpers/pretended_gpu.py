@@ -6,7 +6,7 @@ what CUDA refuses (operands on two devices; a host that waits while a graph is r
 refuses memory that was freed since, and then spoils what the graph itself allocated, which another graph may use.
 
 It cannot show kernels, their rounding and their speed, the use of memory, random numbers drawn in a graph, streams that
-race outside a recording, or NCCL. Any script runs on it, and docs/gpu.md explains how to get several GPUs:
+race outside a recording, or NCCL. Any script runs on it, and simulated_machine.py adds further GPUs:
 
     python -m tests.helpers.pretended_gpu experiments.quickstart --device cuda --results my_results
 """
@@ -341,6 +341,6 @@ if __name__ == "__main__":
 
     sys.argv = sys.argv[1:]
     if not sys.argv or sys.argv[0].startswith("-"):
-        sys.exit("usage: python -m tests.helpers.pretended_gpu MODULE [OPTION ...]; see docs/gpu.md")
+        sys.exit("usage: python -m tests.helpers.pretended_gpu MODULE [OPTION ...]; see docs/running.md")
     with simulated_machine():
         runpy.run_module(sys.argv[0], run_name="__main__", alter_sys=True)

@@ -2,7 +2,11 @@
 
     SIMULATED_GPUS=8 python -m tests.helpers.pretended_gpu experiments.quickstart --gpus all --results my_results
 
-docs/gpu.md lists the variables that describe the machine. A process opens a context on a GPU when it selects it or
+SIMULATED_GPUS is the number of GPUs. Those listed in SIMULATED_FULL have no free memory, and those in SIMULATED_BROKEN
+fail after some hundred operations. With SIMULATED_HANG, every process blocks in its first message, and with
+SIMULATED_OLD_DRIVER, CUDA does not start.
+
+A process opens a context on a GPU when it selects it or
 computes on it, and a second context is an error. For tests, SIMULATED_LOG names a file that gets the lines
 "context PID GPU", "hang PID GPU", and "run KEY GPU" for a finished run. With SIMULATED_PAUSE, every run waits after
 an epoch until it is asked to stop.

@@ -110,7 +110,7 @@ def test_a_script_that_does_not_train_runs_once_without_added_options(slurm):
 
 
 def test_the_documented_job_array_ends_in_one_table(slurm):
-    listing = re.search(r"```bash\n(array=.*?)```", (ROOT / "docs/clusters.md").read_text(encoding="utf-8"), re.S)[1]
+    listing = re.search(r"```bash\n(array=.*?)```", (ROOT / "docs/running.md").read_text(encoding="utf-8"), re.S)[1]
     smaller = {
         "0-4": "3-4",
         "--preset mid --data DIR": "--preset smoke --device cpu",

@@ -50,7 +50,7 @@ def test_the_listing_of_the_docs_trains_under_torchrun(tmp_path):
 
 
 def test_a_killed_process_is_started_again_and_all_go_on_as_if_undisturbed(tmp_path):
-    script = listing("own_loop_restart")
+    script = listing("resume")
     script = f"import torch; torch.manual_seed(0)\n{script}"  # both begin with the same model
     undisturbed, killed = tmp_path / "undisturbed", tmp_path / "killed"
     done = launched.launch(undisturbed, script, 3)

@@ -1,4 +1,4 @@
-"""Gossip in Lightning, Hugging Face and Accelerate: the scripts of docs/frameworks.md.
+"""Gossip in Lightning, Hugging Face and Accelerate: the scripts of docs/training_loop.md.
 
 Nobody averages gradients, each worker gets samples of its own, and after a test or a restart has its own model.
 """
@@ -252,7 +252,7 @@ for own, average in zip(model.parameters(), saved.parameters(), strict=True):
 @pytest.mark.long
 def test_a_pretrained_model_is_tuned_saved_and_opened_again(tmp_path):
     if find_spec("transformers") is None:
-        pytest.skip("transformers is not installed; docs/frameworks.md says how")
+        pytest.skip("transformers is not installed; docs/training_loop.md says how")
     before, after = PRETRAINED
     (tmp_path / "mine.txt").write_text("to be or not to be, " * 260)
     done = launch(tmp_path, before + listing("pretrained") + after, 2, "transformers.models.gpt2.modeling_gpt2")
@@ -296,8 +296,8 @@ class Still(SimpleNamespace):
 def test_workers_see_their_own_samples_and_average_with_their_neighbours(name, tmp_path):
     before, after, package, steps = SCRIPTS[name]
     if find_spec(package.partition(".")[0]) is None:  # to import them here would take as long as the test
-        pytest.skip(f"{package.partition('.')[0]} is not installed; docs/frameworks.md says how")
-    done = launch(tmp_path, SHARED + before + listing(name) + after, 4, package)
+        pytest.skip(f"{package.partition('.')[0]} is not installed; docs/training_loop.md says how")
+    done = launch(tmp_path, SHARED + before + listing(f"with_{name}") + after, 4, package)
     assert done.returncode == 0, done.stderr
     found = [np.load(tmp_path / f"{rank}.npz") for rank in range(4)]
     moved, mixed, losses = (

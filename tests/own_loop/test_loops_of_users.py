@@ -301,7 +301,7 @@ def test_a_state_knows_its_model():
     with warnings.catch_warnings():
         warnings.simplefilter("error")
         second.step()
-    with pytest.warns(UserWarning, match="the model differs from the one saved with this optimizer state"):
+    with pytest.raises(ConfigError, match="the model differs from the one saved with this optimizer state"):
         third.step()
 
 

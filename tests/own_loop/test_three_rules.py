@@ -162,17 +162,12 @@ for part in own.split(8)[:5]:
     model(part).square().mean().backward()
     optimizer.step()
 queue, held = everyone(model.queue), copy.deepcopy(model.state_dict())
-means, variances = everyone(model.norms[0].running_mean), everyone(model.norms[0].running_var)
-with warnings.catch_warnings(record=True) as said, optimizer.averaged():
-    assert torch.equal(model.queue, queue[0]) and model.at == 5
-    torch.testing.assert_close(model.norms[0].running_mean, means.mean(0))
-    torch.testing.assert_close(model.norms[0].running_var, variances.mean(0) + means.var(0, correction=0))
-assert [str(each.message).split()[:2] for each in said] == [["queue", "of"], ["BatchNorm", "of"]], said
 samples = torch.cat([torch.empty(40, 4), torch.empty(48, 4)])
 for r, part in enumerate(samples.split([40, 48])):
     part.copy_(own) if r == rank else None
     dist.broadcast(part, r)
 with warnings.catch_warnings(record=True) as said, optimizer.averaged(calibration=own.split(8)):
+    assert torch.equal(model.queue, queue[0]) and model.at == 5
     first, inner = model.norms[0], model.norms[1]
     torch.testing.assert_close(first.running_mean, samples.mean(0))
     torch.testing.assert_close(first.running_var, samples.var(0))
@@ -180,11 +175,14 @@ with warnings.catch_warnings(record=True) as said, optimizer.averaged(calibratio
     assert torch.equal(*found)
     expected = inner(nn.functional.batch_norm(samples, samples.mean(0), samples.var(0)) * first.weight + first.bias)
     assert (found[0] / expected.var(0) - 1).abs().max() < 0.3  # its first batches came while the first layer learned
-assert len(said) == 1
+assert [str(each.message).split()[0] for each in said] == ["queue"]
 assert all(torch.equal(value, held[name]) for name, value in model.state_dict().items())
-with warnings.catch_warnings(record=True) as said:
+try:
     optimizer.evaluate(lambda model: 0.0)
-assert "give your training loader as calibration" in str(said[-1].message)
+except ValueError as error:
+    assert "calibration" in str(error)
+else:
+    raise AssertionError("the average was evaluated with statistics that do not fit it")
 
 
 def holding(**buffers):

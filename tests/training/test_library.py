@@ -16,14 +16,31 @@ from tests.helpers import warm
 from tests.test_readme import listing
 
 ROOT = Path(__file__).parents[2]
-# The listing of docs/clusters.md, twice more in float64, and what each process has in the end.
-SCRIPT = f"""{listing("processes")}
+# A script that calls train, twice more in float64, and what each process has in the end.
+SCRIPT = """import os
+
+from torch import nn
+
+from aldsgd import ALDSGD, DPSGD, Topology, load, train
+
+ring = Topology.from_edges(4, [(0, 1), (1, 2), (2, 3), (3, 0)])
+data = load("digits").subset(256, 64)
+
+
+def model():
+    return nn.Sequential(nn.Flatten(), nn.Linear(64, 10))
+
+
+result = train(ALDSGD(DPSGD(ring)), model, data, epochs=2, lr=0.1)
+rank = os.environ.get("RANK", "0")
+print(f"process {rank} hosts {len(result.workers.modules)} of 4; worst worker {result.final['worst_accuracy']:.3f}")
+
 import json, sys
 
 options = dict(epochs=2, lr=0.1, precision="float64")
 exact = [train(ALDSGD(DPSGD(ring)), model, data, **options, momentum=m) for m in (0, 0.9)]
 exact[0].save(sys.argv[1] + "_models")
-kept = [[{{k: v for k, v in row.items() if "seconds" not in k}} for row in found.rows] for found in exact]
+kept = [[{k: v for k, v in row.items() if "seconds" not in k} for row in found.rows] for found in exact]
 open(sys.argv[1] + os.environ.get("RANK", ""), "w").write(json.dumps([kept, len(result.workers.modules), result.final]))
 """
 

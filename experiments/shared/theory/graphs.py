@@ -38,7 +38,7 @@ def usable(spec: str, workers: int | None = None, most: int = MOST_WORKERS) -> T
     """The graph of a name. Raises ConfigError for a schedule, and for one without a link or with too many workers."""
     if spec.partition(":")[0] in KINDS:
         raise ConfigError(
-            f"--graph {spec} is a schedule, not one graph: docs/theory/schedules.md gives its contraction rate, and "
+            f"--graph {spec} is a schedule, not one graph: docs/theory/results.md gives its contraction rate, and "
             "aldsgd.theory.gossip.products computes it for any number of workers"
         )
     graph = parse(spec, workers)
