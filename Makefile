@@ -1,61 +1,69 @@
-# Two commands: make quickstart, make test. Everything else is listed in README.md.
+# Start with `make quickstart` and `make test`. Give variables on the command line, as in `make paper RESULTS=mine`;
+# only PYTHON is also read from the environment.
 PYTHON ?= python3
-# TORCH: the build of torch for a new environment, such as cpu or cu126 (default: the one on PyPI)
-VENV   ?= .venv
-BIN    := $(VENV)/bin
-# PRESET: smoke, cpu, mid or paper; JOBS: runs at a time (default: automatic); DATA: folder of the data sets; ONLY: some experiments by name
-PRESET ?= cpu
-DATA   ?= $(or $(ALDSGD_DATA),data)
-# Where runs are kept, and where figures and tables of other runs than the committed ones go.
-RESULTS ?= results
-OUT    ?= $(if $(filter results,$(RESULTS)),figures/generated,$(RESULTS))
+VENV    = .venv
+# The build of torch for a new environment, such as cpu or cu126 (default: the one on PyPI)
+TORCH   =
+# smoke, cpu, mid or paper
+PRESET  = cpu
+# The number of runs at a time, and the names of some experiments (default: all cores, and all experiments)
+JOBS    =
+ONLY    =
+# The folder of the data sets (default: $ALDSGD_DATA, or else data)
+DATA    =
+# The folder of the runs (default: read our runs in results, and write new ones to my_results), and that of the figures
+RESULTS =
+OUT     =
+
+BIN := $(VENV)/bin
+# The text of a variable as one word for the shell, and `--flag WORD` if the variable is set.
+quoted = '$(subst ','\'',$(value $(1)))'
+option = $(if $(value $(2)),$(1) $(call quoted,$(2)))
+RESULTS_OR_MINE = $(if $(value RESULTS),$(call quoted,RESULTS),my_results)
+DATA_OR_DEFAULT = $(if $(value DATA),$(call quoted,DATA),"$${ALDSGD_DATA:-data}")
 
 THEORY := $(filter-out __init__,$(basename $(notdir $(wildcard experiments/theory/*.py))))
 THEORY_FIGURES := $(filter-out __init__ common,$(basename $(notdir $(wildcard figures/theory/*.py))))
 
 .PHONY: quickstart paper experiments theory figures tables api test test-all lint format clean
 
-# Runs of your own, beside the committed ones in results/, which are complete and would not be trained again.
 quickstart: $(VENV)/installed
 	@$(BIN)/python -m experiments.quickstart --preset cpu --results my_results --out my_results
 	@echo "      (after: source $(BIN)/activate)"
 
 # One page with the paper's six experiments, from the CSV logs. With RESULTS, it shows your own runs instead.
-paper: OUT = my_figures/paper
 paper: $(VENV)/installed
-	$(BIN)/python -m figures.all --page --results "$(RESULTS)" --out "$(OUT)"
+	$(BIN)/python -m figures.all --page $(call option,--results,RESULTS) $(call option,--out,OUT)
 
-# Goes on where it was stopped; `make experiments ONLY="sparsity ablation"` for some of them.
 experiments: $(VENV)/installed
-	$(BIN)/python -m experiments.all --preset $(PRESET) $(if $(JOBS),--jobs $(JOBS)) --data $(DATA) $(if $(filter-out results,$(RESULTS)),--results $(RESULTS)) \
-		$(if $(ONLY),--only $(ONLY))
+	$(BIN)/python -m experiments.all --preset $(PRESET) --data $(DATA_OR_DEFAULT) --results $(RESULTS_OR_MINE) \
+		$(call option,--jobs,JOBS) $(if $(ONLY),--only $(ONLY))
 
 theory: $(VENV)/installed
-	set -e; for script in $(THEORY); do ALDSGD_DATA=$(DATA) $(BIN)/python -m experiments.theory.$$script; done
-	$(BIN)/python -m figures.all --only $(THEORY_FIGURES:%=theory_%)
-	$(BIN)/python theory_report.py
+	set -e; for script in $(THEORY); do \
+		ALDSGD_DATA=$(DATA_OR_DEFAULT) $(BIN)/python -m experiments.theory.$$script --results $(RESULTS_OR_MINE); done
+	$(BIN)/python -m figures.all --only $(THEORY_FIGURES:%=theory_%) --results $(RESULTS_OR_MINE) \
+		--out $(RESULTS_OR_MINE)/figures/generated
+	$(BIN)/python theory_report.py --results $(RESULTS_OR_MINE)
 
-# From the CSVs alone.
+# Every figure, from the CSV logs. OUT=figures/generated replaces the committed ones.
 figures: $(VENV)/installed
-	$(BIN)/python -m figures.all --results $(RESULTS) --out $(OUT)
-ifeq ($(RESULTS),results)
-	$(BIN)/jupyter nbconvert --to notebook --execute --inplace --ExecutePreprocessor.record_timing=False figures/explore.ipynb
-endif
+	$(BIN)/python -m figures.all $(call option,--results,RESULTS) \
+		--out $(if $(value OUT),$(call quoted,OUT),$(if $(value RESULTS),$(call quoted,RESULTS),my_figures))
 
-ifeq ($(RESULTS),results)
+# Updates the tables and numbers of the pages. With RESULTS, it writes that folder's tables.md instead.
 tables: $(VENV)/installed
-	$(BIN)/python paper_tables.py --claims
-	set -e; for page in README.md $$(grep -rlE '^<!-- table: |<!-- = ' docs); do $(BIN)/python paper_tables.py --into $$page; done
-	$(BIN)/python theory_report.py
+ifeq ($(filter-out results,$(value RESULTS)),)
+	set -e; for page in $$(grep -rlE --include='*.md' '^<!-- table: |<!-- = ' *.md docs experiments results); do \
+		$(BIN)/python paper_tables.py --into $$page; done
 else
-tables: $(VENV)/installed
-	$(BIN)/python paper_tables.py --results $(RESULTS) --out $(RESULTS)/tables.md
+	$(BIN)/python paper_tables.py --results $(call quoted,RESULTS) --out $(call quoted,RESULTS)/tables.md
 endif
 
-# The quick tests. `make test-all` runs the rest, which are marked long.
 test: $(VENV)/installed
 	$(BIN)/python -m pytest -n 2 --dist loadfile -m "not long"
 
+# The slow tests, which are marked long.
 test-all: $(VENV)/installed
 	$(BIN)/python -m pytest -n 2 --dist loadfile -m long
 
@@ -71,6 +79,9 @@ lint: $(VENV)/installed
 format: $(VENV)/installed
 	$(BIN)/ruff check --fix .
 	$(BIN)/ruff format .
+
+# This file marks an environment that the Makefile created. No other one is ever cleared or deleted.
+OURS := $(VENV)/created-by-make
 
 # An environment is rebuilt if its Python is gone or too old, or if PYTHON names another one.
 CHECK_PYTHON := aldsgd/support/python_version.py
@@ -88,14 +99,19 @@ endif
 $(VENV)/installed: requirements.txt
 ifneq ($(if $(CURRENT),$(REBUILD),new),)
 	@$(PYTHON) $(CHECK_PYTHON)
+ifneq ($(if $(wildcard $(OURS)),,$(wildcard $(VENV)/*)),)
+	@echo "error: $(VENV) has no usable Python, or another one than PYTHON; remove it, or give VENV=FOLDER" >&2; exit 2
+else
 	$(PYTHON) -m venv $(VENV) $(REBUILD)
+	@touch $(OURS)
+endif
 endif
 	@echo "Installing the packages of requirements.txt into $(VENV). The first time, this takes several minutes."
-ifdef TORCH
+ifneq ($(TORCH),)
 	$(BIN)/python -m pip install torch torchvision --index-url https://download.pytorch.org/whl/$(TORCH)
 endif
 	$(BIN)/python -m pip install -r requirements.txt
 	touch $@
 
 clean:
-	rm -rf $(VENV) .cache
+	rm -rf .cache $(if $(wildcard $(OURS)),$(VENV))

@@ -12,7 +12,7 @@ from aldsgd import DecentralizedOptimizer, DiLoCo
 n = int(os.environ["WORLD_SIZE"])
 model = torch.nn.Linear(20, 1)
 optimizer = DecentralizedOptimizer(torch.optim.AdamW(model.parameters(), lr=0.01), model, DiLoCo(n, tau=20))
-for step in range(100):
+for _ in range(100):
     inputs = torch.randn(32, 20)
     loss = (model(inputs) - inputs.sum(1, keepdim=True)).square().mean()
     optimizer.zero_grad()

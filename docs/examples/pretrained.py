@@ -20,7 +20,7 @@ windows = tokens.unfold(0, 64, 64)
 own = windows[rank : len(windows) // n * n : n]  # the same number of windows in every process
 model = AutoModelForCausalLM.from_pretrained(name, dtype=torch.float32).train()
 optimizer = DecentralizedOptimizer(torch.optim.AdamW(model.parameters(), lr=5e-6), model, DiLoCo(n, tau=20))
-for epoch in range(3):
+for _ in range(3):
     for batch in own[torch.randperm(len(own))].split(4):
         optimizer.zero_grad()
         model(input_ids=batch, labels=batch).loss.backward()

@@ -18,7 +18,7 @@ sgd = torch.optim.SGD(model.parameters(), lr=0.1, momentum=0.9)
 optimizer = DecentralizedOptimizer(sgd, model, ALDSGD(DPSGD(ring(n))))
 done = sum(all(Path(f"{epoch}-{other}.pt").exists() for other in range(n)) for epoch in range(5))  # epochs saved by all
 if done:
-    for part, state in zip((model, optimizer), torch.load(f"{done - 1}-{rank}.pt")):
+    for part, state in zip((model, optimizer), torch.load(f"{done - 1}-{rank}.pt"), strict=True):
         part.load_state_dict(state)
 for epoch in range(done, 5):
     for batch in torch.randperm(len(inputs), generator=torch.Generator().manual_seed(epoch)).split(64):

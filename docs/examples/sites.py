@@ -23,7 +23,7 @@ data = load(f"table:{file},readmitted", classes=classes, table=table)
 
 model = torch.nn.Linear(*data.shape, len(classes))
 optimizer = DecentralizedOptimizer(torch.optim.SGD(model.parameters(), lr=0.1), model, DPSGD(line(n)))
-for step in range(200):  # the same number of steps at every site, whatever its size
+for _ in range(200):  # the same number of steps at every site, whatever its size
     batch = torch.randint(len(data.train_targets), (16,))
     optimizer.zero_grad()
     torch.nn.functional.cross_entropy(model(data.train_inputs[batch]), data.train_targets[batch]).backward()

@@ -2,13 +2,14 @@
 
 import math
 from collections.abc import Callable
+from functools import partial
 from pathlib import Path
 
 import pandas as pd
 
 from aldsgd.graphs import paper_graph
+from aldsgd.support.errors import checked_choice
 from aldsgd.support.statistics import mean_interval
-from aldsgd.theory import records
 from aldsgd.theory.leaders import README, pulls
 from aldsgd.theory.rounding import round_down
 from experiments.report.captions import listed
@@ -26,6 +27,7 @@ from experiments.report.statements import (
     step_limits,
 )
 from experiments.report.tables.theory_floor import floor_rows, floor_summary, recorded_floors
+from experiments.report.theory_verdicts import SCRIPTS, NotMeasured, cases, read_record, verdicts
 from experiments.shared.theory_common import Frames
 
 #: The models and data sets of the table of assumptions, in words.
@@ -44,7 +46,7 @@ RUN = ["dataset", "model", "split", "seed"]
 
 def read(root: Path, script: str) -> Frames:
     """Return the tables of the script ``experiments.theory.SCRIPT``."""
-    return records.read(root, f"theory_{script}")[1]
+    return read_record(root, f"theory_{script}")[1]
 
 
 def table_of(caption: str, lines: list[list[str]]) -> Table:
@@ -207,7 +209,9 @@ def lost_recall(root: Path) -> str:
     return over((recall["D-PSGD"] - recall["AL-DSGD"]).to_frame("recall"), "recall")
 
 
-TABLES = {
+TABLES: dict[str, Callable[[Path], Table]] = {
+    **{f"verdicts:{script}": partial(verdicts, script=script) for script in SCRIPTS},
+    "theory:cases": cases,
     "theory:assumptions": assumptions,
     "theory:consensus": consensus,
     "theory:constants": constants,
@@ -222,3 +226,21 @@ NUMBERS: dict[str, Callable[[Path], str]] = {
     "theory:recall": lost_recall,
     "theory:steps": lambda root: str(math.ceil(8 / allowed_step() ** 2)),
 }
+
+
+def named_table(name: str, root: Path) -> Table:
+    """Return a table, or an empty one whose caption names the script that has not been run."""
+    checked_choice("table", name, tuple(TABLES))
+    try:
+        return TABLES[name](root)
+    except NotMeasured as missing:
+        return Table.of(f"This is {missing}.", [], is_markdown=True)
+
+
+def named_number(name: str, root: Path) -> str:
+    """Return a number as text, or name the script that has not been run."""
+    checked_choice("number", name, tuple(NUMBERS))
+    try:
+        return NUMBERS[name](root)
+    except NotMeasured as missing:
+        return str(missing)

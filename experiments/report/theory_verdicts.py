@@ -4,7 +4,7 @@ from importlib import import_module
 from pathlib import Path
 
 from aldsgd.support.commands import call, registry
-from aldsgd.support.errors import checked_choice
+from aldsgd.support.errors import ConfigError
 from aldsgd.support.statistics import Interval
 from aldsgd.theory import records
 from experiments.report.cells import Table
@@ -14,10 +14,20 @@ from experiments.report.statements import Statement
 SCRIPTS = {name: script.module for name, script in registry().items() if ".theory." in script.module}
 
 
+class NotMeasured(ConfigError):
+    """A results folder has no tables of a script."""
+
+
+def read_record(root: Path, script: str) -> tuple[dict, dict]:
+    """Return the record and the tables of a script."""
+    if records.described(root, script) is None:
+        raise NotMeasured(f"not measured (run `{call(script)}`)")
+    return records.read(root, script)
+
+
 def judge(root: Path, script: str) -> tuple[dict, list[Statement]]:
     """Return the record of a script and its statements."""
-    checked_choice("script", script, tuple(SCRIPTS))
-    record, frames = records.read(root, script)
+    record, frames = read_record(root, script)
     return record, import_module(SCRIPTS[script]).statements(frames)
 
 
@@ -34,7 +44,7 @@ def verdicts(root: Path, script: str) -> Table:
         caption += " Preset smoke only shows that the code runs; no conclusion may be drawn from it."
     rows = []
     for problem in dict.fromkeys(one.on for one in statements):
-        rows.append({"Statement": f"**{problem}**"})
+        rows.append({"Statement": f"**{problem}**", "Verdict": "", "Measurement": ""})
         rows += [
             {"Statement": one.text, "Verdict": one.verdict + " (proved)" * one.proved, "Measurement": one.number}
             for one in statements
@@ -46,7 +56,7 @@ def verdicts(root: Path, script: str) -> Table:
 def cases(root: Path) -> Table:
     """Return every case of every statement."""
     rows = []
-    for script in [name for name in SCRIPTS if records.described(root, name)] or SCRIPTS:
+    for script in [name for name in SCRIPTS if records.described(root, name)]:
         for one in judge(root, script)[1]:
             for case in one.cases:
                 value = case.value

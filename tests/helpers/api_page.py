@@ -41,8 +41,8 @@ of its equations or, for some asynchronous methods, against mathematical identit
 <!-- end -->
 
 A method that uses D-PSGD's weights can run on a [schedule](../aldsgd/graphs/schedules.py) instead of a fixed graph: set
-`--graph` to `hypercube`, `one_peer`, `base:2`, `equidyn` or `matching`. CHOCO-SGD, BEER and MoTEF need fixed edges, and D2
-needs undirected edges.
+`--graph` to `hypercube`, `one_peer`, `base:2`, `equidyn` or `matching`. CHOCO-SGD, BEER and MoTEF need fixed edges,
+and D2 needs undirected edges.
 
 MuLoCo is `--method diloco --optimizer muon`, which needs torch 2.9 or later, and SNOO is `--method diloco --workers 1`.
 Our GASLoC follows a public summary, because we had no access to the paper or its code. Factored Gossip DiLoCo is not

@@ -1,6 +1,7 @@
 """An old Python, an unsupported GPU and an unusual locale."""
 
 import os
+import shlex
 import shutil
 import subprocess
 import sys
@@ -38,6 +39,7 @@ def install(venv, *arguments):
 def venv(tmp_path):
     subprocess.run([sys.executable, "-m", "venv", "--without-pip", tmp_path / "venv"], check=True)
     (tmp_path / "venv/installed").touch()
+    (tmp_path / "venv/created-by-make").touch()
     return tmp_path / "venv"
 
 
@@ -59,6 +61,33 @@ def test_make_rebuilds_the_environment_only_for_another_or_a_lost_python(venv, t
     assert commands.index("--clear") < commands.index("Installing") < commands.index("whl/cpu") < commands.index(" -r ")
     (venv / "bin/python").unlink()
     assert "--clear" in install(venv, "--dry-run").stdout
+
+
+def planned(*arguments, **variables):
+    """Return the words of the commands that make would run."""
+    environment = {"PATH": os.environ["PATH"], **variables}
+    done = subprocess.run(["make", "--dry-run", *arguments], cwd=ROOT, env=environment, capture_output=True, text=True)
+    assert done.returncode == 0, done.stderr
+    return shlex.split(done.stdout)
+
+
+@needs_make
+def test_make_deletes_only_an_environment_that_it_created(venv):
+    assert str(venv) in planned("clean", f"VENV={venv}")
+    assert str(venv) not in planned("clean", VENV=str(venv))
+    (venv / "created-by-make").unlink()
+    assert str(venv) not in planned("clean", f"VENV={venv}")
+    (venv / "bin/python").unlink()
+    assert install(venv).returncode == 2 and (venv / "pyvenv.cfg").exists()
+
+
+@needs_make
+@pytest.mark.parametrize("target", ["paper", "experiments", "figures", "tables"])
+def test_make_passes_the_name_of_a_folder_as_it_is(venv, target):
+    name = "Ann's $runs; 2"
+    words = planned(target, f"VENV={venv}", f"RESULTS={name}")
+    assert words[words.index("--results") + 1] == name
+    assert "exported" not in planned(target, f"VENV={venv}", RESULTS="exported", OUT="exported", DATA="exported")
 
 
 @pytest.mark.parametrize(

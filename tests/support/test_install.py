@@ -40,7 +40,8 @@ def linked_source(source: Path) -> Path:
         "LICENSE",
         "paper_tables.py",
         "theory_report.py",
-        "tables.py",
+        "THEORY.md",
+        "docs",
     ):
         (source / name).symlink_to(ROOT / name)
     return source

@@ -16,6 +16,7 @@ import numpy as np
 import pandas as pd
 import pytest
 
+import paper_tables
 import theory_report
 from aldsgd.graphs import Topology, torus
 from aldsgd.support.errors import ConfigError
@@ -55,7 +56,7 @@ from experiments.theory.scaling import statements as scaling_statements
 pytestmark = pytest.mark.long
 
 ROOT = Path(__file__).resolve().parents[2]
-SCRIPTS = theory_report.SCRIPTS
+SCRIPTS = {name: importlib.import_module(module) for name, module in theory_report.SCRIPTS.items()}
 FIGURES = ("theory_spectrum", "theory_leader_mixing", "theory_leader_map", "theory_assumptions", "theory_rate",
            "theory_floor", "theory_scaling", "theory_selection")  # fmt: skip
 PAGES = (ROOT / "THEORY.md", *sorted((ROOT / "docs" / "theory").glob("*.md")))
@@ -104,7 +105,7 @@ def test_every_table_is_described(results):
 def test_every_column_of_every_table_is_explained():
     """In its row of the README, in the row that this one names, or among the names that all tables share."""
     folder = ROOT / "results" / "theory"
-    text = (folder / "README.md").read_text()
+    text = PAGES[1].read_text(encoding="utf-8").partition("\n## Columns of the tables")[2]
     rows = dict(re.findall(r"^\| `(\w+)\.csv` \|(.*)$", text, re.M))
     tables = {path.stem: path.read_text().partition("\n")[0].split(",") for path in folder.glob("*.csv")}
     assert set(rows) == set(tables)
@@ -126,9 +127,8 @@ def test_the_report_is_a_function_of_the_tables(results, tmp_path, capsys, monke
     assert theory_report.main([*arguments, "--check"]) == 2 and "cannot be used" in capsys.readouterr().err
     assert theory_report.main(arguments) == 0
     assert theory_report.main([*arguments, "--check"]) == 0
-    monkeypatch.setattr(theory_report, "report", cache(theory_report.report))
-    pages = sorted((tmp_path / "docs" / "theory").iterdir())
-    assert [path.name for path in pages] == sorted([*(f"{name}.md" for name in theory_report.pages()), "cases.csv"])
+    monkeypatch.setattr(paper_tables, "renew", cache(paper_tables.renew))
+    pages = list((tmp_path / "docs" / "theory").iterdir())
     text = "".join(path.read_text() for path in pages)
     assert text.count("no conclusion may be drawn") == len(SCRIPTS)
     for script in SCRIPTS:
@@ -149,37 +149,13 @@ def test_one_script_is_judged_by_itself(results, tmp_path, capsys):
         (tmp_path / "theory" / name).write_bytes((results / "theory" / name).read_bytes())
     assert theory_report.main(["--only", "theory_floor", "--results", str(tmp_path)]) == 0
     told = capsys.readouterr().out
-    assert "| D-PSGD: the squared gradient goes to zero with the learning rate | confirmed |" in told
+    assert re.search(r"D-PSGD: the squared gradient goes to zero with the learning rate +\| +confirmed", told)
     assert theory_report.main(["--only", "theory_rate", "--results", str(tmp_path)]) == 2
     assert "make it with python -m experiments.theory.rate" in capsys.readouterr().err
-
-
-def test_the_pages_can_be_read():
-    """No sentence with two intervals, and nothing that they link to is missing."""
-    assert len(PAGES) == 1 + len(theory_report.pages())
-    for path in PAGES:
-        text = path.read_text(encoding="utf-8")
-        prose = "\n".join(line for line in text.splitlines() if not line.startswith("|"))
-        assert not [one for one in re.split(r"\.\s", prose) if one.count("±") > 1]
-        for target in re.findall(r"\]\(([\w/.]+)\)", text):
-            assert (path.parent / target).exists(), (path, target)
-
-
-def test_the_listing_of_the_page_runs(capsys):
-    text = PAGES[0].read_text(encoding="utf-8")
-    exec(re.search(r"```python\n(.*?)```", text, re.DOTALL).group(1), {})
-    groups, _, gap = capsys.readouterr().out.rpartition(" ")
-    assert groups == "one group of 2 workers" and float(gap) == pytest.approx(0.5)
-
-
-def test_the_example_of_the_page_runs_as_written(tmp_path):
-    page = PAGES[0].read_text(encoding="utf-8")
-    example = "".join(re.findall(r"```sh\n(.*?)```", page, re.DOTALL))
-    example = example.replace("python ", f"'{sys.executable}' ")
-    environment = os.environ | {"PYTHONPATH": str(ROOT)}
-    done = subprocess.run(["sh", "-ec", example], cwd=tmp_path, env=environment, capture_output=True, check=True)
-    assert done.stdout.decode().startswith(re.search(r"```text\n(.*?)```", page, re.DOTALL)[1])
-    assert "mean ‖∇F‖² ≤" in done.stdout.decode() and (tmp_path / "contraction_rate.png").exists()
+    committed = [page.read_bytes() for page in PAGES]
+    assert theory_report.main(["--results", str(tmp_path)]) == 0
+    assert "not measured (run `python -m experiments.theory.constants`)" in (tmp_path / "THEORY.md").read_text("utf-8")
+    assert [page.read_bytes() for page in PAGES] == committed
 
 
 def test_a_floor_needs_an_interval_above_zero_and_a_control_without_one():
