@@ -47,9 +47,7 @@ def parser(study: Mapping[str, Any]) -> Parser:
     if seeds:
         p.add_argument("--seeds", type=int, nargs="+", default=list(seeds), metavar="SEED",
                        help=f"seeds of the independent runs (default: {' '.join(map(str, seeds))})")  # fmt: skip
-    p.add_argument(
-        "--results", metavar="DIR", help="folder for the tables (default: my_results; smoke: a cache)"
-    )
+    p.add_argument("--results", metavar="DIR", help="folder for the tables (default: my_results; smoke: a cache)")
     if "OPTIONS" in study:
         study["OPTIONS"](p)
     return p

@@ -86,7 +86,8 @@ class Everything(Algorithm):
             Step(after=Exchange(Pairs(paper_set(100, 1)[0].matchings), Gossip(0.2), ("y",), Sparse(5))),
         )[t % 8]
 
-    def settle(self, step, state, local):
+    def update(self, step, state, gradients, local):
+        yield from super().update(step, state, gradients, local)
         kept = state.y.abs().topk(5, dim=1)
         state.y.copy_(torch.zeros_like(state.y).scatter_(1, kept.indices, state.y.gather(1, kept.indices)) + 0.0)
 

@@ -381,8 +381,9 @@ def test_a_worker_that_skips_a_step_keeps_what_the_method_remembers(model):
 class Twice(Algorithm):
     n = 1
 
-    def move(self, step, state, gradients, local):
+    def update(self, step, state, gradients, local):
         local(2 * gradients)
+        yield from step.after
 
 
 def test_a_fused_optimizer_moves_along_a_direction_in_any_memory_format():

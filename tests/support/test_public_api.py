@@ -35,7 +35,8 @@ def test_the_reference_page_is_up_to_date():
 def test_type_checkers_see_the_objects_that_programs_get():
     imports = imports_for_type_checkers("aldsgd")
     assert imports.keys() == PUBLIC
-    assert all(getattr(import_module(module), name) is getattr(aldsgd, name) for name, module in imports.items())
+    assert {name: module for name, module in imports.items() if name not in aldsgd._METHODS} == aldsgd._HOME
+    assert {imports[name] for name in aldsgd._METHODS} == {"aldsgd.baselines"}
     assert imports_for_type_checkers("baselines") == aldsgd._METHODS
 
 

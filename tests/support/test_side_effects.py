@@ -78,12 +78,6 @@ def test_a_moved_method_is_found_beside_the_users_baselines(with_init, tmp_path)
     python(write_project(tmp_path, with_init), "-c", CHECK_MOVED + CHECK_USERS)
 
 
-def test_a_moved_module_is_an_attribute_of_its_old_package(tmp_path):
-    program = "import aldsgd.baselines, baselines\n"
-    program += "assert baselines.choco.CHOCO is aldsgd.CHOCO and aldsgd.baselines.lsgd.LSGD is aldsgd.LSGD"
-    python(tmp_path, "-c", program)
-
-
 @pytest.mark.long
 def test_a_users_method_may_have_the_old_name_of_a_moved_one(tmp_path):
     project = write_project(tmp_path)
@@ -92,10 +86,9 @@ def test_a_users_method_may_have_the_old_name_of_a_moved_one(tmp_path):
     python(project, "-m", "aldsgd", "run", "--method", "baselines.choco:FedAvg", "--rounds", "3", *short)
 
 
-def test_an_old_pickle_loads_beside_the_users_baselines_with_a_warning(tmp_path):
+def test_an_old_pickle_loads_beside_the_users_baselines(tmp_path):
     program = "import aldsgd, pickle; assert pickle.loads(b'cbaselines.matcha\\nMATCHA\\n.') is aldsgd.MATCHA"
-    done = python(write_project(tmp_path), "-c", program)
-    assert "has no module baselines.matcha; using aldsgd.baselines.matcha" in done.stderr
+    assert python(write_project(tmp_path), "-c", program).stderr == ""
 
 
 def test_a_class_in_the_users_baselines_is_not_taken_for_ours():

@@ -62,9 +62,6 @@ def test_positional_arguments_and_subclasses_are_recorded():
         note: str = ""
 
     assert Mine(3, 8, 0.4, note="a").given == {"epochs", "batch", "lr", "note"}
-    with pytest.warns(DeprecationWarning):
-        first_release = Settings(6, 16, 0.1, ((4, 0.1),))
-    assert first_release.given == {"epochs", "batch", "lr", "lr_drops"}
 
 
 def test_the_record_is_not_a_field():

@@ -15,7 +15,7 @@ from aldsgd.training.start_run import trainer_for
 from aldsgd.training.trainer import Trainer
 from baselines import discovery as registry
 from experiments import run
-from experiments.running import runner, samples
+from experiments.running import samples, side_by_side
 from experiments.running.configuration import RunConfig
 from experiments.running.options import Execution
 from tests.helpers.calling import call
@@ -78,10 +78,10 @@ def test_data_that_seed_themselves_stay_as_they_were(tmp_path, monkeypatch, requ
 
 
 def test_a_process_that_has_other_samples_than_the_first_does_not_train(tmp_path, monkeypatch):
-    monkeypatch.setattr(runner.signal, "signal", lambda *_: None)
-    monkeypatch.setattr(runner, "plain_warnings", lambda: None)
+    monkeypatch.setattr(side_by_side.signal, "signal", lambda *_: None)
+    monkeypatch.setattr(side_by_side, "plain_warnings", lambda: None)
     tasks, ended = iter([("run", 0, RunConfig(train_images=64, test_images=16), "others"), None]), []
-    runner.work(
+    side_by_side.work(
         SimpleNamespace(recv=lambda: next(tasks), send=ended.append, poll=bool), Execution(results=str(tmp_path))
     )
     assert "digits gives other samples in each process" in ended[0][1] and not (tmp_path / "runs").exists()
@@ -122,10 +122,11 @@ class Tiring(DPSGD):
         super().__init__(graphs)
         self.pace, self.taken = 1.0, graphs.n  # which stays
 
-    def move(self, step, state, gradients, local):
+    def update(self, step, state, gradients, local):
         local(self.pace * gradients)
         if local.lr < 0.1:
             self.pace = 0.5
+        yield from step.after
 
 
 class Centred(nn.Linear):

@@ -286,22 +286,20 @@ class Half(Wrapper):
 
     own: ClassVar = {"y": "row"}
 
-    def move(self, step, state, gradients, local):
-        super().move(step, state, gradients, local)
+    def update(self, step, state, gradients, local):
+        local(gradients)
         state.y.copy_(state.x)
-
-    def settle(self, step, state, local):
+        yield from step.after
         state.x.lerp_(state.y, 0.5)
 
 
 class HalfAnew(Half):
     """The same as one would write it first."""
 
-    def move(self, step, state, gradients, local):
-        Wrapper.move(self, step, state, gradients, local)
+    def update(self, step, state, gradients, local):
+        local(gradients)
         state.y = state.x
-
-    def settle(self, step, state, local):
+        yield from step.after
         state.x = 0.5 * state.x + 0.5 * state.y
 
 
@@ -325,9 +323,10 @@ def test_a_method_that_remembers_without_a_word_is_told_of():
     class Heavy(Algorithm):
         n, memory = 2, 0
 
-        def move(self, step, state, gradients, local):
+        def update(self, step, state, gradients, local):
             self.memory = 0.9 * self.memory + gradients
             local(self.memory)
+            yield from step.after
 
     with pytest.warns(UserWarning, match="Heavy changes its memory while it trains"):
         train(Heavy(), lambda: nn.Linear(4, 3), DATA, epochs=1)
@@ -340,7 +339,7 @@ class Remembers(DPSGD):
         super().__init__(graphs)
         self.where, self._last, self.kept, self.draws = where, 0, {}, np.random.default_rng(0)
 
-    def move(self, step, state, gradients, local):
+    def update(self, step, state, gradients, local):
         if self.where == "_last":
             gradients = self._last = 0.9 * self._last + gradients
         if self.where == "kept":
@@ -350,6 +349,7 @@ class Remembers(DPSGD):
         if self.where == "m":
             gradients = state.m = 0.9 * getattr(state, "m", 0) + gradients
         local(gradients)
+        yield from step.after
 
 
 @pytest.mark.parametrize(
@@ -392,8 +392,9 @@ def test_a_loop_may_change_an_option_of_a_method_as_it_goes_on(recwarn):
 @pytest.mark.parametrize("draw", [lambda: torch.rand(1).item(), np.random.rand], ids=["torch", "numpy"])
 def test_a_seed_fixes_all_that_a_method_draws_also_where_it_goes_on(draw, tmp_path):
     class Noisy(DPSGD):
-        def move(self, step, state, gradients, local):
+        def update(self, step, state, gradients, local):
             local(gradients * (1 + draw()))
+            yield from step.after
 
     def run(stop=lambda rows: None, **kept):
         draw()
@@ -413,8 +414,9 @@ def test_a_seed_fixes_all_that_a_method_draws_also_where_it_goes_on(draw, tmp_pa
 
 def test_a_second_gradient_that_no_step_counts_is_told_of():
     class Again(DPSGD):
-        def move(self, step, state, gradients, local):
+        def update(self, step, state, gradients, local):
             local(local.again())
+            yield from step.after
 
     with pytest.warns(UserWarning, match="Again takes a second gradient in a step") as said:
         train(Again(line(2)), lambda: nn.Linear(4, 3), DATA, epochs=2, batch=8)
@@ -461,8 +463,9 @@ def test_who_acts_and_what_travels_are_given_as_sequences_of_any_kind():
 
 def test_a_momentum_that_a_method_passes_over_is_told_of():
     class ByHand(DPSGD):
-        def move(self, step, state, gradients, local):
+        def update(self, step, state, gradients, local):
             state.x.sub_(local.lr * gradients)
+            yield from step.after
 
     with pytest.warns(UserWarning, match="ByHand updates the workers without the local optimizer"):
         train(ByHand(line(2)), lambda: nn.Linear(4, 3), DATA, epochs=1, momentum=0.9)
