@@ -7,6 +7,11 @@ from collections.abc import Mapping
 
 from aldsgd.support.errors import ConfigError
 
+#: The fields of a configuration that can name a file, and the folders of an absolute path in such a value.
+#: The name of a column follows "FILE.csv,", and may contain a slash.
+PATH_FIELDS = ("dataset", "graph", "times", "init")
+FOLDERS = re.compile(r"^((?:text|folder|table|file|trace):)?(?:[A-Za-z]:)?[/\\](?:(?:(?!\.\w+,).)*[/\\](?=[^/\\]))?")
+
 _canonical = json.JSONEncoder(sort_keys=True, separators=(",", ":"), allow_nan=False).encode
 
 
@@ -47,3 +52,9 @@ def stem(config: Mapping) -> str:
             raise ConfigError(f"the configuration has no {field!r}: name it, the file is called after it")
         parts.append(re.sub(r"[^A-Za-z0-9_.+]+", "_", str(config[field])))
     return "-".join([*parts, key(config)])
+
+
+def without_folders(config: Mapping) -> dict:
+    """Return a configuration with only the file's name in place of each absolute path, which old records can hold."""
+    paths = {field: config[field] for field in PATH_FIELDS if isinstance(config.get(field), str)}
+    return {**config, **{field: FOLDERS.sub(r"\1", path) for field, path in paths.items()}}

@@ -5,10 +5,13 @@ says what each run was, a line for each. A run that several experiments list has
 line: the others name the log that has it. Cells stay as they were written, so a run's own CSV comes back byte for byte.
 """
 
+import csv
 import hashlib
 import json
+import re
 import warnings
 from collections.abc import Mapping, Sequence
+from contextlib import suppress
 from functools import cached_property
 from pathlib import Path
 
@@ -45,6 +48,15 @@ def is_recorded(path: Path, text: str, recorded: str | None) -> bool:
     return False
 
 
+def is_entry(entry: object) -> bool:
+    """Whether a value that was read from a file names a run of a list."""
+    return (
+        isinstance(entry, dict)
+        and [type(entry.get(field)) for field in ("label", "seed", "key")] == [str, int, str]
+        and isinstance(entry.get("condition"), str | None)
+    )
+
+
 def before(entry: Mapping) -> str:
     """What the rows of a listed run begin with."""
     return f"{cell(entry['label'])},{cell(entry.get('condition') or '')},{entry['seed']},"
@@ -59,65 +71,107 @@ def instead(root: Path | str, command: str) -> str:
 
 
 class Log:
-    """The packed runs of an experiment and preset; ``path`` is that of the lines.
+    """The packed runs of an experiment and preset. Either of its two files may be damaged or missing.
 
-    ``listed``: what a list says of each run, in its order; empty for a line that cannot be read. ``keys``: of the runs
-    whose full line is here. Raises OSError where there is no such file, and ConfigError where a later version wrote it.
+    Raises ConfigError if a later version wrote it.
+
+    Attributes:
+        path: The ``.jsonl`` file.
+        rows_path: The ``.csv`` file.
+        listed: The entry on each line of ``path``; empty for a line that cannot be read.
+        keys: The runs whose record is in this log.
     """
 
     def __init__(self, path: Path):
-        self.path, self.listed = path, []
+        self.path, self.rows_path = path, path.with_suffix(".csv")
+        self.listed: list[dict] = []
         self._records: dict[str, tuple[dict, str]] = {}
-        self._read: dict[str, Run | None] = {}
+        self._runs: dict[str, Run | None] = {}
         self.keys = self._records.keys()
-        for line in as_written(path).split("\n")[:-1]:
+        for line in as_written(path).split("\n")[:-1] if path.exists() else ():
             head, record, about = line.partition(RECORD)
             if (number := about.partition(",")[0]).isdecimal():
                 checked_format(path, int(number), FORMAT)
             try:
                 entry = json.loads(head + "}" if record else head)
-                if record:
-                    self._records.setdefault(entry["key"], (entry, f'{{"format": {about}'))
-            except (ValueError, LookupError, TypeError, RecursionError):
-                entry = {}
-            self.listed.append(entry)
+            except (ValueError, RecursionError):
+                entry = None
+            self.listed.append(entry if is_entry(entry) else {})
+            if record and self.listed[-1]:
+                self._records.setdefault(entry["key"], (entry, about))
+
+    @cached_property
+    def entries(self) -> list[dict]:
+        """The list of the runs. An entry whose line is lost or damaged is rebuilt from the first cells of its rows."""
+        entries = {(entry["label"], entry["seed"]): entry for entry in self.listed if entry}
+        starts: dict[str, list[str]] = {}
+        for entry in entries.values():
+            starts.setdefault(entry["key"], []).append(before(entry))
+        count, rows_by_key = len(entries), self._rows[1]
+        for key, rows in rows_by_key.items():
+            known = tuple(starts.get(key, ()))
+            unknown = [row for row in rows if not row.startswith(known)]
+            # If a known entry has lost its rows, then the unknown ones are those rows with an edited label.
+            if unknown and all(any(row.startswith(start) for row in rows) for start in known):
+                for entry in filter(None, map(_entry_of_row, unknown)):
+                    entries.setdefault((entry["label"], entry["seed"]), entry)
+        if len(entries) == count:
+            return list(entries.values())
+        places = {key: place for place, key in enumerate(rows_by_key)}
+        return sorted(entries.values(), key=lambda entry: places.get(entry["key"], len(places)))
 
     def run(self, key: str) -> Run | None:
-        """A complete run; None where its line or a row is damaged."""
-        if key not in self._read:
-            self._read[key] = self._run(*self._records[key]) if key in self.keys else None
-        return self._read[key]
+        """Return a complete run, or None if its line or one of its rows is damaged."""
+        if key not in self._runs:
+            self._runs[key] = self._read_run(*self._records[key]) if key in self.keys else None
+        return self._runs[key]
 
-    def _run(self, entry: dict, about: str) -> Run | None:
+    def rewritten(self, runs: Mapping[str, Run]) -> dict[Path, str]:
+        """Return the texts of this log with the given versions of its runs."""
+        homes = {entry["key"]: self.path.with_name(f"{entry.get('record')}.jsonl") for entry in self.entries}
+        return texts(self.path, self.entries, runs, homes | dict.fromkeys(self.keys, self.path))
+
+    def _read_run(self, entry: dict, about: str) -> Run | None:
+        names, rows = self._rows
         try:
-            meta = json.loads(about)
+            meta = json.loads(f'{{"format": {about}')
             config, columns = meta.pop("config"), meta.pop("columns", None)
-            name, (names, rows) = stem(config), self._rows
-            if name[-12:] != entry["key"] or meta.get("complete") is not True:
-                return None
-            start = before(entry)
-            lines = [row[len(start) : -13] for row in rows.pop(entry["key"], ()) if row.startswith(start)]
+            name, start, recorded = stem(config), before(entry), meta["csv_sha256"]
+        except (ValueError, LookupError, TypeError, AttributeError, RecursionError):
+            return None
+        if name[-12:] != entry["key"] or meta.get("complete") is not True or not names and not rows:
+            return None
+        lines = [row[len(start) : -13] for row in rows.get(entry["key"], ()) if row.startswith(start)]
+        with suppress(ValueError, LookupError, TypeError):  # then the checksum fails
             if columns:
-                places = [names.index(name) for name in columns]
+                places = [names.index(column) for column in columns]
                 lines = [",".join([cells[place] for place in places]) for cells in (line.split(",") for line in lines)]
-            text = "\n".join([",".join(columns or names), *lines, ""])
-            if is_recorded(self.path.with_suffix(".csv"), text, meta["csv_sha256"]):
-                return Run(config, meta, self.path, name, text)
-        except PermissionError:
-            skip_forbidden(self.path.with_suffix(".csv"))
-        except (OSError, ValueError, LookupError, TypeError, AttributeError, RecursionError):
-            pass
-        return None
+                names = columns
+        text = "\n".join([",".join(names), *lines, ""])
+        return Run(config, meta, self.path, name, text) if is_recorded(self.rows_path, text, recorded) else None
 
     @cached_property
     def _rows(self) -> tuple[list[str], dict[str, list[str]]]:
-        """(columns of the runs, key -> rows) of the log."""
-        ALTERED.discard(self.path.with_suffix(".csv"))
-        head, *lines = as_written(self.path.with_suffix(".csv")).split("\n")
+        """(columns of the runs, key -> rows) of the log; empty if its CSV cannot be read."""
+        ALTERED.discard(self.rows_path)
+        try:
+            head, *lines = as_written(self.rows_path).split("\n")
+        except OSError as error:
+            if isinstance(error, PermissionError):
+                skip_forbidden(self.rows_path)
+            return [], {}
         found: dict[str, list[str]] = {}
         for line in lines:
             found.setdefault(line[-12:], []).append(line)
         return head.split(",")[len(BEFORE) : -1], found
+
+
+def _entry_of_row(row: str) -> dict | None:
+    with suppress(ValueError, csv.Error):
+        label, condition, seed, *_, key = next(csv.reader([row]))
+        if re.fullmatch(r"[0-9a-f]{12}", key):
+            return {"label": label, "condition": condition or None, "seed": int(seed), "key": key}
+    return None
 
 
 def texts(path: Path, listed: Sequence[Mapping], runs: Mapping[str, Run], homes: Mapping[str, Path]) -> dict[Path, str]:

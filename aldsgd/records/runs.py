@@ -1,5 +1,6 @@
 """A complete run, as readers see it: its configuration and its rows."""
 
+import hashlib
 import json
 import math
 from collections.abc import Callable, Mapping, Sequence
@@ -10,7 +11,7 @@ from typing import TYPE_CHECKING
 
 import numpy as np
 
-from aldsgd.support.cache import cache_dir, replace_file
+from aldsgd.support.cache import cache_dir, flush, replace_file
 from aldsgd.support.errors import ConfigError, package, writing
 
 if TYPE_CHECKING:
@@ -20,11 +21,41 @@ if TYPE_CHECKING:
 FORMAT = 1
 #: Columns of whole numbers.
 WHOLE = ("epoch", "step", "worker")
+#: The first line of the file that Git leaves in place of one that Git LFS has not downloaded.
+LFS_POINTER = "version https://git-lfs.github.com/spec/"
+#: The subfolder of a results folder that keeps damaged files after they were replaced.
+REPLACED = "replaced"
 
 
 def as_written(path: Path) -> str:
     """The text of a file of records, without what editors, git and file managers change around its lines."""
-    return path.read_text(encoding="utf-8-sig", errors="replace").rstrip("\n") + "\n"
+    text = path.read_text(encoding="utf-8-sig", errors="replace")
+    if text.startswith(LFS_POINTER):
+        raise ConfigError(f"{path} is only a Git LFS pointer: install Git LFS, and run git lfs pull")
+    return text.rstrip("\n") + "\n"
+
+
+def is_stray(name: str) -> bool:
+    """Whether a file is hidden, like the ._NAME of macOS, or is the lock file of a spreadsheet."""
+    return name.startswith((".", "~$"))
+
+
+def visible_files(folder: Path, pattern: str = "*") -> list[Path]:
+    """Return the matching paths in a folder, sorted, without stray files."""
+    return sorted(path for path in folder.glob(pattern) if not is_stray(path.name))
+
+
+def keep_copy(paths: Sequence[Path]) -> Path:
+    """Copy files of one subfolder of a results folder to ``replaced/HASH/`` before they are replaced or removed."""
+    root = paths[0].parents[1]
+    with writing(root / REPLACED, ": make room, or move it away"):
+        contents = {path: path.read_bytes() for path in paths if path.is_file()}
+        folder = root / REPLACED / hashlib.sha256(b"".join(contents.values())).hexdigest()[:8]
+        for path, content in contents.items():
+            copy = folder / path.relative_to(root)
+            replace_file(copy, lambda temporary, content=content: temporary.write_bytes(content))
+            flush(copy)
+    return folder
 
 
 def write(files: Mapping[Path, str], advice: str = ": make room, or move it away") -> None:
@@ -65,9 +96,17 @@ class Run:
     def lay_out(self, folder: Path) -> Path:
         """Write the two files of the run into a folder, as when it was recorded; returns the path of its CSV."""
         path = folder / f"{self.stem}.csv"
-        about = {"format": FORMAT, "complete": True, "config": self.config} | self.meta
-        write({path.with_suffix(".json"): json.dumps(about, indent=1) + "\n", path: self.text})
+        write({path.with_suffix(".json"): self.record_text, path: self.text})
         return path
+
+    @property
+    def record_text(self) -> str:
+        """The contents of the run's own JSON file."""
+        return json.dumps({"format": FORMAT, "complete": True, "config": self.config} | self.meta, indent=1) + "\n"
+
+    def is_same(self, other: "Run | None") -> bool:
+        """Whether another run has the same record and numbers, wherever it is stored."""
+        return other is not None and (self.text, self.config, self.meta) == (other.text, other.config, other.meta)
 
     @property
     def again(self) -> str:

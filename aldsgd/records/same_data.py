@@ -65,11 +65,11 @@ def _name(run: Run) -> str:
 
 def differing_settings(one: Mapping[str, Any], other: Mapping[str, Any]) -> list[str]:
     """Return the fields that keep two configurations from being two seeds of one experiment."""
-    one, other = _without_seed(one), _without_seed(other)
+    one, other = without_seed(one), without_seed(other)
     return sorted(field for field in {*one, *other} if one.get(field) != other.get(field))
 
 
-def _without_seed(config: Mapping[str, Any]) -> dict[str, Any]:
+def without_seed(config: Mapping[str, Any]) -> dict[str, Any]:
     """Remove the seed, what is derived from it, and the paths of files whose content is known."""
     seed = config.get("seed")
     settings = json.loads(canonical(config)) | {"seed": None}

@@ -2,6 +2,7 @@
 
 import os
 import shutil
+import threading
 import time
 import warnings
 from collections.abc import Iterator
@@ -11,7 +12,7 @@ from pathlib import Path
 from aldsgd.support.errors import ConfigError
 from aldsgd.support.paths import permitted
 
-#: A lock is held for a fraction of a second. One that stays this long was left by a job that was killed.
+#: The holder of a lock renews it several times in this period. An older lock was left by a job that was killed.
 STALE_SECONDS = 10.0
 #: The files and folders that this process was not allowed to read.
 FORBIDDEN: set[Path] = set()
@@ -60,18 +61,29 @@ def writable_folder(folder: Path) -> Path:
 
 @contextmanager
 def locked(path: Path) -> Iterator[None]:
-    """Hold a short lock, which is a folder at ``path``.
+    """Hold a lock, which is a folder at ``path``.
 
     Creating a folder is atomic on every network file system, needs no permission on another user's file, and leaves
     nothing behind. If the folder cannot be created, the block runs without the lock and reports its own errors.
     """
-    held = _acquire(path)
+    if not _acquire(path):
+        yield
+        return
+    released = threading.Event()
+    renewal = threading.Thread(target=_renew, args=(path, released), daemon=True)
     try:
+        renewal.start()
         yield
     finally:
-        if held:
-            with suppress(OSError):
-                path.rmdir()
+        released.set()
+        with suppress(OSError):
+            path.rmdir()
+
+
+def _renew(path: Path, released: threading.Event) -> None:
+    while not released.wait(STALE_SECONDS / 10):
+        with suppress(OSError):
+            os.utime(path)
 
 
 def _acquire(path: Path) -> bool:

@@ -17,10 +17,10 @@ from typing import Any, TypeVar
 
 from aldsgd.records.keys import key, stem
 from aldsgd.records.packed import ALTERED, Log, is_recorded
-from aldsgd.records.runs import FORMAT, Run, as_written
+from aldsgd.records.runs import FORMAT, Run, as_written, is_stray, keep_copy, visible_files
 from aldsgd.records.sharing import Forbidden, skip_forbidden, still_forbidden
 from aldsgd.records.writer import RunWriter, columns
-from aldsgd.support.errors import ConfigError, checked_format, writing
+from aldsgd.support.errors import ConfigError, amount, checked_format, writing
 from aldsgd.support.paths import user_path
 
 #: Nanoseconds after which a file counts as settled: a younger one may change again without a newer time of change.
@@ -40,10 +40,10 @@ _KNOWN: dict[tuple[Callable, Path], tuple[tuple, Any]] = {}
 def unchanged(make: Callable[[Path], T], path: Path, beside: Path | None = None, replaced: bool = False) -> T | None:
     """``make(path)`` of a file or a folder, made again only where it, or the file beside it, has changed.
 
-    None where it is gone. replaced: whether both files are always replaced as a whole, so that young ones are others.
+    None where both are gone. replaced: whether the files are always replaced as a whole, so that young ones are others.
     """
     try:
-        files = [path, beside] if beside and (replaced or beside.exists()) else [path]
+        files = [file for file in (path, beside) if file and file.exists()] or [path]
         state = tuple((one.st_ino, one.st_size, one.st_mtime_ns, one.st_ctime_ns) for one in map(os.stat, files))
         known = _KNOWN.get((make, path))
         if known is not None and known[0] == state:
@@ -66,7 +66,7 @@ class RunStore:
         root: the results folder; it need not exist yet.
     """
 
-    def __init__(self, root):
+    def __init__(self, root: Path | str):
         self.root = user_path(root)
         self.folder, self.lists = self.root / "runs", self.root / "experiments"
 
@@ -96,7 +96,10 @@ class RunStore:
 
     def runs(self) -> list[Run]:
         """Every complete run, each once, in the order of the names of their own files; unfinished ones are left out."""
-        found = self.found({**self._paths(), **self._logs()})
+        found = self.found(self.stored_keys())
+        for path in visible_files(self.lists, "*.jsonl"):
+            if LISTED.fullmatch(path.name) and (log := open_log(path)):
+                self.warn_about_lost_records(log)
         return sorted(found.values(), key=lambda run: run.stem)
 
     def find(self, run_key: str) -> Run | None:
@@ -110,8 +113,10 @@ class RunStore:
             if (run := next(filter(None, map(self._read, paths[run_key])), None)) is not None:
                 loose[run_key] = run
         # Asked last, because a run is in its log before its own files go.
-        found = self._packed(keys) | loose
-        lost = sorted(paths[run_key][0] for run_key in (paths.keys() & keys) - found.keys())
+        found = self._packed([run_key for run_key in keys if run_key not in loose]) | loose
+        logs = self._logs()
+        homes = (paths.get(run_key) or logs.get(run_key) for run_key in keys if run_key not in found)
+        lost = sorted(files[0] for files in homes if files)
         if lost := [path for path in lost if path.with_suffix(".csv") not in ALTERED and not self._forbidden(path)]:
             warnings.warn(
                 f"{lost[0]} or its CSV is damaged or gone, and {len(lost)} runs are left out: restore the original "
@@ -120,12 +125,36 @@ class RunStore:
             )
         return found
 
+    def warn_about_lost_records(self, log: Log) -> None:
+        """Warn if a log has the rows of runs whose record is gone, from its own ``.jsonl`` file or from another."""
+        paths, logs = self._paths(), self._logs()
+        lost = {entry["key"]: entry for entry in log.entries if entry["key"] not in logs and entry["key"] not in paths}
+        if lost:
+            home = next(iter(lost.values())).get("record", log.path.stem)
+            warnings.warn(
+                f"{self.lists / home}.jsonl lacks the records of {amount(len(lost), 'run')} in {log.rows_path.name}, "
+                "which are left out: restore the original file, or train them again",
+                stacklevel=1,
+            )
+
+    def add(self, run: Run) -> Path:
+        """Write a complete run to files of its own, and return its CSV. Files that are in the way are kept."""
+        path = self.folder / f"{run.stem}.csv"
+        if path.exists() and not run.is_same(self._read(path.with_suffix(".json"))):
+            keep_copy([path, path.with_suffix(".json")])
+        return run.lay_out(self.folder)
+
     def stored_keys(self) -> set[str]:
         """Return the keys of all runs that were finished here, including those whose files are now damaged."""
         return self._paths().keys() | self._logs().keys()
 
     def writer(
-        self, config: Mapping, environment: Mapping, metrics=("accuracy",), also: Sequence[str] = (), virtual=False
+        self,
+        config: Mapping,
+        environment: Mapping,
+        metrics: Sequence[str] = ("accuracy",),
+        also: Sequence[str] = (),
+        virtual: bool = False,
     ) -> "RunWriter":
         """A context manager that records one run (RunWriter); ``environment`` as from ``environment()``."""
         return RunWriter(self, config, environment, columns(metrics, also, virtual))
@@ -134,16 +163,20 @@ class RunStore:
         """key -> JSON files of that key."""
         return unchanged(runs_in, self.folder) or {}
 
-    def _logs(self) -> dict[str, Path]:
-        """Key -> the log of a packed experiment that has the run."""
+    def _logs(self) -> dict[str, list[Path]]:
+        """Key -> the logs that have the run's record. There are several only if it was trained again."""
         return unchanged(logs_in, self.lists) or {}
 
     def _packed(self, keys: Collection[str]) -> dict[str, Run]:
         """Key -> run, from the logs of experiments."""
         known = self._logs()
-        wanted = {run_key: known[run_key] for run_key in keys if run_key in known}
-        logs = {path: log for path in {*wanted.values()} if (log := open_log(path))}
-        return {run_key: run for run_key, path in wanted.items() if path in logs and (run := logs[path].run(run_key))}
+        wanted = [(run_key, path) for run_key in keys for path in known.get(run_key, ())]
+        logs = {path: open_log(path) for path in {path for _, path in wanted}}
+        found: dict[str, Run] = {}
+        for run_key, path in wanted:
+            if run_key not in found and (log := logs[path]) and (run := log.run(run_key)):
+                found[run_key] = run
+        return found
 
     def _read(self, path: Path) -> Run | None:
         return unchanged(read_run, path, path.with_suffix(".csv"))
@@ -153,10 +186,10 @@ def runs_in(folder: Path) -> dict[str, list[Path]]:
     """key -> JSON files of that key, also where only the CSV is there."""
     found: dict[str, dict[Path, None]] = {}
     others = []
-    for name in sorted(os.listdir(folder)):
+    for name in sorted(name for name in os.listdir(folder) if not is_stray(name)):
         if match := re.fullmatch(r"(.*-([0-9a-f]{12}))\.(?:json|csv)", name):
             found.setdefault(match[2], {})[folder / f"{match[1]}.json"] = None
-        elif name.endswith(".json") and not name.startswith("."):
+        elif name.endswith(".json"):
             others.append(name)
     if others:
         told = f"{folder / others[0]} and {len(others) - 1} more are" if others[1:] else f"{folder / others[0]} is"
@@ -164,9 +197,9 @@ def runs_in(folder: Path) -> dict[str, list[Path]]:
     return {run_key: [*paths] for run_key, paths in found.items()}
 
 
-def logs_in(folder: Path) -> dict[str, Path]:
-    """Key -> the log that has the run."""
-    files = sorted(name for name in os.listdir(folder) if not name.startswith("."))
+def logs_in(folder: Path) -> dict[str, list[Path]]:
+    """Key -> the logs that have the run's record."""
+    files = sorted(name for name in os.listdir(folder) if not is_stray(name))
     if copies := [name for name in files if name.endswith((".json", ".jsonl")) and not LISTED.fullmatch(name)]:
         kind = "log is called NAME.PRESET.jsonl" if copies[0].endswith("l") else "list of runs is called NAME.json"
         warnings.warn(f"{folder / copies[0]} is not read: a {kind}, not a copy of it", stacklevel=2)
@@ -176,24 +209,24 @@ def logs_in(folder: Path) -> dict[str, Path]:
             warnings.warn(told, stacklevel=2)
     names = [name for name in files if name.endswith(".jsonl") and name not in copies]
     logs = [log for log in (open_log(folder / name) for name in names) if log]
-    named = {entry["record"] for log in logs for entry in log.listed if "record" in entry}
-    if gone := named - {log.path.stem for log in logs} - {path.stem for path in still_forbidden(folder)}:
-        warnings.warn(
-            f"{folder / min(gone)}.jsonl is missing, and it describes runs that other logs refer to", stacklevel=2
-        )
-    return {run_key: log.path for log in logs for run_key in log.keys}
+    found: dict[str, list[Path]] = {}
+    for log in logs:
+        for run_key in log.keys:
+            found.setdefault(run_key, []).append(log.path)
+    return found
 
 
 def open_log(path: Path) -> Log | None:
-    """A log; None where it is gone."""
+    """A log; None where both of its files are gone."""
     return unchanged(Log, path, path.with_suffix(".csv"), replaced=True)
 
 
 def read_run(path: Path) -> Run | None:
     """The complete run of a JSON file; None where it is half-written or altered. Raises ConfigError where it belongs to
     another configuration than its name says."""
+    record = as_written(path)
     try:
-        meta = json.loads(as_written(path))
+        meta = json.loads(record)
         config = dict(meta.pop("config"))
         named = key(config)
     except (ValueError, LookupError, TypeError, AttributeError, RecursionError):

@@ -1,6 +1,6 @@
 """Records one run: its rows as they come, in a CSV, and a JSON beside it that makes it complete.
 
-Columns and fields are explained in ``results/README.md`` and ``results/FORMAT.md``. Nothing here imports torch.
+Columns and fields are explained in ``results/FORMAT.md``. Nothing here imports torch.
 """
 
 import contextlib
@@ -18,7 +18,7 @@ from typing import Any, BinaryIO
 import numpy as np
 
 from aldsgd.records.keys import canonical
-from aldsgd.records.runs import FORMAT, Run
+from aldsgd.records.runs import FORMAT, Run, keep_copy
 from aldsgd.support.cache import flush, replace_file
 from aldsgd.support.errors import ConfigError, writing
 from aldsgd.support.paths import permitted
@@ -161,6 +161,8 @@ class RunWriter:
             if fcntl is None:  # Windows renames no open file
                 self._file.close()
         json_path = self.path.with_suffix(".json")
+        if self.path.exists():  # of an earlier training, whose files are damaged
+            keep_copy([self.path, json_path])
         with writing(json_path, MAKE_ROOM):
             replace_file(json_path, partial(write_through, text.encode()))
         with writing(self.path, MAKE_ROOM):

@@ -2,7 +2,7 @@
 
 For each experiment and preset, experiments/NAME.PRESET.csv gets the rows of all its runs, and NAME.PRESET.jsonl their
 configurations. The runs' own files under runs/ are removed only after the log has been read back, so the command can be
-interrupted and repeated. Incomplete experiments, and runs that no experiment lists, stay as they are.
+interrupted and repeated. Incomplete experiments, damaged logs, and runs that no experiment lists stay as they are.
 
     python -m experiments.tools.pack --results my_results
     python -m experiments.tools.pack --results my_results --archive my_seeds.zip
@@ -12,28 +12,26 @@ interrupted and repeated. Incomplete experiments, and runs that no experiment li
 existing runs that they are merged with. If a check fails, nothing is changed.
 """
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Mapping
 from pathlib import Path
 
 from aldsgd.records import packed
 from aldsgd.records.archive import as_folder, write_archive
-from aldsgd.records.keys import key as config_key
-from aldsgd.records.listings import add_to_list, joined, lists, names, read_experiment
-from aldsgd.records.packed import instead
-from aldsgd.records.runs import Run, write
-from aldsgd.records.same_data import check_same_data
-from aldsgd.records.store import RunStore
+from aldsgd.records.listings import all_lists, listed_names, lists_locked, names, read_experiment, write_list
+from aldsgd.records.merging import check_other_seeds, joined
+from aldsgd.records.runs import Run, as_written, keep_copy, visible_files, write
+from aldsgd.records.store import RunStore, check_folder, open_log, read_run
 from aldsgd.support.cache import flush
-from aldsgd.support.errors import ConfigError
+from aldsgd.support.errors import ConfigError, amount
 from aldsgd.support.paths import user_path
 from experiments.running.command import Session, command
-from experiments.running.options import Parser
+from experiments.running.options import OWN, Parser
 from experiments.running.outdated import check_current
 
 
 def main(session: Session) -> None:
     p = Parser(description=__doc__)
-    p.add_argument("--results", type=Path, help="results folder (default: results; required with --add)")
+    p.add_argument("--results", type=Path, help=f"results folder (default: {OWN}; required with --add)")
     p.add_argument(
         "--add",
         type=Path,
@@ -42,11 +40,11 @@ def main(session: Session) -> None:
     )
     p.add_argument("--archive", type=Path, metavar="FILE", help="also write all runs to this zip file, for --add")
     options = p.parse_args()
-    if options.add and options.results is None:  # else they would come among the committed runs
+    if options.add and options.results is None:
         p.error("--add needs --results, the folder that takes the runs in")
     if options.archive and options.archive.suffix.lower() != ".zip":
         p.error(f"--archive {options.archive} must end in .zip")
-    root = options.results or Path("results")
+    root = options.results or Path(OWN)
     if options.add:
         print(add(root, options.add))
     print("\n".join(pack(root)))
@@ -64,91 +62,72 @@ def add(root: Path, other: Path) -> str:
     with as_folder(user_path(other)) as folder:
         theirs = RunStore(folder).runs()
         if not theirs:
-            advice = instead(folder, "--add needs a folder or a zip archive that contains runs/ or experiments/")
+            advice = packed.instead(folder, "--add needs a folder or a zip archive that contains runs/ or experiments/")
             raise ConfigError(f"{other} holds no complete run: {advice}")
-        has_lists = any((folder / "experiments").glob("*.json*"))
-        listed = joined(store.root, folder) if has_lists else {}
-        known = store.found([run.key for run in theirs])
-        ours = store.runs()
-        check_other_seeds(ours, theirs)
-        store.check_writable()
-        check_current([*theirs, *ours])
-        new = [run for run in theirs if run.key not in known]
-        for run in new:
-            run.lay_out(store.folder)
-        for (name, preset), runs in listed.items():
-            add_to_list(store.root, name, preset, runs)
+        check_folder(store.lists, store.root)
+        with lists_locked(store.root):
+            listed, ours = joined(store.root, folder), store.runs()
+            check_other_seeds(ours, theirs)
+            store.check_writable()
+            check_current([*theirs, *ours])
+            known = {run.key for run in ours}
+            new = [run for run in theirs if run.key not in known]
+            for run in new:
+                store.add(run)
+            for (name, preset), entries in listed.items():
+                write_list(store.root, name, preset, entries)
     return f"{len(new)} of the {len(theirs)} runs in {other} are new in {root}"
 
 
-def check_other_seeds(ours: Sequence[Run], theirs: Sequence[Run]) -> None:
-    """Raise ConfigError if two runs that differ in the seed alone, listed or not, were trained on different data."""
-    by_settings: dict[str, list[Run]] = {config_key(run.config | {"seed": None}): [] for run in theirs}
-    for run in (*ours, *theirs):
-        by_settings.get(config_key(run.config | {"seed": None}), []).append(run)
-    for runs in by_settings.values():
-        check_same_data(runs, "keep the folders apart")
-
-
 def pack(root: Path) -> list[str]:
-    """Pack every experiment of which all runs are complete; returns what was done, a line each."""
-    store, said = RunStore(root), []
+    """Pack every experiment whose runs can all be read, and return what was done, a line each."""
+    store = RunStore(root)
+    if not listed_names(store.root) and not store.stored_keys():
+        names(root)  # raises the error that says what the folder lacks
+    with lists_locked(store.root):
+        return _pack(store) or ["all runs are packed"]
+
+
+def _pack(store: RunStore) -> list[str]:
+    report: list[str] = []
     listed: dict[Path, list[dict]] = {}
     runs: dict[str, Run] = {}
-    replaced = []
-    for name in names(root):
-        for preset, path in lists(root, name).items():
-            entries = read_experiment(root, f"{name}.{preset}")["runs"]
-            keys = {entry["key"] for entry in entries}
-            found = store.found(keys)
-            if lacking := keys - found.keys():
-                said.append(f"{name}.{preset} stays as it is: {len(lacking)} of its runs are missing")
-                continue
+    packed_lists: dict[Path, bytes] = {}
+    for (name, preset), path in all_lists(store.root).items():
+        log_path = path.with_name(f"{name}.{preset}.jsonl")
+        content = path.read_bytes()
+        entries, log = read_experiment(store.root, f"{name}.{preset}")["runs"], open_log(log_path)
+        # The present log may be the only trace of a run that is not listed any more.
+        keys = {entry["key"] for entry in (*entries, *(log.entries if log else ()))}
+        found = store.found(keys)
+        if lacking := keys - found.keys():
+            report.append(f"{name}.{preset} stays as it is: {len(lacking)} of its runs are missing")
+        elif log and not log.entries:
+            report.append(f"{name}.{preset} stays as it is: {log_path} cannot be read")
+        else:
             runs |= found
-            listed[path.with_name(f"{name}.{preset}.jsonl")] = entries
-            replaced += [path] * (path.suffix == ".json")
-    homes = homes_of(listed, runs)
+            listed[log_path] = entries
+            if path != log_path:
+                packed_lists[path] = content
+
+    homes = _homes(listed, runs)
     for path, entries in listed.items():
         files = packed.texts(path, entries, runs, homes)
-        if all(file.exists() and file.read_bytes() == text.encode() for file, text in files.items()):
-            continue
-        replace(files, path, runs, store.folder)
-        said.append(f"{path.with_suffix('.csv')}: {len(entries)} runs")
-    check(homes, runs)
-    for path in replaced:
-        path.unlink()
-    left = 0
-    for path in sorted(store.folder.glob("*-????????????.*")):
-        if path.suffix in (".csv", ".json"):
-            if path.stem[-12:] in homes:
-                path.unlink()
-            else:
-                left += path.suffix == ".json"
-    if left:
-        said.append(f"{left} runs stay in {store.folder}: no experiment lists them, or one that lacks others")
-    return said or ["all runs are packed"]
+        if not all(file.exists() and file.read_bytes() == text.encode() for file, text in files.items()):
+            report += _replace_log(store, path, files, runs)
+            report.append(f"{path.with_suffix('.csv')}: {len(entries)} runs")
+    _check_read_back(homes, runs)
+    for path, content in packed_lists.items():
+        if path.read_bytes() == content:  # a job that was suspended may have lost the lock
+            path.unlink()
+    _remove_own_files(store, {key: runs[key] for key in homes})
+    if left := len(visible_files(store.folder, "*.json")):
+        report.append(f"not packed, because no complete experiment lists them: {amount(left, 'run')} in {store.folder}")
+    return report
 
 
-def replace(files: Mapping[Path, str], path: Path, runs: Mapping[str, Run], folder: Path) -> None:
-    """Write the files of the log ``path``; the runs of the one that is there get files of their own first.
-
-    They keep these until all logs are written, and for good where none lists them any more.
-    """
-    before = packed.Log(path) if path.exists() else None
-    for run in filter(None, map(before.run, before.keys)) if before else ():
-        if runs.get(run.key, run).packed:
-            kept = run.lay_out(folder)
-            flush(kept.with_suffix(".json"))
-            flush(kept)
-    if folder.exists():
-        flush(folder)
-    write(files)
-    for file in (*files, path.parent):
-        flush(file)
-
-
-def homes_of(listed: Mapping[Path, list[dict]], runs: Mapping[str, Run]) -> dict[str, Path]:
-    """Key -> the log that has the run's full line: where it is, else the first that lists it."""
+def _homes(listed: Mapping[Path, list[dict]], runs: Mapping[str, Run]) -> dict[str, Path]:
+    """Return key -> the log that gets the run's record: the one that has it now, or else the first that lists it."""
     keys = {path: {entry["key"] for entry in entries} for path, entries in listed.items()}
     found: dict[str, Path] = {}
     for path in listed:
@@ -159,13 +138,48 @@ def homes_of(listed: Mapping[Path, list[dict]], runs: Mapping[str, Run]) -> dict
     return found
 
 
-def check(homes: Mapping[str, Path], runs: Mapping[str, Run]) -> None:
+def _replace_log(store: RunStore, path: Path, files: Mapping[Path, str], runs: Mapping[str, Run]) -> list[str]:
+    """Write the two files of a log, without losing anything of the present ones. Returns lines for the report.
+
+    The runs of the present log first get files of their own. They keep these until all logs are written, and for good
+    if no experiment lists them any more.
+    """
+    report = []
+    if log := open_log(path):
+        if any(not file.exists() or as_written(file) != text for file, text in log.rewritten(runs).items()):
+            report.append(f"{path.stem} had other contents than its runs; a copy is in {keep_copy([*files])}")
+        for run in (runs[entry["key"]] for entry in log.entries):
+            if run.file == path:
+                kept = store.add(run)
+                flush(kept.with_suffix(".json"))
+                flush(kept)
+    if store.folder.exists():
+        flush(store.folder)
+    write(files)
+    for file in (*files, path.parent):
+        flush(file)
+    return report
+
+
+def _check_read_back(homes: Mapping[str, Path], runs: Mapping[str, Run]) -> None:
     """Raise ConfigError unless every run reads back from its log as it was."""
     logs = {path: packed.Log(path) for path in set(homes.values())}
     for key, path in homes.items():
-        back, run = logs[path].run(key), runs[key]
-        if back is None or (back.text, back.config, back.meta) != (run.text, run.config, run.meta):
+        if not runs[key].is_same(logs[path].run(key)):
             raise ConfigError(f"{path} does not read back as it was written: nothing was removed; run this again")
+
+
+def _remove_own_files(store: RunStore, runs: Mapping[str, Run]) -> None:
+    """Remove the own files of packed runs. A copy is kept of those that hold anything else than the packed run."""
+    paths = [
+        path for path in visible_files(store.folder) if path.suffix in (".csv", ".json") and path.stem[-12:] in runs
+    ]
+    for record in dict.fromkeys(path.with_suffix(".json") for path in paths):
+        files = [record.with_suffix(".csv"), record]
+        if not all(map(Path.exists, files)) or not runs[record.stem[-12:]].is_same(read_run(record)):
+            keep_copy(files)
+        for file in files:
+            file.unlink(missing_ok=True)
 
 
 if __name__ == "__main__":

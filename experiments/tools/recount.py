@@ -13,7 +13,8 @@ from collections.abc import Mapping
 from pathlib import Path
 
 from aldsgd.records import packed
-from aldsgd.records.runs import Run, write
+from aldsgd.records.listings import lists_locked
+from aldsgd.records.runs import Run, visible_files, write
 from aldsgd.records.store import RunStore
 from aldsgd.support.errors import ConfigError
 from experiments.running.command import Session, command
@@ -27,7 +28,8 @@ def main(session: Session) -> None:
     parser = Parser(description=__doc__)
     parser.add_argument("--results", type=Path, required=True, help="folder of the runs")
     root = parser.parse_args().results
-    count = recount(root)
+    with lists_locked(root):
+        count = recount(root)
     print(f"corrected {count} runs; the originals are in {root / BACKUP}" if count else "no run needs a correction")
 
 
@@ -53,18 +55,14 @@ def recount(root: Path) -> int:
 def rewritten_logs(root: Path, runs: Mapping[str, Run], corrected: Mapping[str, Run]) -> dict[Path, str]:
     """Return the new text of each packed log that lists a corrected run. Raises ConfigError if a log is damaged."""
     texts: dict[Path, str] = {}
-    for path in sorted((root / "experiments").glob("*.jsonl")):
+    for path in visible_files(root / "experiments", "*.jsonl"):
         log = packed.Log(path)
-        keys = [entry.get("key") for entry in log.listed]
+        keys = [entry["key"] for entry in log.entries]
         if corrected.keys().isdisjoint(keys):
             continue
         if not runs.keys() >= set(keys):
             raise ConfigError(f"{path} lists runs that cannot be read; restore them first. Nothing was changed")
-        homes = {
-            entry["key"]: path if entry["key"] in log.keys else path.with_name(f"{entry['record']}.jsonl")
-            for entry in log.listed
-        }
-        texts |= packed.texts(path, log.listed, {**runs, **corrected}, homes)
+        texts |= log.rewritten({**runs, **corrected})
     return texts
 
 

@@ -9,7 +9,7 @@ prints the gain with the uncertainty that comes from the finite test set. That l
 
 To store the worst worker's model of a recorded run, give the folder that --save-models wrote for that run:
 
-  python -m experiments.tools.verify_models --data DIR --add MODELS/cifar10-aldsgd-b989406a4139
+  python -m experiments.tools.verify_models --data DIR --results my_results --add MODELS/RUN
 """
 
 import re
@@ -19,7 +19,7 @@ from itertools import combinations
 from pathlib import Path
 from typing import TYPE_CHECKING, NamedTuple
 
-from aldsgd.records.runs import Run
+from aldsgd.records.runs import Run, visible_files
 from aldsgd.records.store import RunStore
 from aldsgd.support.choices import MODELS
 from aldsgd.support.errors import ConfigError
@@ -142,7 +142,7 @@ def main(session: Session) -> None:
     parser = Parser(description=__doc__)
     parser.add_argument("--data", metavar="DIR", help="folder of the data sets (default: $ALDSGD_DATA, else data)")
     parser.add_argument("--download", action="store_true", help="download the data set if it is missing")
-    parser.add_argument("--results", metavar="DIR", default="results", help="folder of the runs (default: results)")
+    parser.add_argument("--results", metavar="DIR", help="folder of the runs (default: results; required with --add)")
     parser.add_argument(
         "--add",
         metavar="DIR",
@@ -152,10 +152,12 @@ def main(session: Session) -> None:
         help="first store the worst worker's model from each of these folders of saved models",
     )
     options = parser.parse_args()
-    store = RunStore(options.results)
+    if options.add and options.results is None:
+        parser.error("--add needs --results, the folder that has the run and takes its model")
+    store = RunStore(options.results or "results")
     for saved_models in options.add:
         print(f"stored {store_worst_worker(store, saved_models)}")
-    paths = sorted((store.root / "models").glob("*.safetensors"))
+    paths = visible_files(store.root / "models", "*.safetensors")
     if not paths:
         raise ConfigError(
             f"{store.root / 'models'} holds no models yet; ours are in results/models of a clone of the repository, "

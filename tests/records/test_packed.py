@@ -186,7 +186,7 @@ def test_a_log_that_lacks_the_one_with_its_records_is_said(root, tmp_path):
     pack.pack(root)
     for path in (root / "experiments").glob("first.*"):
         path.unlink()
-    with pytest.warns(UserWarning, match="first.cpu.jsonl is missing, and it describes runs that other logs refer to"):
+    with pytest.warns(UserWarning, match="first.cpu.jsonl lacks the records of 1 run in second.mid.csv"):
         assert len(RunStore(root).runs()) == 1
 
 

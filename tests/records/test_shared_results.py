@@ -72,9 +72,9 @@ def test_settings_that_follow_from_the_seed_do_not_separate_seeds(tmp_path):
 
 def test_the_lock_of_a_killed_job_expires(tmp_path, monkeypatch):
     monkeypatch.setattr(sharing, "STALE_SECONDS", 0.1)
-    (tmp_path / "experiments" / ".quickstart.lock").mkdir(parents=True)
+    (tmp_path / "experiments" / ".lock").mkdir(parents=True)
     job(tmp_path, 0)
-    assert seeds(tmp_path) == [0] and not (tmp_path / "experiments" / ".quickstart.lock").exists()
+    assert seeds(tmp_path) == [0] and not (tmp_path / "experiments" / ".lock").exists()
 
 
 @pytest.mark.parametrize(
