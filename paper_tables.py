@@ -25,13 +25,12 @@ from pathlib import Path
 
 from aldsgd.support.cache import replace_file
 from aldsgd.support.errors import ConfigError
-from experiments.report import claims_page
 from experiments.report.latex_tables import PAGE_WIDTH
 from experiments.report.layouts import FORMATS, join_tables, layout
 from experiments.report.named import NUMBER, Numbers, table
 from experiments.running.command import plain_warnings
 from experiments.running.options import Parser, add_wide
-from experiments.study.catalogue import folder_for, recorded_studies, studies_of
+from experiments.study.catalogue import BUNDLED, folder_for, recorded_studies, studies_of
 
 #: Option -> those that it leaves nothing to do.
 WITHOUT = {
@@ -57,10 +56,10 @@ BROKEN = re.compile(r"^[ \t>]*(<!--\s*table:.*)|(<!--\s*= .*)", re.MULTILINE)
 #: Numbers of sentences, and measures of claims, that the pages of earlier versions had.
 GONE = re.compile(
     r"(gain|Holm's p) under momentum|rotation at |(rates|noise): |loss (under|where) |rare class, |bias kept, |F[1-5]|"
-    r"time of |leaders at |hours of |C\d[:,] |.* in equal time|.* two searches confirm"
+    r"time of |leaders at |hours of |C\d\b|.* in equal time|.* two searches confirm|does AL-DSGD beat|"
+    r"late gain over MATCHA|(main_accuracy|dataset_gains|search_pairs|claims) \|"
 )
-#: What ends the name of a measure now, where there was one rate for each method.
-OWN_RATE = ", each at its own rate"
+CLAIMS_PAGE = Path(__file__).with_name("CLAIMS.md")
 
 
 def render(name: str, root: Path | str = "results", layout: str = "markdown", page_width: float = PAGE_WIDTH) -> str:
@@ -94,8 +93,7 @@ def render_tables(found: list[str], root: Path | str, layout: str, page_width: f
 def number(numbers: Numbers, name: str, shown: str) -> str:
     """A number anew, also by the name that an earlier version gave it; what is made no more stays as it is, with a
     warning. Raises ConfigError for an unknown one."""
-    old = f"C7: AL-DSGD, three graphs, minus D-PSGD{OWN_RATE}" if name == "C7" else name.replace(" less ", " minus ")
-    for each in dict.fromkeys((old, name, old + OWN_RATE)):
+    for each in dict.fromkeys((name.replace(" less ", " minus "), name)):
         with contextlib.suppress(ConfigError):
             return numbers.text(each)
     if not GONE.match(name):
@@ -162,7 +160,10 @@ def main(arguments: list[str] | None = None) -> int:
     add_wide(parser)
     parser.add_argument("--out", type=Path, help="write to this file instead of standard output")
     parser.add_argument(
-        "--claims", action="store_true", default=None, help="write CLAIMS.md: the paper's claims and our measurements"
+        "--claims",
+        action="store_true",
+        default=None,
+        help="update CLAIMS.md, or write a copy into the --results folder",
     )
     parser.add_argument(
         "--into", type=Path, metavar="FILE", help="update the marked tables and numbers in a Markdown file"
@@ -176,7 +177,9 @@ def main(arguments: list[str] | None = None) -> int:
                 if None not in (getattr(options, name), getattr(options, other)):
                     raise ConfigError(f"--{other.replace('_', '-')} has no effect with --{name}; leave one of them out")
         options.results = options.results or folder_for([options.table] if options.table else [], paper=options.paper)
-        out = options.into or options.out or (Path("CLAIMS.md") if options.claims else None)
+        out = options.into or options.out
+        if options.claims and out is None:  # the project's page never gets a user's results
+            out = Path("CLAIMS.md") if options.results.resolve() == BUNDLED.resolve() else options.results / "CLAIMS.md"
         if out is not None:
             check_out(out)
         if options.into:
@@ -188,7 +191,7 @@ def main(arguments: list[str] | None = None) -> int:
             text = text.replace("\n", "\r\n") if "\r\n" in old else text
         elif options.claims:
             recorded_studies(options.results)  # refuses a mistyped folder, of which nothing would be measured
-            text = claims_page.render(options.results)
+            text = renew(CLAIMS_PAGE.read_text(encoding="utf-8"), options.results)
         else:
             named = "all" if options.table is None else options.table
             if out and not options.format and (kind := out.suffix.lower()) in FOREIGN:

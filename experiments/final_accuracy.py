@@ -25,7 +25,7 @@ if not __package__:  # started by its path instead of with python -m
     sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
 
 from experiments.cli.study_command import main
-from experiments.report.paper.full_size import sparse_graph_verdicts
+from experiments.report.paper.rules import sparse_graph_verdicts
 from experiments.report.paper.workers import workers_table
 from experiments.shared.comparisons import FEW_SEEDS, as_the_authors_compare, four_methods, on_equal_terms
 from experiments.shared.scales import CIFAR10, CIFAR100, LONG, MID, MID_SEEDS

@@ -29,8 +29,8 @@ if not __package__:  # started by its path instead of with python -m
     sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
 
 from experiments.cli.study_command import main
-from experiments.report.paper.full_size import dense_graph_verdicts
 from experiments.report.paper.main_result import AL_DSGD, BASELINE, CONTROL, EVERY_EDGE, main_result_table
+from experiments.report.paper.rules import dense_graph_verdicts
 from experiments.shared.comparisons import on_equal_terms
 from experiments.shared.scales import CIFAR10, MID_SEEDS
 from experiments.shared.trials import AUTHORS, Trial

@@ -24,7 +24,7 @@ if not __package__:  # started by its path instead of with python -m
     sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
 
 from experiments.cli.study_command import main
-from experiments.report.paper.gain_range import range_verdicts
+from experiments.report.paper.rules import range_verdicts
 from experiments.report.paper.sparsity import TWO_GRAPHS, sparsity_table
 from experiments.shared.comparisons import FEW_SEEDS, as_the_authors_compare, on_equal_terms
 from experiments.shared.scales import CIFAR10, LEVELS, MID_SEEDS

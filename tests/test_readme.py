@@ -49,7 +49,7 @@ GUIDES = {
 #: Pre-registered thresholds, and the difference between the two announced gains. They are not measurements.
 FIXED_BY_RULE = {"1.5 points", "2.4 points", "3.7 points"}
 #: The rules on the range of gains also name the reported range and a tolerance.
-FIXED_BY_RULE |= {"2.1 to 5.5 points", "5.5 points", "5.5", "1.0 point"}
+FIXED_BY_RULE |= {"2.1 to 5.5 points", "5.5 points", "5.5", "1.0 point", "6.7 points"}
 #: What docs/custom_methods.md shows how to add.
 WRITTEN_BY_THE_READER = {"experiments.larger"}
 
@@ -162,9 +162,13 @@ def test_numbers_of_tables_and_claims_have_names():
     numbers = Numbers(ROOT / "results")
     table = paper_tables.table("quickstart", ROOT / "results").rows.set_index("method")
     cell = table.at["D-PSGD", "worst worker (%)"]
-    text = "a <!-- = quickstart | D-PSGD | worst worker (%) -->?<!-- / --> b <!-- = C1 -->?<!-- / -->"
+    text = (
+        "a <!-- = quickstart | D-PSGD | worst worker (%) -->?<!-- / --> b <!-- = gain at the upper end -->?<!-- / -->"
+    )
     renewed = paper_tables.renew(text, ROOT / "results")
-    assert f"-->{cell}<!-- / --> b" in renewed and numbers.text("C1") in renewed and "?" not in renewed
+    assert (
+        f"-->{cell}<!-- / --> b" in renewed and numbers.text("gain at the upper end") in renewed and "?" not in renewed
+    )
     for wrong, words in (
         ("nothing", "unknown number 'nothing'; choose TABLE | ROW | COLUMN or one of: "),
         ("quickstart | nobody | seeds", "the table quickstart has 0 rows 'nobody', and columns: method, "),

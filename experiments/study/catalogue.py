@@ -40,12 +40,6 @@ def script_modules() -> dict[str, ModuleType]:
     return {script.listed_as: import_module(script.module) for script in registry().values() if is_study(script)}
 
 
-def report_modules() -> list[ModuleType]:
-    """Import the modules that define the tables and claims of the studies."""
-    names = dict.fromkeys(script.report for script in registry().values() if is_study(script))
-    return [import_module(name) for name in names]
-
-
 def declared_study(script: Script) -> Study | None:
     """Return the ``STUDY`` of a script, if it has one."""
     study = vars(import_module(script.module)).get("STUDY") if is_study(script) else None

@@ -1,14 +1,18 @@
 """Write index.html, and all tables in one Markdown file and one LaTeX file."""
 
+import re
 from collections.abc import Sequence
 from pathlib import Path
 
 import jinja2
+from markdown_it import MarkdownIt
+from markupsafe import Markup
 
 from aldsgd.records.listings import MissingRuns
 from experiments.report.escaping import printable
 from experiments.report.layouts import join_tables, numbered_title
 from experiments.report.paper import answers
+from experiments.report.paper.full_size import FullSizeRuns
 from experiments.report.paper.main_result import ANNOUNCED
 from experiments.report.terminal import is_heading
 from experiments.study.changed import changed_experiments
@@ -16,8 +20,16 @@ from experiments.study.definition import Study
 from figures import style
 from figures.common import holds_committed_runs
 from figures.page import explorer
-from figures.page.sections import Section, Writer
+from figures.page.sections import Section, Writer, shareable
 from figures.worker_curves import logs_outside_experiments
+
+_README = Path(__file__).parents[2] / "README.md"
+
+
+def _read_limitations() -> Markup:
+    """Return the README's limitations as HTML. Links become text, because the page is sent without the docs."""
+    section = _README.read_text(encoding="utf-8").partition("\n## Limitations\n")[2].partition("\n## ")[0]
+    return Markup(re.sub(r"</?a\b[^>]*>|<!--.*?-->", "", MarkdownIt().render(section)))
 
 
 def _render(results: Path, sections: Sequence[Section], *, is_ours: bool) -> str:
@@ -29,15 +41,15 @@ def _render(results: Path, sections: Sequence[Section], *, is_ours: bool) -> str
         lstrip_blocks=True,
     )
     environment.globals.update(is_heading=is_heading, numbered_title=numbered_title, announced=ANNOUNCED)
-    gains = answers.main_gains(results) if is_ours else None
+    runs = FullSizeRuns.load(results) if is_ours else None
     return environment.get_template("index.html.jinja").render(
-        folder=printable(str(results)),
+        folder=printable(shareable(results)),
         sections=sections,
-        gains=gains,
-        finding=answers.finding(gains) if gains else "",
-        corrected_gain=answers.corrected_gain(results) if gains else None,
+        runs=runs,
+        finding=answers.finding(runs) if runs else "",
+        limitations=_read_limitations() if runs else "",
         controls=explorer.controls(),
-        states=explorer.states(results) if gains else [],
+        states=explorer.states(results) if runs else [],
     )
 
 

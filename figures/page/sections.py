@@ -15,8 +15,9 @@ from aldsgd.support.errors import ConfigError, plain
 from experiments.report.cells import Table
 from experiments.report.layouts import to_csv, to_latex
 from experiments.report.paper import wording
-from experiments.report.paper.answers import QUESTIONS
+from experiments.report.paper.answers import QUESTIONS, Question
 from experiments.report.paper.effect import effect_table
+from experiments.report.paper.full_size_curves import curves_table
 from experiments.report.worker_logs import WorkerLog, final_table
 from experiments.study.catalogue import load_study
 from experiments.study.changed import ChangedExperiment
@@ -57,12 +58,22 @@ class _Part:
 
 @dataclass(frozen=True)
 class Section:
-    """An experiment. The parts after the first, such as those with smaller networks, are folded."""
+    """An experiment. The parts after the first, such as those with smaller networks, are folded.
+
+    ``evidence`` has the numbers that decide the answer, if the first part lacks them.
+    """
 
     question: str
     answer: str
     parts: list[_Part]
     note: str = ""
+    evidence: Table | None = None
+
+
+def shareable(folder: Path) -> str:
+    """Return a folder relative to the working directory, or else its name, so that the page has no private path."""
+    folder, here = folder.resolve(), Path.cwd().resolve()
+    return folder.relative_to(here).as_posix() if folder.is_relative_to(here) else folder.name
 
 
 @dataclass
@@ -118,7 +129,7 @@ class Writer:
         preset = name.partition(".")[2]
         results = study.load(self.results, preset or None)
         paths = [path for draw in draw_functions(study, preset) for path in draw(self.results, self.out, self.width)]
-        folder = "results" if self.with_answers else self.results  # every command finds the bundled runs by itself
+        folder = "results" if self.with_answers else shareable(self.results)  # commands find the bundled runs alone
         if study.fixed:
             command = call("tables", "--table", name, results=folder)
             return self._part(name, study.table(results), self._images(paths), command)
@@ -147,12 +158,25 @@ class Writer:
         except ConfigError as error:
             print(f"left out: {experiment.name}: {error}", file=sys.stderr)
             return None
-        study, folder = load_study(experiment.script), "results" if experiment.uses_recorded_runs else self.results
+        study, folder = (
+            load_study(experiment.script),
+            "results" if experiment.uses_recorded_runs else shareable(self.results),
+        )
         command = call(study.name, *experiment.arguments(), "--show", results=folder)
         parts = self._effect_parts(experiment, results, command)
         images = self._images(save_figures(study, results, self.out / experiment.name, self.width))
         parts.append(self._part(experiment.name, self._rows_table(study, results), images, command))
         return Section(f"{study.name} with {shlex.join(experiment.overrides.flags())}", "", parts)
+
+    def _answered_section(self, question: Question, parts: list[_Part]) -> Section:
+        """Return the section of one of the paper's experiments. Our answers apply only to the project's own runs."""
+        if not self.with_answers:
+            return Section(question.text, "", parts)
+        evidence = None
+        if question.evidence:
+            curves = curves_table(self.results)
+            evidence = curves._replace(rows=curves.rows[["method", "graphs", *question.evidence]])
+        return Section(question.text, str(question.answer(self.results)), parts, evidence=evidence)
 
     def study_section(self, study: Study) -> Section | None:
         """Return the section of a study, or None if too many of its runs are missing."""
@@ -163,8 +187,7 @@ class Writer:
             print(f"left out: {error}", file=sys.stderr)
             return None
         if study.name in QUESTIONS and not study.fixed:
-            question = QUESTIONS[study.name]
-            return Section(question.text, question.answer(self.results) if self.with_answers else "", parts)
+            return self._answered_section(QUESTIONS[study.name], parts)
         script = find(study.name)
         about = re.sub(r" \(claims? .*\)$", "", script.about) if script else study.name
         return Section(about + " (extended study)" * bool(script and script.extended and study.fixed), "", parts)
@@ -176,6 +199,6 @@ class Writer:
             name, alike = "other_runs" + f".{number}" * (number > 1), [log for log in logs if log.quantity == quantity]
             table = final_table(alike, title=f"Other runs: {quantity}")
             images = self._images(draw_logs(alike, self.out / name, self.width))
-            parts.append(self._part(name, table, images, call("figures", results=self.results)))
+            parts.append(self._part(name, table, images, call("figures", results=shareable(self.results))))
         note = wording.DIGITS if any(log.dataset == "digits" for log in logs) else ""
         return Section("Runs outside the experiments, worker by worker", "", parts, note)

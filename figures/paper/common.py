@@ -131,6 +131,7 @@ def source_rows(row: Row, values: Mapping[int, float], *, scale: float, **column
         "graphs": wording.graphs_of(row.config),
         "epoch": row.config.epochs,
     }
+    columns["shown_name"] = wording.name_of(row)
     return [described | columns | {"seed": seed, "value": scale * value} for seed, value in values.items()]
 
 

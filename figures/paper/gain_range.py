@@ -6,9 +6,9 @@ from matplotlib.figure import Figure
 from matplotlib.patches import Patch
 
 from experiments.report.paper import wording
-from experiments.report.paper.connectivity import base_algorithm, predicted_gain
-from experiments.report.paper.full_size import SPARSE_ANNOUNCED
+from experiments.report.paper.connectivity import predicted_gain
 from experiments.report.paper.main_result import ANNOUNCED
+from experiments.report.paper.rules import UPPER_END
 from experiments.report.paper.sparsity import num_edges
 from experiments.shared.scales import LEVELS
 from experiments.shared.trials import AUTHORS
@@ -22,7 +22,8 @@ _BAND = {"color": "#F3E9C6", "linewidth": 0}
 _SUBJECT = (
     "AL-DSGD's gain in the mean of the workers' final test accuracies, from dense graphs on the left to sparse ones on "
     "the right. AL-DSGD rotates between two or three graphs, and its base algorithm stays on the first. Only the "
-    "markers are measurements, and the band is the range of gains in a public summary of the paper. The grey lines "
+    "markers are measurements, and the band is the range of gains in an unsigned summary, for which we have no "
+    "address and which we could not check against the paper. The grey lines "
     "predict a gain only where rotation joins workers that the base algorithm leaves disconnected; they coincide where "
     "a third graph joins no more. They use a curve of accuracy against group size that was fitted after the runs with "
     "12 edges, so those runs do not test it. The authors' D-PSGD uses only some of the edges, and MATCHA draws a "
@@ -71,11 +72,11 @@ def plot_gain_range(results: Results) -> Figure:
     """Draw one panel per base algorithm that has a measured gain."""
     by_base: dict[str, list[Row]] = {}
     for row in _measured_rows(results):
-        by_base.setdefault(base_algorithm(row.config), []).append(row)
+        by_base.setdefault(wording.base_algorithm(row.config), []).append(row)
     figure, (panels,) = style.grid(1, len(by_base), 3.1, 2.0, sharex="all", sharey="all")
     handles: dict[str, Artist] = {}
     for axes, (base, rows) in zip(panels, by_base.items(), strict=True):
-        axes.axhspan(ANNOUNCED["mean"], SPARSE_ANNOUNCED, zorder=0, **_BAND)
+        axes.axhspan(ANNOUNCED["mean"], UPPER_END, zorder=0, **_BAND)
         _plot_predictions(axes, rows[0], handles)
         for row in rows:
             if baseline := results.baseline_of(row):
@@ -84,7 +85,7 @@ def plot_gain_range(results: Results) -> Figure:
         axes.set_ylabel(f"mean worker's {GAIN}")
         axes.margins(0.12, 0.08)
     panels[0].xaxis.set_inverted(True)
-    band = Patch(label="range in the paper's summary", **_BAND)
+    band = Patch(label="range in an unsigned summary", **_BAND)
     style.key(figure, [*(handles[label] for label in sorted(handles)), band], columns=3, handlelength=2.5)
     drawn = [each for row in _measured_rows(results) for each in (results.baseline_of(row), row) if each]
     add_caption(figure, Results(results.preset, drawn), _SUBJECT, METHOD, wording.CONJECTURE)

@@ -10,7 +10,8 @@ from matplotlib.figure import Figure
 from matplotlib.lines import Line2D
 
 from experiments.report.paper import wording
-from experiments.report.paper.connectivity import BASE_ALGORITHMS, base_algorithm, schedule_of
+from experiments.report.paper.connectivity import BASE_ALGORITHMS, schedule_of
+from experiments.report.paper.wording import base_algorithm
 from experiments.report.paper.workers import one_worker
 from experiments.study.results import MEASURES, Results, Row
 from figures import style

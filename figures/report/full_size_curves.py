@@ -5,7 +5,7 @@ from matplotlib.figure import Figure
 
 from experiments.report.paper.communication import target_accuracy
 from experiments.report.paper.convergence import mean_accuracy
-from experiments.report.paper.explanation import SETTING
+from experiments.report.paper.full_size import SETTING
 from experiments.report.paper.full_size_curves import Levels, describe_targets, require_levels
 from figures import source_data, style
 from figures.common import figure, script

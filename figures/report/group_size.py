@@ -12,7 +12,8 @@ from matplotlib.figure import Figure
 from aldsgd.records.listings import MissingRuns
 from aldsgd.records.runs import Run
 from experiments.report.paper import wording
-from experiments.report.paper.full_size import PREDICTED, accuracy_by_group_size, fitted_accuracy
+from experiments.report.paper.full_size import accuracy_by_group_size, fitted_accuracy
+from experiments.report.paper.rules import PREDICTED
 from experiments.shared.comparisons import on_graphs
 from experiments.shared.scales import CIFAR10, MID_SEEDS
 from experiments.shared.setups.paper import islands

@@ -1,4 +1,4 @@
-"""The tables `dataset_gains` and `sparsity_gains`, and what the pages say about them, computed again from the log."""
+"""The small ResNet's gains, and what the pages say about them, computed again from the log."""
 
 from pathlib import Path
 
@@ -10,8 +10,8 @@ from scipy import stats
 import paper_tables
 from aldsgd.graphs.paper import PAPER, matchings_from_text
 from aldsgd.support.statistics import holm
-from experiments.report import claim_verdicts
-from experiments.report.paper import base_gains
+from experiments import final_accuracy
+from experiments.report.paper.summary import sparsity_gains_table
 
 RESULTS = Path(__file__).parents[2] / "results"
 AUTHORS, EQUAL_TERMS = "as the authors compare", "on equal terms"
@@ -43,17 +43,19 @@ def test_the_gain_at_each_level_follows_from_the_log(worst_accuracy, level, comp
     assert shown_interval(table.cell(f"{level} %", comparison)) == pytest.approx(expected)
 
 
-@pytest.mark.parametrize(("dataset", "name"), [("cifar10", "CIFAR-10"), ("cifar100", "CIFAR-100")])
+@pytest.mark.parametrize("dataset", ["cifar10", "cifar100"])
 @pytest.mark.parametrize("comparison", [AUTHORS, EQUAL_TERMS])
-def test_the_gains_on_each_dataset_follow_from_the_log(worst_accuracy, dataset, name, comparison):
-    table = paper_tables.table("dataset_gains", RESULTS)
+def test_the_gains_on_each_dataset_follow_from_the_log(worst_accuracy, dataset, comparison):
+    results = final_accuracy.STUDY.load(RESULTS, "mid")
     # AL-DSGD on MATCHA is the same run in both comparisons, and the log has it once.
     for base, listed_under in (("D-PSGD", comparison), ("MATCHA", AUTHORS)):
         expected = paired_interval(
             worst_accuracy[f"AL-DSGD on {base}, {dataset}, 53.8 %, {listed_under}"],
             worst_accuracy[f"{base}, {dataset}, 53.8 %, {comparison}"],
         )
-        assert shown_interval(table.cell(f"{name}, {comparison}", f"AL-DSGD on {base}")) == pytest.approx(expected)
+        row = results.select(label=f"AL-DSGD on {base}", comparison=comparison, dataset=dataset).row
+        gain = results.gain(row, "worst")
+        assert (100 * gain.low, 100 * gain.high) == pytest.approx(expected)
 
 
 def used_edges(level, graphs):
@@ -73,14 +75,8 @@ def test_rotation_reconnects_the_workers_except_at_the_sparsest_level():
     assert list(nx.isolates(used_edges("38.5", "ABC"))) == [4]
 
 
-def test_without_runs_the_tables_have_dashes_and_the_claims_gain_no_sentence(tmp_path):
-    assert str(base_gains.sparsity_gains_table(tmp_path).cell("100 %", AUTHORS)) == "\N{EN DASH}"
-    datasets = base_gains.dataset_gains_table(tmp_path)
-    assert str(datasets.cell(f"CIFAR-100, {AUTHORS}", base_gains.ON_MATCHA)) == "\N{EN DASH}"
-    finding = claim_verdicts.Finding("verdict", "evidence", "command")
-    assert claim_verdicts.with_all_levels(finding, tmp_path) == finding
-    assert claim_verdicts.with_rotating_matcha(finding, tmp_path) == finding
-    assert claim_verdicts.with_short_matcha_runs(finding, tmp_path) == finding
+def test_without_runs_the_table_has_dashes(tmp_path):
+    assert str(sparsity_gains_table(tmp_path).cell("100 %", AUTHORS)) == "\N{EN DASH}"
 
 
 def test_the_significant_gains_on_matcha_in_the_short_runs_are_reported():
@@ -96,8 +92,10 @@ def test_the_significant_gains_on_matcha_in_the_short_runs_are_reported():
     assert all(gains[setting].mean() > 0 for setting in significant)
     corrected = holm(p_values, tests=len(settings))
     assert corrected["2 graphs, 69.2 %"] < 0.05 < corrected["2 graphs, 53.8 %"]
-    finding = claim_verdicts.with_short_matcha_runs(claim_verdicts.Finding("", "", ""), RESULTS)
-    assert "better in 2 and worse in 0 of 15 settings" in finding.evidence
+    effects = paper_tables.table("leader_effects", RESULTS).rows
+    short = effects[effects["setting"].str.endswith(" 8 epochs") & effects["comparison"].str.startswith("MATCHA")]
+    better = {name for name, cell in zip(short["comparison"], short["gain"], strict=True) if cell.value.low > 0}
+    assert {name.split(", ")[1] for name in better} >= {"69.2 % AB", "53.8 % AB"}
 
 
 def test_in_the_short_runs_the_leaders_are_faster_on_the_sparsest_graphs_before_holms_correction():

@@ -14,19 +14,16 @@ from aldsgd.support.errors import ConfigError
 from aldsgd.support.statistics import Interval
 from baselines.discovery import VARIANTS
 from experiments.main_result import trials
-from experiments.report.claim_verdicts import PENDING, accuracy_gain
-from experiments.report.claims import Measure, judge
-from experiments.report.claims_page import claims, covers, on, render, verdict_table
+from experiments.report.claim_verdicts import verdict_table
+from experiments.report.claims import Measure, covers, judge
 from experiments.report.inventory import cost
 from experiments.report.runs import experiment
 from tests.helpers.second import records
 
 pytestmark = pytest.mark.long
 
-CLAIMS = claims()
 ROOT = Path(__file__).parents[2]
 UP, DOWN, OPEN = Interval(0.03, 0.01, 5), Interval(-0.03, 0.01, 5), Interval(0.01, 0.02, 5)
-SCOPE = "against our conjectured baseline (C1 and C2 are judged together)"
 FEW = Interval(0.03, 0.001, 4)
 
 
@@ -70,46 +67,49 @@ def made_up(root, preset="cpu", seeds=5):
     ],
 )  # fmt: skip
 def test_what_a_verdict_needs(interval, preset, word):
-    assert judge(Measure("", interval, None), interval, preset) == word
+    assert judge(Measure("", interval), preset) == word
 
 
 def test_the_points_that_are_claimed_change_no_word():
     for real, word in ((OPEN, "no difference found"), (UP, "better"), (DOWN, "worse")):
-        assert judge(Measure("", real, None, claimed=(5.5, 5.8)), real, "mid") == f"at mid scale: {word}"
+        assert judge(Measure("", real, claimed=5.8), "mid") == f"at mid scale: {word}"
 
 
 def test_what_is_counted_confirms_or_refutes_at_any_scale():
     for counted, word in ((True, "confirmed"), (False, "refuted")):
-        measure = Measure("", None, None, shown="so many", counted=counted)
-        assert judge(measure, None, "cpu") == judge(measure, None, "paper") == word
-        assert judge(measure, None, "theory") == f"{word} on this problem"
-    assert judge(Measure("", None, None, shown="not reached"), None, "mid") == "not testable at this scale"
+        measure = Measure("", shown="so many", counted=counted)
+        assert judge(measure, "cpu") == judge(measure, "paper") == word
+        assert judge(measure, "theory") == f"{word} on this problem"
+    assert judge(Measure("", shown="not reached"), "mid") == "not testable at this scale"
 
 
 def test_fewer_bytes_are_better():
     less = Measure("", DOWN, None, higher_is_better=False)
-    assert judge(less, DOWN, "paper") == "confirmed" and judge(less, UP, "cpu") == "at cpu scale: worse"
+    assert judge(less, "paper") == "confirmed" and judge(less._replace(real=UP), "cpu") == "at cpu scale: worse"
 
 
 def test_the_interval_reaches_the_claimed_points_or_not():
-    assert covers(Measure("", Interval(0.05, 0.006, 5), None, claimed=(5.5, 5.8))) == "yes"
-    assert covers(Measure("", Interval(0.03, 0.01, 5), None, claimed=(5.5, 5.8))) == "no"
-    assert covers(Measure("", FEW, None, claimed=(2.1, 2.1))) == covers(Measure("", UP, None)) == "-"
+    assert covers(Measure("", Interval(0.05, 0.006, 5), claimed=5.5)) == "yes"
+    assert covers(Measure("", Interval(0.03, 0.01, 5), claimed=5.5)) == "no"
+    assert covers(Measure("", FEW, claimed=2.1)) == covers(Measure("", UP, None)) == "-"
 
 
-def page_rows(root):
-    """Claim -> its source, verdict, evidence and command in the long table."""
-    names = ("source", "verdict", "evidence", "command")
-    return {cells[0][2:4]: dict(zip(names, cells[1:], strict=True)) for cells in verdict_table(root).text[1:]}
+def verdicts(root):
+    """Claim -> its verdict and its evidence in the table of CLAIMS.md."""
+    return {claim[2:4]: (verdict, evidence) for claim, verdict, evidence, _ in verdict_table(root).text[1:]}
 
 
-def test_the_short_verdicts_follow_the_runs(tmp_path):
-    made_up(tmp_path / "five")
-    page = render(tmp_path / "five")
-    assert "it beats both | mean worker, averaged over epochs: +3.50 ± 0.20 over D-PSGD" in page
-    assert "the leaders improve neither" in page
-    made_up(tmp_path / "four", seeds=4)
-    assert render(tmp_path / "four").count("Open: 4 of 5 seeds") == 2
+def test_runs_with_small_networks_decide_no_claim(tmp_path):
+    made_up(tmp_path)
+    assert verdicts(tmp_path) == {f"C{number}": ("Not measured.", "") for number in range(1, 9)}
+
+
+def test_a_users_results_never_replace_the_projects_page(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    made_up(tmp_path / "mine")
+    assert paper_tables.main(["--claims", "--results", "mine"]) == 0
+    assert Path("mine/CLAIMS.md").read_text(encoding="utf-8").count("Not measured") == 8
+    assert not Path("CLAIMS.md").exists()
 
 
 def evidence_rows(root):
@@ -118,7 +118,7 @@ def evidence_rows(root):
 
 def test_numbers_by_hand(tmp_path):
     made_up(tmp_path)
-    evidence, page = evidence_rows(tmp_path), page_rows(tmp_path)
+    evidence = evidence_rows(tmp_path)
     # Deviations of -0.002 to 0.002 have the standard deviation sqrt(2.5) 0.001; 2.776 of it over sqrt(5) is 0.00196.
     averaged = ["+2.10 ± 0.20 points", "yes", "at cpu scale: better", "+7.10 ± 0.20 points"]
     assert evidence["C1: AL-DSGD, three graphs, CIFAR-10"] == averaged
@@ -128,49 +128,29 @@ def test_numbers_by_hand(tmp_path):
     assert evidence["C1: AL-DSGD, three graphs, CIFAR-10, mean worker"][0] == "+2.00 ± 0.20 points"
     # (0.35 + 0.62) / 2 - (0.30 + 0.60) / 2 = 0.035
     assert evidence["C7: AL-DSGD, three graphs, minus D-PSGD"][0] == "+3.50 ± 0.20 points"
-    assert list(page) == [claim.name for claim in CLAIMS] and "+3.50 ± 0.20 over D-PSGD" in page["C7"]["evidence"]
-    assert page["C7"]["verdict"] == "Small network: against D-PSGD, better; against MATCHA, better."
-    assert page["C8"]["verdict"].count("no difference found") == 2
-    assert {page[name]["verdict"] for name in ("C3", "C4", "C5", "C6")} == {"Not measured."}
-    assert page["C1"]["verdict"] == page["C2"]["verdict"] == PENDING
 
 
 @pytest.mark.parametrize(
     "al_dsgd, control, verdict",
     [
-        (0.918, 0.918, f"Reproduced {SCOPE}. The gain comes from reconnecting the workers."),
-        (0.918, 0.870, f"Reproduced {SCOPE}. The gain comes from the leaders."),
-        (0.890, 0.878, f"Partly reproduced {SCOPE}. The source of the gain is undecided."),
-        (0.865, 0.865, f"Not reproduced {SCOPE}."),
+        (0.918, 0.918, "The gain matches under the baseline that we infer; it comes from reconnecting the workers."),
+        (0.918, 0.870, "The gain matches under the baseline that we infer; it comes from the leaders."),
+        (0.890, 0.878, "The gain partly matches under the baseline that we infer."),
+        (0.865, 0.865, "The gain does not match under the baseline that we infer."),
     ],
 )
 def test_c1_and_c2_take_their_verdict_from_the_three_runs_at_the_papers_scale(tmp_path, al_dsgd, control, verdict):
     earlier_verdicts = []
     for trial, worst, mean in zip(trials("paper"), (0.86, al_dsgd, control), (0.90, 0.92, 0.92), strict=False):
-        earlier_verdicts.append(accuracy_gain(tmp_path, "worst").verdict)
+        earlier_verdicts.append(verdicts(tmp_path)["C2"][0])
         accuracies = {f"{name}_accuracy": mean for name in ("mean", "best", "averaged")} | {"worst_accuracy": worst}
         with RunStore(tmp_path).writer(trial.config.but(seed=0).record(), {}) as writer:
             writer.append([{"epoch": 200, "step": 78200, **accuracies}])
             writer.finish()
-    reproduced, has_source, _ = verdict.partition(" The ")
-    unknown_source = " The source of the gain is not known until the control is recorded." if has_source else ""
-    assert earlier_verdicts == [PENDING, PENDING, reproduced + unknown_source]
-    page = page_rows(tmp_path)
-    assert page["C1"]["verdict"] == page["C2"]["verdict"] == verdict
-    assert "Paper's network, 200 epochs: AL-DSGD +2.00 (1 seed)" in page["C1"]["evidence"]
-    assert f"AL-DSGD {100 * (al_dsgd - 0.86):+.2f} (1 seed)" in page["C2"]["evidence"]
-
-
-def test_the_table_has_a_row_and_a_command_for_each_claim(tmp_path):
-    made_up(tmp_path)
-    rows = [line.split("|")[1:-1] for line in paper_tables.render("claims", tmp_path).splitlines() if "| C" in line]
-    assert [row[0].split(":")[0].strip() for row in rows] == [claim.name for claim in CLAIMS]
-    assert [cell.strip() for cell in rows[0][1:]] == [
-        "AL-DSGD, three graphs, CIFAR-10", "+2.10 ± 0.20 points", "+7.10 ± 0.20 points",
-        "at cpu scale: better", "`python -m experiments.final_accuracy --preset cpu --data DIR`",
-    ]  # fmt: skip
-    made = "`python -m experiments.theory.floor --preset cpu --data DIR`"
-    assert [cell.strip() for cell in rows[3][1:]] == ["", "-", "-", "not measured", made]
+    assert earlier_verdicts == ["Not measured.", "Not measured.", verdict.partition(";")[0].rstrip(".") + "."]
+    found = verdicts(tmp_path)
+    assert found["C1"][0] == found["C2"][0] == verdict
+    assert "+2.00" in found["C1"][1] and f"{100 * (al_dsgd - 0.86):+.2f}" in found["C2"][1]
 
 
 def test_rates_come_from_the_theory_with_their_problem(tmp_path):
@@ -188,25 +168,22 @@ def test_rates_come_from_the_theory_with_their_problem(tmp_path):
     assert verdict == f"{word} on this problem"
 
 
-def test_c4_has_a_verdict_for_each_setting_that_was_run(tmp_path):
+def test_c4_counts_the_tests_of_each_setting_that_was_run(tmp_path):
     shutil.copytree(ROOT / "results" / "theory", tmp_path / "theory")
-    verdict = page_rows(tmp_path)["C4"]["verdict"]
-    assert verdict.count("fails on 3 of 3 test problems") == 2 and "no access to the paper's full text" in verdict
+    assert "6 of 6" in verdicts(tmp_path)["C4"][1]
     (tmp_path / "theory" / "theory_floor_matcha.json").unlink()
-    assert "In the theorem's setting, it is not measured." in page_rows(tmp_path)["C4"]["verdict"]
+    assert "3 of 3" in verdicts(tmp_path)["C4"][1]
 
 
 def test_the_word_confirmed_needs_the_paper_preset_and_five_seeds(tmp_path):
     made_up(tmp_path / "paper", "paper")
     made_up(tmp_path / "few", "paper", seeds=4)
-    assert page_rows(tmp_path / "paper")["C7"]["verdict"].startswith("Against D-PSGD, confirmed")
-    assert page_rows(tmp_path / "few")["C7"]["verdict"].startswith("Against D-PSGD, open: 4 of 5 seeds")
+    speed = "C7: AL-DSGD, three graphs, minus D-PSGD"
+    assert evidence_rows(tmp_path / "paper")[speed][2] == "confirmed"
+    assert evidence_rows(tmp_path / "few")[speed][2] == "open: 4 of 5 seeds"
 
 
-def test_an_empty_store_measures_nothing(tmp_path, capsys):
-    text = render(tmp_path)
-    assert text.count("Not measured") >= len(CLAIMS) and "at cpu scale" not in text
-    assert on(experiment(tmp_path, "sparsity")) == "nothing yet"
+def test_a_folder_without_runs_is_rejected(tmp_path, capsys):
     # A mistyped folder must not become a list of claims of which nothing is measured.
     for root in (tmp_path, tmp_path / "typo"):
         assert paper_tables.main(["--results", str(root), "--claims", "--out", str(tmp_path / "CLAIMS.md")]) == 2
@@ -216,7 +193,7 @@ def test_an_empty_store_measures_nothing(tmp_path, capsys):
 def test_a_damaged_list_is_not_called_unmeasured(tmp_path, capsys):
     made_up(tmp_path)
     (tmp_path / "experiments" / "convergence.json").write_text("half of a li")
-    assert paper_tables.main(["--results", str(tmp_path), "--claims", "--out", str(tmp_path / "CLAIMS.md")]) == 2
+    assert paper_tables.main(["--results", str(tmp_path), "--table", "claim_evidence"]) == 2
     error = capsys.readouterr().err
     assert "convergence.json is damaged" in error and error.count("\n") == 1
 
@@ -239,23 +216,23 @@ def test_a_damaged_list_is_no_experiment_that_took_nothing(tmp_path):
 
 def test_some_of_the_runs_are_called_some(tmp_path):
     made_up(tmp_path)
-    experiment(tmp_path, "convergence").select(variant="AL-DSGD, three graphs")[0].run.csv.unlink()
+    experiment(tmp_path, "convergence").select(variant="AL-DSGD, three graphs").by_seed[0].csv.unlink()
     listed = 5 * len(VARIANTS)
-    assert f"{listed - 1} of {listed} runs are complete" in render(tmp_path)
+    assert f"{listed - 1} of {listed} runs are complete" in paper_tables.table("claim_evidence", tmp_path).caption
 
 
 def test_a_run_is_found_by_its_fields_whatever_its_label(tmp_path):
     """Labels of a list are display: every other spelling gives the same numbers."""
     made_up(tmp_path)
-    before = render(tmp_path)
+    before = evidence_rows(tmp_path)
     for path in (tmp_path / "experiments").iterdir():
         path.write_text(path.read_text().replace('"label": "', '"label": "my '))
-    assert render(tmp_path) == before
+    assert evidence_rows(tmp_path) == before
 
 
 def test_the_committed_list_is_what_the_runs_say():
     text = (ROOT / "CLAIMS.md").read_text(encoding="utf-8")
-    assert text == render(ROOT / "results")
+    assert text == paper_tables.renew(text, ROOT / "results")
 
 
 @pytest.fixture(scope="module")

@@ -10,8 +10,9 @@ import pytest
 import paper_tables
 from aldsgd.records.listings import MissingRuns
 from experiments import communication, convergence, final_accuracy, main_result, sparsity
-from experiments.report.paper.full_size import PREDICTED, fitted_accuracy
+from experiments.report.paper.full_size import TRIALS, fitted_accuracy
 from experiments.report.paper.main_result import headline_table
+from experiments.report.paper.rules import PREDICTED
 from figures import explore
 from figures.paper import final_accuracy as final_accuracy_figure
 from figures.paper import main_result as main_figure
@@ -140,9 +141,10 @@ def test_the_report_gives_the_verdict_on_each_question():
 def test_the_questions_runs_and_predictions_are_the_preregistered_ones():
     page = (ROOT / "docs" / "preregistration.md").read_text(encoding="utf-8")
     assert all(text in page for text in [*KEYS.values(), *QUESTIONS.values()])
-    for size, band in PREDICTED.items():
-        assert f"| {size} | {band.centre} ± {band.tolerance} |" in page
-        assert round(fitted_accuracy(size), 1) == band.centre
+    assert {trial.config.key for trial in TRIALS.values()} == set(re.findall(r"`(\w{12})` \|", page))
+    for size, (predicted, tolerance) in PREDICTED.items():
+        assert f"| {size} | {predicted} ± {tolerance} |" in page
+        assert round(fitted_accuracy(size), 1) == predicted
 
 
 def test_another_seed_decides_nothing(tmp_path):
@@ -160,7 +162,7 @@ def all_eight(tmp_path_factory):
 
 def test_the_main_result_shows_the_corrected_baseline_and_its_bytes(all_eight, tmp_path):
     out = run_study(main_result, "--results", all_eight, "--out", tmp_path).out
-    assert "has 92.80 % (AL-DSGD: 93.00 %), and it sends 3.5 times as many bytes" in out
+    assert "has 92.80 % (AL-DSGD: 93.00 %), and it sends 3.5 times as many bytes" in " ".join(out.split())
     assert re.search(r"\| D-PSGD \(every edge\) +\| +A \|.* \+6\.50 \| +\+5\.80 \|", out)
     assert "D-PSGD, every edge" in set(pd.read_csv(tmp_path / "main_result_paper.source.csv")["method"])
     assert "D-PSGD, every edge" in set(headline_table(main_result.STUDY.load(all_eight)).rows["method"])
@@ -178,9 +180,8 @@ def test_the_four_sparse_runs_make_one_block_without_empty_rows(script, all_eigh
     caption = script.STUDY.recorded_table(all_eight, "paper").caption
     assert f"{len(list(script.trials('paper'))) - 4} more rows can be trained." in caption
     assert out.splitlines()[-2].startswith("Not recorded yet")
-    assert ("is +6.00 points" in out and "of +0.30 points" in out and "threshold of 1.0" in " ".join(out.split())) == (
-        script is final_accuracy
-    )
+    text = " ".join(out.split())
+    assert ("is +6.00 points" in text and "gains +0.30 points" in text) == (script is final_accuracy)
     assert set(pd.read_csv(next(tmp_path.glob("*.source.csv")))["comparison"].dropna()) == {"as the authors compare"}
 
 
@@ -220,10 +221,10 @@ def test_the_table_of_group_sizes_has_each_prediction_beside_its_measurement(all
     ]
 
 
-@pytest.mark.parametrize(("name", "label"), [("corrected_baseline", "D-PSGD, every edge"), ("group_size", "D-PSGD")])
-def test_a_table_of_the_report_names_its_missing_run(name, label, tmp_path):
+@pytest.mark.parametrize(("name", "number"), [("corrected_baseline", 1), ("group_size", 2)])
+def test_a_table_of_the_report_names_its_missing_run(name, number, tmp_path):
     record(tmp_path, {})
-    with pytest.raises(MissingRuns, match=f'needs seed 0 of "{label}" from'):
+    with pytest.raises(MissingRuns, match=KEYS[number]):
         paper_tables.table(name, tmp_path)
 
 
@@ -248,3 +249,18 @@ def test_each_recorded_full_size_run_has_the_stored_model_of_its_worst_worker():
             expected.add(f"{path.stem}.worker-{int(accuracies.idxmin())}.safetensors")
     assert len(expected) >= 12
     assert expected == {path.name for path in (ROOT / "results" / "models").iterdir()}
+
+
+def test_the_report_has_the_comparison_that_the_preregistration_promises():
+    report = " ".join((ROOT / "docs" / "report.md").read_text(encoding="utf-8").split())
+    sparse, baseline = (
+        paper_tables.table("paper_final_accuracy.paper", ROOT / "results").cell(label, "mean").value.mean
+        for label in ("AL-DSGD on D-PSGD", "D-PSGD")
+    )
+    assert 5.5 < sparse - baseline < 6.7
+    assert re.search(r"below the 6\.7 points[^.]* above [^.]* 5\.5", report)
+
+
+@pytest.mark.parametrize(("name", "has_sparsest"), [("paper_sparsity.paper", True), ("main_result.paper", False)])
+def test_a_caption_gives_the_mixing_weight_that_differs_from_the_authors(name, has_sparsest):
+    assert ("0.667" in paper_tables.table(name, ROOT / "results").caption) == has_sparsest

@@ -1,5 +1,6 @@
-"""Claims C3 and C6 to C8 with the paper's network: the table, the figure and the rows of CLAIMS.md."""
+"""Claims C6 and C7 with the paper's network: the table, the figure and the rows of CLAIMS.md."""
 
+import re
 from pathlib import Path
 
 import pandas as pd
@@ -9,8 +10,7 @@ import paper_tables
 from aldsgd.records.listings import MissingRuns
 from aldsgd.records.store import RunStore
 from experiments import final_accuracy, main_result
-from experiments.report.claims_page import render, verdict_table
-from experiments.report.full_size_claims import summarize_full_size
+from experiments.report.claim_verdicts import verdict_table
 from experiments.report.named import Numbers
 from figures.report import full_size_curves
 
@@ -48,6 +48,11 @@ def record(root, *, seed=0, **curves):
             writer.finish()
 
 
+def judged(claim, root):
+    """Return the verdict, the evidence and the setting of a claim in the table of CLAIMS.md."""
+    return next(cells for name, *cells in verdict_table(root).text[1:] if claim in name)
+
+
 def table_lines(root):
     return paper_tables.table("full_size_curves", root).rows.map(str).to_numpy().tolist()
 
@@ -55,14 +60,9 @@ def table_lines(root):
 @pytest.mark.parametrize(
     ("curve", "cells", "verdict", "ratio"),
     [
-        (USUAL_CURVE, ["150", "150"], "No saving: the same bytes", "1.00 times"),
-        (
-            (50, 78, 80, 80),
-            ["100", "100"],
-            "It needs fewer bytes than its base algorithm in 1 of 3",
-            "0.67 to 1.00 times",
-        ),
-        ((78, 70, 80, 80), ["50", "150"], "No saving: the same bytes", "1.00 times"),
+        (USUAL_CURVE, ["150", "150"], "No saving", "1.00 times"),
+        ((50, 78, 80, 80), ["100", "100"], "It saves bytes in 1 of 3", "0.67 to 1.00 times"),
+        ((78, 70, 80, 80), ["50", "150"], "No saving", "1.00 times"),
         ((50, 78, 80, 72), ["100", "never"], "No saving", "1.00 to inf times"),
         ((50, 50, 50, 50), ["never", "never"], "No saving", "1.00 to inf times"),
     ],
@@ -70,57 +70,29 @@ def table_lines(root):
 def test_bytes_are_saved_only_if_the_accuracy_stays_above_the_target(curve, cells, verdict, ratio, tmp_path):
     record(tmp_path, sparse_al_dsgd=curve)
     assert table_lines(tmp_path)[list(KEYS).index("sparse_al_dsgd")][-2:] == cells
-    summary = summarize_full_size("C6", tmp_path)
-    assert summary.verdict.startswith(verdict) and ("same" in summary.verdict) == ("same" in verdict)
-    assert summary.number.startswith(ratio)
+    outcome, evidence, _ = judged("C6", tmp_path)
+    assert outcome.startswith(verdict) and f"sends {ratio}" in evidence
     caption = paper_tables.table("paper_communication.paper", tmp_path).caption
     assert ("of AL-DSGD on authors' D-PSGD falls below it again" in caption) == (cells[0] != cells[1])
 
 
 def test_a_base_algorithm_that_misses_the_target_is_behind(tmp_path):
     record(tmp_path, matcha=(50, 50, 50, 50))
-    assert "fewer bytes" in summarize_full_size("C6", tmp_path).verdict
+    assert "saves bytes" in judged("C6", tmp_path)[0]
 
 
-@pytest.mark.parametrize(("first", "gain", "faster"), [(46, "+2.0", True), (54, "+0.0", False), (62, "-2.0", False)])
-def test_speed_is_compared_with_the_control(first, gain, faster, tmp_path):
+@pytest.mark.parametrize(("first", "average", "faster"), [(46, "69.0", True), (54, "71.0", False), (62, "73.0", False)])
+def test_speed_is_compared_with_the_control(first, average, faster, tmp_path):
     record(tmp_path, al_dsgd=(54, 70, 80, 80), control=(first, 70, 80, 80))
-    summary = summarize_full_size("C7", tmp_path)
-    assert summary.number.startswith(f"{gain} points against the control")
-    assert summary.verdict.startswith("No speed-up") != faster
-    assert "no pre-registered rule" in summary.setting
-
-
-@pytest.mark.parametrize(
-    ("claim", "run", "gain", "words"),
-    [
-        ("C3", "sparse_al_dsgd", 3.26, "Larger on the sparse graph"),
-        ("C3", "sparse_al_dsgd", 3.25, "Undecided"),
-        ("C3", "sparse_al_dsgd", 2.24, "Not larger"),
-        ("C8", "on_matcha", 1.5, "it improves MATCHA"),
-        ("C8", "on_matcha", 1, "undecided"),
-        ("C8", "on_matcha", 0.99, "is below"),
-    ],
-)
-def test_both_tables_of_verdicts_follow_the_preregistered_rules(claim, run, gain, words, tmp_path):
-    record(tmp_path, **{run: (50, 70, 80, 80 + gain)})
-    for table in (render(tmp_path).splitlines(), map(" ".join, verdict_table(tmp_path).text)):
-        (line,) = (line for line in table if f"**{claim}.**" in line)
-        assert words in line and f"{gain:+.2f} for the mean worker" in line
-        assert "Not measured" not in line
-    assert line.endswith("experiments.sparsity --preset paper --show`")  # only the long table has commands
-
-
-@pytest.mark.parametrize(("curve", "ending"), [((50, 70, 80, 81), ", against +1.00 on the dense graph"), (None, "")])
-def test_the_sparse_gain_stands_beside_the_recorded_dense_gain(curve, ending, tmp_path):
-    record(tmp_path, al_dsgd=curve, sparse_al_dsgd=(50, 70, 80, 84))
-    assert summarize_full_size("C3", tmp_path).number == f"+4.00 for the mean worker{ending}"
+    outcome, evidence, _ = judged("C7", tmp_path)
+    assert re.findall(r"[\d.]+(?= %)", evidence) == ["71.0", average]
+    assert outcome.startswith("No speed-up") != faster
 
 
 def test_a_missing_run_has_no_row_and_gives_no_verdict(tmp_path):
     record(tmp_path, control=None, matcha=None, sparse_al_dsgd=None)
     assert len(table_lines(tmp_path)) == 5
-    assert [summarize_full_size(claim, tmp_path) for claim in ("C3", "C6", "C7", "C8")] == [None] * 4
+    assert {judged(claim, tmp_path)[0] for claim in ("C3", "C6", "C7", "C8")} == {"Not measured."}
 
 
 def test_other_seeds_are_not_used(tmp_path):
@@ -150,14 +122,10 @@ def test_the_table_agrees_with_the_committed_logs():
     assert [line[2:] for line in table_lines(RESULTS)] == expected
 
 
-def test_the_late_gains_are_averages_over_the_last_ten_evaluations():
-    curves, numbers = committed_curves(), Numbers(RESULTS)
-    for name, ours, other, column in (
-        ("late gain over the control", "al_dsgd", "control", "worst_accuracy"),
-        ("late gain over MATCHA", "on_matcha", "matcha", "mean_accuracy"),
-    ):
-        gains = 100 * (curves[ours] - curves[other]).loc[list(range(155, 201, 5)), column]
-        assert numbers.text(name) == f"{gains.mean():+.2f}"
+def test_the_late_gain_is_an_average_over_the_last_ten_evaluations():
+    curves = committed_curves()
+    gains = 100 * (curves["al_dsgd"] - curves["control"]).loc[list(range(155, 201, 5)), "worst_accuracy"]
+    assert Numbers(RESULTS).text("late gain over the control") == f"{gains.mean():+.2f}"
 
 
 def test_the_reports_statements_on_speed_and_bytes_hold():

@@ -11,10 +11,10 @@ from aldsgd.graphs import paper_graph
 from aldsgd.graphs.weights import matcha_weights
 from aldsgd.records.listings import MissingRuns
 from experiments import sparsity
-from experiments.report.full_size_claims import summarize_full_size
+from experiments.report.claim_verdicts import CLAIMS
 from experiments.report.named import Numbers
-from experiments.report.paper import answers
 from experiments.report.paper.connectivity import predicted_gain
+from experiments.report.paper.full_size import TRIALS
 from experiments.studies.robustness import causes
 from tests.helpers.made_up_runs import write_run
 from tests.helpers.studies import run_study
@@ -168,26 +168,31 @@ def test_the_verdicts_state_the_mixing_weight_and_the_choice_of_the_level(tmp_pa
     assert re.findall(r"predicted: ([\d.]+)", text) == predicted
 
 
-@pytest.mark.parametrize(("gain", "words"), [(1.5, "it improves MATCHA"), (1, "undecided"), (0.99, "is below")])
+def record_means(root, **means):
+    """Record name of a full-size run -> the accuracy of all its workers, in percent."""
+    for name, mean in means.items():
+        write_run(root, TRIALS[name].config, [mean / 100] * 8)
+
+
+@pytest.mark.parametrize(("gain", "words"), [(1.5, "it improves"), (1, "undecided"), (0.99, "does not improve")])
 def test_claim_c8_has_a_verdict_for_each_level(tmp_path, gain, words):
-    record_full_size(tmp_path, {6: 88, 7: 88 + gain})
-    for number, accuracy in ((6, 0.9), (7, 0.904)):
-        write_run(tmp_path, FULL_SIZE[KEYS[number]].but(graph="paper:53.8", disconnected=False), [accuracy] * 8)
-    summary = summarize_full_size("C8", tmp_path)
-    sparse, sparsest = summary.verdict.split("On the sparsest")
-    assert "is below" in sparse and words in sparsest
-    assert re.findall(r"[+-][\d.]+", summary.number) == ["+0.40", f"{gain:+.2f}"]
+    record_means(tmp_path, sparse_matcha=90, sparse_on_matcha=90.4, sparsest_matcha=88, sparsest_on_matcha=88 + gain)
+    outcome, evidence = CLAIMS["C8"].judge(tmp_path)
+    sparse, sparsest = outcome.split("disconnected")
+    assert "does not improve" in sparse and words in sparsest
+    assert re.findall(r"[+-][\d.]+", evidence) == ["+0.40", f"{gain:+.2f}"]
 
 
-@pytest.mark.parametrize(("gain", "reproduces"), [(4.49, False), (4.5, True), (6.5, True), (6.51, False)])
-def test_claim_c3_has_the_verdict_on_the_upper_end(tmp_path, gain, reproduces):
-    record_full_size(tmp_path, {8: 87, 9: 87 + gain})
-    for number, graphs, accuracy in ((8, 1, 0.86), (9, 3, 0.92)):
-        write_run(tmp_path, FULL_SIZE[KEYS[number]].but(graph="paper:53.8", graphs=graphs), [accuracy] * 8)
-    summary = summarize_full_size("C3", tmp_path)
-    assert ("reproduces" if reproduces else "does not reproduce") in summary.verdict
-    assert re.findall(r"[+-][\d.]+", summary.number) == ["+6.00", f"{gain:+.2f}"]
-    assert "we chose" in summary.setting
+@pytest.mark.parametrize(("gain", "words"), [(3.26, "Larger"), (3.25, "Undecided"), (2.24, "Not larger")])
+def test_claim_c3_follows_its_rule_and_keeps_two_and_three_graphs_apart(tmp_path, gain, words):
+    record_means(tmp_path, baseline=91, al_dsgd=92, medium_baseline=87, medium_al_dsgd=92)
+    record_means(tmp_path, sparse_baseline=86, sparse_al_dsgd=86 + gain)
+    outcome, evidence = CLAIMS["C3"].judge(tmp_path)
+    assert outcome.startswith(words)
+    assert [re.findall(r"\+\d\.\d\d", part) for part in evidence.split("three graphs")] == [
+        ["+1.00", "+5.00"],
+        [f"{gain:+.2f}"],
+    ]
 
 
 @pytest.mark.parametrize(
@@ -198,8 +203,7 @@ def test_the_pages_have_the_committed_gains(number, claim, name):
     results = ROOT / "results"
     baseline, al_dsgd = (final_accuracies(results, KEYS[each], 200) for each in (number - 1, number))
     gain = f"{float(sum(al_dsgd) - sum(baseline)) / 8:+.2f}"
-    assert gain in summarize_full_size(claim, results).number
-    assert gain in answers.QUESTIONS["sparsity"].answer(results)
+    assert gain in CLAIMS[claim].judge(results).evidence
     assert Numbers(results).text(name) == gain
 
 

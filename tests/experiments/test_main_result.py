@@ -142,7 +142,7 @@ def test_the_script_gives_each_verdict_as_soon_as_its_runs_are_copied_in(tmp_pat
         write_run(Path("results"), trial.config, [0.7] * 8)
     record(Path("results"), 580, 210, 600, names=("baseline",))
     before = run_study(main_result).out
-    assert "\nNo verdict yet" in before and KEYS["al_dsgd"] in before and "small ResNet" in before
+    assert "reproduce? No verdict yet" in before and KEYS["al_dsgd"] in before and "small ResNet" in before
 
     record(Path("results"), 580, 210, 600, names=("al_dsgd",))
     between = run_study(main_result).out

@@ -6,10 +6,8 @@ import pandas as pd
 import pytest
 from scipy import stats
 
-from experiments.report.claims_page import needed
+from experiments.report.claims import measure_bytes, measure_sparse_gain
 from experiments.report.primary_comparisons import ON_MATCHA, ONE, THREE
-from experiments.report.tables.communication import bytes_to_target
-from experiments.report.tables.sparsity import sparse_gain
 from tests.helpers.second import last, read, series
 
 RESULTS = Path(__file__).parents[2] / "results"
@@ -34,7 +32,7 @@ def test_bytes_to_the_target_as_by_hand():
         curves = series(runs, lambda curve: curve.iloc[:-1], **method)
         return curves.map(lambda curve: curve.loc[curve["mean_accuracy"] >= target, "logical_bytes"].min())
 
-    shown = {measure.what: measure for measure in bytes_to_target(needed(RESULTS))}
+    shown = {measure.what: measure for measure in measure_bytes(RESULTS)}
     assert {THREE, ONE, ON_MATCHA} <= set(shown)
     for name, core, graphs in ((THREE, "dpsgd", 3), (ONE, "dpsgd", 1), (ON_MATCHA, "matcha", 1)):
         ours = spent(method="aldsgd", core=core, graphs=graphs)
@@ -53,7 +51,7 @@ def test_gains_of_leaders_on_sparse_and_dense_graphs_as_by_hand():
         - series(cells, worst, graph=f"paper:{level}", method="dpsgd")
         for level in ("38.5", "100")
     }
-    difference, *each = sparse_gain(needed(RESULTS))
+    difference, *each = measure_sparse_gain(RESULTS)
     assert (difference.real.mean, difference.real.half_width) == pytest.approx(ends(gains["38.5"] - gains["100"]))
     assert difference.gain.mean == pytest.approx(gains["38.5"].mean())
     shown = {measure.what: measure.real for measure in each}

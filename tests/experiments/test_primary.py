@@ -14,7 +14,6 @@ from aldsgd.support.statistics import Interval, corrected
 from baselines.discovery import VARIANTS
 from experiments.report.cells import Estimate
 from experiments.report.claims import Measure, judge
-from experiments.report.claims_page import render
 from experiments.report.named import Numbers
 from experiments.report.primary_comparisons import NO_GAIN, PRIMARY, needed, primary, then_and_now, word
 from experiments.shared.rates import OWN_RATES
@@ -183,7 +182,9 @@ def test_the_curves_at_one_rate_are_compared_as_by_hand():
     differences = 100 * (series(shared, area, **ours) - series(shared, area, **plain))
     assert len(differences) == 5
     half = stats.t.ppf(0.975, 4) * differences.std() / 5**0.5
-    text = Numbers(ROOT / "results").text("C7: AL-DSGD, three graphs, minus D-PSGD, all at D-PSGD's rate")
+    text = Numbers(ROOT / "results").text(
+        "claim_evidence | C7: AL-DSGD, three graphs, minus D-PSGD, all at D-PSGD's rate | result"
+    )
     assert text == f"{differences.mean():+.2f} ± {half:.2f} points"
 
 
@@ -192,7 +193,7 @@ def test_the_table_and_the_list_of_claims_show_them(made_up):
     assert [row[0].split()[0] for row in table.text[1:]] == [one.name for one in PRIMARY]
     assert all(isinstance(cell, Estimate) for cell in table.rows["difference (points)"])
     assert paper_tables.render("primary", made_up).count("\n| P") == 8
-    assert "changed after the results were known" in table.caption and "`primary`" in render(made_up)
+    assert "changed after the results were known" in table.caption
     text = paper_tables.render("claim_evidence", made_up)
     assert "at mid scale" in text and "each at its own best learning rate" in text
 
@@ -260,8 +261,8 @@ def test_a_smaller_loss_is_no_gain(made_up):
     ours, _ = of_gains[0].pair(source)
     assert of_gains[0].gain(source).mean == pytest.approx(np.mean(list(ours.values())))
     for gain, said in ((none, f"at mid scale: {NO_GAIN}"), (some, "at mid scale: better")):
-        assert judge(Measure("", larger, None, gain=gain), larger, "mid") == said
-    assert judge(Measure("", larger, None, gain=none), larger, "paper") == NO_GAIN
+        assert judge(Measure("", larger, gain=gain), "mid") == said
+    assert judge(Measure("", larger, gain=none), "paper") == NO_GAIN
 
 
 def test_runs_of_another_preset_do_not_count(made_up):

@@ -16,10 +16,8 @@ from scipy import stats
 import paper_tables
 from aldsgd.records.listings import lists, write_experiment
 from aldsgd.records.store import RunStore
-from aldsgd.support.errors import ConfigError
 from aldsgd.support.statistics import Interval
 from experiments import final_accuracy, main_result
-from experiments.report import claims_page
 from experiments.report.pages import ANSWERS
 from experiments.report.paper import equal_rates
 from experiments.report.runs import Experiment, experiment
@@ -280,8 +278,11 @@ def test_the_recorded_headline_and_what_is_said_of_it_follow_from_the_rows_of_th
     ours, theirs = ([(*method, seed) for seed in range(3)] for method in (("aldsgd", 3), ("dpsgd", 1)))
     low, high = stats.ttest_rel(*([ends[run].min() for run in side] for side in (ours, theirs))).confidence_interval()
     assert low < 0 < high < 1.5
-    said = claims_page.answer(ROOT / "results")
-    assert f"no such gain is seen with our small network: {(low + high) / 2:+.2f} ± {(high - low) / 2:.2f} " in said
+    assert (
+        paper_tables.table("gain", ROOT / "results")
+        .text[2][3]
+        .startswith(f"{(low + high) / 2:+.2f} ± {(high - low) / 2:.2f}")
+    )
     for led, plain in zip(ours, theirs, strict=True):
         assert apart[led][-1] < apart[plain][-1] and (early[led] > early[plain]).tolist() == [True, False]
     assert all(ends[run].max() - ends[run].min() < 0.6 for run in (*ours, *theirs))
@@ -297,7 +298,6 @@ def test_long_runs_never_take_the_place_of_those_that_the_pages_show(tmp_path):
     assert [*lists(tmp_path, "final_accuracy")] == ["cpu", "long", "mid"]
     head, claimed, long, *short = paper_tables.table("gain", tmp_path).text
     assert [head, claimed, *short] == before and [*long[1:3]] == ["200", "3"] and long[3].startswith("+5.00 ± ")
-    assert "Here it does, over 200 epochs." in claims_page.answer(tmp_path)
 
 
 def test_preset_long_is_printed_without_data_and_trained_only_when_asked(tmp_path, monkeypatch, capsys):
@@ -313,21 +313,6 @@ def test_preset_long_is_printed_without_data_and_trained_only_when_asked(tmp_pat
         assert "--preset long --data DIR trains them" in said
         assert ("what leaders add, graph A" in said) == (name == "main_result")
     assert "D-PSGD, seed 0; AL-DSGD, three graphs, seed 0; D-PSGD, seed 1;" in said
-
-
-def test_the_papers_own_numbers_stand_beside_ours_once_they_are_typed_in(tmp_path):
-    root = made_up(tmp_path)
-    (root / "reported").mkdir()
-    typed = root / "reported" / "paper.csv"
-    head = (ROOT / "results" / "reported" / "paper.csv").read_text(encoding="utf-8")
-    assert "not measured" in paper_tables.table("from_tables", ROOT / "results").rows.to_string(), "a row has a source"
-    typed.write_text(head + "9,D-PSGD (released schedule),paper:100,resnet_small,worst worker,61.5\n", encoding="utf-8")
-    row = paper_tables.table("from_tables", root).rows.iloc[0]
-    assert row["paper (%)"] == "61.5" and row["ours (%)"].value.mean == pytest.approx(70.0)
-    assert "## The paper's own tables" in claims_page.render(root) and "| 61.5 |" in claims_page.render(root)
-    typed.write_text(head + "9,D-PSG,paper:100,resnet_small,worst worker,61.5\n", encoding="utf-8")
-    with pytest.raises(ConfigError, match="row 1: method \\('D-PSG'\\) must stand in docs/methods.md"):
-        paper_tables.table("from_tables", root)
 
 
 def test_there_is_no_verdict_before_all_runs_are_complete(tmp_path):
@@ -356,9 +341,9 @@ def test_the_gain_table_of_the_report_is_of_paired_runs():
     rows = paper_tables.table("gain", ROOT / "results").rows.set_index("gain over plain gossip (points)")
     rows = rows[rows.pop("epochs").map(str) != "200"].drop(columns="seeds")
     ends = Experiment(ROOT / "results", "final_accuracy").under(OWN_RATES).frame.pivot(index="seed", columns="variant")
-    for text, (ours, theirs) in claims_page.COMPARED.items():
-        for title, (column, _) in claims_page.COLUMNS.items():
-            test = stats.ttest_rel(ends[column, ours], ends[column, theirs])
+    for text, theirs in zip(rows.index[1:], ("D-PSGD", "D-PSGD, three graphs"), strict=True):
+        for title, column in {"worst worker": "worst", "averaged model": "averaged"}.items():
+            test = stats.ttest_rel(ends[column, "AL-DSGD, three graphs"], ends[column, theirs])
             found = rows.at[text, title].value
             assert (found.low, found.high) == pytest.approx([100 * end for end in test.confidence_interval(0.95)])
     assert rows.loc["published"].tolist() == ["+5.8", "+2.1"]
@@ -374,37 +359,12 @@ def test_the_public_log_has_its_source():
     assert (log["workers_0_and_4"] < log["other_six"]).all()
 
 
-@pytest.mark.long
-def test_what_is_said_of_leaders_set_otherwise_follows_from_the_rows_of_the_workers():
-    """By the rule in the head of ``doubts``, and what weakens it: another rate, and Holm's correction."""
-    runs = read(ROOT / "results", "doubts").query("seed < 5")
-    last = runs["log"].map(lambda log: 100 * log.query("epoch == 20 and worker >= 0")["test_accuracy"].min())
-    runs = runs.assign(worst=last).sort_values("seed")
-
-    def gain(ours: str, graphs: int, lr: float):
-        theirs = f"method == 'dpsgd' and graphs == {graphs} and lr == {lr}"
-        return stats.ttest_rel(*(runs.query(side)["worst"] for side in (ours, theirs)))
-
-    said, p = claims_page.answer(ROOT / "results"), []
-    for name, ours in (("weak leaders", "period == 40"), ("as printed", "order == 'printed'")):
-        one, three, lucky_one, lucky_three = (gain(ours, *plain) for plain in ((1, 0.4), (3, 0.8), (1, 1.6), (3, 1.6)))
-        low, high = one.confidence_interval()
-        assert 0 < low < high < 5.5 and f"{name} {(low + high) / 2:+.2f} ± {(high - low) / 2:.2f}" in said
-        assert three.confidence_interval().low > 0 > lucky_three.confidence_interval().low
-        assert (lucky_one.confidence_interval().low > 0) == (name == "weak leaders")
-        p += sorted([one.pvalue, three.pvalue])
-    assert p == sorted(p) and max(4 * p[0], 3 * p[1]) < 0.05 < 2 * p[2]
-
-
 def test_the_short_tables_of_the_readme_and_the_report_follow_from_the_logs():
     ends = from_csvs(ROOT / "results", "published.mid")
-    gains, accuracies = (paper_tables.table(name, ROOT / "results") for name in ("main_gains", "main_accuracy"))
+    gains = paper_tables.table("main_gains", ROOT / "results")
     gain = gains.cell("small ResNet, 20 epochs, control (no leaders)", "worst worker").value
     test = stats.ttest_rel(ends.loc[PLAIN_2, "worst"], ends.loc[PLAIN_1, "worst"])
     assert (gain.low, gain.high) == pytest.approx(tuple(test.confidence_interval()))
-    for title, column in (("workers 0 and 4", "pair"), ("the other six", "six")):
-        shown = accuracies.cell("small ResNet, 20 epochs, baseline", title).value
-        assert shown.mean == pytest.approx(ends.loc[PLAIN_1, column].mean())
 
 
 def network_rows(name):
@@ -490,13 +450,6 @@ def gains_in_the_search():
         name: (runs.query(chosen).set_index(["lr", "epochs"])["worst"] - baseline).dropna()
         for name, chosen in (("weak leaders", "period == 40"), ("printed order", "order == 'printed'"))
     }
-
-
-def test_the_pairs_of_the_search_have_the_same_graphs_learning_rate_and_length():
-    table = paper_tables.table("search_pairs", ROOT / "results")
-    for name, gains in gains_in_the_search().items():
-        assert table.cell(name, "pairs").value == len(gains) >= 8
-        assert table.cell(name, "worst worker").value.mean == pytest.approx(gains.mean(), abs=1e-9)
 
 
 def test_the_search_has_the_signs_that_the_report_states():

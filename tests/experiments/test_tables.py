@@ -392,7 +392,7 @@ def test_errors_take_one_line(small, tmp_path, capsys):
             ["--results", str(small), "--table", "../quickstart"],
             "unknown table '../quickstart'; choose one of: main_result, paper_final_accuracy",
         ),
-        (["--results", str(tmp_path / "typo"), "--table", "claims"], "no results folder"),
+        (["--results", str(tmp_path / "typo"), "--table", "claim_verdicts"], "no results folder"),
         (["--results", str(small), "--into", str(next((small / "runs").iterdir()))], "no table to renew"),
         (["--results", str(small), "--into", str(small / "absent")], "cannot be read or written"),
         (["--results", str(small), "--into", str(latin)], "not UTF-8"),

@@ -24,7 +24,9 @@ def terminal(monkeypatch):
     return wide
 
 
-@pytest.mark.parametrize("name", ["quickstart", "final_accuracy", "convergence", "sparsity", "degree_effect", "claims"])
+@pytest.mark.parametrize(
+    "name", ["quickstart", "final_accuracy", "convergence", "sparsity", "degree_effect", "claim_verdicts"]
+)
 def test_tables_fit(name):
     whole = named(name, RESULTS)
     for width in (80, 100, 120):

@@ -46,7 +46,7 @@ def ablation_table(results: Results) -> Table:
         lines.append(wording.heading("Rotation on equal terms: three graphs minus graph A"))
     for rotating, fixed in pairs:
         gains = {f"gain, {name}": wording.difference(rotating.minus(fixed, m)) for name, m in MEASURES.items()}
-        lines.append({"method": wording.method_label(rotating.label, rotating.config), **gains})
+        lines.append({"method": wording.row_label(rotating), **gains})
     subject = "Final test accuracy (%) of the mean and the worst worker with single parts of AL-DSGD switched on."
     notes = (
         "Gains are in points over the first row of the block. "

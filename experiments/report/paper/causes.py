@@ -6,10 +6,9 @@ from aldsgd.support.statistics import Interval
 from experiments.report.captions import listed
 from experiments.report.cells import Table
 from experiments.report.paper import wording
-from experiments.report.paper.base_gains import ON_MATCHA
 from experiments.report.paper.communication import bytes_sent
-from experiments.report.paper.full_size import MATCHA
-from experiments.report.paper.main_result import exceeds
+from experiments.report.paper.full_size import MATCHA, ON_MATCHA
+from experiments.report.paper.rules import exceeds
 from experiments.report.paper.workers import gain_cells
 from experiments.study.results import MEASURES, Results, Row, worst_worker
 

@@ -5,16 +5,12 @@ from statistics import fmean
 
 from aldsgd.theory.setting import Setting
 from experiments.report.paper.full_size import fitted_accuracy
+from experiments.report.paper.wording import base_algorithm
 from experiments.running.configuration import RunConfig
 from experiments.shared.comparisons import on_graphs
 
 #: The base algorithms whose edges the checker knows without building the method.
 BASE_ALGORITHMS = ("dpsgd_released", "dpsgd", "matcha")
-
-
-def base_algorithm(config: RunConfig) -> str:
-    """Return the method that decides which edges a run uses."""
-    return config.core if config.method == "aldsgd" else config.method
 
 
 @cache

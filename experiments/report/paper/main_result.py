@@ -1,65 +1,22 @@
-"""The main result: its table, and the two verdicts by the rules of docs/preregistration.md."""
+"""The table of the main result, and its short form for the README."""
 
 import csv
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass
 from pathlib import Path
 
 from experiments.report.cells import Cell, Label, Table
 from experiments.report.paper import wording
 from experiments.report.paper.workers import SUBJECT, worker_line
 from experiments.shared.trials import AUTHORS
-from experiments.study.results import MEASURES, Results, Row, mean_worker, worst_worker
+from experiments.study.results import MEASURES, Results, Row
 
 BASELINE, AL_DSGD, CONTROL = "D-PSGD (baseline)", "AL-DSGD", "D-PSGD (control)"
 EVERY_EDGE = "D-PSGD, every edge"
 #: The workers that the authors' schedule disconnects from the others on graph A of the 100 % level.
 DISCONNECTED = (0, 4)
 THIRD_PARTY_LOG = Path(__file__).resolve().parents[3] / "results" / "reported" / "released_code.csv"
-
-# The pre-registered thresholds, in percentage points.
+#: The gains that the first author's CV gives, in percentage points.
 ANNOUNCED = {"mean": 2.1, "worst": 5.8}
-TOLERANCE = {"mean": 1.0, "worst": 1.5}
-SMALLEST_GAIN = 2.4
-LEADER_MARGIN = 1.5
-CONTROL_SHARE = 0.8
-
-NEEDS_CONTROL = "not known until the control is recorded"
-
-
-@dataclass(frozen=True)
-class Gains:
-    """The differences that the rules use, in percentage points. ``control_worst`` is None without the control."""
-
-    worst: float
-    mean: float
-    control_worst: float | None
-
-
-def exceeds(value: float, threshold: float) -> bool:
-    """Return whether ``value > threshold``, without letting rounding error decide a tie."""
-    return value > threshold + 1e-6
-
-
-def reproduction_verdict(gains: Gains) -> str:
-    """Return "yes", "no" or "partly"."""
-    measured = {"mean": gains.mean, "worst": gains.worst}
-    if not any(exceeds(abs(measured[name] - ANNOUNCED[name]), TOLERANCE[name]) for name in measured):
-        return "yes"
-    return "no" if exceeds(SMALLEST_GAIN, gains.worst) else "partly"
-
-
-def source_verdict(gains: Gains) -> str | None:
-    """Return where the gain comes from, or None if it is too small for the question to be asked."""
-    if exceeds(SMALLEST_GAIN, gains.worst):
-        return None
-    if gains.control_worst is None:
-        return NEEDS_CONTROL
-    if exceeds(gains.worst - gains.control_worst, LEADER_MARGIN):
-        return "from the leaders"
-    if not exceeds(CONTROL_SHARE * gains.worst, gains.control_worst):
-        return "from reconnecting the workers"
-    return "undecided"
 
 
 def preregistered_rows(results: Results) -> dict[str, Row]:
@@ -72,49 +29,6 @@ def headline_rows(results: Results) -> list[Row]:
     """Return the baseline, AL-DSGD and the control, followed by the corrected baseline if it is recorded."""
     rows, corrected = list(preregistered_rows(results).values()), results.find(EVERY_EDGE, AUTHORS)
     return [*rows, corrected] if corrected and corrected.runs else rows
-
-
-def preregistered_gains(rows: Mapping[str, Row]) -> Gains | None:
-    """Return the gains of seed 0 over the baseline, or None if the baseline or AL-DSGD is not recorded."""
-    baseline, al_dsgd, control = (rows[label].runs.get(0) for label in (BASELINE, AL_DSGD, CONTROL))
-    if baseline is None or al_dsgd is None:
-        return None
-    return Gains(
-        worst=100 * (worst_worker(al_dsgd) - worst_worker(baseline)),
-        mean=100 * (mean_worker(al_dsgd) - mean_worker(baseline)),
-        control_worst=None if control is None else 100 * (worst_worker(control) - worst_worker(baseline)),
-    )
-
-
-def verdicts(results: Results) -> list[str]:
-    """Return the two verdicts from the results of preset paper, or say which runs they still need."""
-    rows = preregistered_rows(results)
-    missing = ", ".join(f"{label} {row.config.but(seed=0).key}" for label, row in rows.items() if 0 not in row.runs)
-    gains = preregistered_gains(rows)
-    if gains is None:
-        return [
-            "No verdict yet: the pre-registered rules need three runs with the paper's network, and these are not "
-            f"recorded yet: {missing}."
-        ]
-    source = source_verdict(gains)
-    if source is None:
-        explanation = f"Not asked, because the worst worker gains less than {SMALLEST_GAIN} points."
-    elif gains.control_worst is None:
-        explanation = f"No verdict yet, because this run is not recorded: {missing}."
-    else:
-        explanation = (
-            f"{wording.capitalized(source)}. AL-DSGD minus the control is {gains.worst - gains.control_worst:+z.2f} "
-            f"points for the worst worker, and the control gets {100 * gains.control_worst / gains.worst:z.0f} % of "
-            "AL-DSGD's gain."
-        )
-    return [
-        f"Does the result reproduce? {wording.capitalized(reproduction_verdict(gains))}. AL-DSGD minus the baseline is "
-        f"{gains.worst:+z.2f} points for the worst worker (announced: +{ANNOUNCED['worst']}) and {gains.mean:+z.2f} "
-        f"for the mean worker (announced: +{ANNOUNCED['mean']}).",
-        f"Where does the gain come from? {explanation}",
-        "The verdicts use one run of each method (seed 0) with the paper's network and 200 epochs. The paper's actual "
-        "baseline is unknown, so this pairing of runs is our conjecture.",
-    ]
 
 
 def third_party_accuracies() -> Mapping[int, float]:

@@ -51,13 +51,13 @@ def sparsity_table(results: Results) -> Table:
         measure = MEASURES[name]
         for comparison, methods in series(results).items():
             lines.append(wording.heading(f"{name.capitalize()} worker, {comparison}"))
-            for label, rows in methods.items():
+            for rows in methods.values():
                 cells = {column_title(row): wording.estimate(row.interval(measure), spread=True) for row in rows}
-                lines.append({"method": wording.method_label(label, rows[0].config), **blank, **cells})
+                lines.append({"method": wording.row_label(rows[0]), **blank, **cells})
                 if baselines := [baseline for row in rows if (baseline := results.baseline_of(row))]:
                     compared = [row for row in rows if results.baseline_of(row)]
                     gains = {column_title(row): wording.difference(results.gain(row, measure)) for row in compared}
-                    over = wording.method_label(str(rows[0].trial.baseline), baselines[0].config)
+                    over = wording.row_label(baselines[0])
                     lines.append({"method": Label(f"gain over {over}", f"gain over {over.shown}"), **gains})
     subject = "Test accuracy (%) after the last epoch, by the number of edges per graph."
     caption = wording.caption(results, subject, "Gains are in points.", DEGREE_NOTE)

@@ -20,8 +20,14 @@ SCALES = {
     "cpu": "This setting is far smaller than the paper's and says nothing about the paper's numbers.",
     "mid": "The authors train a larger network for 200 epochs.",
     "long": "The authors train a larger network.",
-    "paper": "This is the setting of the authors' code.",
+    "paper": "The network and the training schedule are those of the authors' code.",
 }
+#: Base algorithm -> how its mixing weight differs from the authors' on the disconnected graphs of the 38.5 % level.
+_OTHER_WEIGHTS = {
+    "dpsgd_released": "With 5 edges, the authors' D-PSGD has the mixing weight α = 0.5 here, and 0.536 in their code.",
+    "matcha": "With 5 edges, MATCHA has the mixing weight α = 0.667 here, and 0.41 to 0.45 in the authors' code.",
+}
+_ASSUMED = "The authors give no settings for CIFAR-100, so we assume those for CIFAR-10."
 DIGITS = (
     "The digits only try out the command. They do not show the paper's effect, and rankings on them "
     "need not hold on CIFAR."
@@ -56,6 +62,11 @@ _ROLES = {
 }
 
 
+def base_algorithm(config: RunConfig) -> str:
+    """Return the method that decides which edges a run uses."""
+    return config.core if config.method == "aldsgd" else config.method
+
+
 def method_label(label: str, config: RunConfig) -> Label:
     """Return a row's label, which programs read, together with the name that readers see.
 
@@ -63,15 +74,21 @@ def method_label(label: str, config: RunConfig) -> Label:
     D-PSGD in the next. The name follows from the configuration, so a method has the same one everywhere.
     """
     has_leaders = config.method == "aldsgd"
-    base = BASE_NAMES.get(config.core if has_leaders else config.method)
+    base = BASE_NAMES.get(base_algorithm(config))
     if base is None or label not in _ROLES:
         return Label(label, SHOWN_AS.get(label, label))
     return Label(label, (f"AL-DSGD on {base}" if has_leaders else base) + _ROLES[label])
 
 
+def row_label(row: Row) -> Label:
+    """Return ``method_label`` of a row. Beside a user's own runs, it marks those that come with the project."""
+    label = method_label(row.label, row.config)
+    return Label(label, f"{label.shown} (project's runs)") if row.borrowed else label
+
+
 def name_of(row: Row) -> str:
     """Return the name that readers see for a row's method."""
-    return method_label(row.label, row.config).shown
+    return row_label(row).shown
 
 
 def title(subject: str, results: Results) -> str:
@@ -117,6 +134,13 @@ def group_name(results: Results, row: Row, describe_graphs: Callable[[RunConfig]
     return ", ".join([*parts, row.trial.comparison]) if parts else capitalized(row.trial.comparison)
 
 
+def _departures(configs: Sequence[RunConfig], preset: str) -> list[str]:
+    """Return the sentences on what these runs do not take from the authors' code."""
+    bases = {base_algorithm(config) for config in configs if config.graph == "paper:38.5"}
+    is_assumed = preset == "paper" and any(config.dataset == "cifar100" for config in configs)
+    return [*(text for base, text in _OTHER_WEIGHTS.items() if base in bases), _ASSUMED if is_assumed else ""]
+
+
 def setting(results: Results) -> str:
     """Return the sentences that say what was trained."""
 
@@ -128,7 +152,7 @@ def setting(results: Results) -> str:
     subset = f" ({first.train_images:,} training images)" if first.train_images else ""
     levels = {level_of(config) for config in configs}
     graphs = f" on the {levels.pop()} graphs" if len(levels) == 1 else ""
-    scale = "" if results.change_note and results.preset not in ("smoke", "cpu") else SCALES[results.preset]
+    scale = "" if results.changes and results.preset not in ("smoke", "cpu") else SCALES[results.preset]
     if first.dataset == "digits":
         scale = f"{scale} {DIGITS}" if results.preset == "smoke" else DIGITS
     learning_rates = distinct(f"{config.lr:g}" for config in configs)
@@ -138,6 +162,7 @@ def setting(results: Results) -> str:
         f"{first.epochs} epoch{'s' * (first.epochs != 1)}, learning rate {learning_rates}.",
         results.change_note,
         scale,
+        *_departures(configs, results.preset),
     ]
     return " ".join(filter(None, sentences))
 
@@ -203,7 +228,7 @@ def difference(interval: Interval | None) -> Cell:
 
 def row_head(row: Row) -> dict[str, Cell | str]:
     """Return the first cells of a line, which say what was trained."""
-    return {"method": method_label(row.label, row.config), "graphs": graphs_of(row.config)}
+    return {"method": row_label(row), "graphs": graphs_of(row.config)}
 
 
 def heading(text: str) -> Line:

@@ -1,19 +1,15 @@
 """The table `communication`, and the measure of claim C6."""
 
-from collections.abc import Callable, Mapping
+from collections.abc import Callable
 from pathlib import Path
 
 import numpy as np
 
 from aldsgd.graphs.links import Link
-from aldsgd.support.statistics import Interval, paired_by_seed
 from experiments.report.captions import caption
 from experiments.report.cells import Cell, Table, number
-from experiments.report.claims import Claim, Measure
 from experiments.report.links import BANDWIDTHS, LATENCIES, first_reached, model_bytes, seconds_on
-from experiments.report.primary_comparisons import ON_MATCHA, ONE, THREE, beside_cheap_gossip
-from experiments.report.runs import REFERENCE, RELEASED, Experiment
-from experiments.shared.scales import TWICE
+from experiments.report.runs import REFERENCE, Experiment
 
 
 def target_of(runs: Experiment, label: str) -> float:
@@ -74,52 +70,3 @@ def table(root: Path, name: str) -> Table:
     titles = {"models": "models per step", "reached": "reach it", "megabytes": "MB"}
     shown = {title: f"seconds{title.removeprefix('s')} latency" for title in links}
     return Table.of(caption(experiment, note), rows, titles, shown=shown | {"reach it": "seeds that reach it"})
-
-
-def bytes_to_target(runs: Mapping[str, Experiment]) -> list[Measure]:
-    """Bytes to the target of ``communication``, relative to D-PSGD's, where less is better; accuracy at equal bytes."""
-    source = runs["communication"]
-    spent: dict[str, dict[int, float]] = {}
-    for label, seed, run, variant, _, condition, _ in source:
-        target = target_of(source, label)
-        if condition or np.isnan(target):  # on another graph, or D-PSGD, which sets the target, has not been run
-            continue
-        at = first_reached(run, target)
-        spent.setdefault(variant, {})[seed] = np.nan if at is None else float(run.network["logical_bytes"].iloc[at])
-
-    def saving(ours: str, theirs: str) -> Interval | None:
-        a, b = spent.get(ours, {}), spent.get(theirs, {})
-        seeds = sorted(set(a) & set(b))
-        if not seeds or not np.isfinite([value for s in seeds for value in (a[s], b[s])]).all():
-            return None
-        return paired_by_seed({s: a[s] / b[s] for s in seeds}, dict.fromkeys(seeds, 1.0))
-
-    def unreached(label: str) -> str:
-        missed = int(np.isnan(list(spent.get(label, {}).values())).sum())
-        return f"target not reached by {missed} of {len(spent[label])} seeds" if missed else ""
-
-    return [
-        Measure(ours, saving(ours, REFERENCE), saving(ours, RELEASED), False, "% of the bytes", shown=unreached(ours))
-        for ours in (THREE, ONE, ON_MATCHA, "AL-DSGD, printed order")
-        if ours in spent
-    ] + [
-        # Methods on MATCHA send half as well, and would meet it at half its epochs, before its rate drops.
-        Measure(f"{ours}, minus MATCHA at twice the epochs: mean worker at equal bytes", paired_by_seed(*pair), None)
-        for ours in (THREE, ONE, "D-PSGD", "all-reduce")
-        if source.under(TWICE)
-        for pair in [beside_cheap_gossip(source, ours)]
-    ]
-
-
-PAPER_CLAIMS = (
-    Claim(
-        "C6",
-        "AL-DSGD reduces communication overhead.",
-        "The abstract. A public summary says that the paper did not measure it.",
-        "communication",
-        bytes_to_target,
-        "the bytes that a method sends until its mean worker reaches the target, in percent more than D-PSGD. In "
-        "preset mid each method has its tuned learning rate, which for AL-DSGD on three graphs is four times "
-        "D-PSGD's. Accuracies at equal bytes leave out the last evaluation, which uses different images",
-    ),
-)

@@ -1,12 +1,6 @@
-"""The table `convergence`, and the measure of claim C8."""
+"""The table `convergence`."""
 
-from collections.abc import Mapping
-
-from experiments.report.claims import Claim, Measure
 from experiments.report.columns import MEGABYTES, SECONDS, Column, by_label, core
-from experiments.report.primary_comparisons import ON_MATCHA, ONE
-from experiments.report.runs import Experiment
-from experiments.report.tables.final_accuracy import against
 
 table = by_label(
     [
@@ -18,24 +12,3 @@ table = by_label(
     ],
     "Accuracy over epochs: the mean worker's test accuracy, averaged over all evaluated epochs except the last.",
 )  # fmt: skip
-
-
-def on_both(runs: Mapping[str, Experiment]) -> list[Measure]:
-    """Each core with leaders minus without."""
-    return [
-        Measure(f"{ours}, minus {theirs}, {column} worker", *against(runs["convergence"], ours, theirs, column))
-        for column in ("worst", "mean")
-        for ours, theirs in ((ONE, "D-PSGD"), (ON_MATCHA, "MATCHA"))
-    ]
-
-
-PAPER_CLAIMS = (
-    Claim(
-        "C8",
-        "AL-DSGD works on top of both D-PSGD and MATCHA.",
-        "The authors' README and a public summary.",
-        "convergence",
-        on_both,
-        "the final accuracy with leaders minus that without, for each base algorithm",
-    ),
-)

@@ -3,23 +3,18 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Mapping
-from dataclasses import dataclass
 from pathlib import Path
 from typing import NamedTuple
 
 from aldsgd.support.statistics import Interval
 from aldsgd.theory import records
 from experiments.report.cells import Table
-from experiments.report.claims import Claim, Measure
-from experiments.report.runs import Unmeasured
 from experiments.report.statements import (
     CONFIRMED,
     LED,
     PLAIN,
     PROBLEMS,
     REFUTED,
-    SECOND,
     UNTESTED,
     Case,
     Statement,
@@ -138,57 +133,4 @@ def gradient_floor(root: Path) -> Table:
     return Table.of(caption, floor_rows(recorded_floors(root)))
 
 
-@dataclass(frozen=True)
-class Theory:
-    """The recorded floor experiments, which take the place of training runs for claim C4."""
-
-    frame: Frame
-    about: str
-    preset: str = "theory"
-    matcha: Frame | None = None
-
-    @classmethod
-    def of(cls, root: Path) -> Theory | Unmeasured:
-        tables = recorded_floors(root)
-        if "floor" not in tables:
-            return Unmeasured("theory_floor")
-        return cls(tables["floor"], "8 workers, three synthetic problems", matcha=tables.get("floor_matcha"))
-
-
-def floors(runs: Mapping) -> list[Measure]:
-    """For each method and problem, whether the squared gradient goes to zero with the learning rate."""
-    source = runs["theory_floor"]
-    if not isinstance(source, Theory):
-        return []
-    measures = []
-    for test, rows in zip(FLOOR_TESTS, (source.frame, source.matcha), strict=True):
-        if rows is None:
-            continue
-        cases, limits = floor_cases(rows, test.control), step_limits(rows, ["method", "problem"])
-        for method in sorted(cases, key=lambda name: (name != test.method, name != SECOND)):
-            for case in cases[method]:
-                points, limit = (
-                    rows[(rows["method"] == method) & (rows["problem"] == case.name)],
-                    limits[method, case.name],
-                )
-                values = ", ".join(f"{point.mean:.2g} at {point.eta:g}" for point in points.itertuples())
-                text = f"squared gradient {values}; limit {limit.mean:.2g} ± {limit.half_width:.1g}"
-                counted = None if case.word == UNTESTED else case.word == CONFIRMED
-                name = f"{method}, {IN_WORDS[case.name]}"
-                measures.append(Measure(name, None, None, shown=text, counted=counted, experiment=test.script))
-    return measures
-
-
-PAPER_CLAIMS = (
-    Claim(
-        "C4",
-        "AL-DSGD converges at a sublinear rate that matches the best known for decentralized SGD.",
-        "Public summaries. The abstract says only that convergence is proved.",
-        "theory_floor",
-        floors,
-        "the squared gradient at the mean model once it has stopped falling, at three learning rates, and its limit as "
-        "the learning rate goes to zero. A limit above zero is a floor. We could not read the paper's theorem, whose "
-        "assumptions may exclude these problems",
-    ),
-)
 TABLES = {"gradient_floor": gradient_floor}

@@ -28,4 +28,4 @@ def configurations(preset: str, seed: int) -> list[Entry]:
     ]
 
 
-table, PAPER_CLAIMS = report.table, report.PAPER_CLAIMS
+table = report.table

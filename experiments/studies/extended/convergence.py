@@ -14,4 +14,4 @@ def configurations(preset: str, seed: int) -> list[Entry]:
     return every_method(CIFAR10[preset].but(seed=seed))
 
 
-table, PAPER_CLAIMS = report.table, report.PAPER_CLAIMS
+table = report.table

@@ -25,4 +25,4 @@ def configurations(preset: str, seed: int) -> list[Entry]:
 
 
 LAST_LABELS = (CONTROL,)
-table, TABLES, PAPER_CLAIMS = report.table, report.TABLES, report.PAPER_CLAIMS
+table, TABLES = report.table, report.TABLES

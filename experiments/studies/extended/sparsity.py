@@ -31,4 +31,4 @@ def configurations(preset: str, seed: int) -> list[Entry]:
     return entries
 
 
-table, PAPER_CLAIMS = report.table, report.PAPER_CLAIMS
+table = report.table

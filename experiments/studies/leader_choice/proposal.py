@@ -72,7 +72,7 @@ def promises(root: Path) -> Table:
             "against": against,
             "difference (points)": points(gap),
             "seeds": str(gap.n if gap else 0),
-            "verdict": judge(Measure("", gap, None), gap, runs.preset),
+            "verdict": judge(Measure("", gap), runs.preset),
             "command": f"`{call('proposal')} --data DIR`",
         }
         for promise, (against, gap) in promised.items()
