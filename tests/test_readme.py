@@ -42,7 +42,13 @@ PAGES = {path: path.read_text(encoding="utf-8") for path in WRITTEN}
 FOLDERS = ("baselines", "experiments", "figures", "results")
 GUIDES = {
     ROOT / name: re.sub("<!-- Generated .*", "", (ROOT / name).read_text(encoding="utf-8"))
-    for name in ("CLAIMS.md", "THEORY.md", "results/FORMAT.md", *(f"{folder}/README.md" for folder in FOLDERS))
+    for name in (
+        "CLAIMS.md",
+        "THEORY.md",
+        "docs/theory/results.md",
+        "results/FORMAT.md",
+        *(f"{folder}/README.md" for folder in FOLDERS),
+    )
 }
 
 
