@@ -1,14 +1,13 @@
 """Every method by name: those of this folder, AL-DSGD, and a user's own as "module:Class". torch is never imported."""
 
-import ast
 import hashlib
 import importlib
 import inspect
 import pkgutil
 import sys
 import traceback
-from collections.abc import Collection, Iterator, Mapping
-from contextlib import contextmanager
+from collections.abc import Collection, Mapping
+from contextlib import contextmanager, suppress
 from dataclasses import replace
 from functools import cache, reduce
 from importlib import import_module
@@ -19,7 +18,9 @@ from typing import Annotated, Any, get_args
 from aldsgd.graphs.schedules import KINDS
 from aldsgd.method.algorithm import Wrapper
 from aldsgd.method.catalogue import Look, Method, Option, Options, Variant, arguments_of
-from aldsgd.support import source
+from aldsgd.records.runs import Run
+from aldsgd.support import opened_files
+from aldsgd.support.as_python import tuples
 from aldsgd.support.errors import ConfigError, checked_choice
 from aldsgd.support.installation import PACKAGE, baselines_folder, folder
 from aldsgd.support.shared_names import SHARED_PACKAGES, find_users_module, is_ours
@@ -38,7 +39,8 @@ _MODULES = [
     *pkgutil.iter_modules([str(baselines_folder() / "related")], "aldsgd.baselines.related."),
 ]
 _FILES = [found.name for found in _MODULES if found.name != __name__]
-_FOUND = [entry for module in ("aldsgd.al_dsgd_variants", *_FILES) for entry in entries_of(module)]
+_WITH_ENTRIES = ("aldsgd.al_dsgd_variants", *_FILES)
+_FOUND = [entry for module in _WITH_ENTRIES for entry in entries_of(module)]
 METHODS: dict[str, Method] = {entry.name: entry for entry in sorted(_FOUND, key=attrgetter("place", "name"))}
 #: Names of the methods that AL-DSGD can wrap.
 CORES: tuple[str, ...] = tuple(name for name, entry in METHODS.items() if entry.core)
@@ -70,8 +72,7 @@ def _own(name: str) -> Method:
     found = imported(name)
     if name not in _OWN or _OWN[name][0] is not found:  # which a module that is loaded again defines anew
         entry = found if isinstance(found, Method) else from_class(name, found)
-        if any(entry.label in (known.label, *known.variants) for known in METHODS.values()):
-            entry = replace(entry, label=f"{entry.label} ({name})")  # else one could be compared with itself
+        entry = replace(entry, label=_distinct_label(entry.label, name))
         for label, variant in entry.named().items():
             VARIANTS.setdefault(label, variant._replace(standard=False))
         _OWN[name] = found, entry
@@ -100,6 +101,12 @@ def module_of(name: str) -> str:
     return next(modules, "aldsgd.al_dsgd")
 
 
+def file_of(name: str) -> Path:
+    """Return the file that holds the entry of a built-in method."""
+    module = next(module for module in _WITH_ENTRIES if METHODS[name] in entries_of(module))
+    return Path(inspect.getfile(sys.modules[module])).resolve()
+
+
 def imported(name: str):
     """The object "module:NAME" stands for; modules of the working directory are found. Raises ConfigError."""
     module, _, attribute = name.rpartition(":")
@@ -110,6 +117,7 @@ def imported(name: str):
         # Behind the folder of the console command, whose worker processes must find our packages first.
         sys.path.insert(int(sys.path[:1] == [str(folder())]), str(Path.cwd()))
     check_not_hidden(module)
+    opened_files.watch(module)
     with of_the_user(f"{name} cannot be loaded"):
         try:
             return getattr(importlib.import_module(module), attribute)
@@ -151,69 +159,56 @@ def of_the_user(what: str):
         raise ConfigError(f"{what} ({type(error).__name__}: {error}{places[-1] if places else ''})") from error
 
 
-#: Name of a module -> its specification, another one each time that it is loaded, and the hash of its sources.
-_SOURCES: dict[str, tuple[Any, str]] = {}
-
-
-def source_hash(name: str) -> str:
-    """SHA-256, shortened, of the file in which the object "module:NAME" stands, and of those beside it that it imports,
-    as they were when this process first asked: part of the key of its runs. What is edited later does not run here."""
-    imported(name)
-    module = sys.modules[name.partition(":")[0]]
-    known = _SOURCES.get(module.__name__)
-    if known is None or known[0] is not module.__spec__:
-        with of_the_user(f"{name} has no source file, which would be part of the key of its runs"):
-            file = Path(inspect.getfile(module))
-            found = hashlib.sha256(b"".join(sources(file, module.__name__).values())).hexdigest()[:16]
-        known = _SOURCES[module.__name__] = module.__spec__, found
-    return known[1]
-
-
-def adopt_source_hash(name: str, found: str) -> None:
-    """Use another process's hash for "module:NAME". Their files are the same, except perhaps for their line endings."""
-    module = sys.modules[name.partition(":")[0]]
-    _SOURCES[module.__name__] = module.__spec__, found
-
-
-def sources(file: Path, name: str) -> dict[Path, bytes]:
-    """The file of a module, and those that it imports from the folder in which its name begins, with all of theirs;
-    what is installed does not count."""
-    package = file.name == "__init__.py"
-    root = file.parents[name.count(".") + package]
-    found, left = {file: source.read(file)}, [file]
-    while left:
-        for one in sorted(set(imports(left.pop(), found, root))):
-            ours = "-packages" in str(one) or any(map(one.is_relative_to, OURS))
-            if one not in found and not ours and source.exists(one):
-                found[one] = source.read(one)
-                left.append(one)
-    return found
-
-
-def imports(file: Path, texts: Mapping[Path, bytes], root: Path) -> Iterator[Path]:
-    """Files below ``root`` that the imports of a file may stand for."""
-    try:
-        nodes = [*ast.walk(ast.parse(texts[file]))]
-    except (SyntaxError, ValueError):  # a compiled module
-        return
-    for node in nodes:
-        if isinstance(node, ast.Import | ast.ImportFrom):
-            level = getattr(node, "level", 0)
-            start, base = file.parents[level - 1] if level else root, getattr(node, "module", None)
-            for alias in node.names:
-                words = [*(base or "").split("."), *alias.name.split(".")]
-                place = start.joinpath(*filter(None, words))
-                yield from (place.with_suffix(".py"), place / "__init__.py")
-                if isinstance(node, ast.ImportFrom):  # a name in that module
-                    yield from (place.parent.with_suffix(".py"), place.parent / "__init__.py")
-
-
 def _recorded(record: Mapping) -> Method | None:
-    """The method of a recorded configuration; None where a user's own is not there any more, or broken."""
-    try:
-        return method(record.get("method"))
-    except Exception:  # a table of what is recorded does not depend on a file that may have changed since
+    """The method of a recorded configuration; None for a user's own, unless the command has named and loaded it. A
+    results folder may come from anybody, so nothing that a record names is imported."""
+    name = str(record.get("method"))
+    return _OWN[name][1] if name in _OWN else METHODS.get(name)
+
+
+def appearance(name: str) -> dict[str, Any]:
+    """Return the label and the look of a user's method, which its runs keep for ``label_of``."""
+    entry = method(name)
+    return {} if name in METHODS else {"label": entry.label, "look": entry.look}
+
+
+def label_of(run: Run) -> str:
+    """Return the label of a run's method. From then on, ``variant_of`` and ``look`` know what its record says."""
+    name, extra = str(run.config.get("method")), run.meta.get("extra", {})
+    if name not in METHODS and name not in _OWN and isinstance(label := extra.get("label"), str):
+        label = _distinct_label(label, name)
+        VARIANTS.setdefault(label, Variant({"method": name}, _stored_look(extra.get("look")), standard=False))
+        _STORED_LABELS[name] = label
+    return variant_of(run.config)
+
+
+#: "module:NAME" -> the label in its records.
+_STORED_LABELS: dict[str, str] = {}
+
+
+def _distinct_label(label: str, name: str) -> str:
+    """Add its name to a user's method that has the label of a built-in one, which it may be compared with."""
+    is_taken = any(label in (known.label, *known.variants) for known in METHODS.values())
+    return f"{label} ({name})" if is_taken else label
+
+
+def _stored_look(stored: object) -> Look | None:
+    """Return the look in a record, or None unless matplotlib can draw it."""
+    if stored is None:
         return None
+    from matplotlib.lines import Line2D
+
+    with suppress(TypeError, ValueError, IndexError):
+        look = Look(*tuples(stored))
+        Line2D([], [], **look._asdict())
+        return look
+    return None
+
+
+def _label_from_name(name: str) -> str:
+    """The label of a user's method that is not loaded. That of a class is its name."""
+    attribute = name.rpartition(":")[2]
+    return _STORED_LABELS.get(name) or (name if attribute == "METHOD" else _distinct_label(attribute, name))
 
 
 def variant_of(record: Mapping) -> str:
@@ -252,7 +247,7 @@ def _variant_of(record: Mapping) -> str:
     if fitting := holding():
         found, told = fitting[0], dict(VARIANTS[fitting[0]].changes)
     else:
-        found, told = own.label if own else str(record.get("method")), {}
+        found, told = own.label if own else _label_from_name(str(record.get("method"))), {}
         found += f" on {core.label}" if own and core else ""
     for label in holding("core"):
         made = {name: value for name, value in VARIANTS[label].changes.items() if name not in ("method", "core")}
@@ -263,7 +258,7 @@ def _variant_of(record: Mapping) -> str:
 
 def method_fields(record: Mapping) -> set[str]:
     """Fields of a record that belong to its method: runs that agree on all others were made under one condition."""
-    known = {"method", "method_source", "graphs", "graph_order", "disconnected", "virtual"}
+    known = {"method", "method_source", "edits", "graphs", "graph_order", "disconnected", "virtual"}
     for entry in (*METHODS.values(), _recorded(record)):
         known |= set(entry.defaults) if entry else set()
     return known

@@ -32,12 +32,15 @@ def main(session: Session) -> None:
     config = configuration(options)
     how = with_working_gpus(execution(options, OWN))
     from aldsgd.support.statistics import mean_interval
-    from experiments.running.runner import train_missing
+    from experiments.running.runner import as_present, train_missing
 
     configs = [linked(config, options.link).but(seed=seed) for seed in options.seeds]
     print(f"Setting: {describe_runs(configs)}", flush=True)
-    store = train_missing(session, "run", [(config.method, each.seed, each) for each in configs], how)
-    runs = [store.load(each.record()) for each in configs]
+    entries = as_present([(config.method, each.seed, each) for each in configs], how)
+    if edited := entries[0][2].edited_files:
+        print(f"Edited code: {', '.join(edited)}. Its runs are stored beside those of the unedited code.", flush=True)
+    store = train_missing(session, "run", entries, how)
+    runs = [store.load(each.record()) for _, _, each in entries]
     for run in runs:
         print(run.csv)
     shown = [f"{which}_{metric}" for metric in runs[0].metrics for which in ("worst", "mean", "best", "averaged")]

@@ -5,9 +5,13 @@ import contextlib
 import os
 import signal
 import sys
+import tempfile
+from pathlib import Path
 
 import hypothesis
 import pytest
+
+from aldsgd.support import certified
 
 os.environ.setdefault("OMP_NUM_THREADS", "1")
 os.environ.pop("PYTHONDONTWRITEBYTECODE", None)
@@ -38,6 +42,11 @@ LONGEST = (
 
 
 def pytest_configure(config):
+    # The tests treat the working tree as the unedited code. `make lint` checks that it has been certified.
+    folder = tempfile.TemporaryDirectory()
+    config.add_cleanup(folder.cleanup)
+    os.environ[certified.VARIABLE] = str(Path(folder.name, "certified.txt"))
+    certified.write_certificate(Path(os.environ[certified.VARIABLE]))
     if hasattr(config.option, "loadscopereorder"):
         config.option.loadscopereorder = False  # pytest-xdist would begin with the files of most tests
 

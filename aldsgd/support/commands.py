@@ -54,9 +54,9 @@ def unregistered_studies(registered: Mapping[str, Script]) -> Iterator[Script]:
     """Yield the scripts that a user has put directly into ``experiments/``."""
     for path in sorted((folder() / "experiments").glob("*.py")):
         name, module = path.stem, f"experiments.{path.stem}"
-        if name in registered:
+        if name in registered or name.startswith(".") or not path.is_file():  # editors and macOS leave hidden files
             continue
-        source = path.read_text(encoding="utf-8")
+        source = path.read_text(encoding="utf-8", errors="replace")
         if 'if __name__ == "__main__":' not in source:
             continue
         line = TOPIC_LINE.search(source)

@@ -95,9 +95,9 @@ def project_files() -> dict[str, str]:
     paths, searched_apart = {}, (installation.INSTALLED, folders["baselines"])  # an installation nests them
     for package, folder in folders.items():
         for parent, subfolders, names in os.walk(folder):
-            subfolders[:] = [name for name in subfolders if Path(parent, name) not in searched_apart]
-            for path in (Path(parent, name) for name in names if name.endswith(_SUFFIXES)):
-                with suppress(OSError):  # an editor's lock file may be a link to nowhere
+            subfolders[:] = [name for name in subfolders if name[0] != "." and Path(parent, name) not in searched_apart]
+            for path in (Path(parent, name) for name in names if name.endswith(_SUFFIXES) and name[0] != "."):
+                with suppress(OSError):  # a link may lead nowhere
                     kept(path)
                     paths[f"{package}/{path.relative_to(folder).as_posix()}"] = str(path)
     with suppress(OSError):
@@ -115,8 +115,8 @@ def kept(path: str | Path) -> bytes:
 
 
 def read(path: str | Path) -> bytes:
-    """Return what an import of this file would now execute."""
-    if not is_frozen():
+    """Return what an import of this file would now execute. This project's files count as they were first seen."""
+    if not is_frozen() and os.path.abspath(path) not in _project_paths():
         _copies.pop(os.path.abspath(path), None)
     return kept(path)
 
@@ -128,7 +128,7 @@ def exists(path: str | Path) -> bool:
 
 def is_users_file(path: str) -> bool:
     """Return whether a Python file belongs neither to this project, nor to Python or an installed package."""
-    return path.endswith(".py") and not _is_installed(path) and path not in _project_paths()
+    return path.endswith(".py") and not is_installed(path) and path not in _project_paths()
 
 
 @cache
@@ -136,7 +136,7 @@ def _project_paths() -> frozenset[str]:
     return frozenset(project_files().values())
 
 
-def _is_installed(path: str) -> bool:
+def is_installed(path: str) -> bool:
     return "site-packages" in path or "dist-packages" in path or path.startswith(_STANDARD_LIBRARY)
 
 
@@ -186,7 +186,7 @@ class _CopyFinder:
         if origin in _copies:
             if _is_edited(origin) and target is None:  # with a target, the program has asked to reload the module
                 spec.loader = _CopyLoader(name, origin)
-        elif origin.endswith(".py") and not _is_installed(origin):
+        elif origin.endswith(".py") and not is_installed(origin):
             with suppress(OSError):
                 kept(origin)
         return spec

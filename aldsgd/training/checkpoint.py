@@ -34,6 +34,7 @@ from torch import Tensor
 
 from aldsgd.support.as_python import digest
 from aldsgd.support.errors import ConfigError, checked_format, difference, writing
+from aldsgd.support.opened_files import INPUTS_FILE
 from aldsgd.support.paths import user_path
 
 FORMAT = 5
@@ -234,7 +235,7 @@ class Checkpoints:
     def remove(self) -> None:
         """Drop all checkpoints of the run, and the folder where nothing else is in it."""
         with contextlib.suppress(ConfigError, OSError):
-            for path in (*self._paths(), self.folder / ".partial"):
+            for path in (*self._paths(), self.folder / ".partial", self.folder / INPUTS_FILE):
                 _drop(path)
             self.folder.rmdir()
             self.folder.parent.rmdir()

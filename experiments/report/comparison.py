@@ -28,7 +28,7 @@ from aldsgd.support.commands import call
 from aldsgd.support.errors import ConfigError
 from aldsgd.support.paths import expand_home
 from aldsgd.support.statistics import WHEN, by_seed, mean_interval, paired_by_seed
-from baselines.discovery import source_hash, variant_of
+from baselines.discovery import variant_of
 from experiments.report.captions import brief
 from experiments.report.cells import Cell, Table, Unit
 from experiments.report.headings import MODELS
@@ -199,17 +199,12 @@ def apart(one: Selection, selections: Sequence[Selection]) -> str:
 
 
 def shown(config: Mapping, name: str) -> str:
-    """A field that tells a configuration from others; of a file of the user's whether it was another than it is now."""
+    """A field that tells a configuration from others."""
     if name.endswith("_content"):  # of files that bore the same name
         return f"{name.removesuffix('_content')} files {config[name][:6]}"
     if not name.endswith("_source"):
         return f"{name} {config[name]}"
-    kind = name.removesuffix("_source")
-    try:
-        same_file = source_hash(config["dataset" if kind == "data" else kind]) == config[name]
-    except Exception:  # a file that was removed since, or is broken now
-        same_file = False
-    return "" if same_file else f"earlier {kind} file {config[name][:6]}"
+    return f"{name.removesuffix('_source')} version {config[name][:6]}"
 
 
 def same(a: Mapping, b: Mapping) -> bool:

@@ -1,14 +1,16 @@
 """A run by name: the configuration that keys the store of runs, and what is built from it. Loads no torch."""
 
 import hashlib
+import os
 from collections.abc import Callable, Mapping
 from dataclasses import asdict, dataclass, field, fields, replace
 from functools import lru_cache, partial, wraps
 from itertools import chain
+from pathlib import Path
 from typing import Any
 
 from aldsgd.files.cells import Asked
-from aldsgd.files.data_names import files_hash, own_data
+from aldsgd.files.data_names import files_hash, own_data, table_parts
 from aldsgd.graphs import Topology, parse
 from aldsgd.graphs.links import LINKS, Link
 from aldsgd.method.algorithm import set_same_start
@@ -18,10 +20,12 @@ from aldsgd.records.store import key
 from aldsgd.support import choices
 from aldsgd.support.as_python import digest, tuples
 from aldsgd.support.errors import ConfigError
-from aldsgd.support.paths import user_path
+from aldsgd.support.paths import PATH_PREFIXES, user_path
 from aldsgd.training.options import TrainingOptions
 from baselines import discovery as registry
+from experiments.running.edits import file_of, relevant_edits
 from experiments.running.model_builders import bind_builder
+from experiments.running.users_code import version_of
 
 ROTATIONS = ("uniform", "released")
 #: What every record holds, since the keys of the first runs need it; whatever is not here is recorded where it differs
@@ -40,6 +44,9 @@ class RunConfig(TrainingOptions):
     """Everything that fixes the numbers of one run; clocks, threads and hosting are not among it.
 
     options: of the method and of the core that it wraps, by name; those left out have their defaults.
+    edits: of the built-in code, as from ``aldsgd.support.certified``. Without any, this is a run of the unedited code,
+    whatever the checkout holds; ``experiments.running.present`` gives the run of the code as it is now.
+    full_paths: whether the record holds absolute paths, as it did up to version 0.8, instead of the files' names.
     """
 
     dataset: str = option(
@@ -128,6 +135,8 @@ class RunConfig(TrainingOptions):
         "model; ? as WORKER picks one at random",
     )
     options: Mapping[str, Any] = field(default_factory=dict)
+    edits: tuple[str, ...] = ()
+    full_paths: bool = False
 
     def __getattr__(self, name: str) -> Any:
         """An option of the method, or of one inside it; of some that it lacks, the default."""
@@ -226,10 +235,42 @@ class RunConfig(TrainingOptions):
             found |= chosen.used()
         if not self.uses_graph:
             found["graph"] = None
+        if found.pop("edits", None) and (edits := self._relevant_edits()):
+            found["edits"] = edits
+        if not self.full_paths:
+            found |= {name: short for name, short in self.paths_as_names().items() if found.get(name)}
         found |= self.contents()
-        if "held" in vars(self):  # then it cannot change, and planning thousands of runs asks for it again and again
+        if self.is_held:  # then it cannot change, and planning thousands of runs asks for it again and again
             vars(self)["held_record"] = dict(found)
         return found
+
+    @property
+    def edited_files(self) -> list[str]:
+        """The edited files of this project that matter for the run."""
+        return [file_of(edit) for edit in self._relevant_edits()]
+
+    def _relevant_edits(self) -> tuple[str, ...]:
+        return relevant_edits(
+            self.edits,
+            tuple(entry.name for entry, _ in self.parts) if self.method in registry.METHODS else (self.method,),
+            reads_files=self.dataset != "digits",
+            is_asynchronous=self.virtual or self.parts[0][0].asynchronous,
+        )
+
+    def paths_as_names(self) -> dict[str, str]:
+        """Return the fields and options that hold an absolute path, each with only the file's name in its place."""
+        found = {}
+        for name in ("dataset", "graph", "times", "init"):  # the record has the hash of what these files hold
+            if isinstance(value := getattr(self, name), str) and (short := _without_folder(value)) != value:
+                found[name] = short
+        for name, value in self.options.items():
+            if isinstance(value, str) and os.path.isabs(value):
+                found[name] = f"{Path(value).name} ({digest(value)[:8]})"
+        return found
+
+    @property
+    def is_held(self) -> bool:
+        return "held" in vars(self)
 
     def hold(self) -> None:
         """Keep its key from now on, whatever becomes of the files that names stand for; a copy (``but()``) does not."""
@@ -238,7 +279,7 @@ class RunConfig(TrainingOptions):
     @property
     def data_content(self) -> str | None:
         """Hash of the files that its data are read from, None where their name fixes them."""
-        if "held" in vars(self):
+        if self.is_held:
             return vars(self)["held"].get("data_content")
         if self.dataset.startswith("text:"):
             return file_hash(self.dataset.removeprefix("text:"))
@@ -246,7 +287,7 @@ class RunConfig(TrainingOptions):
 
     def contents(self) -> dict[str, str]:
         """Hashes of what names stand for, where a name alone does not fix it."""
-        if "held" in vars(self):
+        if self.is_held:
             return vars(self)["held"]
         found = {}
         if self.uses_graph and self.graph.startswith("file:"):
@@ -260,10 +301,7 @@ class RunConfig(TrainingOptions):
             found["times_content"] = file_hash(self.times.removeprefix("trace:"))
         if self.init is not None:
             found["init_content"] = file_hash(self.init)
-        for name, value in (("method", self.method), ("model", self.model), ("data", self.dataset)):
-            if ":" in value and not own_data(value):
-                found[f"{name}_source"] = registry.source_hash(value)
-        return found
+        return found | {f"{kind}_source": version_of(name).key_hash for kind, name in named_code(vars(self)).items()}
 
     @property
     def key(self) -> str:
@@ -347,7 +385,7 @@ def _by_option(made: Callable) -> Callable:
     def called(self, *values, options: Mapping[str, Any] | None = None, **named) -> None:
         own = {name: named.pop(name) for name in list(named) if name not in DEFAULTS}
         made(self, *values, **named, options={**(options or {}), **own})
-        if unknown := set(own) - option_names(self.method):
+        if own and (unknown := set(own) - option_names(self.method)):
             raise TypeError(f"{sorted(unknown)[0]!r} is neither a field of a run nor an option of method {self.method}")
 
     return called
@@ -361,7 +399,7 @@ def linked(config: RunConfig, link: str | None) -> RunConfig:
     return config.but(**asdict(LINKS[link])) if link else config
 
 
-NAMES = tuple(f.name for f in fields(RunConfig) if f.name != "options")
+NAMES = tuple(f.name for f in fields(RunConfig) if f.name not in ("options", "full_paths"))
 DEFAULTS = {f.name: f.default for f in fields(RunConfig) if f.name != "options"}
 OPTIONS = frozenset(name for entry in registry.METHODS.values() for name in entry.defaults)
 
@@ -371,11 +409,31 @@ def option_names(method: str) -> frozenset[str]:
     return OPTIONS.union(registry.method(method).defaults)
 
 
+def named_code(record: Mapping) -> dict[str, str]:
+    """Return those of a configuration's "method", "model" and "data" that are given as "module:NAME"."""
+    names = {"method": record.get("method"), "model": record.get("model"), "data": record.get("dataset")}
+    return {kind: name for kind, name in names.items() if isinstance(name, str) and ":" in name and not own_data(name)}
+
+
 def from_record(record: Mapping) -> RunConfig:
-    """The configuration that a record describes; fields that had no effect have their defaults."""
-    known = {name: tuples(value) for name, value in record.items() if name in NAMES and value is not None}
-    names = option_names(record["method"])
-    return RunConfig(**known, options={n: v for n, v in record.items() if n in names and v is not None})
+    """The configuration that a record describes; fields that had no effect have their defaults.
+
+    This imports nothing. Using the result, even for its key, imports the modules in ``named_code(record)``.
+    """
+    given = {name: value for name, value in record.items() if value is not None}
+    known = {name: tuples(value) for name, value in given.items() if name in NAMES}
+    options = {name: given[name] for name in given if name not in NAMES and not name.endswith(("_content", "_source"))}
+    config = RunConfig(**known, options=options)
+    return replace(config, full_paths=True) if config.paths_as_names() else config
+
+
+def _without_folder(value: str) -> str:
+    """Turn "table:/home/me/sales.csv,sold" into "table:sales.csv,sold". A relative path stays as it is."""
+    prefix = next(filter(value.startswith, PATH_PREFIXES), "")
+    if not os.path.isabs(rest := value.removeprefix(prefix)):
+        return value
+    path = table_parts(rest)[0] if prefix == "table:" else rest
+    return prefix + Path(path).name + rest.removeprefix(path)
 
 
 def file_hash(path: str) -> str:

@@ -44,6 +44,7 @@ from experiments.running.forecast import Pace, Stopwatch
 from experiments.running.interrupted import Layout, checkpointed_layout
 from experiments.running.model_builders import gets_data_by_position
 from experiments.running.options import Execution
+from experiments.running.present import check_inputs, inputs_of, note_inputs
 from experiments.running.samples import samples_of
 
 
@@ -88,9 +89,13 @@ def check(config: RunConfig, execution: Execution) -> None:
 def prepare(config: RunConfig, execution: Execution, world: World | None = None) -> Trainer:
     """The run of ``config``, ready to train. Raises ConfigError where what it is made from has changed since it got its
     key; data that were read before count as they were."""
-    held, now = ({**each.contents(), "data_content": None} for each in (config, config.but()))
+    held, now = (
+        {name: found for name, found in each.contents().items() if name.endswith("_content") and name != "data_content"}
+        for each in (config, config.but())
+    )
     if changed := [name.partition("_")[0] for name in held if held[name] != now.get(name)]:
         raise ConfigError(f"the file of its {changed[0]} was changed after the command began; start it again")
+    check_inputs(config)
     build, data, algorithm = parts(config, execution)
     if world is None or world.size == 1:
         return trainer_for(algorithm, build, data, config.settings(execution.device, execution.engine))
@@ -139,6 +144,8 @@ def train_run(
 
         if not world.first(opened):
             return store.load(record)
+        if writer is not None:
+            stack.callback(note_inputs, config, checkpoints_of(store, config).folder)
         stopwatch = Stopwatch(config.epochs * trainer.steps, on_pace, lambda: trainer.seconds_evaluation)
 
         earlier_layout, layout = checkpointed_layout(store, config), Layout(world.size, torch.get_num_threads())
@@ -178,6 +185,7 @@ def train_run(
         faults = distrust.report(trainer.stepper.distrust, result.rows, next(iter(trainer.task.metrics)))
         seconds = trainer.spent + time.perf_counter() - began
         extra = {"processes": world.size, "wire_bytes": wire_bytes, "seconds_total": seconds}
+        extra |= registry.appearance(config.method) | ({"inputs": inputs} if (inputs := inputs_of(config)) else {})
         if writer is not None and made["clean"] and set(trainer.earlier_sources) - {project_digest()}:
             writer.environment["clean"] = False  # other code has trained a part of this run
         run = None if writer is None else writer.finish(told(trainer, execution, faults) | extra)

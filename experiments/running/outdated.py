@@ -13,7 +13,7 @@ from aldsgd.method.algorithm import set_same_start
 from aldsgd.method.step import Meter
 from aldsgd.records.runs import Run
 from aldsgd.support.errors import ConfigError
-from experiments.running.configuration import from_record
+from experiments.running.configuration import from_record, named_code
 from experiments.running.first_exchange import has_outer_step_from_one_model, overcharged
 from experiments.running.model_builders import gets_data_by_position
 
@@ -84,9 +84,11 @@ def sent_plainly(run: Run) -> bool:
     from aldsgd.method.iteration import widths  # only now, since tables load no torch
 
     extra = run.meta["extra"]
+    if "method" in named_code(run.config):  # reading a record must not import what it names
+        return False
     try:
         method = from_record(run.config).algorithm(extra["steps_per_epoch"])
-    except ConfigError:  # the file of its graph or of its method is gone
+    except ConfigError:  # the file of its graph is gone
         return False
     set_same_start(method, False)  # as those versions took it
     row, size = extra["parameters"], 8 if run.config["precision"] == "float64" else 4

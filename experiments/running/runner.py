@@ -22,6 +22,7 @@ from aldsgd.records.provenance import environment
 from aldsgd.records.store import RunStore, check_folder
 from aldsgd.records.writer import Busy
 from aldsgd.support import attempt
+from aldsgd.support.certified import edits
 from aldsgd.support.choices import BY_COLUMN
 from aldsgd.support.errors import ConfigError, package
 from aldsgd.support.pool import avoid_tqdm_semaphore
@@ -40,8 +41,9 @@ from experiments.running.dispatch import (
 from experiments.running.estimate import cores
 from experiments.running.forecast import Forecast, Planned, announce
 from experiments.running.gpus import with_working_gpus
-from experiments.running.options import Execution
+from experiments.running.options import Execution, launched
 from experiments.running.placement import Placement, place
+from experiments.running.present import present
 from experiments.running.same_source import agree_on_source
 from experiments.running.side_by_side import train_in_pool
 from experiments.running.wrapping import wrapped
@@ -66,6 +68,7 @@ def run_experiment(
     Between processes the ranks above 0 end here, because the tables that follow are rank 0's.
     Raises ConfigError before any training where a configuration, the data or the results folder cannot be used.
     """
+    entries = as_present(entries, execution)
     store = train_missing(session, name, entries, execution, preset)
     listed = [(label, seed, config.record()) for label, seed, config in entries]
     write_experiment(execution.results, name, preset, listed, conditions)
@@ -93,7 +96,7 @@ def train_missing(
     prior: returns the expected seconds of a run.
     """
     environment()  # notes the commit now, before the user edits the checkout
-    execution = with_working_gpus(execution)
+    execution, entries = with_working_gpus(execution), as_present(entries, execution)
     listed = [*listed, (name, preset)] if preset is not None else listed
     store, forecast = RunStore(execution.results), announce(name, entries, execution, session.presets, prior)
     if select is not None and len(selected := select(entries, execution)) < len(entries):
@@ -143,6 +146,17 @@ def train_missing(
     if world.rank > 0:
         session.end(0)
     return store
+
+
+def as_present(entries: list[Planned], execution: Execution) -> list[Planned]:
+    """Return the entries for the code as it is now, so that edited code never trains under the key of the unedited."""
+    try:
+        configs = present([config for _, _, config in entries], execution.results)
+    except ConfigError:
+        if launched() == 1:
+            raise
+        configs = [replace(config, edits=edits()) for _, _, config in entries]  # the ranks report it once they have met
+    return [(label, seed, config) for (label, seed, _), config in zip(entries, configs, strict=True)]
 
 
 def describe_work(store: RunStore, missing: list[Planned], complete: list[Planned], execution: Execution) -> None:

@@ -1,14 +1,11 @@
 """The samples that a run trains on, loaded once for all runs that have the same."""
 
-import inspect
 import re
-import sys
 import warnings
 from collections.abc import Sequence
 from contextlib import nullcontext
 from dataclasses import replace
 from functools import lru_cache
-from pathlib import Path
 
 from aldsgd.data.datasets import SOURCES, Data, content_hash, load
 from aldsgd.files.cells import Asked
@@ -24,6 +21,7 @@ from aldsgd.workers.virtual_workers import drawing
 from baselines import discovery as registry
 from experiments.running.configuration import RunConfig, from_record
 from experiments.running.options import Execution
+from experiments.running.users_code import version_of
 
 #: By which a module of the user's begins random numbers itself.
 SEEDS = re.compile(rb"seed\w*\(")
@@ -59,8 +57,7 @@ def dataset(
     none. Raises ConfigError where they are others by now."""
     if ":" in name and not own_data(name):
         make = registry.imported(name)
-        module = sys.modules[name.rpartition(":")[0]]
-        seeded = any(map(SEEDS.search, registry.sources(Path(inspect.getfile(module)), module.__name__).values()))
+        seeded = any(map(SEEDS.search, version_of(name).beside.values()))
         # Else the samples would be others in each process, and when a run goes on.
         drawn = nullcontext() if seeded else drawing("own data", FIXED_SEED)
         with registry.of_the_user(f"--data {name} fails"), drawn:
@@ -123,7 +120,12 @@ def started_in_file_order(
     seeds = {seed for _, seed, _ in entries}
     present = listed_runs(store.root, name, preset) if name and preset else []
     listed = [run for entry, run in present if entry["seed"] not in seeds]
-    hashes = [(from_record(run.config), data_hash(run)) for run in listed if run.config["dataset"] in SOURCES]
+    # The samples do not depend on the method, and a custom one would be imported.
+    hashes = [
+        (from_record(run.config | {"method": "dpsgd"}), data_hash(run))
+        for run in listed
+        if run.config["dataset"] in SOURCES
+    ]
     for config in configs:
         run = store.load(record := config.record())
         checkpoints = store.root / "checkpoints" / store.stem(record)

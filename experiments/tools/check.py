@@ -12,6 +12,15 @@ Without FILE, it compares this library with all reference trajectories. After co
 the library, regenerate them:
 
     python -m experiments.tools.check --write results/reference
+
+Commands treat an edit of the library as a change of its numbers, and train again. After an edit that
+changes no number, such as a refactoring, certify it, so that they keep using the recorded runs:
+
+    python -m experiments.tools.check --certify --same-numbers
+
+This compares the reference trajectories first. They cover only 20 steps of a small problem, so
+--same-numbers is your statement that the edit changes no later step, model or data set either.
+Without it, --certify only lists the edited files, and exits with 1 if there are any.
 """
 
 import json
@@ -25,9 +34,12 @@ from typing import Any
 import numpy as np
 
 from aldsgd.support.cache import replace_file
+from aldsgd.support.certified import CERTIFICATE, edits, write_certificate
+from aldsgd.support.commands import call
 from aldsgd.support.errors import ConfigError, brief, checked_numbers, one_line
 from aldsgd.support.installation import folder
 from experiments.running.command import Session, command
+from experiments.running.edits import file_of
 from experiments.running.options import Parser
 
 FOLDER = folder() / "results" / "reference"
@@ -42,7 +54,13 @@ def main(session: Session) -> None:
     p.add_argument(
         "--tolerance", type=float, default=FLOAT32, help=f"largest difference that is ignored (default: {FLOAT32:g})"
     )
+    p.add_argument("--certify", action="store_true", help="list the edited files that decide the numbers of runs")
+    p.add_argument("--same-numbers", action="store_true", help="with --certify, state that the edits change no number")
     options = p.parse_args()
+    if options.same_numbers and not options.certify or options.certify and (options.files or options.write):
+        raise ConfigError("--same-numbers needs --certify, which takes neither a FILE nor --write")
+    if options.certify:
+        return certify(session, same_numbers=options.same_numbers)
     checked_numbers({"--tolerance": options.tolerance})
     if options.write is not None:
         return write(options.write)
@@ -51,6 +69,30 @@ def main(session: Session) -> None:
         print(text)
     if not all(right for _, right in found):
         session.end(1)
+
+
+def certify(session: Session, *, same_numbers: bool) -> None:
+    """Make the present code the unedited code, if the user and the reference trajectories agree that it is."""
+    files = [file_of(edit) for edit in edits(CERTIFICATE)]
+    for file in files:
+        print(f"edited: {file}")
+    if files and not same_numbers:
+        print(f"If these edits change no number at any step, run: {call('check', '--certify', '--same-numbers')}")
+        session.end(1)
+    if files and (methods := changed_trajectories()):
+        print(f"Nothing is certified, because the reference trajectories have changed for {', '.join(methods)}.")
+        session.end(1)
+    if same_numbers:
+        write_certificate(CERTIFICATE)
+    print("all files are certified")
+
+
+def changed_trajectories() -> list[str]:
+    """Return the methods whose models differ from the reference. Their descriptions may differ."""
+    found = beside(FOLDER, read(FOLDER / "problem.json"))
+    return [
+        path.stem for path, made, _ in found if path.exists() and not same(quantities(read(path)), quantities(made))
+    ]
 
 
 def read(path: Path) -> dict[str, Any]:

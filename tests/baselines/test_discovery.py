@@ -1,6 +1,5 @@
 """Methods by name: each is described once, and a user's own are found, described and refused like the others."""
 
-import hashlib
 import importlib
 import sys
 from dataclasses import fields
@@ -16,6 +15,7 @@ from baselines.discovery import from_class
 from experiments.report.inventory import in_python
 from experiments.running.configuration import ALWAYS, NAMES, RunConfig, from_record, option_names
 from experiments.running.run_options import configuration, run_parser
+from experiments.running.users_code import version_of
 from experiments.shared.scales import EVERY
 
 
@@ -97,7 +97,7 @@ def test_a_class_is_a_method_with_its_arguments_as_options(mine):
     config = configuration(run_parser("", words).parse_args(words))
     record = config.record()
     assert (record["rate"], record["kind"], record["slow"], record["graph"]) == (0.25, "other", True, None)
-    assert record["method_source"] == registry.source_hash(name) and len(record["method_source"]) == 16
+    assert record["method_source"] == version_of(name).key_hash and len(record["method_source"]) == 16
     assert config.algorithm(1).n == 8 and from_record(record).record() == record
     assert registry.variant_of(record) == "Slow" and {"rate", "kind"} <= registry.method_fields(record)
     assert registry.look("Slow").color in registry.SPARE
@@ -206,32 +206,6 @@ def test_a_run_is_of_the_source_that_is_loaded(mine, tmp_path):
     assert own.key == first and own.algorithm(1).made_with["k"] == 1  # while a long search goes on
     importlib.reload(sys.modules[name])
     assert own.key != first and own.algorithm(1).made_with["k"] == 22
-
-
-@pytest.mark.parametrize("imported", ["import {0}", "from {0} import rate", "def late():\n    from {0} import rate"])
-def test_what_a_file_imports_from_beside_it_is_part_of_its_source(mine, tmp_path, imported):
-    helper = mine("import numpy\nimport aldsgd\nrate = 0.1")
-    name, keys = mine(imported.format(helper) + slow("n")), set()
-    for rate in ("0.1", "0.25"):
-        (tmp_path / f"{helper}.py").write_text(f"rate = {rate}")
-        registry._SOURCES.clear()  # as in another process
-        keys.add(RunConfig(method=f"{name}:Slow").key)
-    assert len(keys) == 2
-    assert registry.source_hash(alone := mine(slow("n")) + ":Slow") == registry.source_hash(alone)
-    text = (tmp_path / f"{alone.partition(':')[0]}.py").read_bytes()
-    assert registry.source_hash(alone) == hashlib.sha256(text).hexdigest()[:16]  # as it was recorded before
-
-
-def test_the_class_of_a_package_stands_in_its_own_file(tmp_path, monkeypatch):
-    monkeypatch.syspath_prepend(tmp_path)
-    (tmp_path / "packed_method").mkdir()
-    (tmp_path / "packed_method" / "__init__.py").write_text("from .inner import Slow")
-    keys = set()
-    for more in ("", "# changed"):
-        (tmp_path / "packed_method" / "inner.py").write_text(slow("n") + more)
-        registry._SOURCES.clear()
-        keys.add(registry.source_hash("packed_method:Slow"))
-    assert len(keys) == 2
 
 
 @pytest.mark.parametrize(

@@ -10,7 +10,6 @@ from scipy import stats
 
 from aldsgd.records.store import RunStore
 from aldsgd.support.errors import ConfigError
-from baselines.discovery import source_hash
 from experiments.report.comparison import AXES, columns_of, common_end, compared, latest, parsed, select, value_at
 from experiments.report.links import first_reached, mean_at
 from experiments.running.run_options import configuration, run_parser
@@ -342,11 +341,11 @@ def test_versions_of_a_file_are_compared_and_told_apart(tmp_path, monkeypatch):
     (tmp_path / "edited.py").write_text(text)
     write("my_results", "dpsgd_cwa", range(2))
     write("my_results", "dpsgd", range(2))
-    now = source_hash("edited:Edited")
     write("my_results", "edited:Edited", range(2), method_source="0123456789abcdef", dropped=3, k=2)
-    write("my_results", "edited:Edited", range(2), method_source=now, k=2)
+    write("my_results", "edited:Edited", range(2), method_source="fedcba9876543210", k=2)
     assert [selection.name for selection in latest(Path("my_results"))] == [
-        "D-PSGD", "D-PSGD, combine while adapting", "Edited, dropped 3, earlier method file 012345", "Edited"
+        "D-PSGD", "D-PSGD, combine while adapting", "Edited, dropped 3, method version 012345",
+        "Edited, method version fedcba",
     ]  # fmt: skip
 
 

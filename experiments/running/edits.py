@@ -1,0 +1,55 @@
+"""Decide which edits of the built-in code matter for a run, so that editing AL-DSGD does not retrain its baselines."""
+
+import re
+from collections.abc import Sequence
+from functools import cache
+from pathlib import Path
+
+from aldsgd.support import installation, source
+from baselines import discovery
+from experiments.running.imports import imported_files
+
+#: Files that matter only for the methods that import them.
+_METHOD_FILES = ("baselines/", "aldsgd/al_dsgd", "aldsgd/method/leader_")
+#: An import that may stand for any method, since it is resolved only when it runs.
+_INDIRECT_IMPORT = re.compile(
+    rb"^\s*(from aldsgd import|import aldsgd|(from|import) (aldsgd\.)?baselines)", re.MULTILINE
+)
+
+
+def file_of(edit: str) -> str:
+    """Return the file of an entry "FILE:HASH"."""
+    return edit.partition(":")[0]
+
+
+def relevant_edits(
+    edits: Sequence[str], methods: tuple[str, ...], *, reads_files: bool, is_asynchronous: bool
+) -> tuple[str, ...]:
+    """Return the edits that may change the numbers of a run of these methods."""
+
+    def matters(file: str) -> bool:
+        if file.startswith(_METHOD_FILES):
+            used = _files_of(methods)
+            return used is None or file in used
+        if file.startswith("aldsgd/files/"):
+            return reads_files
+        return is_asynchronous or not file.startswith("aldsgd/asynchronous/")
+
+    return tuple(edit for edit in edits if matters(file_of(edit)))
+
+
+@cache
+def _files_of(methods: tuple[str, ...]) -> frozenset[str] | None:
+    """Return the files of these methods and of the methods that they import, or None if they may use any."""
+    if not discovery.METHODS.keys() >= set(methods):
+        return None
+    names = {
+        Path(path).resolve(): name for name, path in source.project_files().items() if name.startswith(_METHOD_FILES)
+    }
+    contents: dict[Path, bytes] = {}
+    for method in methods:
+        first = discovery.file_of(method)
+        contents |= imported_files(first, lambda package: [installation.PACKAGE.parent], names.__contains__)
+    if any(map(_INDIRECT_IMPORT.search, contents.values())):
+        return None
+    return frozenset(names[path] for path in contents)
