@@ -9,7 +9,7 @@ examples:
   python -m experiments.all --preset cpu --data DIR --results my_results
   python -m experiments.all --preset cpu --data DIR --results my_results --only sparsity ablation
 
-On two CPU cores, preset smoke takes about a minute, and cpu and mid take many hours (see docs/commands.md). Preset
+On two CPU cores, preset smoke takes about a minute, and cpu and mid take many hours. Preset
 paper would take years on a GPU, so choose experiments with --only. Afterwards, paper_tables.py prints the tables and
 figures.all draws the figures.
 """
@@ -33,10 +33,10 @@ from experiments.running.configuration import RunConfig
 from experiments.running.estimate import roughly
 from experiments.running.forecast import Forecast, missing_runs
 from experiments.running.gpus import with_working_gpus
-from experiments.running.options import execution, launched, parser
+from experiments.running.options import OWN, execution, launched, parser
 from experiments.running.recorded_times import Clock
 from experiments.shared.rates import NoRate
-from experiments.study.catalogue import paper_studies, studies_of
+from experiments.study.catalogue import default_folder, paper_studies, studies_of
 from experiments.study.definition import Study
 from experiments.study.lookup import Planned
 
@@ -84,22 +84,29 @@ def labelled(entries: Mapping[str, Runs]) -> list[Planned]:
     return training.distinct(runs)
 
 
+def not_recorded(run_list: training.RunList, study: Study, recorded: str) -> training.RunList:
+    """Return the runs that the project's results do not provide. A stored list of runs cannot span two folders."""
+    if study.by_label:
+        return replace(run_list, runs=[]) if run_list.is_stored_in(recorded) else run_list
+    return replace(run_list, runs=training.lacking_runs(run_list.runs, [recorded]))
+
+
 def summary(
-    entries: Mapping[str, Runs], tasks: Runs, store: RunStore, clock: Callable[[RunConfig], float], jobs: int
+    totals: Mapping[str, int], entries: Mapping[str, Runs], tasks: Runs, clock: Callable[[RunConfig], float], jobs: int
 ) -> str:
-    """A line per experiment, runs complete and left, and the time that its ``tasks`` will take."""
-    lines = []
+    """Return a line per experiment: how many of its runs are complete, and the time that its ``tasks`` will take."""
+    lines, missing = [], {config.key for _, _, config in tasks}
     for name, runs in entries.items():
-        left = sum(store.load(config.record()) is None for _, _, config in runs)
+        left = sum(config.key in missing for _, _, config in runs)
         seconds = sum(clock(config) for label, _, config in tasks if label.startswith(f"{name}: "))
-        share = f"{len(runs) - left} of {len(runs)} runs"
+        share = f"{totals[name] - left} of {totals[name]} runs"
         needed = f"about {roughly(seconds / jobs)} to go" if seconds else "  trained with those above"
         lines.append(f"  {name:20s} {share:>18s}   " + (needed if left else ""))
     return "\n".join(line.rstrip() for line in lines)
 
 
 def main(session: Session) -> None:
-    arguments = parser(__doc__, None, jobs=True)
+    arguments = parser(__doc__, None, jobs=True, folder=OWN)
     arguments.add_argument(
         "--paper", action="store_true", help="train only the runs of the paper's six tables; --preset gives their size"
     )
@@ -112,27 +119,37 @@ def main(session: Session) -> None:
         raise ConfigError(
             "under a launcher, every process would train all runs: start this command without one, and use --jobs"
         )
-    how = execution(options) if options.list else with_working_gpus(execution(options))
+    how = execution(options, training.own_folder(options.preset))
+    how = how if options.list else with_working_gpus(how)
     if not how.all_cores:
         how = replace(how, threads=how.threads or 1)  # its runs are in a pool even with --jobs 1
     store = RunStore(how.results)
-    plans, notes = plan_commands(select_commands(options.only, paper=options.paper), options, str(how.results))
+    commands = select_commands(options.only, paper=options.paper)
+    plans, notes = plan_commands(commands, options, str(how.results))
     paper = {study.output for study in paper_studies()}
     run_lists = sorted((each for own in plans.values() for each in own), key=lambda each: each.name not in paper)
-    runs = labelled({each.name: each.runs for each in run_lists})
-    print_heading(options.preset, [config for _, _, config in runs], plans)
+    configs = [config for _, _, config in labelled({each.name: each.runs for each in run_lists})]
+    print_heading(options.preset, configs, plans)
 
-    missing, clock = missing_runs(store, runs), Clock(store, replace(how, threads=how.threads or 1))
+    totals = {each.name: len(training.distinct(each.runs)) for each in run_lists}
+    folders = [str(how.results)]
+    if training.reuses_recorded_runs(options, how):
+        folders.insert(0, default_folder())
+        studies = {study.output: study for own in commands.values() for study in own}
+        run_lists = [not_recorded(each, studies[each.name], folders[0]) for each in run_lists]
+    runs = labelled({each.name: each.runs for each in run_lists})
+    missing, clock = missing_runs(store, runs), Clock(RunStore(folders[0]), replace(how, threads=how.threads or 1))
     entries = {each.name: training.distinct(each.runs) for each in run_lists}
     forecast = Forecast(missing, how, prior=clock)
-    lines = summary(entries, missing, store, forecast.expected, forecast.execution.jobs)
-    print(*notes, f"Results in {how.results}:", lines, sep="\n")
+    lines = summary(totals, entries, missing, forecast.expected, forecast.execution.jobs)
+    print(*notes, f"Results in {' and '.join(folders)}:", lines, sep="\n")
     if options.list or not missing:
         forecast.announce()
     if options.list or not runs:
         return
     # The paper's tables find their runs without a list, so a command that trains nothing does not add one.
-    lists = [own[-1] for own in plans.values() if missing or own[-1].name not in paper]
+    last = {own[-1].name for own in plans.values()}
+    lists = [each for each in run_lists if each.name in last and (missing or each.name not in paper)]
     training.train(session, "all", runs, how, lists=lists, list_if_interrupted=True, isolate=True, prior=clock)
 
 

@@ -8,7 +8,7 @@
 The same command resumes after an interruption. Stages 10 to 14 come first and hold the runs behind the
 tables of main_result, final_accuracy, convergence, sparsity, communication and ablation. A run that
 several tables share is trained once. At preset paper, stages 1 to 9 follow with a few additional
-configurations. This script and those tables still use the runs stored by earlier versions of the script.
+configurations.
 
 No run has been timed on a GPU yet. We expect 5 minutes or less per run of the narrow ResNet-50 on an
 H200. --precision tf32 or bf16 produces separate runs, which the tables do not use. Given three or more
@@ -33,35 +33,13 @@ from experiments.cli.heading import print_heading
 from experiments.cli.paper_plan import PRESETS, SCRIPT_STAGES, SCRIPTS, STAGES, Line, grid, prepare_weights
 from experiments.running.command import Session, command
 from experiments.running.gpus import with_working_gpus
-from experiments.running.options import Execution, Parser, execution, parser
-from experiments.study.catalogue import RESULTS, default_folder
+from experiments.running.options import OWN, Execution, Parser, execution, parser
+from experiments.study.catalogue import default_folder
 from experiments.study.lookup import Planned, as_stored
-
-#: The third release numbered the stages in their order: that number -> the number in all other releases.
-COUNTED = {place: stage.number for place, stage in enumerate(STAGES, 1)}
-
-
-def meant(options: argparse.Namespace) -> list[int] | None:
-    """Return the stages that a command names, with a note where the third release had other numbers for them."""
-    if options.stages is None:
-        return None
-    stages = options.stages
-    if not {*stages} <= {*COUNTED, *SCRIPT_STAGES}:
-        raise ConfigError(f"--stages are numbers from 1 to {max(SCRIPT_STAGES)}")
-    if {*stages} & {*SCRIPT_STAGES} or {*stages} == {*COUNTED}:
-        return stages
-    renumbered = [COUNTED[number] for number in stages]
-    advice = f"for those of the third release write --stages {' '.join(map(str, renumbered))}"
-    # The command of that release's docs/clusters.md, which no other release showed.
-    if (stages, [*(options.seeds or ())], options.precision) == ([2, 5], [0, 1, 2], "bf16"):
-        stages, advice = renumbered, "these were 2 and 5 in the third release; for today's write --stages 5 2"
-    titles = "; ".join(f"{stage.number} is {stage.title}" for stage in STAGES if stage.number in stages)
-    print(f"note: stage {titles} ({advice})", file=sys.stderr)
-    return stages
 
 
 def make_parser() -> Parser:
-    arguments = parser(__doc__, None, preset="paper", jobs=True, presets=PRESETS)
+    arguments = parser(__doc__, None, preset="paper", jobs=True, folder=OWN, presets=PRESETS)
     arguments.add_argument("--stages", type=int, nargs="+", metavar="STAGE", help="only these stages; see --list")
     arguments.add_argument(
         "--precision",
@@ -100,31 +78,35 @@ def grid_list(options: argparse.Namespace, folder: str) -> training.RunList:
     return training.RunList("paper_grid", options.preset, runs, only_complete=True)
 
 
-def train(session: Session, lines: list[Line], options: argparse.Namespace, how: Execution) -> None:
-    runs, lists = grid_runs(lines, str(how.results)), [grid_list(options, str(how.results))]
+def train(
+    session: Session, lines: list[Line], options: argparse.Namespace, how: Execution, recorded: list[str]
+) -> None:
+    """Train the runs that neither the results folder nor the ``recorded`` folders have."""
+    runs = training.lacking_runs(grid_runs(lines, str(how.results)), recorded)
+    lists = [grid_list(options, str(how.results))]
     training.train(session, "paper_grid", runs, how, lists=lists, list_if_interrupted=True, skip_absent_data=True)
 
 
 def main(session: Session) -> None:
     options = make_parser().parse_args()
-    how = execution(options)
-    folder = str(how.results)
-    lines = grid(options.preset, options.compare or options.precision, meant(options), options.link)
+    how = execution(options, training.own_folder(options.preset))
+    if not {*(options.stages or ())} <= {*SCRIPT_STAGES, *(stage.number for stage in STAGES)}:
+        raise ConfigError(f"--stages are numbers from 1 to {max(SCRIPT_STAGES)}")
+    lines = grid(options.preset, options.compare or options.precision, options.stages, options.link)
     if options.seeds is not None:
         lines = [line for line in lines if line[2].seed in options.seeds]
     if not lines:
         raise ConfigError("no run of the grid has these stages and seeds; see --list")
-    if options.list and not options.results and folder == RESULTS:
-        folder = default_folder()  # an installation brings the recorded runs
     if options.prepare:
         return prepare(lines, how)
-    if options.compare:
-        return print(comparison(lines, options.compare, RunStore(folder)))
+    if options.compare:  # runs from another machine would differ in more than their precision
+        return print(comparison(lines, options.compare, RunStore(how.results)))
+    recorded = [default_folder()] if training.reuses_recorded_runs(options, how) else []
     how = how if options.list else with_working_gpus(how)
     print_heading(options.preset, [config for _, _, config in lines], SCRIPTS)
     if not options.list:
-        train(session, lines, options, how)
-    print(listing(lines, RunStore(folder), options))
+        train(session, lines, options, how, recorded)
+    print(listing(lines, [str(how.results), *recorded], options))
 
 
 if __name__ == "__main__":

@@ -136,7 +136,7 @@ def selected(results: Path, request: str) -> list[Draw]:
 def shares_only_some_runs(results: Path, name: str) -> bool:
     """Return whether the figure ``runs`` says more than a study's own, which would have no complete comparison."""
     study = study_named(name)
-    if study.fixed or holds_committed_runs(results) or not unlisted_runs(results):
+    if study.by_label or holds_committed_runs(results) or not unlisted_runs(results):
         return False
     loaded = study.load(results)
     return not loaded.listed and not any(all(row.runs for row in rows) for rows in loaded.groups)

@@ -9,7 +9,7 @@ from pathlib import Path
 from typing import Any
 
 from experiments.study.definition import Study
-from experiments.study.results import Recorded
+from experiments.study.results import Results
 from figures import style
 from figures.common import against_bytes, overview
 
@@ -47,8 +47,8 @@ ALIKE = {
 def draw_functions(study: Study, preset: str = "") -> list[Draw]:
     """Return the functions that draw a study. With a preset, return only those that can select one."""
     modules = [import_module(module) for module in study.figures]
-    functions = [module.draw if study.fixed else replace(module.FIGURE, study=study.name).draw for module in modules]
-    if study.fixed and (study.output in ALIKE or not functions):
+    functions = [module.draw if study.by_label else replace(module.FIGURE, study=study.name).draw for module in modules]
+    if study.by_label and (study.output in ALIKE or not functions):
         functions.append(partial(ALIKE.get(study.output, overview), name=study.output))
     if not preset:
         return functions
@@ -59,9 +59,9 @@ def selects_preset(draw: Draw) -> bool:
     return "preset" in signature(draw, follow_wrapped=False).parameters
 
 
-def save_figures(study: Study, recorded: Recorded, stem: Path, width: float = style.PAGE_WIDTH) -> list[Path]:
+def save_figures(study: Study, recorded: Results, stem: Path, width: float = style.PAGE_WIDTH) -> list[Path]:
     """Draw the runs that a script has loaded, which may have changed settings, and return the files written."""
-    if study.fixed:
+    if study.by_label:
         functions = draw_functions(study, recorded.name.partition(".")[2])
         return [path for draw in functions for path in draw(recorded.folder, stem.parent, width)]
     return [path for module in study.figures for path in import_module(module).FIGURE.save(recorded, stem, width)]

@@ -118,7 +118,7 @@ def test_the_registry_lists_every_script_with_its_tables_and_figures():
     runnable = runnable_modules("experiments") - parts_of_bench - one_file_studies
     assert {script.module for script in scripts} == runnable | {"paper_tables", "figures.all"}
     for script in scripts:
-        declared = [study.output for study in studies_of(script.name) if not study.fixed]
+        declared = [study.output for study in studies_of(script.name) if not study.by_label]
         assert list(script.tables) == [*declared, *vars(import_module(script.report)).get("TABLES", ())], script.name
     drawing = {module for script in registry().values() for module in script.figures}
     assert drawing == runnable_modules("figures") - {"figures.all"}

@@ -1,5 +1,7 @@
 """Train on the datasets that are there when a script needs several, such as CIFAR-10 and CIFAR-100."""
 
+import os
+import re
 import warnings
 from collections.abc import Sequence
 from pathlib import Path
@@ -10,20 +12,25 @@ from experiments.study.lookup import Planned, find_runs
 from experiments.study.overrides import LARGE_IMAGE_SETS
 
 
+def is_absent_data(error: ConfigError) -> bool:
+    return re.match(r"no \S+ data in ", str(error)) is not None
+
+
 def check_data_folder(entries: Sequence[Planned], execution: Execution) -> None:
-    """Raise ConfigError if every dataset has runs to train from a ``--data`` folder that does not exist.
+    """Raise ConfigError if every dataset has runs to train from a data folder that does not exist.
 
     This needs no torch, so it can precede the estimate of time. Several processes leave the error to the runner, which
     ends all of them together.
     """
-    if not execution.data or execution.download or launched() > 1 or Path(execution.data).expanduser().exists():
+    folder = execution.data or os.environ.get("ALDSGD_DATA") or "data"
+    if execution.download or launched() > 1 or Path(folder).expanduser().exists():
         return
     configs = [config for _, _, config in entries]
     runs = find_runs(configs, [str(execution.results)])
     needed = {config.dataset for config, run in zip(configs, runs, strict=True) if run is None}
     if configs and all(config.dataset in needed and config.dataset in LARGE_IMAGE_SETS for config in configs):
         raise ConfigError(
-            f"no {configs[0].dataset} data in {execution.data}: the folder does not exist; add --download to create "
+            f"no {configs[0].dataset} data in {folder}: the folder does not exist; add --download to create "
             "it, or name another folder with --data"
         )
 

@@ -2,26 +2,26 @@
 
 from collections.abc import Sequence
 
-from experiments.cli.override_options import add_override_options
+from experiments.cli.override_options import add_method_options, add_override_options
 from experiments.running.options import OWN, RECORDED, Parser, add_wide, parser, positive
 from experiments.study.definition import Study
-from figures.options import PAGE_WIDTH
+from figures.options import add_style_options
 
 #: Where the paper's scripts write their figures by default.
 FIGURE_FOLDER = "my_figures"
 DEFAULT_PRESET = "the largest one that has results; with --data, mid; to train with --results or changed settings, cpu"
 
 
-def make_parser(studies: Sequence[Study], description: str) -> Parser:
-    """Return the parser of a command that consists of these studies."""
+def make_parser(studies: Sequence[Study], description: str, given: Sequence[str] = ()) -> Parser:
+    """Return the parser of a command that consists of these studies, with the options of the methods ``given``."""
     study, *extended = studies
-    arguments = parser(description, None, preset=RECORDED, jobs=True, presets=study.seeds)
-    arguments.set_defaults(details=False, workers=None, figure_width=PAGE_WIDTH)
-    if not study.fixed:
-        preset = arguments._option_string_actions["--preset"]
-        preset.help = str(preset.help).replace(RECORDED, DEFAULT_PRESET)
+    arguments = parser(description, None, preset=RECORDED, jobs=True, folder=OWN, presets=study.seeds)
+    arguments.set_defaults(details=False, workers=None)
+    preset = arguments._option_string_actions["--preset"]
+    preset.help = str(preset.help).replace(RECORDED, DEFAULT_PRESET)
+    if not study.by_label:
         add_override_options(arguments)
-    if studies[-1].fixed:
+    if studies[-1].by_label:
         arguments.add_argument(
             "--workers",
             type=positive,
@@ -34,9 +34,12 @@ def make_parser(studies: Sequence[Study], description: str) -> Parser:
     output.add_argument(
         "--list", action="store_true", help="list the runs and whether they are recorded; train nothing"
     )
-    default = "write neither" if study.fixed else f"that of --results, else {FIGURE_FOLDER}"
+    default = "write neither" if study.by_label else f"that of --results, else {FIGURE_FOLDER}"
     output.add_argument("--out", metavar="DIR", help=f"folder for the figure and the LaTeX table (default: {default})")
     if extended:
         output.add_argument("--details", action="store_true", help="also print the table of the extended study")
     add_wide(arguments)
+    if not study.by_label:
+        add_method_options(arguments, given)
+    add_style_options(arguments)
     return arguments

@@ -1,9 +1,10 @@
-"""Decide whether a command line trains or only shows results, and at which preset.
+"""When a command trains, and at which preset.
 
-Data that merely exists, in ``$ALDSGD_DATA`` or ``./data``, starts only a preset that the command line names.
+A command trains the missing runs of its preset and then shows them. ``--show`` and ``--list`` skip the training.
+``$ALDSGD_DATA`` and ``./data`` only say where the data is, and never affect this decision.
 """
 
-from dataclasses import dataclass
+from argparse import Namespace
 from enum import Enum
 
 
@@ -14,40 +15,32 @@ class Action(Enum):
     TRAIN = "train"
 
 
-@dataclass(frozen=True, kw_only=True)
-class Situation:
-    """What the decision depends on.
+def names_data(options: Namespace) -> bool:
+    return bool(options.data or options.download)
 
-    Attributes:
-        preset: The value of ``--preset``.
-        recorded: That preset if the results folder has runs of it. Without ``--preset``, the largest preset that has.
-        usual: The preset that ``--data`` trains in the default folder.
-        names_data: Whether ``--data`` or ``--download`` is given.
-        names_folder: Whether ``--results`` is given.
-        finds_data: Whether the data may be found without these options.
-        needs_new_runs: Whether the command asks for something that the recorded runs cannot give.
-        unfinished: Whether training at preset cpu was started in the folder, and should be resumed.
+
+def preset_to_train(options: Namespace, *, usual: str, needs_new_runs: bool, is_recorded: bool) -> str | None:
+    """Return the preset that a command line trains, or None if it only asks for what is recorded.
+
+    Args:
+        options: The command line.
+        usual: The preset that ``--data`` trains.
+        needs_new_runs: Whether the command changes a setting, or asks for something that only training gives.
+        is_recorded: Whether the results folder has runs of the requested seeds, and no interrupted run.
     """
-
-    preset: str | None = None
-    recorded: str | None = None
-    usual: str = "mid"
-    names_data: bool = False
-    names_folder: bool = False
-    finds_data: bool = False
-    needs_new_runs: bool = False
-    unfinished: bool = False
+    if options.preset:
+        return options.preset
+    if needs_new_runs:
+        return "cpu"
+    if names_data(options):
+        return "cpu" if options.results else usual
+    return None if is_recorded else "cpu"
 
 
-def decide(situation: Situation) -> tuple[Action, str]:
-    """Return the action and the preset. ``--list`` and ``--show`` replace the action."""
-    empty_folder = situation.names_folder and situation.recorded is None
-    if situation.preset:
-        # Runs of preset long take hours, so that preset also needs --data or --results.
-        starts = situation.finds_data and (situation.preset != "long" or situation.names_folder)
-        return Action.TRAIN if situation.names_data or empty_folder or starts else Action.SHOW, situation.preset
-    if situation.needs_new_runs or empty_folder or (situation.names_folder and situation.unfinished):
-        return Action.TRAIN, "cpu"
-    if situation.names_data:
-        return Action.TRAIN, "cpu" if situation.names_folder else situation.usual
-    return Action.SHOW, situation.recorded or situation.usual
+def action_of(options: Namespace, preset: str | None) -> Action:
+    """Return what a command does, given the result of ``preset_to_train``."""
+    if options.list:
+        return Action.LIST
+    # A run of preset long takes hours, so --preset alone does not start it.
+    held_back = preset == "long" and not (names_data(options) or options.results)
+    return Action.SHOW if options.show or preset is None or held_back else Action.TRAIN

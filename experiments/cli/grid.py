@@ -30,13 +30,14 @@ def stage_heading(stage: int, options: Namespace) -> str:
     return f"stage {stage}{title}: {call('paper_grid', *words, results=options.results or 'results')}"
 
 
-def listing(lines: Sequence[Line], store: RunStore, options: Namespace) -> str:
+def listing(lines: Sequence[Line], folders: Sequence[str], options: Namespace) -> str:
     """Return the command of each stage, and the minutes on a GPU, the accuracies and the device of each run."""
     width = max(len(label) for _, label, _ in lines)
-    runs = find_runs([config for _, _, config in lines], [store.root])
+    runs = find_runs([config for _, _, config in lines], folders)
+    own_runs = find_runs([config for _, _, config in lines], folders[:1])
     printed = [f"{'run':{width}} seed precision  GPU minutes   worst average  on"]
     previous_stage = None
-    for (stage, label, config), run in zip(lines, runs, strict=True):
+    for (stage, label, config), run, own in zip(lines, runs, own_runs, strict=True):
         if stage != previous_stage:
             printed.append(stage_heading(stage, options))
             previous_stage = stage
@@ -46,6 +47,7 @@ def listing(lines: Sequence[Line], store: RunStore, options: Namespace) -> str:
         if run is not None:
             device = run.meta["environment"]["hardware"]["device"] or "cpu"
             outcome = f"{run.final['worst_accuracy']:6.4f} {run.final['averaged_accuracy']:7.4f}  {device}"
+            outcome += "" if own else " (project's run)"
         printed.append(f"{label:{width}} {config.seed:4d} {config.precision:9s} {duration:>12s}  {outcome}")
     missing = sum(run is None for run in runs)
     return "\n".join([*printed, f"{len(runs)} runs: {len(runs) - missing} recorded, {missing} missing"])

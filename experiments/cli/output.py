@@ -4,26 +4,43 @@ import hashlib
 import re
 import sys
 from collections.abc import Callable, Iterable, Mapping, Sequence
+from dataclasses import dataclass
 from functools import partial
 from pathlib import Path
+from typing import TYPE_CHECKING
 
 from aldsgd.records.runs import write
-from aldsgd.support.commands import call
 from aldsgd.support.errors import ConfigError, amount
-from experiments.cli.arguments import FIGURE_FOLDER
 from experiments.report.cells import Table
 from experiments.report.layouts import LAYOUTS, layout, to_csv, to_latex
-from experiments.report.paper.effect import effect_table
 from experiments.report.paper.sparsity import degree_name
 from experiments.report.paper.wording import group_name, omitted_note, setting
 from experiments.running.wrapping import wrapped
 from experiments.study.definition import Study
-from experiments.study.lookup import Planned, find_runs
-from experiments.study.results import Recorded, Results
+from experiments.study.lookup import Planned
+from experiments.study.results import Results
 from figures.options import PAGE_WIDTH
+
+if TYPE_CHECKING:
+    from experiments.study.sweep import Sweep
 
 MAX_SUFFIX = 90
 WITHOUT_DATA = "To try it without any download, use --preset cpu --dataset digits"
+
+
+@dataclass(frozen=True, kw_only=True)
+class Destination:
+    """How tables are printed, and where they are written with their figures.
+
+    Attributes:
+        folder: The folder of the files. With None, nothing is written.
+        strict: Whether the user asked for the files. Otherwise a failure to write them is only a warning.
+    """
+
+    folder: Path | None
+    strict: bool = False
+    wide: bool | None = None
+    width: float = PAGE_WIDTH
 
 
 def print_paragraphs(paragraphs: Iterable[str]) -> None:
@@ -32,29 +49,29 @@ def print_paragraphs(paragraphs: Iterable[str]) -> None:
         print(f"{wrapped(paragraph)}\n")
 
 
-def file_stem(study: Study, results: Results) -> str:
+def file_stem(name: str, results: Results) -> str:
     """Return the name of the output files. It holds the preset, changes and seeds, so that none replaces another."""
     seeds = ["--seeds", *map(str, results.chosen_seeds)] if results.chosen_seeds else []
     arguments = " ".join([results.changes, *seeds]).strip()
     changes = re.sub(r"[^A-Za-z0-9.-]+", "_", arguments.replace("--", "")).strip("_")
     if len(changes) > MAX_SUFFIX or ":" in arguments:
         changes = f"changed_{hashlib.sha256(arguments.encode()).hexdigest()[:8]}"
-    return "_".join(filter(None, (study.output, results.preset, changes)))
+    return "_".join(filter(None, (name, results.preset, changes)))
 
 
-def write_files(study: Study, results: Recorded, table: Table, folder: Path, width: float = PAGE_WIDTH) -> list[Path]:
+def write_files(study: Study, results: Results, table: Table, folder: Path, width: float = PAGE_WIDTH) -> list[Path]:
     """Write the figures and the LaTeX table, and return their paths."""
     from figures.catalogue import save_figures  # only here, since it loads matplotlib
 
-    stem = folder / (file_stem(study, results) if isinstance(results, Results) else results.name)
+    stem = folder / (results.name if study.by_label else file_stem(study.output, results))
     return _write_beside(stem, save_figures(study, results, stem, width), {".tex": to_latex(table, label=study.output)})
 
 
-def _write_effect(changed: Results, defaults: Results, table: Table, stem: Path, width: float) -> list[Path]:
+def _write_effect(sweep: "Sweep", table: Table, stem: Path, width: float) -> list[Path]:
     from figures.paper.effect import save_effect  # only here, since it loads matplotlib
 
     texts = {".tex": to_latex(table, label=stem.name), ".csv": to_csv(table)}
-    return _write_beside(stem, save_effect(changed, defaults, stem, width), texts)
+    return _write_beside(stem, save_effect(sweep, stem, width), texts)
 
 
 def _write_beside(stem: Path, figures: Sequence[Path], texts: Mapping[str, str]) -> list[Path]:
@@ -77,17 +94,20 @@ def _report_files(write_them: Callable[[], list[Path]], *, strict: bool) -> None
         print("", *(f"wrote {path}" for path in paths), sep="\n", file=sys.stderr, flush=True)
 
 
-def show_effect(
-    study: Study, changed: Results, defaults: Results, *, wide: bool | None, out: str | None, strict: bool, width: float
-) -> bool:
-    """Print the table of a changed setting, and write it with its figure. Return whether any run was compared."""
-    if (table := effect_table(changed, defaults)) is None:
-        return False
+def show_effect(sweep: "Sweep", name: str, destination: Destination) -> None:
+    """Print the table of a sweep, and write it with its figure. ``name`` is the stem of the command's files."""
+    from experiments.report.paper.effect import effect_name, effect_table
+
+    table = effect_table(sweep)
+    subject, marker, notes = table.caption.partition(" Setting: ")
     print()
-    print_table(table, wide)
-    stem = Path(out or FIGURE_FOLDER, f"{file_stem(study, changed)}_effect")
-    _report_files(partial(_write_effect, changed, defaults, table, stem, width), strict=strict)
-    return True
+    print_table(table._replace(caption=subject), destination.wide)
+    print(f"\n{wrapped(f'{marker}{notes}'.strip())}", flush=True)
+    if destination.folder is not None:
+        write_them = partial(
+            _write_effect, sweep, table, destination.folder / effect_name(name, sweep), destination.width
+        )
+        _report_files(write_them, strict=destination.strict)
 
 
 def print_table(table: Table, wide: bool | None) -> None:
@@ -104,44 +124,26 @@ def print_with_notes_below(table: Table, results: Results, wide: bool | None) ->
         print(f"\n{wrapped(f'Notes: {notes.strip()}')}", flush=True)
 
 
-def show(
-    study: Study, results: Recorded, *, wide: bool | None, out: str | None, strict: bool, width: float = PAGE_WIDTH
-) -> None:
-    """Print the table and write the files.
-
-    ``strict`` says that the user asked for the files. Otherwise a failure to write them is only a warning, and a fixed
-    study writes none.
-    """
+def show(study: Study, results: Results, destination: Destination) -> None:
+    """Print the table of results that have runs, and write its files."""
     try:
         table = study.table(results)
     except ImportError as error:
         print(f"The runs are stored. Their table needs {error.name}, which is not installed here.")
         return
-    if not isinstance(results, Results):
-        print_table(table, wide)
-    elif results.has_runs:
-        print_with_notes_below(table, results, wide)
-    if not results.has_runs or (study.fixed and not strict):
-        return
-    _report_files(partial(write_files, study, results, table, Path(out or FIGURE_FOLDER), width), strict=strict)
+    if study.by_label:
+        print_table(table, destination.wide)
+    else:
+        print_with_notes_below(table, results, destination.wide)
+    if destination.folder is not None:
+        write_them = partial(write_files, study, results, table, destination.folder, destination.width)
+        _report_files(write_them, strict=destination.strict)
 
 
-def missing_runs(results: Results, training_command: str) -> str:
+def missing_runs(count: int, preset: str, training_command: str) -> str:
     """Say how many runs are not recorded yet, and how to get them."""
-    total = amount(len(results.missing()), "run")
-    summary = f"Not recorded yet at preset {results.preset}: {total}. To train (or to list, with --list), run:"
-    lines = [wrapped(summary), f"  {training_command}"]
-    if not results.has_runs:
-        lines += ["Add --download if DIR does not have the data.", WITHOUT_DATA]
-    return "\n".join(lines)
-
-
-def missing_long_runs(name: str, missing: Sequence[Planned]) -> str:
-    """Name the missing runs of preset long one by one, since each takes hours."""
-    return (
-        f"not recorded yet: {'; '.join(f'{label}, seed {seed}' for label, seed, _ in missing)}\n"
-        f"{call(name, '--preset', 'long', '--data', 'DIR')} trains them in this order; each run takes hours"
-    )
+    summary = f"Not recorded yet at preset {preset}: {amount(count, 'run')}. To train (or to list, with --list), run:"
+    return f"{wrapped(summary)}\n  {training_command}"
 
 
 def sections_of(results: Results) -> dict[str, list[Planned]]:
@@ -155,20 +157,19 @@ def sections_of(results: Results) -> dict[str, list[Planned]]:
 
 
 def format_plan(
-    title: str, sections: Mapping[str, Sequence[Planned]], extended: Sequence[Planned], folders: Sequence[str]
+    title: str, sections: Mapping[str, Sequence[Planned]], extended: Sequence[Planned], missing: set[str]
 ) -> str:
     """Return one line per run, with its status, key, seed and label, and a last line that counts them."""
     keys = {config.key for runs in sections.values() for _, _, config in runs}
     if extended := [run for run in extended if run[2].key not in keys]:
         sections = {**sections, "Extended study, for --details": extended}
-    lines, missing = [], set()
+    lines = []
     for heading, runs in sections.items():
         lines.append(f"{heading}:")
-        for (label, seed, config), found in zip(runs, find_runs([run[2] for run in runs], folders), strict=True):
-            lines.append(f"  {'recorded' if found else 'missing':8}  {config.key}  seed {seed:<2}  {label}")
-            if not found:
-                missing.add(config.key)
+        for label, seed, config in runs:
+            status = "missing" if config.key in missing else "recorded"
+            lines.append(f"  {status:8}  {config.key}  seed {seed:<2}  {label}")
     summary = f"{title}: {amount(len(keys), 'run')}, {len(missing & keys)} missing."
-    if extended:
-        summary += f" Extended study: {len({run[2].key for run in extended})} more, {len(missing - keys)} missing."
+    if more := {config.key for _, _, config in extended}:
+        summary += f" Extended study: {len(more)} more, {len(missing & more)} missing."
     return "\n".join([*lines, summary])

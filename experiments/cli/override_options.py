@@ -2,12 +2,13 @@
 
 import argparse
 from collections.abc import Sequence
-from dataclasses import fields
+from dataclasses import Field, fields
 from typing import Any, get_type_hints
 
 from aldsgd.support import choices
 from aldsgd.support.errors import ConfigError
 from baselines import discovery
+from experiments.cli.sweep_options import accept_several, is_numeric
 from experiments.running.configuration import NAMES, RunConfig
 from experiments.running.options import Parser, add_fields, add_option, finite, read_fields
 from experiments.study.overrides import COEFFICIENTS, LARGE_IMAGE_SETS, PAPER_METHODS, USUAL_RANGE, Overrides, flag_of
@@ -17,7 +18,17 @@ DATASETS = (*LARGE_IMAGE_SETS, "digits")
 MODELS = tuple(name for name in choices.MODELS if name not in ("gru", "gpt"))
 MAX_EPOCHS = 100_000
 #: The fields of a run that are set as in ``experiments.run``.
-SETTINGS = ("graph", "split", "dirichlet_alpha", "min_shard", "momentum", "nesterov", "batch")
+SETTINGS = (
+    "graph",
+    "graph_order",
+    "split",
+    "dirichlet_alpha",
+    "min_shard",
+    "momentum",
+    "nesterov",
+    "batch",
+    "start_scaled",
+)
 
 
 def number(text: str) -> float:
@@ -29,9 +40,10 @@ def add_override_options(parser: argparse.ArgumentParser) -> None:
     """Add the options that ``read_overrides`` reads."""
     group = parser.add_argument_group(
         "changed settings",
-        "Changing a setting trains new runs. They are stored in my_results, the table and the figure\n"
-        "name the change, and the recorded results stay as they are. Without --data, --preset,\n"
-        "$ALDSGD_DATA or a folder ./data, they are trained on the bundled digits, with three seeds.\n"
+        "Changing a setting trains new runs, which are stored in my_results, and compares them with the\n"
+        "default. A number can be given several values, as in --lambda-n 0 0.1 0.4; two such settings\n"
+        "give a heat map. Without --preset, --data or --dataset, the bundled digits are used, with\n"
+        "three seeds.\n"
         f"AL-DSGD's {USUAL_RANGE}.",
     )
     group.add_argument(
@@ -68,6 +80,8 @@ def read_overrides(options: argparse.Namespace) -> Overrides:
             raise ConfigError(f"--{flag} {value!r} is not available here; choose one of: {', '.join(known)}")
     methods = list(dict.fromkeys(map(read_method, options.methods))) if options.methods else None
     settings = argparse.Namespace(**{name: getattr(options, name, None) for name in SETTINGS})
+    if settings.dirichlet_alpha is not None:
+        settings.split = settings.split or "dirichlet"
     return Overrides(
         methods=methods,
         dataset=options.dataset,
@@ -98,27 +112,45 @@ def other_methods(names: Sequence[str] | None) -> list[str]:
     return [name for name in map(read_method, names or ()) if name not in PAPER_METHODS]
 
 
+def _method_fields(methods: Sequence[str] | None) -> dict[str, tuple[str, Field[Any], Any]]:
+    """Return name -> (method, field, type) of every option of the added methods, and the numeric ones of the paper's.
+
+    The coefficients of AL-DSGD are left out, because they have options of their own.
+    """
+    found: dict[str, tuple[str, Field[Any], Any]] = {}
+    added = other_methods(methods)
+    for method in (*added, "aldsgd", "matcha"):
+        described = discovery.method(method).options
+        hints = get_type_hints(described)
+        for field in fields(described):
+            is_offered = "help" in field.metadata and (method in added or is_numeric(hints[field.name]))
+            if is_offered and field.name not in COEFFICIENTS:
+                found.setdefault(field.name, (method, field, hints[field.name]))
+    return found
+
+
 def add_method_options(parser: argparse.ArgumentParser, arguments: Sequence[str]) -> None:
-    """Add the options of the methods that ``--methods`` adds in these command-line arguments."""
+    """Add the options of the methods, including those that ``--methods`` adds in these command-line arguments.
+
+    Then let every numeric setting take several values.
+    """
     scanner = Parser(add_help=False)
     scanner.add_argument("--methods", nargs="*")
-    added = set(COEFFICIENTS)
-    for name in other_methods(scanner.parse_known_args(arguments)[0].methods):
-        group, described = parser.add_argument_group(f"options of {name}"), discovery.method(name).options
-        for field in fields(described):
-            if "help" not in field.metadata or field.name in added:
-                continue
-            try:
-                add_option(group, field, get_type_hints(described)[field.name])
-            except argparse.ArgumentError:
-                raise ConfigError(
-                    f"{name} has an option {flag_of(field.name)}, as this script has; rename it"
-                ) from None
-            added.add(field.name)
+    method_fields = _method_fields(scanner.parse_known_args(arguments)[0].methods)
+    group = parser.add_argument_group("other options of the methods")
+    for method, field, hint in method_fields.values():
+        try:
+            add_option(group, field, hint)
+        except argparse.ArgumentError:
+            raise ConfigError(f"{method} has an option {flag_of(field.name)}, as this script has; rename it") from None
+    hints = get_type_hints(RunConfig)
+    hints = {name: hints[name] for name in SETTINGS} | {name: hint for name, (*_, hint) in method_fields.items()}
+    accept_several(parser, ["epochs", "lr", *COEFFICIENTS, *(name for name in hints if is_numeric(hints[name]))])
 
 
 def read_method_options(options: argparse.Namespace) -> dict[str, Any]:
     values: dict[str, Any] = {}
-    for name in other_methods(options.methods):
-        values |= read_fields(options, discovery.method(name).options)
-    return {name: value for name, value in values.items() if name not in COEFFICIENTS}
+    for name, (method, _, _) in _method_fields(options.methods).items():
+        given = argparse.Namespace(**{name: getattr(options, name, None)})
+        values |= read_fields(given, discovery.method(method).options)
+    return values

@@ -1,80 +1,62 @@
 """Turn the options of a study's script into a request in which every default is decided."""
 
-import os
 import shlex
 from argparse import Namespace
 from collections.abc import Sequence
-from contextlib import suppress
 from dataclasses import dataclass, replace
+from functools import cached_property
 from pathlib import Path
-from typing import Any
 
+from aldsgd.records.listings import shown
 from aldsgd.records.store import RunStore
 from aldsgd.support.commands import call
 from aldsgd.support.errors import ConfigError
 from aldsgd.support.paths import user_path
-from experiments.cli.decision import Action, Situation, decide
-from experiments.cli.override_options import read_overrides
-from experiments.running.forecast import checkpointed_epochs
+from experiments.cli.changes import Changes, read_changes
+from experiments.cli.decision import Action, action_of, names_data, preset_to_train
+from experiments.cli.training import RunList, distinct, lacking_runs, own_folder, plan_command, reuses_recorded_runs
+from experiments.running.interrupted import checkpointed_epochs
 from experiments.running.options import OWN, Execution, execution
-from experiments.study.catalogue import RESULTS, default_folder
-from experiments.study.definition import NO_OVERRIDES, Study
-from experiments.study.lookup import list_entries
+from experiments.study.catalogue import default_folder
+from experiments.study.definition import Study
+from experiments.study.lookup import Planned
 from experiments.study.overrides import Overrides
 from experiments.study.results import Results
 
-#: The learning rate of the MLP on the digits, as in quickstart.
-DIGITS_LR = 0.1
 #: How many of the preset's seeds are trained on the digits. With fewer, the intervals are too wide to be of use.
 DIGITS_SEEDS = 3
 
 
 @dataclass(frozen=True)
 class Request:
-    """What a command line asks for, with every default decided."""
+    """What a command line asks for, with every default decided.
 
-    study: Study
+    Attributes:
+        declared: The studies of the script. The first is its own, and any other is its extended study.
+        seeds: The seeds that replace the preset's, if any.
+    """
+
+    declared: Sequence[Study]
     options: Namespace
-    overrides: Overrides
+    changes: Changes
     preset: str
+    seeds: Sequence[int] | None
     execution: Execution
-    #: Where runs are looked up. New runs go into the first folder.
-    folders: Sequence[str]
-    #: The overrides that the user typed. They differ from ``overrides`` if the runs were moved to the digits.
-    typed: Overrides
-    #: The studies that are trained after ``study``. Changed settings have none.
-    extended: Sequence[Study] = ()
-    action: Action = Action.SHOW
+    action: Action
 
     @property
-    def moved_to_digits(self) -> bool:
-        return self.overrides != self.typed
+    def study(self) -> Study:
+        return self.declared[0]
 
-    def with_default_coefficients(self) -> "Request":
-        """Return the same request without the changed coefficients."""
-        return next(iter(self.with_defaults()), self) if self.typed.coefficients else self
-
-    def with_defaults(self) -> list["Request"]:
-        """Return the requests that the changed settings can be compared with, the closest first."""
-        requests = []
-        for typed in self.typed.defaults():
-            overrides = _on_digits(typed) if self.moved_to_digits else typed
-            with suppress(ConfigError):  # an added method may need the change, such as another graph
-                self.study.plan(self.preset, overrides=overrides)
-                requests.append(replace(self, typed=typed, overrides=overrides))
-        return requests
-
-    def change_note(self) -> str:
-        """Return the sentences that say what the user changed, and what was chosen for lack of data."""
-        if not self.moved_to_digits:
-            return self.typed.describe()
-        digits = "No data was given, so these runs use the bundled digits."
-        return f"{self.typed.describe()} {digits}".strip()
+    @property
+    def own_folder(self) -> str:
+        """The folder in which new runs are stored."""
+        return str(self.execution.results)
 
     @property
     def studies(self) -> list[Study]:
-        """The studies to train."""
-        return [study for study in (self.study, *self.extended) if self.preset in study.seeds]
+        """The studies to train. Changed settings leave out the extended study."""
+        return [study for study in self.declared[: 1 if self.changes else None] if self.preset in study.seeds]
 
     @property
     def shown(self) -> list[Study]:
@@ -84,72 +66,82 @@ class Request:
     @property
     def shown_presets(self) -> Sequence[str]:
         """The presets whose tables are printed. Only ``preset`` is listed or trained."""
-        if self.options.preset or any(self.selection.values()) or self.action is Action.LIST:
+        if self.options.preset or self.changes or self.seeds or self.options.link or self.action is Action.LIST:
             return [self.preset]
-        return self.study.presets_shown_with(self.folders[0], self.preset)
+        return self.study.presets_shown_with(self.folders[self.study.output][-1], self.preset)
 
-    @property
-    def selection(self) -> dict[str, Any]:
-        """The keyword arguments for ``Study.planned_runs``."""
-        return {"overrides": self.overrides, "seeds": self.options.seeds, "link": self.options.link}
+    @cached_property
+    def defaults(self) -> list[Overrides]:
+        """What the changed settings can be compared with, the closest first."""
+        return self.changes.defaults(self.study, self.preset)
 
-    def load(self) -> Results:
-        """Return the rows of the first study's table, with the description of the changed settings."""
-        results = self.study.load(self.folders[0], self.preset, also=self.folders[1:], **self.selection)
-        changes = shlex.join(self.overrides.flags())
-        return replace(results, changes=changes, change_note=self.change_note(), chosen_seeds=self.options.seeds or ())
+    @cached_property
+    def run_lists(self) -> list[RunList]:
+        """The runs of each study. Those of the first include every value of a sweep, and the default if it is due."""
+        variants = [*self.changes.points, *(self.defaults[:1] if self.changes.trains_default else [])]
+        selection = {"seeds": self.seeds, "link": self.options.link}
+        plans = [
+            plan_command(self.studies, self.preset, self.own_folder, overrides=each, **selection) for each in variants
+        ]
+        if len(plans) == 1:
+            return plans[0]
+        # Seed by seed, so that an interrupted sweep already shows every value.
+        runs = sorted(distinct(run for (plan,) in plans for run in plan.runs), key=lambda run: run[1])
+        return [replace(plans[0][0], runs=runs)]
 
-    def training_command(self) -> str:
-        """Return the command that trains the runs of this request."""
-        words = ["--preset", self.preset, *self.overrides.flags()]
-        words += ["--seeds", *map(str, self.options.seeds)] if self.options.seeds else []
+    @cached_property
+    def folders(self) -> dict[str, list[str]]:
+        """The folders that hold the runs of each study, by the name of its table."""
+        pairs = zip(self.studies, self.run_lists, strict=True)
+        return {study.output: self._folders_of(study, run_list) for study, run_list in pairs}
+
+    def _folders_of(self, study: Study, run_list: RunList) -> list[str]:
+        """Return the user's folder, the project's, or both.
+
+        A command that names a folder uses only that. Any other command reuses the project's recorded runs, and adds
+        the missing ones to ``my_results``. A stored list of runs cannot span two folders.
+        """
+        own = self.own_folder
+        if not reuses_recorded_runs(self.options, self.execution):
+            return [own]
+        recorded = default_folder([study], self.preset)
+        if self.action is Action.SHOW and not Path(own).is_dir():
+            return [recorded]
+        if study.by_label:
+            is_own = self.action is not Action.SHOW or run_list.is_stored_in(own)
+            return [own] if is_own and not run_list.is_stored_in(recorded) else [recorded]
+        lacking = lacking_runs(run_list.runs, [recorded])
+        is_mixed = lacking if self.action is Action.TRAIN else len(lacking_runs(lacking, [own])) < len(lacking)
+        return [own, recorded] if is_mixed else [recorded]
+
+    def missing_runs(self, run_list: RunList) -> list[Planned]:
+        return distinct(lacking_runs(run_list.runs, self.folders[run_list.name]))
+
+    def load(self, study: Study, overrides: Overrides, further_seeds: Sequence[int] = ()) -> Results:
+        """Return the rows of a study's table, with the description of the changed settings."""
+        folder, *also = self.folders[study.output]
+        selection = {"overrides": overrides, "seeds": self.seeds, "link": self.options.link}
+        results = study.load(folder, self.preset, also=also, further_seeds=further_seeds, **selection)
+        if study.by_label:
+            return replace(results, name=shown(folder, study.output, self.preset))
+        changes = shlex.join(self.changes.flags())
+        return replace(results, changes=changes, change_note=self.changes.note(), chosen_seeds=self.seeds or ())
+
+    def training_command(self, flags: Sequence[str]) -> str:
+        """Return the command that trains this request with these changed settings."""
+        words = ["--preset", self.preset, *flags]
+        words += ["--seeds", *map(str, self.seeds)] if self.seeds else []
         words += ["--link", self.options.link] if self.options.link else []
-        return call(self.study.name, *words, "--data", "DIR", results=self.options.results or RESULTS)
-
-
-def data_is_named(options: Namespace) -> bool:
-    return bool(options.data or options.download)
-
-
-def data_is_available(options: Namespace) -> bool:
-    return data_is_named(options) or bool(os.environ.get("ALDSGD_DATA")) or Path("data").is_dir()
-
-
-def adds_runs(study: Study, overrides: Overrides, preset: str) -> bool:
-    """Return whether the overrides ask for runs that the study does not declare, and do not just select rows."""
-    if not overrides:
-        return False
-    declared = {trial.config.key for trial, _ in study.plan(preset)}
-    return any(trial.config.key not in declared for trial, _ in study.plan(preset, overrides=overrides))
-
-
-def _on_digits(overrides: Overrides) -> Overrides:
-    return replace(overrides, dataset="digits", model=overrides.model or "mlp", lr=overrides.lr or DIGITS_LR)
-
-
-def on_digits_if_no_data(study: Study, options: Namespace, overrides: Overrides) -> Overrides:
-    """Move new runs to the bundled digits if there is no data to train them on, so that they still give a table."""
-    if options.preset or overrides.dataset or data_is_available(options):
-        return overrides
-    if not adds_runs(study, overrides, usual_preset(study)):
-        return overrides
-    return _on_digits(overrides)
+        words += ["--data", "DIR"] if any(config.dataset != "digits" for *_, config in self.run_lists[0].runs) else []
+        words += ["--results", self.options.results] if self.options.results else []
+        return call(self.study.name, *words)
 
 
 def usual_preset(study: Study) -> str:
     return next(preset for preset in ("mid", "cpu", *study.seeds) if preset in study.seeds)
 
 
-def matches_stored_list(study: Study, folder: str, preset: str) -> bool:
-    """Return whether a stored list has the runs that the script declares. It has not if the script was edited."""
-    entries = list_entries(folder, [study.output], preset)
-    if not entries or preset not in study.seeds:
-        return False
-    planned = study.planned_runs(preset, seeds=sorted({entry["seed"] for entry in entries}))
-    return {run.config.key for run in planned} <= {entry["key"] for entry in entries}
-
-
-def was_interrupted(studies: Sequence[Study], folder: str, seeds: Sequence[int] | None) -> bool:
+def _was_interrupted(studies: Sequence[Study], folder: str, seeds: Sequence[int] | None) -> bool:
     """Return whether a run of preset cpu has left a checkpoint or an unfinished log in the folder."""
     store = RunStore(folder)
     configs = [
@@ -162,40 +154,24 @@ def was_interrupted(studies: Sequence[Study], folder: str, seeds: Sequence[int] 
     )
 
 
-def read_situation(studies: Sequence[Study], options: Namespace, overrides: Overrides) -> Situation:
-    """Collect what ``decide`` needs to know about the command line, the results folder and the environment."""
-    study, preset = studies[0], options.preset
-    shown = studies[-1] if options.details and not (preset or options.results) else study
-    folder = options.results or (RESULTS if study.fixed else default_folder([shown], preset))
-    needs_new_runs = bool(options.link or options.save_models or options.tensorboard or options.workers)
-    recorded = shown.load(folder, preset, overrides=overrides, seeds=options.seeds, link=options.link)
-    situation = Situation(
-        preset=preset,
-        recorded=recorded.preset if recorded.has_runs else None,
-        usual=usual_preset(studies[-1] if options.details else study),
-        names_data=data_is_named(options),
-        names_folder=bool(options.results),
-    )
-    if study.fixed:
-        # Its table needs a list of exactly the requested runs. Only training writes one, and it reports absent data.
-        outdated = not preset and not matches_stored_list(study, folder, recorded.preset)
-        return replace(
-            situation,
-            names_data=situation.names_data and bool(preset or options.results),
-            finds_data=True,
-            needs_new_runs=needs_new_runs or bool(options.seeds) or outdated,
-            unfinished=situation.recorded == "cpu",
-        )
-    datasets = {row.config.dataset for row in recorded.rows} if preset else set()
-    return replace(
-        situation,
-        finds_data=data_is_available(options) or all(name == "digits" or ":" in name for name in datasets),
-        needs_new_runs=needs_new_runs or adds_runs(study, overrides, usual_preset(study)),
-        unfinished=situation.recorded == "cpu" and was_interrupted(studies, folder, options.seeds),
-    )
+def _recorded_preset(studies: Sequence[Study], options: Namespace, changes: Changes) -> str | None:
+    """Return the largest preset that has runs of the requested seeds, or None if there is something to train first."""
+    study = studies[-1] if options.details and not options.results else studies[0]
+    folder = options.results or default_folder([study])
+    results = study.load(folder, overrides=changes.points[0], seeds=options.seeds)
+    seeds = {seed for row in results.rows for seed in row.runs}
+    if not seeds or not seeds.issuperset(options.seeds or ()) or results.preset not in study.seeds:
+        return None
+    if study.by_label:  # its script may have been edited since the list was stored
+        stored = {run.key for row in results.rows for run in row.runs.values()}
+        if any(run.config.key not in stored for run in study.planned_runs(results.preset, seeds=[min(seeds)])):
+            return None
+    if options.results and results.preset == "cpu" and _was_interrupted(studies, folder, options.seeds):
+        return None
+    return results.preset
 
 
-def check_options(studies: Sequence[Study], options: Namespace, overrides: Overrides) -> None:
+def check_options(studies: Sequence[Study], options: Namespace, changes: Changes) -> None:
     """Raise ConfigError for options that are invalid or do not fit together."""
     execution(options)  # also removes repeated seeds
     if options.out == "":
@@ -205,39 +181,30 @@ def check_options(studies: Sequence[Study], options: Namespace, overrides: Overr
     if not (options.workers or options.details):
         return
     purpose = f"{'--workers' if options.workers else '--details'} is for the extended study"
-    if overrides:
-        raise ConfigError(f"{purpose}, whose settings are fixed; omit {overrides.flags()[0]}")
+    if changes:
+        raise ConfigError(f"{purpose}, whose settings are fixed; omit {changes.flags()[0]}")
     if options.preset and options.preset not in studies[-1].seeds:
         raise ConfigError(f"{purpose}, which has no preset {options.preset}; use --preset cpu")
 
 
 def read_request(studies: Sequence[Study], options: Namespace) -> Request:
     """Return what the options ask of a command that consists of these studies."""
-    typed = NO_OVERRIDES if studies[0].fixed else read_overrides(options)
-    check_options(studies, options, typed)
+    changes = Changes() if studies[0].by_label else read_changes(options)
+    check_options(studies, options, changes)
     if options.workers:
         studies = [studies[-1].with_workers(options.workers)]
-    study = studies[0]
-    overrides = on_digits_if_no_data(study, options, typed)
-    action, preset = decide(read_situation(studies, options, overrides))
-    if preset not in study.seeds:
-        raise ConfigError(f"choose what to train: --preset {' or '.join(study.seeds)}")
-    if overrides != typed and not options.seeds:
-        options.seeds = list(study.seeds[preset][:DIGITS_SEEDS])
-    action = Action.SHOW if options.show else action
+    study, usual = studies[0], usual_preset(studies[-1] if options.details else studies[0])
 
-    own_folder = None
-    if options.workers:
-        own_folder = f"{OWN}/workers_{options.workers}"
-    elif overrides and preset != "smoke":
-        own_folder = OWN
-    how = execution(Namespace(**vars(options) | {"preset": preset}), own_folder)
-    folders = [str(how.results)]
-    if not options.results and how.results == OWN:
-        # Runs that the change does not affect, such as the baselines, are not retrained.
-        folders.append(default_folder([study], preset))
-    elif not options.results and how.results == RESULTS and action is Action.SHOW and not study.fixed:
-        folders = [default_folder([study], preset)]
-    extended = [] if overrides else studies[1:]
-    action = Action.LIST if options.list else action
-    return Request(study, options, overrides, preset, how, folders, typed, extended=extended, action=action)
+    adds_runs = not options.preset and changes.adds_runs(study, usual)
+    changes = replace(changes, on_digits=adds_runs and not (changes.typed.dataset or names_data(options)))
+    needs_new_runs = bool(adds_runs or options.link or options.save_models or options.tensorboard or options.workers)
+    recorded = None if options.preset or needs_new_runs else _recorded_preset(studies, options, changes)
+    trained = preset_to_train(options, usual=usual, needs_new_runs=needs_new_runs, is_recorded=bool(recorded))
+    preset = trained or recorded
+    if preset is None or preset not in study.seeds:
+        raise ConfigError(f"choose what to train: --preset {' or '.join(study.seeds)}")
+
+    folder = f"{OWN}/workers_{options.workers}" if options.workers else own_folder(preset)
+    how = execution(Namespace(**vars(options) | {"preset": preset}), folder)
+    seeds = options.seeds or (list(study.seeds[preset][:DIGITS_SEEDS]) if changes.on_digits else None)
+    return Request(studies, options, changes, preset, seeds, how, action_of(options, trained))

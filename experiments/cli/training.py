@@ -1,5 +1,6 @@
 """Train the missing runs of some studies, and store the lists of runs from which their tables are made."""
 
+from argparse import Namespace
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any
@@ -8,12 +9,11 @@ from aldsgd.records.listings import write_experiment
 from aldsgd.records.store import RunStore
 from experiments.cli.absent_data import without_absent_datasets
 from experiments.report.paper.wording import group_name
-from experiments.running import runner
 from experiments.running.command import Session
 from experiments.running.configuration import RunConfig
-from experiments.running.options import Execution
+from experiments.running.options import OWN, Execution
 from experiments.study.definition import Study
-from experiments.study.lookup import Planned, as_stored
+from experiments.study.lookup import Planned, as_stored, find_runs, list_entries
 from experiments.study.results import Results, Row
 
 
@@ -32,6 +32,15 @@ class RunList:
     conditions: Mapping[str, str] = field(default_factory=dict)
     only_complete: bool = False
 
+    def is_stored_in(self, folder: str) -> bool:
+        """Return whether a folder lists these runs under their labels, and has all of them."""
+        listed = {(entry["label"], entry["key"]) for entry in list_entries(folder, [self.name], self.preset)}
+        if not listed:
+            return False
+        planned = {(label, config.key) for label, _, config in self.runs}
+        keys = {key for _, key in planned}
+        return planned <= listed and len(RunStore(folder).found(keys)) == len(keys)
+
     def write(self, folder: str) -> None:
         """Store the list, if any of its runs is complete."""
         if complete := complete_runs(self.runs, folder):
@@ -45,17 +54,28 @@ def plan_command(studies: Sequence[Study], preset: str, folder: str, **selection
     run_lists = []
     for study in studies:
         planned = sorted(study.planned_runs(preset, **selection), key=lambda run: run.trial.label in study.last)
-        if study.fixed:
+        if study.by_label:
             labels = [trial.label for trial, _ in planned]
             conditions = {trial.label: trial.comparison for trial, _ in planned if trial.comparison}
         else:  # a label is unique only within its group
             table = Results(preset, [Row(trial, [seed], {}) for trial, seed in planned])
             labels, conditions = [f"{row.label} ({group_name(table, row)})" for row in table.rows], {}
         runs = [(label, run.seed, run.config) for label, run in zip(labels, planned, strict=True)]
-        if not studies[0].fixed:  # the paper's scripts reuse what earlier versions of paper_grid have stored
+        if not studies[0].by_label:  # the paper's scripts reuse what earlier versions of paper_grid have stored
             runs = as_stored(runs, folder)
         run_lists.append(RunList(study.output, preset, runs, conditions))
     return run_lists
+
+
+def own_folder(preset: str) -> str | None:
+    """Return the default folder of new runs for ``execution``, which keeps those of preset smoke in the cache."""
+    return None if preset == "smoke" else OWN
+
+
+def reuses_recorded_runs(options: Namespace, execution: Execution) -> bool:
+    """Return whether a command takes runs from the project's results. One that names a folder uses only that."""
+    needs_training = execution.save_models or execution.tensorboard
+    return not options.results and execution.results == OWN and not needs_training
 
 
 def distinct(entries: Iterable[Planned]) -> list[Planned]:
@@ -64,6 +84,12 @@ def distinct(entries: Iterable[Planned]) -> list[Planned]:
     for entry in entries:
         by_key.setdefault(entry[2].key, entry)
     return list(by_key.values())
+
+
+def lacking_runs(runs: Sequence[Planned], folders: Sequence[str]) -> list[Planned]:
+    """Return the runs that none of the folders has."""
+    found = find_runs([config for _, _, config in runs], folders) if folders else [None] * len(runs)
+    return [run for run, recorded in zip(runs, found, strict=True) if recorded is None]
 
 
 def complete_runs(runs: Sequence[Planned], folder: str) -> list[Planned]:
@@ -97,6 +123,8 @@ def train(
         isolate: Train in worker processes even with ``--jobs 1``, so that a failed run does not stop the others.
         prior: Returns the expected seconds of a run.
     """
+    from experiments.running import runner  # only here, so that printing a recorded table does not load it
+
     folder = str(execution.results)
     for run_list in lists:
         for _, _, config in run_list.runs:

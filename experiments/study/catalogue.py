@@ -108,7 +108,7 @@ def paper_studies() -> list[Study]:
 
 def recorded_studies(folder: Path | str, *, paper_only: bool = False) -> list[Study]:
     """Return the studies of which a folder has runs, the paper's first. Raises ConfigError if it has none."""
-    # Planning every study would take many seconds, so the fixed ones are found by the names of their lists.
+    # Planning every study would take many seconds, so those that select by label are found by the names of their lists.
     scripts = [script for script in registry().values() if script.extended or not script.registered]
     declared = paper_studies() if paper_only else [study for study in map(declared_study, scripts) if study]
     try:
@@ -116,7 +116,7 @@ def recorded_studies(folder: Path | str, *, paper_only: bool = False) -> list[St
     except NoExperiments as error:
         listed, no_lists = [], error
     loaded = []
-    for study in (study for study in declared if not study.fixed):
+    for study in (study for study in declared if not study.by_label):
         try:
             loaded.append((study, study.load(folder)))
         except ConfigError as error:

@@ -9,15 +9,16 @@ from pathlib import Path
 from typing import Any, NamedTuple
 
 from aldsgd.records.listings import lists
-from aldsgd.support.commands import find
+from aldsgd.support.commands import call, find, registry
 from aldsgd.support.errors import ConfigError
 from aldsgd.support.paths import user_path
 from experiments.running.configuration import RunConfig, linked
 from experiments.shared.scales import Entry, resized
 from experiments.shared.trials import Trial
+from experiments.study.listed import listed_results
 from experiments.study.lookup import list_entries, load_rows
 from experiments.study.overrides import Overrides
-from experiments.study.results import Recorded, Results
+from experiments.study.results import Results
 
 #: The presets that are shown by default, the one closest to the paper's setting first.
 DEFAULT_PRESETS = ("paper", "mid", "cpu", "smoke")
@@ -54,14 +55,14 @@ class Study:
         seeds: The seeds of each preset. Its keys are the supported presets.
         table: Builds the table from what ``load`` returns.
         figures: The modules that draw its figures. They are given by name so that matplotlib loads late. A study
-            that is not fixed has at most one, which defines a ``FIGURE`` as those in ``figures/paper`` do.
+            of trials has at most one, which defines a ``FIGURE`` as those in ``figures/paper`` do.
         verdicts: Returns the sentences of a pre-registered rule from the results of ``verdict_preset``.
         verdict_preset: The preset for which that rule was written.
         full_size_first: Whether the runs of preset paper are shown before those of preset mid, instead of replacing
             them. The former are too slow to repeat, so only the latter give intervals.
         last: Labels that are trained after all others.
-        fixed: Whether its table selects runs from the stored list by their labels and settings. The settings of such a
-            study cannot be changed on the command line.
+        by_label: Whether its table selects runs by their labels and settings, instead of following the trials. Its rows
+            then come from the stored list of runs, and its settings cannot be changed on the command line.
         in_all: Whether ``experiments.all`` trains it.
     """
 
@@ -69,18 +70,18 @@ class Study:
     output: str = ""
     trials: Callable[..., Iterable[Trial]]
     seeds: Mapping[str, Sequence[int]]
-    table: Callable[[Any], Any]
+    table: Callable[[Results], Any]
     figures: Sequence[str] = ("figures.paper.final_accuracy",)
     verdicts: Callable[[Results], list[str]] | None = None
     verdict_preset: str = "paper"
     full_size_first: bool = False
     last: Collection[str] = ()
-    fixed: bool = False
+    by_label: bool = False
     in_all: bool = True
 
     def __post_init__(self) -> None:
         object.__setattr__(self, "output", self.output or self.name)
-        if len(self.figures) > 1 and not self.fixed:
+        if len(self.figures) > 1 and not self.by_label:
             raise ConfigError(f"{self.name} names several figures, which would share one file name; keep one")
 
     @classmethod
@@ -88,16 +89,20 @@ class Study:
         cls,
         configurations: Configurations,
         *,
-        table: Callable[[Path, str], Any],
+        table: Callable[..., Any],
         figures: Sequence[str] = (),
         **fields: Any,
     ) -> "Study":
-        """Return the study of a script that declares (label, configuration) pairs and a table of its stored list."""
+        """Return the study of a script that declares (label, configuration) pairs.
+
+        ``table`` takes either the results, or their folder and the name of their list of runs.
+        """
+        takes_results = len(signature(table).parameters) == 1
         return cls(
             trials=partial(as_trials, configurations),
-            table=lambda recorded: table(recorded.folder, recorded.name),
+            table=table if takes_results else lambda results: table(results.folder, results.name),
             figures=figures,
-            fixed=True,
+            by_label=True,
             **fields,
         )
 
@@ -155,32 +160,56 @@ class Study:
         return {self.output, script.listed_as if script else self.name}
 
     def extra_seeds(self, folder: Path | str, preset: str) -> list[int]:
-        """Return the seeds beyond the declared ones for which the script was run in a folder, with ``--seeds``."""
-        listed = {entry["seed"] for entry in list_entries(folder, self.list_names, preset)}
+        """Return the seeds beyond the declared ones for which the script was run in a folder, with ``--seeds``.
+
+        The paper's six scripts share their runs, so a seed that one of them has listed counts for all.
+        """
+        six = [script for script in registry().values() if script.readme_presets]
+        names = set(self.list_names)
+        if any(script.name == self.name for script in six):
+            names |= {name for script in six for name in (script.listed_as, script.tables[0])}
+        listed = {entry["seed"] for entry in list_entries(folder, names, preset)}
         return sorted(listed - set(self.seeds[preset]))
 
     def load(
-        self, folder: Path | str, preset: str | None = None, *, also: Sequence[Path | str] = (), **selection: Any
-    ) -> Any:
-        """Return what a results folder holds of the study: ``Results``, or only ``Recorded`` for a fixed study.
+        self,
+        folder: Path | str,
+        preset: str | None = None,
+        *,
+        also: Sequence[Path | str] = (),
+        further_seeds: Sequence[int] = (),
+        **selection: Any,
+    ) -> Results:
+        """Return what a results folder holds of the study.
 
         Args:
             folder: The results folder.
             preset: By default, the first of ``preferred_presets`` that has enough runs.
-            also: Further folders for the runs that ``folder`` lacks.
+            also: Further folders for the runs that ``folder`` lacks. Their rows are marked as borrowed.
+            further_seeds: Seeds whose runs are used if they exist.
             **selection: The keyword arguments of ``planned_runs``.
+
+        Raises:
+            ConfigError: the runs are damaged, or do not fit the study's table.
         """
         name = f"{self.output}.{preset}" if preset else self.output
-        if self.fixed:
+        if self.by_label:
             # Studies share runs, so a lookup by key would find parts of studies that nobody has trained.
             stored = lists(folder, self.output)
-            preset = preset or next(reversed(stored), "cpu")
-            return Recorded(preset, folder=user_path(folder), name=name, listed=preset in stored)
+            if preset in stored or (stored and not preset):
+                return listed_results(folder, name)
+            return Results(preset or "cpu", [], folder=user_path(folder), name=name)
         if not preset:
             presets = self.preferred_presets(folder)
             return first_with_enough_runs(self.load(folder, each, also=also, **selection) for each in presets)
         plan = self.plan(preset, **selection)
-        rows = load_rows(plan, [folder, *also], [] if selection.get("seeds") else self.extra_seeds(folder, preset))
+        extra_seeds = [] if selection.get("seeds") else self.extra_seeds(folder, preset)
+        rows = load_rows(plan, [folder, *also], [*extra_seeds, *further_seeds])
+        for run in (run for row in rows for run in row.runs.values() if "accuracy" not in run.metrics):
+            raise ConfigError(
+                f"these tables show accuracy, but {run.config['dataset']} is measured by {run.metrics[0]}; "
+                f"the runs are stored, and {call('compare', results=folder)} shows them"
+            )
         listed = any(preset in lists(folder, each) for each in self.list_names)
         return Results(preset, rows, folder=user_path(folder), name=name, listed=listed)
 
@@ -206,8 +235,9 @@ class Study:
 
     def recorded_presets(self, folder: Path | str) -> list[str]:
         """Return the presets of which a results folder has runs."""
-        candidates = lists(folder, self.output) if self.fixed else self.seeds
-        return [preset for preset in candidates if self.load(folder, preset).has_runs]
+        if self.by_label:
+            return list(lists(folder, self.output))
+        return [preset for preset in self.seeds if self.load(folder, preset).has_runs]
 
     def recorded_table(self, folder: Path | str, preset: str | None = None) -> Any:
         """Return the table of a results folder."""

@@ -40,21 +40,22 @@ class Overrides:
     coefficients: Mapping[str, float] = field(default_factory=dict)
     #: Other fields of every run, such as ``graph`` and ``batch``.
     settings: Mapping[str, Any] = field(default_factory=dict)
-    #: Options of the methods that are not the paper's.
+    #: Other options of methods. One that an added method has goes to that method alone.
     method_options: Mapping[str, Any] = field(default_factory=dict)
 
     def __bool__(self) -> bool:
         return bool(self.flags())
 
-    def flags(self) -> list[str]:
-        """Return the command-line arguments that give these overrides."""
-        values = {"--dataset": self.dataset, "--model": self.model, "--epochs": self.epochs, "--lr": self.lr}
-        values |= {COEFFICIENTS[name][0]: value for name, value in self.coefficients.items()}
+    def values(self) -> dict[str, Any]:
+        """Return each changed setting by its name."""
+        values = {"dataset": self.dataset, "model": self.model, "epochs": self.epochs, "lr": self.lr}
+        given = {name: value for name, value in values.items() if value is not None}
+        return {**given, **self.coefficients, **self.settings, **self.method_options}
+
+    def flags(self, **replaced: Any) -> list[str]:
+        """Return the command-line arguments that give these overrides, with some values replaced."""
         words = ["--methods", *self.methods] if self.methods else []
-        for flag, value in values.items():
-            if value is not None:
-                words += [flag, str(value)]
-        for name, value in {**self.settings, **self.method_options}.items():
+        for name, value in (self.values() | replaced).items():
             words += as_arguments(name, value)
         return words
 
@@ -62,8 +63,7 @@ class Overrides:
         """Return the sentence that states the changes, such as "Changed: w_N = 0.5 (default 0.3)."."""
         defaults = discovery.METHODS["aldsgd"].defaults
         values = {"dataset": self.dataset, "model": self.model, "epochs": self.epochs, "learning rate": self.lr}
-        values |= self.settings
-        values |= {f"the added method's {name}": value for name, value in self.method_options.items()}
+        values |= {**self.settings, **self.method_options}
         changes = [f"{name} = {value}" for name, value in values.items() if value is not None]
         for name, value in self.coefficients.items():
             changes.append(f"{symbol(name)} = {value:g} (default {defaults[name]:g})")
@@ -104,17 +104,22 @@ class Overrides:
             raise ConfigError("this experiment compares graphs, so it takes no --graph; use final_accuracy instead")
         if self.dataset:
             selected = trials_for_dataset(selected, self.dataset)
-        selected = [replace(trial, config=self.change(trial.config)) for trial in selected]
+        added = [name for name in self.methods or () if name not in PAPER_METHODS]
+        of_added = {option for name in added for option in option_defaults(name)}
+        options = {name: value for name, value in self.method_options.items() if name not in of_added}
+        selected = [replace(trial, config=with_options(self.change(trial.config), options)) for trial in selected]
         if self.methods:
             selected = select_methods(selected, self.methods, {**self.coefficients, **self.method_options})
         if self.coefficients and not any(
             self.coefficients.keys() & option_defaults(trial.config.method) for trial in selected
         ):
-            flag = COEFFICIENTS[next(iter(self.coefficients))][0]
+            flag = flag_of(next(iter(self.coefficients)))
             raise ConfigError(f"{flag} is a coefficient of AL-DSGD, which --methods leaves out; add aldsgd")
         for name, value in self.method_options.items():
             if not any(uses_option(trial.config, name, value) for trial in selected):
                 raise ConfigError(f"{flag_of(name)} has no effect with the other options; leave it out")
+        if "graph_order" in self.settings and all("graph_order" in trial.config.unused for trial in selected):
+            raise ConfigError("--graph-order has no effect, because none of these runs rotates graphs; leave it out")
         # Two groups become one if they differed only in the model.
         return list({(trial.group, trial.label): trial for trial in selected}.values())
 
@@ -138,7 +143,7 @@ class Overrides:
 
 
 def flag_of(name: str) -> str:
-    return f"--{name.replace('_', '-')}"
+    return COEFFICIENTS[name][0] if name in COEFFICIENTS else f"--{name.replace('_', '-')}"
 
 
 def as_arguments(name: str, value: Any) -> list[str]:
@@ -153,9 +158,20 @@ def option_defaults(method: str) -> Mapping[str, Any]:
     return discovery.method(method).defaults
 
 
+def options_of(config: RunConfig) -> dict[str, Any]:
+    """Return the default of each option of a run's method, and of the methods that it wraps."""
+    return {name: value for entry, _ in config.parts for name, value in entry.defaults.items()}
+
+
+def with_options(config: RunConfig, options: Mapping[str, Any]) -> RunConfig:
+    """Return the run with those of the options that its method has."""
+    known = options_of(config) if options else {}
+    return config.but(**{name: value for name, value in options.items() if name in known})
+
+
 def uses_option(config: RunConfig, name: str, value: Any) -> bool:
     """Return whether a run has this value of an option. Its record omits unused options, and may omit defaults."""
-    if name not in config.options or name not in (defaults := option_defaults(config.method)):
+    if name not in config.options or name not in (defaults := options_of(config)):
         return False
     return value in (None, defaults[name]) or config.record().get(name) is not None
 
@@ -253,10 +269,10 @@ def with_settings(config: RunConfig, settings: Mapping[str, Any]) -> RunConfig:
     config = config.but(**settings)
     config.settings()  # rejects invalid values before anything is listed or estimated
     for name, needed in config.unused.items():
-        if name in settings and name != "graph":
+        if name in settings and name not in ("graph", "graph_order"):  # these apply to the rows that can use them
             raise ConfigError(f"{flag_of(name)} has no effect without {needed}")
     if (config.split == "dirichlet") != (config.dirichlet_alpha is not None):
-        raise ConfigError("--split dirichlet and --dirichlet-alpha need each other; give both or neither")
+        raise ConfigError("--split dirichlet needs --dirichlet-alpha, and no other split takes it")
     if "graph" not in settings:
         return config
     if config.graph.partition(":")[0] in SCHEDULES:

@@ -2,7 +2,6 @@
 
 import io
 import re
-import shlex
 import sys
 from collections.abc import Sequence
 from dataclasses import dataclass, field
@@ -16,13 +15,14 @@ from experiments.report.cells import Table
 from experiments.report.layouts import to_csv, to_latex
 from experiments.report.paper import wording
 from experiments.report.paper.answers import QUESTIONS, Question
-from experiments.report.paper.effect import effect_table
+from experiments.report.paper.effect import effect_name, effect_table
 from experiments.report.paper.full_size_curves import curves_table
 from experiments.report.worker_logs import WorkerLog, final_table
-from experiments.study.catalogue import load_study
+from experiments.study.catalogue import is_study, load_study
 from experiments.study.changed import ChangedExperiment
 from experiments.study.definition import Study
 from experiments.study.results import Results
+from experiments.study.sweep import Sweep
 from figures import source_data, style
 from figures.catalogue import draw_functions, save_figures
 from figures.paper.common import paper_sheet
@@ -130,43 +130,38 @@ class Writer:
         results = study.load(self.results, preset or None)
         paths = [path for draw in draw_functions(study, preset) for path in draw(self.results, self.out, self.width)]
         folder = "results" if self.with_answers else shareable(self.results)  # commands find the bundled runs alone
-        if study.fixed:
+        if study.by_label:
             command = call("tables", "--table", name, results=folder)
             return self._part(name, study.table(results), self._images(paths), command)
         phone_png = self._draw_for_phones(study, results) if is_first and study.figures else ""
         command = call(study.name, "--preset", results.preset, "--show", results=folder)
         return self._part(name, self._rows_table(study, results), self._images(paths, phone_png), command)
 
-    def _effect_parts(self, experiment: ChangedExperiment, changed: Results, command: str) -> list[_Part]:
-        """Return the comparison with the closest default that has runs, if there is one."""
-        for overrides in experiment.defaults:
-            defaults, name = experiment.load(self.results, overrides), f"{experiment.name}_effect"
-            if (table := effect_table(changed, defaults)) is not None:
-                self.shown_keys |= {run.key for row in defaults.rows for run in row.runs.values()}
-                images = self._images(save_effect(changed, defaults, self.out / name, self.width))
-                return [self._part(name, table, images, command)]
-        return []
+    def _effect_part(self, sweep: Sweep, name: str, command: str) -> _Part:
+        compared = (results for _, results in (sweep.default, *sweep.points))
+        self.shown_keys |= {run.key for results in compared for *_, run in results}
+        images = self._images(save_effect(sweep, self.out / name, self.width))
+        return self._part(name, effect_table(sweep), images, command)
 
     def changed_section(self, experiment: ChangedExperiment) -> Section | None:
-        """Return the section of an experiment with changed settings, or None if its runs cannot be found any more."""
+        """Return the section of a sweep, an edit or a changed setting, or None if its runs are gone."""
         try:
-            if not find(experiment.script):
+            if not (script := find(experiment.script)):
                 raise ConfigError(f"there is no script {plain(experiment.script)}")
-            results = experiment.load(self.results, experiment.overrides)
-            if not results.has_runs:
-                raise ConfigError("none of its runs matches today's files")
+            points, sweeps = experiment.load(self.results), experiment.sweeps(self.results)
+            if not any(results.has_runs for results in points):
+                raise ConfigError("none of its runs is in the folder")
         except ConfigError as error:
             print(f"left out: {experiment.name}: {error}", file=sys.stderr)
             return None
-        study, folder = (
-            load_study(experiment.script),
-            "results" if experiment.uses_recorded_runs else shareable(self.results),
-        )
-        command = call(study.name, *experiment.arguments(), "--show", results=folder)
-        parts = self._effect_parts(experiment, results, command)
-        images = self._images(save_figures(study, results, self.out / experiment.name, self.width))
-        parts.append(self._part(experiment.name, self._rows_table(study, results), images, command))
-        return Section(f"{study.name} with {shlex.join(experiment.overrides.flags())}", "", parts)
+        study = load_study(script.name) if is_study(script) else None
+        folder = "results" if experiment.uses_recorded_runs else shareable(self.results)
+        command = call(script.name, *experiment.arguments(), *["--show"] * bool(study), results=folder)
+        parts = [self._effect_part(sweep, effect_name(experiment.name, sweep), command) for sweep in sweeps]
+        if study and not study.by_label and len(points) == 1:
+            images = self._images(save_figures(study, points[0], self.out / experiment.name, self.width))
+            parts.append(self._part(experiment.name, self._rows_table(study, points[0]), images, command))
+        return Section(experiment.title, "", parts) if parts else None
 
     def _answered_section(self, question: Question, parts: list[_Part]) -> Section:
         """Return the section of one of the paper's experiments. Our answers apply only to the project's own runs."""
@@ -186,11 +181,11 @@ class Writer:
         except MissingRuns as error:
             print(f"left out: {error}", file=sys.stderr)
             return None
-        if study.name in QUESTIONS and not study.fixed:
+        if study.name in QUESTIONS and not study.by_label:
             return self._answered_section(QUESTIONS[study.name], parts)
         script = find(study.name)
         about = re.sub(r" \(claims? .*\)$", "", script.about) if script else study.name
-        return Section(about + " (extended study)" * bool(script and script.extended and study.fixed), "", parts)
+        return Section(about + " (extended study)" * bool(script and script.extended and study.by_label), "", parts)
 
     def runs_section(self, logs: Sequence[WorkerLog]) -> Section:
         """Return the section of the runs that belong to no experiment, with one part for each metric."""

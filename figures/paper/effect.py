@@ -1,78 +1,252 @@
-"""What a changed setting did: the accuracy with the default and the changed value, and their paired difference."""
+"""The figure of a sweep: curves against one setting, or heat maps over two."""
 
+from collections.abc import Mapping, Sequence
+from itertools import cycle
 from pathlib import Path
+from typing import Any
 
+import numpy as np
+from matplotlib import colormaps
 from matplotlib.axes import Axes
+from matplotlib.colors import TABLEAU_COLORS, CenteredNorm
 from matplotlib.figure import Figure
 from matplotlib.lines import Line2D
+from matplotlib.transforms import ScaledTranslation
 
-from experiments.report.paper import wording
-from experiments.report.paper.effect import TITLE, Effect, compared_rows, describe_change, effect_blocks
-from experiments.study.results import MEASURES, Results, Row, worst_worker
-from figures import style
-from figures.paper.common import (
-    ACCURACY,
-    add_caption,
-    explain_comparisons,
-    finish_panels,
-    look_of,
-    paper_sheet,
-    record_accuracy,
-    record_gain,
-)
-from figures.paper.gains import FILLED, MARKER, OPEN, name_lines, plot_interval
+from aldsgd.support.statistics import Interval
+from experiments.report.paper import effect as text
+from experiments.study.overrides import symbol
+from experiments.study.results import Row
+from experiments.study.sweep import Outcome, Series, Sweep, final_metric
+from figures import source_data, style
+from figures.common import ends
+from figures.paper.common import finish_panels, look_of, paper_sheet, source_rows
 
-_LINE_HEIGHT = 0.3
-#: The vertical distance of the two markers of a line from its centre.
-_OFFSET = 0.16
-_WORKER_MARKERS = {"worst": "D", "mean": "s"}
+MAX_PANEL_ROWS = 12
+_PANEL_HEIGHT = 1.75
+#: Values that span this factor get a logarithmic axis.
+_LOG_SPAN = 20
+#: Curves stand this many points apart, so that their intervals do not hide each other.
+_DODGE = 4
+#: A heat map with more columns has no room for numbers, and a curve with more points none for all its ticks.
+_MAX_LABELLED = 7
 
 
-def _plot_line(accuracies: Axes, differences: Axes, position: int, effect: Effect, values: tuple[str, str]) -> None:
-    color = look_of(effect.changed).color
-    look = {"color": color, "markeredgecolor": color, "markerfacecolor": color}
-    sides = (effect.default, -_OFFSET, "white"), (effect.changed, _OFFSET, color)
-    for (row, offset, face), setting in zip(sides, values, strict=True):
-        marker = look | {"marker": "o", "markerfacecolor": face}
-        plot_interval(accuracies, position + offset, row, row.interval(worst_worker), marker)
-        record_accuracy(accuracies, row, worst_worker, worker="worst", setting=setting)
-    for (name, shape), offset in zip(_WORKER_MARKERS.items(), (-_OFFSET, _OFFSET), strict=True):
-        difference = effect.changed.minus(effect.default, MEASURES[name])
-        plot_interval(differences, position + offset, effect.changed, difference, look | {"marker": shape})
-        record_gain(differences, effect.changed, effect.default, MEASURES[name], worker=name, setting=values[1])
+def _record(axes: Axes, sweep: Sweep, outcome: Outcome, worker: str, minus: Row | None = None) -> None:
+    """Keep the plotted values of each seed for the source data."""
+    unit, measure = text.unit_of(sweep), final_metric(worker)
+    values, quantity = outcome.row.values(measure), f"{unit.on} {unit.metric}"
+    if minus is not None:
+        subtracted, quantity = minus.values(measure), f"{quantity} minus {text.reference_name(sweep)}"
+        values = {seed: value - subtracted[seed] for seed, value in values.items() if seed in subtracted}
+    columns = {"worker": worker, "quantity": quantity, "setting": text.values_text(outcome.values)}
+    source_data.record(axes, source_rows(outcome.row, values, scale=unit.scale, **columns))
 
 
-def _plot_effect(changed: Results, defaults: Results) -> Figure:
-    """Draw one line per row that the change affects. There must be at least one."""
-    blocks = effect_blocks(changed, defaults)
-    effects = [effect for block in blocks.values() for effect in block]
-    values = default_values, changed_values = describe_change(effects)
-    height = 0.9 + _LINE_HEIGHT * (len(blocks) + len(effects))
-    figure, ((accuracies, differences),) = style.grid(1, 2, height + 0.4, height, sharey="all")
-    lines: list[tuple[str, Row | None]] = []
-    for name, block in blocks.items():
-        lines.append((name, None))
-        for effect in block:
-            _plot_line(accuracies, differences, len(lines), effect, values)
-            lines.append((wording.name_of(effect.changed), effect.changed))
-    differences.axvline(0, color="0.3", linewidth=0.7, zorder=1)
-    accuracies.set(title="Worst worker", xlabel=ACCURACY)
-    differences.set(title="Changed minus default", xlabel="percentage points")
-    for axes in (accuracies, differences):
-        name_lines(axes, lines)
-    looks = {f"{default_values} (default)": OPEN, changed_values: FILLED}
-    looks |= {f"{name} worker": FILLED | {"marker": shape} for name, shape in _WORKER_MARKERS.items()}
-    style.key(figure, [Line2D([], [], label=style.verbatim(label), **look, **MARKER) for label, look in looks.items()])
-    subject = (
-        f"{TITLE} from {default_values} to {changed_values}. (a) The worst worker's test accuracy after the last "
-        "epoch. (b) The difference for the worst and the mean worker, paired by seed."
+def _effects(axes: Axes, sweep: Sweep, series: Series, worker: str) -> list[Interval | None]:
+    """Return each outcome minus the default, which is zero at the default itself, and record them."""
+    effects = []
+    for outcome in series.outcomes:
+        effect = series.effect(outcome, final_metric(worker))
+        if series.is_default(outcome) and not outcome.diverged_seeds:
+            effect = Interval(0.0, 0.0, len(outcome.row.runs))
+        if effect is not None:
+            _record(axes, sweep, outcome, worker, minus=series.default.row)
+        effects.append(effect)
+    return effects
+
+
+def _levels(axes: Axes, sweep: Sweep, outcomes: Sequence[Outcome]) -> list[Interval | None]:
+    """Return the worst worker's metric of each outcome that has not diverged, and record them."""
+    for outcome in outcomes:
+        if not outcome.diverged_seeds:
+            _record(axes, sweep, outcome, "worst")
+    return [None if each.diverged_seeds else each.row.interval(final_metric("worst")) for each in outcomes]
+
+
+def _tick_label(values: Mapping[str, Any]) -> str:
+    return style.verbatim("\n".join(map(text.value_text, values.values())))
+
+
+def _lay_out_axis(sweep: Sweep) -> tuple[dict[str, float], bool]:
+    """Return the position of each value by its label, and whether the axis is logarithmic.
+
+    A default that is no number, such as the IID split beside values of alpha, makes the axis one of categories.
+    """
+    points = {_tick_label(point.values): [*point.values.values()] for point in (sweep.default, *sweep.points)}
+    if len(sweep.points) == 1 or not all(isinstance(values[0], int | float) for values in points.values()):
+        return {label: float(index) for index, label in enumerate(points)}, False
+    numbers = {label: float(values[0]) for label, values in points.items()}
+    return numbers, 0 < _LOG_SPAN * min(numbers.values()) <= max(numbers.values())
+
+
+def _looks(rows: Sequence[Row]) -> dict[str, dict[str, Any]]:
+    """Return each method's colour and marker. Rows that share a colour elsewhere, as in the ablation, get their own."""
+    looks: dict[str, dict[str, Any]] = {}
+    spare = cycle(TABLEAU_COLORS)
+    for row in rows:
+        if (name := text.method_name(row)) not in looks:
+            look = look_of(row)
+            is_taken = any(other["color"] == look.color for other in looks.values())
+            looks[name] = {"color": next(spare) if is_taken else look.color, "marker": look.marker, "markersize": 4}
+    return looks
+
+
+def _plot_curve(
+    axes: Axes, x: Sequence[float], intervals: Sequence[Interval | None], *, scale: float, shift: float, **look: Any
+) -> None:
+    order = np.argsort(x)
+    mean, error = ends(intervals, scale=scale)
+    drawn = axes.errorbar(np.array(x)[order], mean[order], error[order], linewidth=1, elinewidth=0.8, **look)
+    # Afterwards, so that the limits of the axis follow from the data alone.
+    for artist in drawn.get_children():
+        artist.set_transform(axes.transData + ScaledTranslation(shift / 72, 0, axes.figure.dpi_scale_trans))
+
+
+def _plot_block(
+    panels: Sequence[Axes], sweep: Sweep, block: Sequence[Series], looks: Mapping[str, Mapping[str, Any]]
+) -> None:
+    """Draw the series of one comparison: the worst worker, and both workers minus the default."""
+    (positions, _), scale = _lay_out_axis(sweep), text.unit_of(sweep).scale
+    baselines = {}
+    for index, series in enumerate(block):
+        x = [positions[_tick_label(outcome.values)] for outcome in series.outcomes]
+        look = {"scale": scale, "shift": _DODGE * (index - (len(block) - 1) / 2)}
+        look |= looks[text.method_name(series.default.row)]
+        _plot_curve(panels[0], x, _levels(panels[0], sweep, series.outcomes), **look)
+        for axes, worker in zip(panels[1:], ("worst", "mean"), strict=True):
+            _plot_curve(axes, x, _effects(axes, sweep, series, worker), **look)
+        if series.default.baseline is not None:
+            outcomes = [each._replace(row=each.baseline) for each in series.outcomes if each.baseline]
+            baselines[text.method_name(series.default.baseline)] = outcomes
+    for name, outcomes in baselines.items():
+        x = [positions[_tick_label(outcome.values)] for outcome in outcomes]
+        means = [level and Interval(level.mean, np.nan, level.n) for level in _levels(panels[0], sweep, outcomes)]
+        _plot_curve(panels[0], x, means, scale=scale, shift=0, color=looks[name]["color"], linestyle="--")
+    diverged = {_tick_label(each.values) for series in block for each in series.outcomes if each.diverged_seeds}
+    for axes in panels:
+        for label in sorted(diverged):
+            place = {"transform": axes.get_xaxis_transform(), "ha": "center", "va": "bottom", "rotation": 90}
+            axes.text(positions[label], 0.03, "diverged", color=style.ALERT, fontsize=style.small(), **place)
+
+
+def _label_axis(axes: Axes, sweep: Sweep) -> None:
+    positions, is_log = _lay_out_axis(sweep)
+    borrowed = {_tick_label(each.values) for series in sweep.series for each in series.outcomes if each.row.borrowed}
+    labels = [f"{label}\n(project's)" if label in borrowed else label for label in positions]
+    axes.set_xscale("log" if is_log else "linear")
+    # The limits include the values that diverged, which have no point.
+    axes.update_datalim([(x, 0) for x in positions.values()], updatey=False)
+    axes.margins(x=0.3 if len(positions) == 2 else 0.1)
+    if len(positions) <= _MAX_LABELLED or borrowed:
+        axes.set_xticks(list(positions.values()), labels)
+        axes.set_xticks([], minor=True)
+    axes.set_xlabel(style.verbatim(", ".join(map(symbol, sweep.names))))
+
+
+def _plot_curves(sweep: Sweep, blocks: Mapping[str, Sequence[Series]]) -> Figure:
+    unit, reference = text.unit_of(sweep), text.reference_name(sweep)
+    all_series = [series for block in blocks.values() for series in block]
+    rows = [series.default.row for series in all_series]
+    baselines = [series.default.baseline for series in all_series if series.default.baseline]
+    looks = _looks([*rows, *baselines])
+    figure, panels = style.grid(len(blocks), 3, 0.7 + _PANEL_HEIGHT * len(blocks), _PANEL_HEIGHT)
+    for (name, block), own in zip(blocks.items(), panels, strict=True):
+        _plot_block(own, sweep, block, looks)
+        own[0].set_title(style.verbatim(name))
+        own[0].set_ylabel(f"worst worker, {unit.metric}{' (%)' if unit.scale == 100 else ''}")
+        for axes, worker in zip(own[1:], ("worst", "mean"), strict=True):
+            axes.axhline(0, color=style.INK, linewidth=0.7, zorder=1)
+            axes.set_ylabel(f"{worker} minus {reference}{' (points)' if unit.scale == 100 else ''}")
+        for axes in own:
+            _label_axis(axes, sweep)
+    entries = {text.method_name(row): looks[text.method_name(row)] for row in rows}
+    for row in baselines:
+        label = text.method_name(row) + (" (project's runs)" if row.borrowed else "")
+        entries.setdefault(label, {"color": looks[text.method_name(row)]["color"], "linestyle": "--"})
+    style.key(figure, [Line2D([], [], label=style.verbatim(name), **look) for name, look in entries.items()], 3)
+    dashed = ", with its base algorithm dashed" if baselines else ""
+    style.caption(
+        figure,
+        f"For each comparison, the worst worker's {unit.on} {unit.metric} after the last epoch{dashed}, and the "
+        f"worst and the mean worker minus the {reference}, paired by seed.",
     )
-    compared = compared_rows(changed, effects)
-    add_caption(figure, compared, subject, explain_comparisons(compared))
     return finish_panels(figure)
 
 
-def save_effect(changed: Results, defaults: Results, stem: Path, width: float = style.PAGE_WIDTH) -> list[Path]:
+def _plot_heat_map(axes: Axes, sweep: Sweep, series: Series, worker: str, norm: CenteredNorm) -> None:
+    unit = text.unit_of(sweep)
+    down, across = (sorted({point.values[name] for point in sweep.points}, key=_order) for name in sweep.names)
+    grid = np.full((len(down), len(across)), np.nan)
+    colours = colormaps["RdBu" if unit.higher_is_better else "RdBu_r"].with_extremes(bad="0.85")
+    for outcome, effect in zip(series.outcomes, _effects(axes, sweep, series, worker), strict=True):
+        if outcome not in series.changed:
+            continue  # the default lies outside the grid
+        row, column = (
+            values.index(value) for values, value in zip((down, across), outcome.values.values(), strict=True)
+        )
+        label = "diverged" if outcome.diverged_seeds else sweep.reference if series.is_default(outcome) else ""
+        if effect is not None:
+            grid[row, column] = unit.scale * effect.mean
+            spread = f"\n± {unit.scale * effect.half_width:.2g}" if effect.n > 1 else ""
+            label = label or (f"{grid[row, column]:+z.2g}{spread}" if len(across) <= _MAX_LABELLED else "")
+        colour = "white" if abs(grid[row, column]) > 0.6 * norm.halfrange else "black"
+        axes.text(column, row, label, ha="center", va="center", color=colour, fontsize=style.small())
+    axes.imshow(grid, cmap=colours, norm=norm, origin="lower", aspect="auto")
+    axes.set_yticks(range(len(down)), map(text.value_text, down))
+    axes.set_xticks(range(len(across)), map(text.value_text, across))
+    axes.set(ylabel=style.verbatim(symbol(sweep.names[0])), xlabel=style.verbatim(symbol(sweep.names[1])))
+    name = ": ".join(filter(None, (text.block_name(sweep, series), text.method_name(series.default.row))))
+    axes.set_title(style.verbatim(f"{name}, {worker} worker"))
+    axes.grid(False)
+
+
+def _order(value: Any) -> tuple[bool, Any]:
+    """Sort numbers by size, after words such as "none"."""
+    is_number = isinstance(value, int | float)
+    return is_number, value if is_number else str(value)
+
+
+def _plot_heat_maps(sweep: Sweep, shown: Sequence[Series]) -> Figure:
+    unit, reference = text.unit_of(sweep), text.reference_name(sweep)
+    effects = [
+        series.effect(outcome, final_metric(worker))
+        for series in shown
+        for outcome in series.changed
+        for worker in text.WORKERS
+    ]
+    largest = max((unit.scale * abs(effect.mean) for effect in effects if effect), default=0)
+    norm = CenteredNorm(halfrange=largest or 1)
+    num_rows = len({text.value_text(point.values[sweep.names[0]]) for point in sweep.points})
+    height = 0.9 + 0.35 * min(num_rows, _MAX_LABELLED)
+    figure, panels = style.grid(len(shown), 2, 0.5 + height * len(shown), height)
+    for series, own in zip(shown, panels, strict=True):
+        for axes, worker in zip(own, ("worst", "mean"), strict=True):
+            _plot_heat_map(axes, sweep, series, worker, norm)
+    source_data.letter_panels(figure)
+    label = f"{unit.metric} minus {reference}{' (points)' if unit.scale == 100 else ''}"
+    figure.colorbar(panels[0, 0].images[0], ax=panels.ravel().tolist(), location="bottom", label=label, aspect=50)
+    style.caption(figure, f"The {unit.on} {unit.metric} after the last epoch minus the {reference}, paired by seed.")
+    return figure
+
+
+def plot_effect(sweep: Sweep) -> Figure:
+    """Return the figure of a sweep that has at least one series."""
+    blocks: dict[str, list[Series]] = {}
+    for series in sweep.series:
+        blocks.setdefault(text.block_name(sweep, series), []).append(series)
+    if len(sweep.names) == 2 and len(sweep.points) > 1:
+        figure, count = _plot_heat_maps(sweep, sweep.series[:MAX_PANEL_ROWS]), len(sweep.series)
+    else:
+        figure, count = _plot_curves(sweep, dict(list(blocks.items())[:MAX_PANEL_ROWS])), len(blocks)
+    style.heading(figure, text.title_of(sweep))
+    if count > MAX_PANEL_ROWS:
+        style.caption(figure, f"Only the first {MAX_PANEL_ROWS} of {count} comparisons are drawn; the table has all.")
+    style.caption(figure, text.describe_sweep(sweep))
+    return figure
+
+
+def save_effect(sweep: Sweep, stem: Path, width: float = style.PAGE_WIDTH) -> list[Path]:
     """Write the figure as ``style.save`` does, and return the files."""
-    with paper_sheet(changed, width):
-        return style.save(_plot_effect(changed, defaults), stem)
+    with paper_sheet(sweep.default.results, width):
+        return style.save(plot_effect(sweep), stem)

@@ -15,13 +15,9 @@ from aldsgd.records.listings import lists, names, read_experiment
 from aldsgd.records.store import RunStore
 from experiments import ablation, convergence, main_result, paper_grid, sparsity
 from experiments import all as all_command
-from experiments.cli import output
-from experiments.cli.arguments import make_parser
-from experiments.cli.decision import Action
-from experiments.cli.request import read_request
 from experiments.cli.training import plan_command
 from experiments.shared.scales import MID
-from experiments.study.catalogue import paper_studies, recorded_studies, studies_of, study_named
+from experiments.study.catalogue import paper_studies, recorded_studies, study_named
 from experiments.study.overrides import with_epochs
 from figures import all as all_figures
 from tests.helpers.calling import call
@@ -31,7 +27,6 @@ from tests.helpers.studies import run_study
 ROOT = Path(__file__).parents[2]
 SIX = paper_studies()
 SMOKE = ("--preset", "smoke", "--seeds", "0", "--quiet", "--results", "mine")
-SHOW, TRAIN = Action.SHOW, Action.TRAIN
 OWN_METHOD = """
 from aldsgd import DPSGD
 
@@ -45,58 +40,6 @@ class Damped(DPSGD):
 def here(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     monkeypatch.delenv("ALDSGD_DATA", raising=False)
-
-
-@pytest.mark.parametrize(
-    ("line", "preset", "without_data", "with_data"),
-    [
-        ("main_result", "paper", SHOW, SHOW),
-        ("main_result --details", "mid", SHOW, SHOW),
-        ("main_result --preset paper", "paper", SHOW, TRAIN),
-        ("main_result --preset paper --show", "paper", SHOW, SHOW),
-        ("main_result --preset long", "long", SHOW, SHOW),
-        ("main_result --preset smoke", "smoke", TRAIN, TRAIN),
-        ("main_result --data DIR", "mid", TRAIN, TRAIN),
-        ("main_result --data DIR --results new", "cpu", TRAIN, TRAIN),
-        ("main_result --results new", "cpu", TRAIN, TRAIN),
-        ("main_result --results new --preset mid", "mid", TRAIN, TRAIN),
-        ("main_result --results paper", "paper", SHOW, SHOW),
-        ("main_result --results long", "long", SHOW, SHOW),
-        ("main_result --results cpu", "cpu", SHOW, SHOW),
-        ("main_result --results interrupted", "cpu", TRAIN, TRAIN),
-        ("main_result --lambda-n 0.1", "cpu", TRAIN, TRAIN),
-        ("convergence --methods dpsgd", "mid", SHOW, SHOW),
-        ("convergence --workers 4", "cpu", TRAIN, TRAIN),
-        ("ablation --details", "cpu", SHOW, SHOW),
-        ("ablation --details --data DIR", "cpu", TRAIN, TRAIN),
-        ("momentum", "mid", SHOW, SHOW),
-        ("momentum --data DIR", "mid", SHOW, SHOW),
-        ("momentum --results results", "mid", SHOW, SHOW),
-        ("starts --seeds 7", "cpu", TRAIN, TRAIN),
-    ],
-)
-def test_the_action_and_the_preset_of_a_command_line(line, preset, without_data, with_data, monkeypatch):
-    Path("results").symlink_to(ROOT / "results")
-    for folder, stored in {"paper": "paper", "long": "long", "cpu": "cpu", "interrupted": "cpu"}.items():
-        first, second, *_ = main_result.trials(stored)
-        write_run(Path(folder), first.config, [0.5] * 8)
-    Path("interrupted/checkpoints", RunStore(".").stem(second.config.record()), "epoch-000001").mkdir(parents=True)
-    name, *words = line.split()
-    for action in (without_data, with_data):
-        request = read_request(studies_of(name), make_parser(studies_of(name), name).parse_args(words))
-        assert (request.action, request.preset) == (action, preset)
-        monkeypatch.setenv("ALDSGD_DATA", "somewhere")
-
-
-def test_showing_a_complete_preset_stores_nothing(monkeypatch):
-    monkeypatch.setenv("ALDSGD_DATA", "somewhere")
-    monkeypatch.setattr(output, "write_files", lambda *_: [])
-    for config in {
-        run.config.key: run.config for s in studies_of("main_result") for run in s.planned_runs("cpu")
-    }.values():
-        write_run(Path("results"), config, [0.5] * 8)
-    assert run_study(main_result, "--preset", "cpu").code == 0
-    assert os.listdir("results") == ["runs"]
 
 
 @pytest.mark.long

@@ -11,15 +11,14 @@ from aldsgd.records.listings import read_experiment, write_experiment
 from aldsgd.records.store import RunStore
 from experiments import ablation, baseline_audit, communication, convergence, final_accuracy, main_result, sparsity
 from experiments.cli import output
-from experiments.report.paper.effect import effect_table
 from experiments.report.paper.sparsity import series
 from experiments.report.terminal import to_terminal
 from experiments.running.one_run import train_run
 from experiments.running.options import Execution
 from experiments.shared.scales import CIFAR10
 from experiments.shared.trials import AUTHORS, EQUAL_TERMS, EQUAL_TERMS_ONE_GRAPH, equivalent_configs
+from experiments.studies.extended import main_result as extended
 from experiments.study.changed import changed_experiments
-from experiments.study.lookup import load_rows
 from experiments.study.overrides import Overrides
 from experiments.study.results import Results
 from figures.paper.sparsity import missing_note
@@ -121,7 +120,7 @@ def test_the_numbers_of_the_tables_follow_from_the_records(tmp_path):
 
 
 def test_runs_of_other_seeds_count_once_they_are_listed(tmp_path):
-    entries = [(label, 918273, config) for label, config in main_result.configurations("paper", 918273)]
+    entries = [(label, 918273, config) for label, config in extended.configurations("paper", 918273)]
     for _, _, config in entries:
         write_run(tmp_path, config, [0.9] * 8)
     write_experiment(tmp_path, "published", "paper", [(label, seed, c.record()) for label, seed, c in entries])
@@ -136,31 +135,16 @@ def test_a_changed_coefficient_gives_a_table_without_data_and_retrains_only_what
         ended.err
     )
     assert "Changed: epochs = 1, lambda_N" in ended.out and "need not hold on CIFAR" in ended.out
-    assert "Effect of the change" in ended.out and "To train the default" not in ended.out
+    assert "Effect of lambda_N = 0.1" in ended.out and "To train the default" not in ended.out
     (remembered,) = changed_experiments(here / "my_results")
-    assert remembered.overrides.coefficients == {"p1": 0.1} and not remembered.defaults[0].coefficients
+    assert "--lambda-n" in remembered.changes and remembered.comparisons[0].default_values == {"p1": 0.2}
     again = run_study(main_result, "--lambda-n", "0.1", *QUICK)
-    assert "trains on" not in again.out and "Effect of the change" in again.out
+    assert "trains on" not in again.out and "Effect of lambda_N = 0.1" in again.out
     assert [path.name for path in here.iterdir()] == ["my_results"] and not (here / "my_results/experiments").exists()
     before = files(here)
     assert run_study(main_result, "--p1", "0.3", *QUICK).code == 0 and before.items() < files(here).items()
     configs = [run.config for run in RunStore("my_results").runs()]
     assert sorted(config["p1"] or 0 for config in configs) == [0, 0, 0, 0.1, 0.1, 0.2, 0.2, 0.3, 0.3]
-
-
-def test_the_effect_of_a_change_is_paired_with_the_default_coefficients(tmp_path):
-    def recorded(coefficients, accuracies):
-        plan = main_result.STUDY.plan("cpu", overrides=Overrides(coefficients=coefficients), seeds=[0, 1, 2])
-        for trial, _ in plan:
-            for seed, accuracy in enumerate(accuracies if trial.config.method == "aldsgd" else ()):
-                write_run(tmp_path, trial.config.but(seed=seed), [accuracy] * 8)
-        return Results("cpu", load_rows(plan, [tmp_path]))
-
-    changed = recorded({"c1": 0.5}, [0.61, 0.73, 0.1])
-    assert effect_table(changed, recorded({}, [])) is None
-    cells = line_of(effect_table(changed, recorded({}, [0.6, 0.7])), "n equal terms", "AL-DSGD on D-PSGD")
-    means = [cells[f"worst, {column}"].value.mean for column in ("default", "changed", "effect")]
-    assert means == pytest.approx([65, 67, 2])
 
 
 def test_listing_a_change_promises_no_training_and_warns_about_an_unusual_coefficient(here):
@@ -176,12 +160,12 @@ def test_selecting_methods_is_no_change_and_the_notes_follow_the_table(here):
 
 
 def test_other_seeds_get_other_files():
-    stems = {output.file_stem(sparsity.STUDY, Results("cpu", [], chosen_seeds=s)) for s in ([], [0], [0, 1])}
+    stems = {output.file_stem(sparsity.STUDY.output, Results("cpu", [], chosen_seeds=s)) for s in ([], [0], [0, 1])}
     assert stems == {"paper_sparsity_cpu", "paper_sparsity_cpu_seeds_0", "paper_sparsity_cpu_seeds_0_1"}
 
 
 def test_a_data_folder_that_does_not_exist_is_reported_before_any_time_is_announced(here):
-    ended = run_study(sparsity, "--data", "nowhere")
+    ended = run_study(sparsity, "--data", "nowhere", "--results", "mine")
     assert ended.refused and "the folder does not exist" in ended.err and "to train" not in ended.out
 
 
@@ -270,7 +254,7 @@ def test_another_method_is_added_where_it_can_run():
         ("--methods dpgsd", "unknown method 'dpgsd'"),
         ("--dataset tinyshakespeare", "choose one of: cifar10"),
         ("--methods dpsgd --w-n 0.1", "which --methods leaves out"),
-        ("--dirichlet-alpha 0.1", "give both or neither"),
+        ("--dirichlet-alpha 0.1 --split iid", "no other split"),
         ("--split dirichlet --list", "--dirichlet-alpha"),
         ("--graph one_peer", "is a schedule"),
         ("--show --results mistyped", "there is no results folder"),

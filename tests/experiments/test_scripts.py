@@ -28,13 +28,14 @@ from aldsgd.workers.engines import ENGINES
 from aldsgd.workers.precision import PRECISIONS
 from baselines.discovery import METHODS
 from experiments import all as all_experiments
-from experiments import quickstart, run, sparsity
+from experiments import quickstart, run
 from experiments.report.comparison import AXES
 from experiments.running.configuration import RunConfig, from_record
 from experiments.running.options import OWN, Execution, execution
 from experiments.running.run_options import configuration, run_parser
 from experiments.shared import rates
 from experiments.shared.scales import resized
+from experiments.studies.extended import sparsity
 from experiments.studies.robustness import cifar10_short
 from experiments.tools.bench.common import place
 from tests.helpers import warm
@@ -212,7 +213,8 @@ def test_every_script_has_help(monkeypatch, capsys, name):
     )
     own |= dict.fromkeys(["experiments/tools/check.py", "experiments/tools/plan.py"], [])
     own |= dict.fromkeys(["experiments/check_assumptions.py", "experiments/tools/recount.py"], [])
-    assert folders == own.get(name, ["results"])
+    is_study = "--preset" in out and "--link" in out
+    assert folders == own.get(name, ["my_results" if is_study else "results"])
     assert source.split('"""')[1].splitlines()[0] in out
 
 
@@ -232,7 +234,8 @@ def test_a_smoke_preset_never_touches_the_results(monkeypatch, capsys, tmp_path,
         write_experiment(how.results, run_list.name, run_list.preset, listed, run_list.conditions)
 
     monkeypatch.setattr("experiments.cli.study_command.train", stand_in)
-    monkeypatch.setattr("experiments.cli.output.show", lambda study, recorded, **_: print(f"table of {recorded.name}"))
+    monkeypatch.setattr("experiments.study.results.Results.has_runs", True)
+    monkeypatch.setattr("experiments.cli.output.show", lambda study, recorded, _: print(f"table of {recorded.name}"))
     for options, folder in ((), tmp_path / "cache" / "smoke"), (("--results", "mine"), Path("mine")):
         monkeypatch.setattr(sys, "argv", [name, "--preset", "smoke", "--seeds", "0", *options])
         runpy.run_path(str(ROOT / name), run_name="__main__")
@@ -240,6 +243,15 @@ def test_a_smoke_preset_never_touches_the_results(monkeypatch, capsys, tmp_path,
         assert (folder / "experiments" / f"{Path(name).stem}.json").exists()
     assert capsys.readouterr().out.count(f"table of {Path(name).stem}\n") == 2
     assert [path.name for path in (tmp_path / "work").iterdir()] == ["mine"]
+
+
+def planned_by_all(preset, only=None, seeds=None):
+    """Return the runs of each stored list that ``experiments.all`` plans, and its notes."""
+    options = Namespace(preset=preset, seeds=seeds, link=None)
+    plans, notes = all_experiments.plan_commands(all_experiments.select_commands(only), options, "none")
+    return {
+        own[-1].name: own[-1].runs for own in plans.values() if own[-1].name not in ("replication", "causes")
+    }, notes
 
 
 @pytest.mark.long
@@ -254,7 +266,7 @@ def test_everything_is_listed_without_torch_and_without_training(tmp_path):
     before = [sorted(results.rglob("*")) for results in folders]
     done = subprocess.run([sys.executable, "-c", code, *folders], cwd=ROOT, capture_output=True, text=True)
     assert done.returncode == 0, done.stderr
-    listed = all_experiments.plan(all_experiments.experiments(), Namespace(preset="cpu", seeds=None, link=None))
+    listed = planned_by_all("cpu")[0]
     *texts, rest = done.stdout.split("=====\n")
     assert all(name in text for name in listed for text in texts) and len(listed) >= 13
     with_records, without_records = (
@@ -279,13 +291,11 @@ def test_what_would_train_nothing_or_all_twice_is_refused_before(monkeypatch, tm
     assert ended.refused and said in ended.err and not files(tmp_path)
 
 
-def test_an_experiment_without_chosen_rates_is_left_out(monkeypatch, capsys):
+def test_an_experiment_without_chosen_rates_is_left_out(monkeypatch):
     monkeypatch.delitem(rates.found_by("own_rates"), ("momentum", "D-PSGD"))
-    planned = all_experiments.plan(["sparsity", "momentum"], Namespace(preset="mid", seeds=[0], link=None))
+    planned, (note,) = planned_by_all("mid", ["sparsity", "momentum"], seeds=[0])
     assert list(planned) == ["sparsity"] and len(planned["sparsity"]) == 8
-    assert capsys.readouterr().out.startswith(
-        "momentum is left out: no learning rate has been chosen for D-PSGD in momentum; run"
-    )
+    assert note.startswith("momentum is left out: no learning rate has been chosen for D-PSGD in momentum; run")
 
 
 @pytest.mark.long
@@ -294,7 +304,7 @@ def test_every_committed_run_is_found_by_its_configuration():
     for run_ in store.runs():
         assert json.loads(json.dumps(from_record(run_.config).record())) == run_.config
         assert from_record(run_.config).key == run_.key
-    plan = all_experiments.plan(all_experiments.experiments(), Namespace(preset="cpu", seeds=None, link=None))
+    plan = planned_by_all("cpu")[0]
     for name, entries in plan.items():
         assert [(label, seed) for label, seed, config in entries if store.load(config.record()) is None] == [], name
         found |= {config.key for _, _, config in entries}
@@ -322,19 +332,19 @@ def test_what_is_recorded_is_shown_and_what_is_not_is_trained_at_preset_cpu(monk
     monkeypatch.setattr(
         "experiments.cli.study_command.train", lambda *given, lists, **_: made.append((given[3], lists[0].preset))
     )
-    monkeypatch.setattr("experiments.cli.output.show", lambda *_, **__: None)
-    for folder, options in ((ROOT, ()), (ROOT, ("--results", "mine")), (ROOT, ("--seeds", "3")), (tmp_path, ())):
-        monkeypatch.chdir(folder)
-        monkeypatch.setattr(sys, "argv", ["who_leads", *options])
-        runpy.run_path(str(ROOT / "experiments/studies/leader_choice/who_leads.py"), run_name="__main__")
-    assert [(how.results, preset) for how, preset in made] == [("mine", "cpu"), ("results", "cpu"), ("results", "cpu")]
-    head, note, *_ = capsys.readouterr().out.splitlines()
-    assert head.startswith("Preset cpu: MLP on Fashion-MNIST") and "To retrain, use --results DIR --preset cpu" in note
+    monkeypatch.setattr("experiments.cli.output.show", lambda *_: None)
+    monkeypatch.setenv("ALDSGD_DATA", str(tmp_path))
+    monkeypatch.chdir(tmp_path)
+    for options in ((), ("--results", "mine"), ("--seeds", "77")):
+        monkeypatch.setattr(sys, "argv", ["starts", *options])
+        runpy.run_path(str(ROOT / "experiments/studies/robustness/starts.py"), run_name="__main__")
+    assert [(how.results, preset) for how, preset in made] == [("mine", "cpu"), ("my_results", "cpu")]
+    assert "To retrain, use --results DIR --preset cpu" in capsys.readouterr().out
 
 
 def test_an_experiment_without_preset_cpu_asks_what_to_train(monkeypatch, capsys, tmp_path):
     monkeypatch.chdir(tmp_path)
-    for options in (("--seeds", "3"), ("--results", "mine"), ()):
+    for options in (("--seeds", "77"), ("--results", "mine")):
         monkeypatch.setattr(sys, "argv", ["momentum", *options])
         with pytest.raises(SystemExit) as ended:
             runpy.run_path(str(ROOT / "experiments/studies/robustness/momentum.py"), run_name="__main__")

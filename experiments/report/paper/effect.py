@@ -1,100 +1,148 @@
-"""What a changed setting did: each affected row beside the same row with the default value."""
+"""The table of a sweep: each affected row at each value, and its difference from the default."""
 
-from collections.abc import Sequence
-from typing import NamedTuple
+import math
+from collections.abc import Iterable, Mapping
+from typing import Any
 
-from experiments.report.cells import Table
+from aldsgd.support.errors import amount
+from aldsgd.support.statistics import Interval
+from experiments.report.captions import listed, span
+from experiments.report.cells import Cell, Estimate, Label, Table, Unit
 from experiments.report.paper import wording
-from experiments.running.configuration import NAMES
-from experiments.study.overrides import option_defaults, symbol
-from experiments.study.results import MEASURES, Results, Row
+from experiments.report.setting import describe_runs
+from experiments.study.overrides import symbol
+from experiments.study.results import Row
+from experiments.study.sweep import CODE, Outcome, Series, Sweep, final_metric
 
-TITLE = "Effect of the change"
-CAPTION = (
-    "Final test accuracy (%) of the mean and the worst worker with the default and the changed setting, and changed "
-    "minus default in percentage points, paired by seed."
-)
-#: Fields that differ only because another one was changed.
-_DERIVED = ("lr_drops", "eval_every", "disconnected")
+WORKERS = ("mean", "worst")
 
 
-class Effect(NamedTuple):
-    """One method with the changed and with the default setting. Both rows have the same seeds."""
-
-    changed: Row
-    default: Row
-
-
-def _on_shared_seeds(changed: Row, default: Row) -> Effect:
-    seeds = sorted(changed.runs.keys() & default.runs.keys())
-    return Effect(*(Row(row.trial, seeds, {seed: row.runs[seed] for seed in seeds}) for row in (changed, default)))
+def value_text(value: Any) -> str:
+    if isinstance(value, float):
+        return repr(value).removesuffix(".0")
+    return "none" if value is None else str(value)
 
 
-def effect_blocks(changed: Results, defaults: Results) -> dict[str, list[Effect]]:
-    """Return the name of each comparison -> its rows that the change affects and that share a seed with the default."""
-    # A graph or a model that all rows share may be what was changed.
-    varying = [name for name in ("graph", "model") if len({getattr(row.config, name) for row in changed.rows}) > 1]
-
-    def place(row: Row) -> tuple[str, ...]:
-        return row.config.dataset, row.trial.comparison, row.label, *(getattr(row.config, name) for name in varying)
-
-    default_rows = {place(row): row for row in defaults.rows}
-    blocks: dict[str, list[Effect]] = {}
-    for row in changed.rows:
-        default = default_rows.get(place(row))
-        if default and row.config.key != default.config.key and row.runs.keys() & default.runs.keys():
-            blocks.setdefault(wording.group_name(changed, row), []).append(_on_shared_seeds(row, default))
-    return blocks
+def values_text(values: Mapping[str, Any]) -> str:
+    """Return the values of a point, such as "lambda_N = 0.4, w_N = 0.1"."""
+    return ", ".join(f"{symbol(name)} = {value_text(value)}" for name, value in values.items())
 
 
-def _values(row: Row) -> dict[str, object]:
-    config = row.config
-    return {**{name: getattr(config, name) for name in NAMES}, **option_defaults(config.method), **config.options}
+def title_of(sweep: Sweep) -> str:
+    if sweep.names == [CODE]:
+        return "Effect of the edit"
+    if len(sweep.points) == 1:
+        return f"Effect of {values_text(sweep.points[0].values)}"
+    return f"Effect of {listed(map(symbol, sweep.names))}"
 
 
-def describe_change(effects: Sequence[Effect]) -> tuple[str, str]:
-    """Return the default and the changed values, such as ("lambda_N = 0.2", "lambda_N = 0.4")."""
-    differences: dict[str, tuple[object, object]] = {}
-    for effect in effects:
-        default, changed = _values(effect.default), _values(effect.changed)
-        for name in changed:
-            if changed[name] != default.get(name) and name not in _DERIVED:
-                differences.setdefault(name, (default.get(name), changed[name]))
-    default_text, changed_text = (
-        ", ".join(
-            f"{symbol(name)} = {'none' if pair[side] is None else pair[side]}" for name, pair in differences.items()
-        )
-        for side in (0, 1)
-    )
-    return default_text, changed_text
+def effect_name(stem: str, sweep: Sweep) -> str:
+    """Return the name of a sweep's files, given that of its command's."""
+    return f"{stem}_edit_effect" if sweep.names == [CODE] else f"{stem}_effect"
 
 
-def effect_line(changed: Row, default: Row) -> wording.Line:
-    """Return the line of one method, from the seeds that both rows have."""
-    changed, default = _on_shared_seeds(changed, default)
-    line = wording.row_head(changed)
-    for name, measure in MEASURES.items():
-        line[f"{name}, default"] = wording.estimate(default.interval(measure))
-        line[f"{name}, changed"] = wording.estimate(changed.interval(measure))
-        line[f"{name}, effect"] = wording.difference(changed.minus(default, measure))
+def reference_name(sweep: Sweep) -> str:
+    """Return what is subtracted."""
+    return "unedited" if sweep.names == [CODE] else sweep.reference
+
+
+def unit_of(sweep: Sweep) -> Unit:
+    row = sweep.series[0].default.row
+    run = next(iter(row.runs.values()))
+    metric = run.metrics[0]
+    return Unit(metric, run.higher_is_better(metric), on="validation" if row.config.validation else "test")
+
+
+def block_name(sweep: Sweep, series: Series) -> str:
+    """Return the name of the comparison that a series belongs to. It is empty if a study has only one."""
+    return wording.group_name(sweep.default.results, series.default.row).removesuffix(", ")
+
+
+def method_name(row: Row) -> str:
+    return wording.method_label(row.label, row.config).shown
+
+
+def _borrowed_note(outcomes: Iterable[Outcome]) -> str:
+    """Return the sentence that names what is made of the project's runs, and not of the user's."""
+    names = []
+    for outcome in outcomes:
+        names += [values_text(outcome.values)] if outcome.row.borrowed else []
+        names += [method_name(outcome.baseline)] if outcome.baseline and outcome.baseline.borrowed else []
+    return f"The project's recorded runs are used for {listed(dict.fromkeys(names))}." if names else ""
+
+
+def describe_sweep(sweep: Sweep) -> str:
+    """Return the sentences that the captions of the table and the figure share."""
+    outcomes = [outcome for series in sweep.series for outcome in series.outcomes]
+    configs = [outcome.row.config for outcome in outcomes]
+    counts = [len(outcome.row.runs) for outcome in outcomes if outcome.row.runs]
+    results = sweep.points[0].results
+    scale = wording.SCALES[results.preset] if results.preset in ("smoke", "cpu") else ""
+    sentences = [
+        "" if sweep.names == [CODE] else f"The {sweep.reference} is {values_text(sweep.default.values)}.",
+        f"Setting: {describe_runs(configs)}, {span(config.workers for config in configs)} workers.",
+        results.change_note,
+        wording.DIGITS if configs[0].dataset == "digits" else scale,
+        f"Means over {span(counts)} seeds, with 95 % intervals." if max(counts) > 1 else "Each value was run once.",
+        *wording.comparison_notes(sweep.default.results),
+        _borrowed_note(outcomes),
+    ]
+    return " ".join(filter(None, sentences))
+
+
+def remarks(sweep: Sweep, series: Series, outcome: Outcome) -> str:
+    """Return what follows a value, such as " (default)"."""
+    words = [sweep.reference] if series.is_default(outcome) and sweep.names != [CODE] else []
+    words += ["project's runs"] if outcome.row.borrowed else []
+    return f" ({', '.join(words)})" if words else ""
+
+
+def gain_over_baseline(outcome: Outcome, worker: str) -> Interval | None:
+    """Return the gain at one point, paired by seed. There is none if either side has diverged."""
+    if outcome.baseline is None or outcome.diverged_seeds or outcome._replace(row=outcome.baseline).diverged_seeds:
+        return None
+    return outcome.row.minus(outcome.baseline, final_metric(worker))
+
+
+def _line(sweep: Sweep, series: Series, outcome: Outcome) -> dict[str, Cell | str]:
+    unit = unit_of(sweep)
+    estimate, difference = (wording.estimate, wording.difference) if unit.scale == 100 else (unit.show, unit.gain)
+    line: dict[str, Cell | str] = {symbol(name): value_text(value) for name, value in outcome.values.items()}
+    last = symbol(sweep.names[-1])
+    line[last] = Label(str(line[last]), f"{line[last]}{remarks(sweep, series, outcome)}")
+    for worker in WORKERS:
+        measure = final_metric(worker)
+        effect = series.effect(outcome, measure)
+        line[worker] = estimate(outcome.row.interval(measure))
+        line[f"{worker}, effect"] = Estimate(None) if series.is_default(outcome) else difference(effect)
+        if outcome.diverged_seeds:
+            line[worker] = Estimate(Interval(math.nan, math.nan, len(outcome.row.runs)), lambda _: "diverged")
+    if outcome.baseline is not None:
+        line |= {f"gain, {worker}": difference(gain_over_baseline(outcome, worker)) for worker in WORKERS}
     return line
 
 
-def compared_rows(changed: Results, effects: Sequence[Effect]) -> Results:
-    """Return the results that a caption describes: the changed rows, with the seeds that are compared."""
-    return Results(changed.preset, [effect.changed for effect in effects], change_note=changed.change_note)
+def _divergence_note(sweep: Sweep) -> str:
+    outcomes = (outcome for series in sweep.series for outcome in series.outcomes)
+    if not (counts := [len(outcome.diverged_seeds) for outcome in outcomes if outcome.diverged_seeds]):
+        return ""
+    return f"A value counts as diverged if any of its seeds did; {amount(sum(counts), 'run')} diverged."
 
 
-def effect_table(changed: Results, defaults: Results) -> Table | None:
-    """Return the table of the rows that the change affects, or None if none shares a seed with its default."""
-    if not (blocks := effect_blocks(changed, defaults)):
-        return None
-    effects = [effect for block in blocks.values() for effect in block]
+def effect_table(sweep: Sweep) -> Table:
+    """Return one block for each affected row, with one line for each value. The sweep must have a series."""
     lines: list[wording.Line] = []
-    for name, block in blocks.items():
-        lines += [wording.heading(name), *(effect_line(*effect) for effect in block)]
-    default_values, changed_values = describe_change(effects)
-    headings = {"default": f"{default_values} (default)", "changed": changed_values, "effect": "difference"}
-    shown = {f"{name}, {column}": f"{name}, {heading}" for name in MEASURES for column, heading in headings.items()}
-    caption = wording.caption(compared_rows(changed, effects), CAPTION)
-    return wording.make_table(caption, lines, title=f"{TITLE}: {changed_values}", shown=shown)
+    for series in sweep.series:
+        name = ": ".join(filter(None, (block_name(sweep, series), method_name(series.default.row))))
+        lines.append({symbol(sweep.names[0]): f"**{name}**"})
+        lines += [_line(sweep, series, outcome) for outcome in series.outcomes]
+    unit, reference = unit_of(sweep), reference_name(sweep)
+    subject = (
+        f"Final {unit.on} {unit.metric}{' (%)' if unit.scale == 100 else ''} of the mean and the worst worker. "
+        "Differences are paired by seed."
+    )
+    gains = "A gain is over the base algorithm at the same value." if any("gain, mean" in x for x in lines) else ""
+    caption = " ".join(filter(None, (subject, gains, describe_sweep(sweep), _divergence_note(sweep))))
+    shown = {symbol(name): symbol(name) for name in sweep.names}
+    shown |= {f"{worker}, effect": f"minus {reference}" for worker in WORKERS}
+    return wording.make_table(caption, lines, title=title_of(sweep), shown=shown)

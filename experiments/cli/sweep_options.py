@@ -1,0 +1,56 @@
+"""Options that take several values, and the command line at each combination of them."""
+
+import argparse
+import math
+from collections.abc import Collection, Iterator, Mapping, Sequence
+from itertools import product
+from typing import Any
+
+from aldsgd.support.errors import ConfigError
+from experiments.running.options import kinds
+
+#: Name of a setting -> the values that were typed.
+Axes = Mapping[str, Sequence[Any]]
+MAX_POINTS = 400
+#: Options that have no meaning once a setting is back at its default.
+_DEPENDENTS = {"dirichlet_alpha": ("split", "min_shard"), "momentum": ("nesterov",)}
+
+
+def is_numeric(hint: Any) -> bool:
+    """Return whether an option of this type can be a single number, and is not a list."""
+    return tuple not in kinds(hint) and bool({int, float} & set(kinds(hint)))
+
+
+def accept_several(parser: argparse.ArgumentParser, names: Collection[str]) -> None:
+    """Let the options with these names take several values. ``take_axes`` must then be called on what is parsed."""
+    actions = [action for action in parser._actions if action.dest in names and action.nargs is None]
+    for action in actions:
+        action.nargs = "+"
+    parser.set_defaults(sweepable=[action.dest for action in actions])
+
+
+def take_axes(options: argparse.Namespace) -> dict[str, list[Any]]:
+    """Return the options that have several values, and unset them. Those with one value become plain values."""
+    axes = {}
+    for name in getattr(options, "sweepable", ()):
+        values = list(dict.fromkeys(getattr(options, name) or ()))
+        setattr(options, name, values[0] if len(values) == 1 else None)
+        if len(values) > 1:
+            axes[name] = values
+    return axes
+
+
+def at_each_point(options: argparse.Namespace, axes: Axes) -> Iterator[argparse.Namespace]:
+    """Yield the options with each combination of values. Raises ConfigError if there are too many."""
+    if len(axes) > 2:
+        raise ConfigError(f"a sweep varies one or two settings, not {len(axes)}; give the others one value each")
+    if (count := math.prod(map(len, axes.values()))) > MAX_POINTS:
+        raise ConfigError(f"this sweep has {count:,} combinations of values; the limit is {MAX_POINTS}")
+    for values in product(*axes.values()):
+        yield argparse.Namespace(**vars(options) | dict(zip(axes, values, strict=True)))
+
+
+def at_default(options: argparse.Namespace, axes: Axes) -> argparse.Namespace:
+    """Return the options without the swept settings."""
+    unset = [dependent for name in axes for dependent in (name, *_DEPENDENTS.get(name, ()))]
+    return argparse.Namespace(**vars(options) | dict.fromkeys(unset))

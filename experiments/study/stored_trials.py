@@ -1,0 +1,64 @@
+"""Trials as JSON. A trial that is read back imports nothing, even if its method, model or data is a user's module."""
+
+from collections.abc import Mapping
+from typing import Any
+
+from aldsgd.method.catalogue import Method, Options
+from aldsgd.support.as_python import tuples
+from experiments.running.configuration import ALWAYS, NAMES, RunConfig
+from experiments.shared.trials import Trial
+from experiments.study.results import Results
+from experiments.study.sweep import Sweep
+
+StoredTrial = Mapping[str, Any]
+
+
+class RecordedConfig(RunConfig):
+    """A configuration that is given by its record. It can be shown and looked up, but not trained."""
+
+    def __init__(self, record: Mapping[str, Any]) -> None:
+        values = {name: tuples(value) for name, value in record.items() if value is not None}
+        vars(self).update({name: value for name, value in values.items() if name in NAMES})
+        vars(self).update(options={name: value for name, value in values.items() if name not in NAMES})
+        vars(self).update(_record=dict(record))
+
+    def __getattr__(self, name: str) -> Any:
+        if name not in ALWAYS:
+            raise AttributeError(f"a run has no {name!r}")
+        return self.options.get(name)
+
+    def record(self) -> dict[str, Any]:
+        return dict(vars(self)["_record"])
+
+    def but(self, **changes: Any) -> "RecordedConfig":
+        return RecordedConfig(self.record() | changes)
+
+    @property
+    def parts(self) -> list[tuple[Method, Options]]:
+        return [] if ":" in self.method else super().parts
+
+    @property
+    def uses_graph(self) -> bool:
+        return self.record().get("graph") is not None
+
+
+def store_trials(results: Results) -> list[StoredTrial]:
+    return [
+        {"label": row.label, "comparison": row.comparison, "baseline": row.trial.baseline, "run": row.config.record()}
+        for row in results.rows
+    ]
+
+
+def read_trial(stored: StoredTrial) -> Trial:
+    config = RecordedConfig(stored["run"]).but(seed=0)
+    return Trial(str(stored["label"]), config, str(stored["comparison"]), stored["baseline"])
+
+
+def store_sweep(sweep: Sweep) -> dict[str, Any]:
+    """Return what a sweep adds to the trials of its points."""
+    return {
+        "default": store_trials(sweep.default.results),
+        "default_values": sweep.default.values,
+        "values": [point.values for point in sweep.points],
+        "reference": sweep.reference,
+    }
