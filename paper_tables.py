@@ -27,7 +27,7 @@ from aldsgd.support.cache import replace_file
 from aldsgd.support.errors import ConfigError
 from experiments.report.latex_tables import PAGE_WIDTH
 from experiments.report.layouts import FORMATS, join_tables, layout
-from experiments.report.named import NUMBER, Numbers, table
+from experiments.report.named import Numbers, table
 from experiments.running.command import plain_warnings
 from experiments.running.options import Parser, add_wide
 from experiments.study.catalogue import BUNDLED, folder_for, recorded_studies, studies_of
@@ -51,13 +51,17 @@ TABLE = re.compile(
     r"(?:(?!<!--\s*table:).)*?(?P<end>[ \t>]*<!--\s*end\s*-->)",
     re.DOTALL | re.MULTILINE,
 )
+#: A number in a text: its name, and what stands there. Its marker must not begin a line, which would end a paragraph.
+NUMBER = re.compile(r"<!-- = ((?:(?!-->).)+?) -->((?:(?!<!--).)*)<!-- / -->", re.DOTALL)
 #: What is left of a mark without its end.
 BROKEN = re.compile(r"^[ \t>]*(<!--\s*table:.*)|(<!--\s*= .*)", re.MULTILINE)
-#: Numbers of sentences, and measures of claims, that the pages of earlier versions had.
+#: The numbers and tables that only earlier versions made. A user's page may still have their markers.
 GONE = re.compile(
     r"(gain|Holm's p) under momentum|rotation at |(rates|noise): |loss (under|where) |rare class, |bias kept, |F[1-5]|"
     r"time of |leaders at |hours of |C\d\b|.* in equal time|.* two searches confirm|does AL-DSGD beat|"
-    r"late gain over MATCHA|(main_accuracy|dataset_gains|search_pairs|claims) \|"
+    r"late gain over MATCHA|(main_accuracy|dataset_gains|search_pairs|claims) \||why the paper saw|gains by how much|"
+    r"baselines that gain|(confirmed|other) gains that|accuracies of these|"
+    r"(found|findings|claims|from_tables|main_accuracy|dataset_gains|search_pairs)$"
 )
 CLAIMS_PAGE = Path(__file__).with_name("CLAIMS.md")
 
@@ -104,7 +108,7 @@ def number(numbers: Numbers, name: str, shown: str) -> str:
 
 def renew(text: str, root: Path | str = "results") -> str:
     """``text`` with every table between ``<!-- table: NAME -->`` and ``<!-- end -->`` made anew, and every number
-    between ``<!-- = NAME -->`` and ``<!-- / -->`` (``tables.prose``).
+    between ``<!-- = NAME -->`` and ``<!-- / -->``.
 
     Raises ConfigError for an unknown table or number, as ``render`` does, where the text has no such mark, and where
     one has no end, since what follows it may be the user's own.
@@ -117,6 +121,9 @@ def renew(text: str, root: Path | str = "results") -> str:
         )
 
     def made(mark: re.Match) -> str:
+        if GONE.fullmatch(mark["name"]):
+            print(f"left as it is, since it is made no more: {mark['name']}", file=sys.stderr)
+            return mark[0]
         margin = mark["margin"] or ""
         lines = [f"{margin}{line}".rstrip() for line in render(mark["name"], root).split("\n")]
         return "\n".join([margin + mark["mark"], *lines, mark["end"]])

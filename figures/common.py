@@ -17,18 +17,16 @@ from aldsgd.support.errors import ConfigError
 from aldsgd.support.statistics import Interval, mean_interval
 from experiments.report.captions import brief, spoken
 from experiments.report.cells import Unit
-from experiments.report.runs import Experiment, Runs
-from experiments.report.tables.searches import chosen
+from experiments.report.runs import Experiment
 from experiments.running.command import plain_warnings
 from experiments.study.catalogue import BUNDLED, folder_for
+from experiments.study.results import Results
 from figures import style
 from figures.options import GENERATED, OWN_FIGURES, parser
 from figures.sheets import requested
 
-#: What a run has reached at its last epoch -> what it is.
-ENDS = {"worst": "worst worker", "mean": "mean worker", "averaged": "averaged model"}
-#: Colour of workers that are not marked; of methods with leaders, where a row names the method.
-REST, LED = "0.6", style.look("AL-DSGD on D-PSGD").color
+#: The colour of workers that are not marked.
+REST = "0.6"
 
 
 def figure(name: str = "", read: Callable[[Path, str], Any] = Experiment) -> Callable:
@@ -54,12 +52,12 @@ def figure(name: str = "", read: Callable[[Path, str], Any] = Experiment) -> Cal
     return decorate
 
 
-def title(runs: Experiment, drawn: str = "mean and 95\xa0% interval") -> str:
+def title(runs: Results, drawn: str = "mean and 95\xa0% interval") -> str:
     """What was run, what is drawn of several seeds, and how much is complete."""
-    said = brief(runs.of(label) for label in runs.labels)
+    said = brief([runs])
     seeds = "one run, no interval" if len({entry.seed for entry in runs}) == 1 else drawn
     smoke = " (a smoke test, from which nothing can be concluded)" * (runs.preset == "smoke")
-    missing = "" if len(runs) == runs.listed else f"; {len(runs)} of {runs.listed} runs measured"
+    missing = f"; {len(runs)} of {len(runs) + runs.num_missing} runs measured" if runs.num_missing else ""
     return f"{style.verbatim(said)}{smoke}: {seeds}{missing}"
 
 
@@ -73,18 +71,6 @@ def curves(runs: Iterable[Run], column: str) -> pd.DataFrame:
     for each run."""
     frames = [run.curve.set_index("epoch")[column] for run in runs]
     return pd.concat(frames, axis=1, join="inner", keys=range(len(frames)))
-
-
-def worker_curves(axes: Axes, runs: Sequence[Run], marked: Collection[int]) -> None:
-    """One curve per worker, mean over the runs; those that are ``marked`` in colour, above the others."""
-    if not runs:
-        axes.text(0.5, 0.5, "not measured", transform=axes.transAxes, ha="center")
-        return
-    frames = pd.concat([run.workers[run.workers["epoch"].isin(run.curve["epoch"])] for run in runs])
-    mean = 100 * frames.groupby(["worker", "epoch"])["test_accuracy"].mean()
-    for worker in sorted(mean.index.unique("worker"), key=lambda worker: worker in marked):
-        curve, (color, width) = mean.loc[worker], (style.ALERT, 1.2) if worker in marked else (REST, 0.8)
-        axes.plot(curve.index, curve, color=color, linewidth=width)
 
 
 def told_apart(
@@ -109,14 +95,6 @@ def told_apart(
     return named
 
 
-def along_spent(axes: Axes, label: str, runs: Runs, spent: Callable[[Run], Any], reached: Callable[[Run], Any]) -> None:
-    """What the runs of a method have ``reached`` by each test against what they have ``spent``, with its interval."""
-    mean, low, high = band(pd.DataFrame([reached(entry.run) for entry in runs]).T)
-    x, look = np.mean([spent(entry.run) for entry in runs], axis=0), style.look_of(runs[0].run.config)
-    axes.plot(x, mean, **look._replace(markersize=0.9 * look.markersize)._asdict())
-    axes.fill_between(x, low, high, color=look.color, alpha=0.15, linewidth=0)
-
-
 def tested_on(runs: Iterable[Run]) -> str:
     """What the tests of the curves took, where the end was tested on more; nothing where all took the same."""
     told = dict.fromkeys(f"{run.config['interim_images']:,}" for run in runs if len(run.curve) < len(run.network))
@@ -138,32 +116,6 @@ def band(values: pd.DataFrame) -> tuple[np.ndarray, np.ndarray, np.ndarray]:
     """Mean, lower and upper end of the interval of every row; a single run has an interval of no width."""
     mean, half = ends([mean_interval(row) for row in values.to_numpy()], scale=1)
     return mean, mean - half, mean + half
-
-
-def by_condition(runs: Runs) -> dict[str, list[Runs]]:
-    """method -> its runs under each condition."""
-    return {
-        variant: [runs.select(variant=variant, condition=number) for number in runs.conditions]
-        for variant in runs.variants
-    }
-
-
-def under_conditions(
-    panels: Collection[Axes],
-    runs: Runs,
-    names: Sequence[str],
-    columns: Sequence[str] = ("worst", "averaged"),
-    **how: bool,
-) -> None:
-    """A panel for each of two ``ENDS``: every method under each condition, called ``names``. how: of ``categories``."""
-    cells, unit = by_condition(runs), Unit.of(runs)
-    for axes, column in zip(panels, columns, strict=True):
-        values = {variant: [cell.interval(column) for cell in own] for variant, own in cells.items()}
-        categories(axes, names, values, measured(unit), **how)
-        axes.set_title(ENDS[column])
-    # Only now: limits that are set are not widened for what another panel shows on the same axis.
-    for axes in panels if unit.scale == 100 else ():
-        within_percent(axes, "x" if how.get("flat") else "y")
 
 
 def ends(intervals: Sequence[Interval | None], scale: float = 100) -> tuple[np.ndarray, np.ndarray]:
@@ -209,20 +161,10 @@ def dots(axes: Axes, names: Sequence[str], intervals: Sequence[Interval | None],
     axes.set_ylim(len(names) - 0.5, -0.5)
 
 
-def row_names(labels: Iterable[str]) -> list[str]:
-    """What stands beside rows, in lines that leave room for the panels."""
-    room = 2.6 if style.narrow() else 3.9
+def row_names(labels: Iterable[str], inches: float = 0) -> list[str]:
+    """Return the names that stand beside rows, in lines that leave room for the panels."""
+    room = inches or (2.6 if style.narrow() else 3.9)
     return [style.wrapped(spoken(label), style.SMALLEST, room) for label in labels]
-
-
-def height(labels: Sequence[str]) -> float:
-    """Inches that rows take on a page, each as high as the longest of their names."""
-    return 0.18 * len(labels) * max(name.count("\n") + 1 for name in row_names(labels))
-
-
-def looks_by_label(runs: Runs) -> dict[str, style.Look]:
-    """Return the look of each label's method, as its configuration says."""
-    return {label: style.look_of(own[0].run.config) for label, own in runs.by_label.items()}
 
 
 def strips(
@@ -261,7 +203,7 @@ def within_percent(axes: Axes, which: str = "y") -> None:
     axes.set(**{f"{which}lim": (max(low, -2), min(high, 102))})
 
 
-def finish(fig: Figure, runs: Experiment, labels: Sequence[str] = (), out: Any = None, note: str = "") -> Any:
+def finish(fig: Figure, runs: Results, labels: Sequence[str] = (), out: Any = None, note: str = "") -> Any:
     """Give the figure its caption, which ends with ``note``, and a legend of the methods in ``labels``.
 
     out: a folder, into which it is written; the paths of its files are then returned. A text is the ``note``, too.
@@ -274,40 +216,9 @@ def finish(fig: Figure, runs: Experiment, labels: Sequence[str] = (), out: Any =
     return fig if out is None else style.save(fig, out / runs.name)
 
 
-@figure()
-def overview(runs: Experiment) -> Figure:
-    """The figure of an experiment without one of its own: three panels, a row a label, all seeds and the interval. Of a
-    search only what it chose."""
-    labels = [*chosen(runs).values()] if runs.field("validation") != [None] else runs.labels
-    unit, rows = Unit.of(runs), height(labels)
-    fig, (panels,) = style.grid(1, 3, 1.2 + rows, 0.5 + 0.7 * rows, sharex="all", sharey="all")
-    for axes, (column, shown) in zip(panels, ENDS.items(), strict=True):
-        strips(axes, {label: ends_of(runs.of(label), column, unit) for label in labels}, looks=looks_by_label(runs))
-        axes.set(title=shown, ylabel="", xlabel=measured(unit))
-    return finish(fig, runs)
-
-
-def ends_of(own: Runs, column: str, unit: Unit) -> list[float]:
+def ends_of(own: Results, column: str, unit: Unit) -> list[float]:
     """Where every seed ends, as it is written."""
     return [unit.scale * value for value in own.values(column).values()]
-
-
-@figure()
-def against_bytes(runs: Experiment) -> Figure:
-    """Three panels, a row a label: mean worker, averaged model, and the logical bytes of the run on a log axis."""
-    unit, rows = Unit.of(runs), height(runs.labels)
-    fig, (panels,) = style.grid(1, 3, 1.2 + rows, 0.5 + 0.7 * rows, sharey="all")
-    panels[1].sharex(panels[0])
-    for axes, column in zip(panels, ("mean", "averaged"), strict=False):
-        strips(
-            axes, {label: ends_of(runs.of(label), column, unit) for label in runs.labels}, looks=looks_by_label(runs)
-        )
-        axes.set(title=ENDS[column], xlabel=measured(unit))
-    sent = {label: runs.of(label).interval("megabytes").mean for label in runs.labels}
-    strips(panels[2], {label: [mean] if mean > 0 else [] for label, mean in sent.items()}, looks=looks_by_label(runs))
-    panels[2].set(title="sent by all workers", xlabel="MB")  # no exchange has no place on a log axis
-    panels[2].set_xscale("log")
-    return finish(fig, runs)
 
 
 def holds_committed_runs(results: Path) -> bool:

@@ -22,10 +22,12 @@ from experiments.report import comparison
 from experiments.report.captions import brief
 from experiments.report.cells import Unit
 from experiments.report.paper.main_result import headline_rows
-from experiments.report.runs import Entry, Runs, condition_of, experiment, own_fields
-from experiments.report.tables.degree_effect import by_degree
+from experiments.report.runs import experiment
 from experiments.running.configuration import graph_of
 from experiments.study.catalogue import load_study
+from experiments.study.fields import Record, condition_of, own_fields
+from experiments.study.listed import results_of
+from experiments.study.results import Entry, Results
 from figures import style
 from figures.common import REST, curves, diverged, ends_of, measured, strips, tested_on, told_apart
 
@@ -54,18 +56,18 @@ def stored(root: Path) -> Choice:
     except ConfigError:  # runs of ``experiments.run`` alone
         experiments = []
     listed = {shown(root, name, preset): f"{name}.{preset}" for name in experiments for preset in lists(root, name)}
-    found: dict[str, Runs] = {name: experiment(root, full) for name, full in listed.items()}
+    found = {name: experiment(root, full).conditions for name, full in listed.items()}
     if headline := headline_runs(root):
-        found = {"main_result": headline} | found
-    keys = {entry.run.key for own in found.values() for entry in own}
+        found = {"main_result": [headline]} | found
+    keys = {entry.run.key for parts in found.values() for part in parts for entry in part}
     found[OWN] = unlisted(run for run in runs if run.key not in keys)
     return Choice({name: by_condition(own) for name, own in found.items() if own})
 
 
-def headline_runs(root: Path) -> Runs:
+def headline_runs(root: Path) -> Results:
     """Return the main result's runs with the paper's network, which no stored list names."""
     rows = headline_rows(load_study("main_result").load(root, "paper"))
-    return Runs(Entry.of(row.label, seed, run, 0) for row in rows for seed, run in row.runs.items())
+    return results_of((row.label, seed, run) for row in rows for seed, run in row.runs.items())
 
 
 def as_png(figure: Figure) -> bytes:
@@ -75,36 +77,33 @@ def as_png(figure: Figure) -> bytes:
     return image.getvalue()
 
 
-def unlisted(runs: Iterable[Run]) -> Runs:
+def unlisted(runs: Iterable[Run]) -> list[Results]:
     """Runs that no experiment lists, under the label of their method and what tells it from others of that label; those
     that differ in their learning rate alone stand beside each other."""
     alike: dict[int, list[comparison.Selection]] = {}
-    known: list[dict] = []
+    known: list[Record] = []
     for selection in comparison.gathered(runs):
         alike.setdefault(condition_of({**selection.first.config, "lr": None}, known), []).append(selection)
-    return Runs(
-        Entry.of(own.name, seed, run, condition)
-        for condition, found in alike.items()
-        for own in sorted(comparison.told_apart(found), key=comparison.otherness)
-        for seed, run in own.runs.items()
-    )
+    ordered = (sorted(comparison.told_apart(found), key=comparison.otherness) for found in alike.values())
+    return [results_of((own.name, *pair) for own in found for pair in own.runs.items()) for found in ordered]
 
 
-def by_condition(runs: Runs) -> Choice:
+def by_condition(conditions: list[Results]) -> Choice:
     """Condition -> its runs. One without a name is called after the fields in which it differs from the others."""
-    found, configs = Choice(), runs.conditions
-    alike = {"seed"}.union(*map(own_fields, configs.values()))
-    fields = dict.fromkeys(name for config in configs.values() for name in config if name not in alike)
-    differing = [name for name in fields if len({str(config.get(name)) for config in configs.values()}) > 1]
-    for number, config in configs.items():
-        own = runs.select(condition=number)
+    configs = [
+        max((row.record for row in own.rows), key=lambda record: bool(record.get("graph"))) for own in conditions
+    ]
+    found, alike = Choice(), {"seed"}.union(*map(own_fields, configs))
+    fields = dict.fromkeys(name for config in configs for name in config if name not in alike)
+    differing = [name for name in fields if len({str(config.get(name)) for config in configs}) > 1]
+    for number, (own, config) in enumerate(zip(conditions, configs, strict=True)):
         told = ", ".join(comparison.shown(config, name) for name in differing if name in config)
-        name = own[0].named or told or "all runs"
+        name = own.rows[0].comparison or told or "all runs"
         found[f"{name} ({number + 1})" if name in found else name] = own
     return found
 
 
-def by_method(runs: Runs) -> dict[str, Runs]:
+def by_method(runs: Results) -> dict[str, Results]:
     """Label -> its runs, without the words at the end that all labels share: "D-PSGD", not "D-PSGD, own rate"."""
     ends = [label.split(", ")[:0:-1] for label in runs.labels]
     methods = {word for variant in runs.variants for word in variant.split(", ")}
@@ -113,7 +112,7 @@ def by_method(runs: Runs) -> dict[str, Runs]:
     return {label.removesuffix(end): runs.select(label=label) for label in runs.labels}
 
 
-def over_epochs(runs: Runs, title: str, width: float = style.PAGE_WIDTH) -> bytes:
+def over_epochs(runs: Results, title: str, width: float = style.PAGE_WIDTH) -> bytes:
     """The mean worker of every method over the epochs, with its interval. Where none was tested on the way, or there
     are more than ``MOST``, only where each ended: a row a method, with all seeds."""
     methods, unit, note = by_method(runs), Unit.of(runs), ""
@@ -121,7 +120,7 @@ def over_epochs(runs: Runs, title: str, width: float = style.PAGE_WIDTH) -> byte
         rows = 0.6 + 0.17 * len(methods)
         fig, ((axes,),) = style.grid(1, 1, max(rows, 3.2), max(rows, 2.4))
         if len(methods) > MOST or all(len(entry.run.curve) == 1 for entry in runs):
-            looks = {name: style.look_of(own[0].run.config) for name, own in methods.items()}
+            looks = {name: style.look_of(own.row.record) for name, own in methods.items()}
             strips(axes, {name: ends_of(own, "mean", unit) for name, own in methods.items()}, looks=looks)
             axes.set_xlabel(f"mean worker's {measured(unit)} after the last epoch")
         else:
@@ -135,10 +134,10 @@ def over_epochs(runs: Runs, title: str, width: float = style.PAGE_WIDTH) -> byte
         return picture(fig, title, brief(methods.values()), note)
 
 
-def on_graphs(runs: Runs, title: str, width: float = style.PAGE_WIDTH) -> bytes:
+def on_graphs(runs: Results, title: str, width: float = style.PAGE_WIDTH) -> bytes:
     """Every worker of one run of up to four methods on a drawing of its graph, coloured by its result."""
     methods, unit = by_method(runs), Unit.of(runs)
-    used = {name: own[0].run for name, own in methods.items() if own[0].run.config.get("graph")}
+    used = {name: next(iter(own)).run for name, own in methods.items() if own.row.record.get("graph")}
     drawn: dict[str, Run] = {}
     without = ""
     for name in sorted(used, key=lambda name: name not in FIRST):
@@ -150,7 +149,7 @@ def on_graphs(runs: Runs, title: str, width: float = style.PAGE_WIDTH) -> bytes:
         if not drawn:
             return picture(style.empty(0.6), title, without.removeprefix("; ") or "none of its methods has a graph")
         fig, (panels,) = style.grid(1, len(drawn), 2.8, 1.7, across=2)
-        results = np.concatenate([unit.scale * by_degree(run)["accuracy"] for run in drawn.values()])
+        results = np.concatenate([unit.scale * final_results(run) for run in drawn.values()])
         known = results[np.isfinite(results)]
         without += "; without a disc: diverged" * (len(known) < len(results))
         scale = {"vmin": known.min(), "vmax": known.max()} if len(known) else {}
@@ -163,13 +162,19 @@ def on_graphs(runs: Runs, title: str, width: float = style.PAGE_WIDTH) -> bytes:
         return picture(fig, title, f"seed {' and '.join(seeds)}{without}")
 
 
+def final_results(run: Run) -> np.ndarray:
+    """Return each worker's first metric after the last epoch."""
+    return np.array([value for _, value in sorted(run.ends(f"test_{run.metrics[0]}").items())])
+
+
 def workers_on_graph(axes: Axes, run: Run, unit: float, scale: Mapping[str, float]) -> PathCollection:
     """Workers on a circle with the links of graph A, sized by their degree; returns what a colour bar wants."""
     graph = graph_of(run.config).to_networkx()
-    workers, place = by_degree(run).set_index("worker").loc[list(graph)], nx.circular_layout(graph)
+    degrees, place = np.array([graph.degree[worker] for worker in graph]), nx.circular_layout(graph)
+    results = final_results(run)[list(graph)]
     nx.draw_networkx_edges(graph, place, ax=axes, edge_color="0.7")
-    nodes = nx.draw_networkx_nodes(graph, place, ax=axes, node_size=40 + 30 * workers["degree"],
-                                   node_color=unit * workers["accuracy"], cmap="viridis", **scale)  # fmt: skip
+    nodes = nx.draw_networkx_nodes(graph, place, ax=axes, node_size=40 + 30 * degrees,
+                                   node_color=unit * results, cmap="viridis", **scale)  # fmt: skip
     for worker, at in place.items():  # beside its place, where every colour lets it be read
         axes.annotate(str(worker), at * 1.32, ha="center", va="center", fontsize=style.small())
     axes.set(xticks=[], yticks=[], xlim=(-1.5, 1.5), ylim=(-1.5, 1.5))
@@ -180,7 +185,7 @@ def workers_on_graph(axes: Axes, run: Run, unit: float, scale: Mapping[str, floa
 def worst_and_best(entry: Entry, width: float = style.PAGE_WIDTH) -> bytes:
     """Every worker of a run over the epochs; in colour those that ended as its worst and its best."""
     run = entry.run
-    unit, last = Unit.of(Runs([entry])), run.ends(f"test_{run.metrics[0]}")
+    unit, last = Unit.of(results_of([entry])), run.ends(f"test_{run.metrics[0]}")
 
     def far(worker: int) -> tuple[bool, float]:  # one that diverged is the worst
         return np.isnan(last[worker]), -last[worker] if unit.higher_is_better else last[worker]

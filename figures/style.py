@@ -11,6 +11,7 @@ from pathlib import Path
 from weakref import WeakKeyDictionary
 
 import numpy as np
+from matplotlib import rcParams
 from matplotlib.artist import Artist
 from matplotlib.axes import Axes
 from matplotlib.backends.backend_agg import FigureCanvasAgg
@@ -30,6 +31,7 @@ from figures.sheets import SMALLEST, figure_size, magnification, magnify_marks, 
 
 FEW = 8  # a curve of more points has its interval shaded
 BESIDE = 12  # points over which curves of few points stand beside one another
+MOST_PIECES = 5  # lines into which one word is broken
 # Colours of no method: of what is not one, and of what went wrong or was claimed.
 INK, ALERT = "0.25", "#C00000"
 #: What is beside the point of a figure: its curves, and their names.
@@ -97,19 +99,32 @@ def tidy(fig: Figure) -> None:
 def wrapped(text: str, size: float, inches: float) -> str:
     """Text in lines of at most about so many inches at this size (points), as few and as equal as can be.
 
-    Lines that it has already are kept where they are short enough.
+    Lines that it has already are kept where they are short enough. A word that is longer than a line is broken.
     """
     letters = max(12, int(inches * 72 / (0.57 * size)))
     shown = re.sub(r"[${}^_]", "", re.sub(r"\\[a-zA-Z]+", "x", text))
     if max(map(len, shown.split("\n"))) <= letters:
         return text
-    formulas = re.compile(r"\$[^$]*\$")
+    formulas = re.compile(r"(?<!\\)\$[^$]*\$")
     whole = formulas.sub(lambda formula: formula[0].replace(" ", "\xa0"), text.replace("\n", " "))
+    whole = " ".join(_broken(word, letters) for word in whole.split(" "))
     options = {"break_on_hyphens": False, "break_long_words": False}
     fewest = len(textwrap.wrap(whole, letters, **options))
     lines = next(found for width in range(letters // 2, letters + 1)
                  if len(found := textwrap.wrap(whole, width, **options)) <= fewest)  # fmt: skip
     return formulas.sub(lambda formula: formula[0].replace("\xa0", " "), "\n".join(lines))
+
+
+def _broken(word: str, letters: int) -> str:
+    """Put spaces into a word that is too long for a line, after punctuation if it has any. A formula stays whole."""
+    if len(word) <= letters or re.search(r"(?<!\\)\$", word):
+        return word
+    character = r"(?:\\\$|.)"  # an escaped dollar sign is one character
+    line, until_punctuation = rf"{character}{{1,{letters}}}", rf"{character}{{{letters // 3},{letters - 1}}}[-_/.,:=]"
+    pieces = re.findall(f"{line}$|{until_punctuation}|{line}", word)
+    if len(pieces) > MOST_PIECES:  # names that differ mostly do so at one of their ends
+        pieces = [*pieces[: MOST_PIECES - 3], "\N{HORIZONTAL ELLIPSIS}", *pieces[-2:]]
+    return " ".join(pieces)
 
 
 def verbatim(name: str) -> str:
@@ -218,11 +233,11 @@ def name_ends(axes: Axes, curves: Sequence[tuple[str, float, str]]) -> None:
                       color=color, va="center", fontsize=small(), annotation_clip=False)  # fmt: skip
 
 
-def plain_log(axes: Axes, which: str = "x", ticks: int = 4) -> None:
+def plain_log(axes: Axes, which: str = "x", ticks: int = 4, subs: Sequence[int] = (1, 2, 5)) -> None:
     """A logarithmic axis, "x" or "y", with plain numbers, few and short enough to be read: 500, 1k, 20k."""
     axes.set(**{f"{which}scale": "log"})
     axis = axes.xaxis if which == "x" else axes.yaxis
-    axis.set_major_locator(LogLocator(10, subs=(1, 2, 5), numticks=ticks))
+    axis.set_major_locator(LogLocator(10, subs=subs, numticks=ticks))
     axis.set_minor_formatter("")
     axis.set_major_formatter(lambda x, _: f"{x / 1000:g}k" if x >= 1000 else f"{x:g}")
 
@@ -261,12 +276,22 @@ def check_out(folder: Path) -> None:
     check_folder(folder, folder, "out")
 
 
+def lay_out(fig: Figure) -> None:
+    """Tidy a figure and fix the positions of its panels, which every format that is saved would otherwise compute."""
+    tidy(fig)
+    if (engine := fig.get_layout_engine()) is not None:
+        if rcParams["savefig.dpi"] != "figure":  # text is hinted in the PNG, and so is widest at its resolution
+            fig.set_dpi(rcParams["savefig.dpi"])
+        engine.execute(fig)
+        fig.set_layout_engine(None)
+
+
 def save(fig: Figure, stem: Path) -> list[Path]:
     """Write ``<stem>.pdf`` and ``<stem>.png`` and return their paths. Also write the caption and the source data.
 
     The same data give the same bytes: the files hold no dates or versions. Raises ConfigError if one cannot be written.
     """
-    tidy(fig)
+    lay_out(fig)
     warn_if_too_high(fig, Path(stem).name)
     written = []
     for suffix, unsaid in ((".pdf", ("CreationDate", "Creator", "Producer")), (".png", ("Software",))):

@@ -22,9 +22,8 @@ from aldsgd.graphs.paper import PAPER
 from aldsgd.support.errors import ConfigError
 from aldsgd.training.start_run import train
 from baselines.dpsgd import DPSGD
-from experiments.report.named import NUMBER, Numbers
+from experiments.report.named import Numbers
 from experiments.report.runs import Experiment
-from experiments.report.tables import faults as faults_tables
 from experiments.running.options import TIMEOUT
 from experiments.shared.scales import PROPOSED
 from experiments.shared.setups.leader_studies import FAMILIES
@@ -147,7 +146,7 @@ def test_every_number_in_a_sentence_comes_from_a_record():
         if path.name == "preregistration.md":
             continue  # its numbers are thresholds that were fixed before the runs, not results
         prose = re.sub(r"```.*?```|<!-- table: .*?<!-- end -->", "", page, flags=re.DOTALL)
-        prose = re.sub(r"`[^`]*`|\]\([^)]*\)", "", NUMBER.sub("", prose))
+        prose = re.sub(r"`[^`]*`|\]\([^)]*\)", "", paper_tables.NUMBER.sub("", prose))
         found = re.findall(unit, prose)
         if path.name == "README.md":
             found += re.findall(r"\d+\.\d+(?: %)?", prose.partition("## Results")[2].partition("\n## ")[0])
@@ -247,12 +246,14 @@ def test_what_the_pages_say_in_words_is_what_the_records_say():
     assert own[0] == "LSGD, skew 0.1" and cells[own[0]] < sum(map(cells.get, own)) / 2  # most of the mean loss
     rows = paper_tables.table("equal_time", results).rows.set_index("equal_time")
     assert str(rows.at[f"{PROPOSED}, identical", gain]).endswith("worse")
-    known = faults_tables.cells(Experiment(results, "faults"))
-    found = {lie: faults_tables.extra(known, lie) for lie in faults.LIES}
-    assert {lie: faults_tables.verdict_of(interval) for lie, interval in found.items()} == {
+    runs = Experiment(results, "faults")
+    found = {
+        lie: faults.extra_loss(runs, runs.of(f"AL-DSGD on D-PSGD, {lie}, one high, none").row) for lie in faults.LIES
+    }
+    assert {lie: faults.verdict_of(interval) for lie, interval in found.items()} == {
         "random": "refuted", "scaled": "open", "flipped": "confirmed",
     }  # fmt: skip
-    assert faults_tables.verdict(found) == "open" and found["random"].high < 0
+    assert "security hole is open" in faults.note(runs) and found["random"].high < 0
     for name in ("stragglers", "staleness"):
         rows = paper_tables.table(name, results).rows
         any_age = rows[rows[name].str.startswith("asynchronous AL-DSGD, any age")]

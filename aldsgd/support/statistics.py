@@ -107,6 +107,12 @@ def over_seeds(values: Mapping[int, float], level: float = 0.95) -> Interval | N
     return mean_interval([values[s] for s in sorted(values)], level) if values else None
 
 
+def mean_by_seed(parts: Sequence[Mapping[int, float]]) -> dict[int, float]:
+    """Return seed -> the mean over several parts, such as conditions, for the seeds that all of them have."""
+    seeds = set.intersection(*map(set, parts)) if parts else set()
+    return {seed: float(np.mean([part[seed] for part in parts])) for seed in sorted(seeds)}
+
+
 def position(
     found: Interval | None, limit: float = 0.0, near: float = 0.0, pairs: int = MIN_PAIRS, p: float | None = None
 ) -> str:

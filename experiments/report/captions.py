@@ -5,7 +5,8 @@ from collections.abc import Callable, Iterable
 
 from aldsgd.support.statistics import WHEN
 from experiments.report.cells import PERCENT, Unit
-from experiments.report.runs import REFERENCE, Experiment, Runs
+from experiments.report.runs import REFERENCE
+from experiments.study.results import Results
 
 PRESETS = {
     "smoke": "Preset smoke only shows that the code runs; no conclusion may be drawn from it.",
@@ -100,7 +101,7 @@ def spoken(name: str) -> str:
     return ", ".join(map(part, name.split(", ")))
 
 
-def trained_on(runs: Runs) -> str:
+def trained_on(runs: Results) -> str:
     """ "CIFAR-10, small ResNet, 8 workers"."""
     data, models = ([SPOKEN.get(value, value) for value in runs.field(name)] for name in ("dataset", "model"))
     limits = runs.field("train_images")
@@ -110,16 +111,16 @@ def trained_on(runs: Runs) -> str:
     return f"{listed(data)}{size}, {listed(models)}, {workers} worker{'s' * (workers != '1')}"
 
 
-def brief(groups: Iterable[Runs]) -> str:
-    """The same with "20 epochs, 5 seeds"; one group a label."""
-    groups = list(groups)
-    runs, seeds = Runs(entry for group in groups for entry in group), span(map(len, groups))
+def brief(groups: Iterable[Results]) -> str:
+    """Return the same with "20 epochs, 5 seeds", for the rows of several results."""
+    rows = [row for group in groups for row in group.recorded_rows]
+    runs, seeds = Results("", rows), span(len(row.runs) for row in rows)
     return f"{trained_on(runs)}, {span(runs.field('epochs'))} epochs, {seeds} seed{'s' * (seeds != '1')}"
 
 
-def samples(runs: Runs) -> str:
+def samples(runs: Results) -> str:
     """What the samples of a data set are called."""
-    if runs and "perplexity" in runs[0].run.metrics:
+    if any("perplexity" in run.metrics for *_, run in runs.first):
         return "windows"
     return "images" if all(name in SPOKEN or name == "digits" for name in runs.field("dataset")) else "samples"
 
@@ -147,7 +148,7 @@ def graph_name(graph: str) -> str:
     return f"graph {graph}"
 
 
-def setting(runs: Experiment) -> str:
+def setting(runs: Results) -> str:
     """The sentences of a caption that say on what an experiment was run, and how far its preset carries."""
 
     def shared(name: str, describe: Callable[[str], str] = str) -> str:
@@ -165,9 +166,8 @@ def setting(runs: Experiment) -> str:
     )
 
 
-def caption(runs: Experiment, *sentences: str) -> str:
+def caption(runs: Results, *sentences: str) -> str:
     """The caption of a table that may be of some of its runs only."""
-    partial = (
-        "" if len(runs) == runs.listed else f"{len(runs)} of {runs.listed} runs are complete; the rest is not measured."
-    )
+    complete = f"{len(runs)} of {len(runs) + runs.num_missing} runs are complete; the rest is not measured."
+    partial = complete if runs.num_missing else ""
     return " ".join(part for part in (f"{runs.name}: {setting(runs)}", partial, *sentences) if part)

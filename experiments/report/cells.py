@@ -2,7 +2,6 @@
 
 import math
 import re
-from collections import Counter
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Any, NamedTuple
@@ -11,7 +10,7 @@ from aldsgd.support.errors import ConfigError
 from aldsgd.support.statistics import Interval, verdict
 from experiments.report.escaping import printable
 from experiments.report.headings import default_heading
-from experiments.report.runs import Runs
+from experiments.study.results import Results
 
 if TYPE_CHECKING:
     import pandas as pd
@@ -54,6 +53,7 @@ class Table(NamedTuple):
         concise: bool = False,
         title: str = "",
         is_markdown: bool = False,
+        plotted: Sequence[str] = (),
     ) -> "Table":
         """Make a table from one dictionary per row, title -> cell.
 
@@ -63,11 +63,15 @@ class Table(NamedTuple):
         Every format shows the caption and the cells as plain text, since they may hold names that a user chose. With
         ``is_markdown``, their links, code and bold type are markup instead. A row whose only cell is "**TEXT**" is
         always the heading of a block.
+
+        ``plotted`` names the columns that the general figure shows. By default, it shows the first ones with intervals.
         """
         import pandas as pd
 
         frame = pd.DataFrame(rows or [{"": UNKNOWN}], dtype=object)
-        frame.attrs.update(shown=dict(shown or {}), concise=concise, title=title, is_markdown=is_markdown)
+        frame.attrs.update(
+            shown=dict(shown or {}), concise=concise, title=title, is_markdown=is_markdown, plotted=plotted
+        )
         return cls(caption, frame, titles or {})
 
     @property
@@ -89,6 +93,17 @@ class Table(NamedTuple):
     def is_markdown(self) -> bool:
         return self.rows.attrs.get("is_markdown", False)
 
+    @property
+    def plotted(self) -> list[str]:
+        """The titles of the columns for the general figure. Each has at least one number."""
+        cells = {
+            title: [cell for cell in column if isinstance(cell, Cell) and cell.value is not None]
+            for title, column in zip(self.rows, self.rows.to_numpy().T, strict=True)
+        }
+        named = (self.titles.get(name, name) for name in self.rows.attrs.get("plotted", ()))
+        with_intervals = [title for title, own in cells.items() if own and isinstance(own[0], Estimate)]
+        return [title for title in named if cells.get(title)] or with_intervals[:3]
+
     def heading(self, title: str) -> str:
         """Return what a reader sees above a column."""
         if title in self.shown:
@@ -99,12 +114,17 @@ class Table(NamedTuple):
         return default_heading(title)
 
     def column(self, name: str) -> "pd.Series":
-        """A column by its name, or by its title, as pages of earlier versions have it."""
+        """Return a column by its short name or its title."""
         return self.rows[self.titles.get(name, name)]
 
+    @property
+    def row_names(self) -> list[str]:
+        """The first cell of each row, followed by the second if the first ones are not distinct."""
+        names = self.rows.iloc[:, 0].astype(str)
+        return list(names if names.is_unique else names + ", " + self.rows.iloc[:, 1].astype(str))
+
     def cell(self, row: str, column: str) -> "Cell | str | None":
-        """None where there is no such row. Rows are called by their first cell, and by the second as well where that
-        does not tell them apart. Raises ConfigError where there is no column of this name or title.
+        """Return a cell, or None if the row is not among ``row_names``. Raises ConfigError for an unknown column.
 
         What a reader sees of a row or a column finds it as well.
         """
@@ -113,10 +133,7 @@ class Table(NamedTuple):
             title = next((known for known in self.rows if self.heading(known) == column), title)
         if title not in self.rows:
             raise ConfigError(f"there is no column {title!r}; there are: {', '.join(self.rows)}")
-        names = self.rows.iloc[:, 0].astype(str)
-        if not names.is_unique:
-            names += ", " + self.rows.iloc[:, 1].astype(str)
-        own = self.rows[names == row]
+        own = self.rows[[name == row for name in self.row_names]]
         if own.empty:
             own = self.rows[[line[0] == row for line in self.text[1:]]]
         return own.iloc[0][title] if len(own) == 1 else None
@@ -144,8 +161,12 @@ class Cell:
         return self.missing if self.value is None else self.form(self.value)
 
 
+@dataclass(frozen=True)
 class Estimate(Cell):
-    """A cell of an interval, or of none: mean, low, high and n where numbers are wanted."""
+    """An interval, or none. CSV files get its mean, low, high and n. The other fields are for the axis of a figure."""
+
+    unit: str = field(default="", compare=False)
+    is_difference: bool = field(default=False, compare=False)
 
 
 def escaped(line: Iterable[str]) -> list[str]:
@@ -187,10 +208,17 @@ class Unit:
     on: str = field(default="test", compare=False)
 
     @classmethod
-    def of(cls, runs: Runs) -> "Unit":
-        counts = Counter(entry.label for entry in runs)
-        on = dict.fromkeys("validation" if held_out else "test" for held_out in runs.field("validation"))
-        return cls(runs.metric, runs.higher_is_better, max(counts.values(), default=0), " and ".join(on) or "test")
+    def of(cls, results: Results) -> "Unit":
+        """Return the unit of the runs' first metric. Raises ConfigError if they do not share it."""
+        runs = [run for *_, run in results]
+        metric, *others = dict.fromkeys(run.metrics[0] for run in runs) or ["accuracy"]
+        if others:
+            raise ConfigError(
+                f"runs of {' and of '.join([metric, *others])} cannot share a table: list them separately"
+            )
+        on = dict.fromkeys("validation" if run.config.get("validation") else "test" for run in runs)
+        seeds = max((len(row.runs) for row in results.rows), default=0)
+        return cls(metric, all(run.higher_is_better(metric) for run in runs), seeds, " and ".join(on) or "test")
 
     @property
     def scale(self) -> int:
@@ -198,7 +226,8 @@ class Unit:
 
     def show(self, interval: Interval | None, missing: str = "") -> Cell:
         """An interval as "mean ± half-width"; a single value stands alone."""
-        return Estimate(scaled(interval, self.scale), lambda i: self._text(i, ""), missing)
+        unit = f"{self.on} {self.metric}" + " (%)" * (self.scale == 100)
+        return Estimate(scaled(interval, self.scale), lambda i: self._text(i, ""), missing, unit)
 
     def gain(self, interval: Interval | None) -> Cell:
         """A difference with its sign and its verdict; blank for none."""
@@ -207,7 +236,8 @@ class Unit:
             few = f"(n = {i.n})" if i.n < self.seeds else ""
             return " ".join(filter(None, (self._text(i, "+"), verdict(i, self.higher_is_better), few)))
 
-        return Estimate(scaled(interval, self.scale), text)
+        unit = "points" if self.scale == 100 else self.metric
+        return Estimate(scaled(interval, self.scale), text, unit=unit, is_difference=True)
 
     def _text(self, interval: Interval, sign: str) -> str:
         if self.scale == 100:
@@ -230,9 +260,14 @@ def scaled(interval: Interval | None, factor: float) -> Interval | None:
     return Interval(factor * interval.mean, factor * interval.half_width, interval.n, interval.level)
 
 
-def plus_minus(interval: Interval, sign: str) -> str:
+def plus_minus(interval: Interval, sign: str = "") -> str:
     """Mean and half-width with two decimals; sign: "" or "+", as in a format."""
     mean = f"{interval.mean:{sign}z.2f}"
     if interval.half_width < abs(interval.mean) < 0.005:  # a word is said of it, which a bare zero would belie
         return f"{interval.mean:{sign}.1g} ± {interval.half_width:.1g}"
     return mean if math.isnan(interval.half_width) else f"{mean} ± {interval.half_width:.2f}"
+
+
+def points(interval: Interval | None) -> Estimate:
+    """Return a difference of accuracies in percentage points, with its sign and without a verdict."""
+    return Estimate(scaled(interval, 100), lambda one: plus_minus(one, "+"), "-", "points", True)

@@ -8,7 +8,9 @@ from typing import Any, NamedTuple
 from aldsgd.records.listings import lists
 from aldsgd.support.errors import ConfigError
 from aldsgd.support.paths import user_path
-from experiments.report.runs import Experiment, Runs, Unmeasured, experiment
+from experiments.report.runs import Experiment, experiment
+from experiments.study.listed import listed_results
+from experiments.study.results import Results
 
 #: Holm's corrected p below which a difference counts, the least difference that does (share of accuracy), and how many
 #: seeds there must be before anything is said.
@@ -88,10 +90,10 @@ BESIDE: dict[str, list[str]] = _found["beside"]
 UNREAD: dict[str, str] = _found["unread"]
 
 
-def looks(root: Path, name: str) -> tuple[Experiment, Experiment]:
+def looks(root: Path, name: str) -> tuple[Results, Results]:
     """The runs that judge claims, and those that try again on CIFAR-10 what they confirmed."""
     script, _, preset = name.partition(".")
-    larger = experiment(root, f"{script}.mid") if preset in ("", "cpu", "mid") else Unmeasured(name)
+    larger = experiment(root, f"{script}.mid") if preset in ("", "cpu", "mid") else Results("", [])
     return experiment(root, f"{script}.cpu" if larger else name), larger
 
 
@@ -100,13 +102,14 @@ def folder_of(root: Path | str, search: int) -> Path:
     return user_path(root) / "searches" / str(search) if search > 1 else user_path(root)
 
 
-def repeated(root: Path) -> list[Runs]:
-    """The runs of each further search that is complete: they are listed when the last of them has ended."""
-    found = [experiment(folder_of(root, search), "referee.cpu") for search in range(2, SEARCHES + 1)]
-    return [runs for runs in found if runs]
+def repeated(root: Path) -> list[Results]:
+    """Return the judged runs of each further search that has any. Its many tuning runs are not read."""
+    folders = [folder_of(root, search) for search in range(2, SEARCHES + 1)]
+    listed = [folder for folder in folders if "cpu" in lists(folder, "referee")]
+    return list(filter(None, (listed_results(folder, "referee.cpu", comparisons=CONDITIONS) for folder in listed)))
 
 
-def entries(root: Path) -> dict[str, Runs]:
+def entries(root: Path) -> dict[str, Results]:
     """Name -> the runs that judge a method which somebody entered (docs/custom_methods.md)."""
     folders = sorted((root / "entries").glob("*/"))
     for folder in folders:
@@ -118,15 +121,14 @@ def entries(root: Path) -> dict[str, Runs]:
     return {folder.name: Experiment(folder, "referee.cpu") for folder in folders}
 
 
-def claims_of(runs: Runs) -> list[Claim]:
+def claims_of(runs: Results) -> list[Claim]:
     """The published claims, or, where methods of one's own were judged, that each is better than their baseline under
     each condition. Several are there where folders were joined; raises ConfigError where their baselines differ."""
     known = {label for claim in CLAIMS for label in (claim.method, claim.baseline)}
     found = []
     for condition in CONDITIONS:
-        methods = {
-            entry.label.removesuffix(f", {condition}"): entry.run.config["method"] for entry in runs.under(condition)
-        }
+        rows = runs.under(condition).rows
+        methods = {row.label.removesuffix(f", {condition}"): row.record["method"] for row in rows}
         labels = [*methods]
         own = [label for label, method in methods.items() if ":" in method]
         if len(labels) == 2 and labels[0] not in known:

@@ -10,10 +10,10 @@ from typing import NamedTuple
 
 from aldsgd.graphs import parse_set
 from aldsgd.graphs.paper import PAPER
-from aldsgd.support.statistics import MIN_PAIRS, Interval, over_seeds, paired_by_seed, verdict
+from aldsgd.support.statistics import MIN_PAIRS, Interval, mean_by_seed, over_seeds, paired_by_seed, verdict
 from experiments.report.captions import brief, trained_on
 from experiments.report.cells import UNKNOWN, Cell, Estimate, Table, Unit, plus_minus, scaled
-from experiments.report.links import first_reached
+from experiments.report.links import first_reached, target_of
 from experiments.report.paper.equal_rates import extra_bytes
 from experiments.report.paper.main_result import ANNOUNCED
 from experiments.report.primary_comparisons import (
@@ -25,13 +25,13 @@ from experiments.report.primary_comparisons import (
     beside_cheap_gossip,
     gain_of_leaders,
 )
-from experiments.report.runs import REFERENCE, RELEASED, Runs, experiment, mean_by_seed
+from experiments.report.runs import REFERENCE, RELEASED, experiment
 from experiments.report.statements import CONFIRMED, SECOND, UNTESTED
-from experiments.report.tables.communication import target_of
 from experiments.report.tables.theory_floor import FLOOR_TESTS, IN_WORDS, floor_cases, recorded_floors
 from experiments.shared.rates import OWN_RATES, SHARED
 from experiments.shared.scales import TWICE
 from experiments.shared.setups.paper import CONTROL
+from experiments.study.results import Results
 
 
 class Measure(NamedTuple):
@@ -60,7 +60,7 @@ class Measure(NamedTuple):
 def judge(measure: Measure, preset: str | None) -> str:
     """Say what a measure shows. A difference confirms or refutes a claim only at preset paper."""
     interval = measure.real
-    if preset is None or (interval is None and measure.counted is None and not measure.shown):
+    if not preset or (interval is None and measure.counted is None and not measure.shown):
         return UNKNOWN
     if preset not in ("theory", "cpu", "mid", "paper"):
         return f"{preset}: no conclusion"
@@ -81,7 +81,7 @@ def judge(measure: Measure, preset: str | None) -> str:
     return {"better": "confirmed", "worse": "refuted"}.get(word, word)
 
 
-def _compare(what: str, runs: Runs, ours: str, theirs: str, column: str) -> Measure:
+def _compare(what: str, runs: Results, ours: str, theirs: str, column: str) -> Measure:
     """Measure one method minus another. In place of D-PSGD, the authors' schedule is subtracted too."""
     own = runs.select(variant=ours)
     released = own.less(runs.select(variant=RELEASED), column) if theirs == REFERENCE else None
@@ -152,12 +152,12 @@ def count_neighbours(root: Path) -> Iterator[Measure]:
 
 def measure_bytes(root: Path) -> Iterator[Measure]:
     runs = experiment(root, "communication")
-    first = runs.select(condition=0)
+    first = runs.conditions[0] if runs else runs  # the others have another graph or more epochs
     dpsgd, released = first.select(variant=REFERENCE), first.select(variant=RELEASED)
     for ours in (THREE, ONE, ON_MATCHA, "AL-DSGD, printed order"):
         if dpsgd and (own := first.select(variant=ours)):
-            target = target_of(runs, own.labels[0])
-            missed = sum(first_reached(run, target) is None for run in own.by_seed.values())
+            target = target_of(runs, own.row)
+            missed = sum(first_reached(run, target) is None for run in own.row.runs.values())
             shown = f"target not reached by {missed} of {len(own)} seeds" if missed else ""
             extra = extra_bytes(own, dpsgd, target), extra_bytes(own, released, target)
             yield Measure(ours, *extra, higher_is_better=False, unit="% of the bytes", shown=shown)
@@ -228,7 +228,7 @@ def _describe_setting(root: Path, name: str | None) -> tuple[str | None, str]:
         return "theory", "8 workers, three synthetic problems"
     if not (runs := experiment(root, name)):
         return None, UNKNOWN
-    share = "" if len(runs) == runs.listed else f"; {len(runs)} of {runs.listed} runs are complete"
+    share = f"; {len(runs)} of {len(runs) + runs.num_missing} runs are complete" if runs.num_missing else ""
     return runs.preset, f"{brief(runs.by_label.values())}{share}"
 
 

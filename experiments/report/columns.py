@@ -1,182 +1,212 @@
-"""What studies make their tables of: a row for each label of their runs, and columns that say what stands in it.
+"""The general table of a side study: a line for each label, and columns that the study declares.
 
-table = by_label([*ENDS, Column.less("worst, less MATCHA's", lambda row: row.beside("MATCHA"), "worst")])
-table = beside_dpsgd()    # where every label ends, and its differences to D-PSGD under the same condition
+    table = by_label([WORST, Column.less("worst, less MATCHA's", versus(variant="MATCHA"), "worst")])
+    table = beside_dpsgd()  # the final accuracies, and their differences to D-PSGD under the same condition
+
+The title of a column is its name in CSV files. ``headings.py`` says what readers see instead.
 """
 
 import math
-from collections.abc import Callable, Iterable, Sequence
-from dataclasses import dataclass, replace
-from pathlib import Path
+from collections.abc import Callable, Iterable, Mapping, Sequence
+from dataclasses import KW_ONLY, dataclass, replace
 from typing import Any, NamedTuple
 
+from baselines.discovery import variant_of
 from experiments.report.captions import caption, legend, setting, words
 from experiments.report.cells import PERCENT, Cell, Table, Unit, mean_only
-from experiments.report.runs import REFERENCE, RELEASED, Experiment, Runs, rate_of
+from experiments.report.runs import REFERENCE, RELEASED, rate_of, require_runs
+from experiments.study.measures import Measure
+from experiments.study.results import Results, Row
 
-#: What makes the table of a study, of the folder of its results and its name there ("NAME" or "NAME.PRESET").
-Maker = Callable[[Path, str], Table]
+Note = str | Callable[[Results], str]
 
 
-class Row(NamedTuple):
-    """What a column is filled from: all runs of a study, those of one label, and how their metric is written."""
+class Line(NamedTuple):
+    """What a cell is computed from: all results, the row of its line, and how their metric is written."""
 
-    runs: Experiment
-    own: Runs
+    results: Results
+    row: Row
     unit: Unit
 
-    @property
-    def variant(self) -> str:
-        """The label of the method."""
-        return self.own[0].variant
 
-    @property
-    def config(self) -> dict:
-        """The configuration, of one seed."""
-        return self.own[0].run.config
-
-    @property
-    def here(self) -> Runs:
-        """All runs under the same condition."""
-        return self.runs.select(condition=self.own[0].condition)
-
-    def beside(self, variant: str | None) -> Runs:
-        """The runs of another method under the same condition."""
-        return self.here.select(variant=variant)
-
-    def counterpart(self, variant: str, **fields: Any) -> Runs:
-        """The same on as many graphs, where there are such runs."""
-        return self.runs.counterpart(self.own[0].label, variant, **fields)
+#: Selects the row that is subtracted from a line. It may select nothing.
+Baseline = Callable[[Line], Results]
 
 
 @dataclass(frozen=True)
 class Column:
-    """Its title, and what makes the cell of a row. optional: left out where every row is blank. name: by which pages
-    and claims look it up, whatever its title says."""
+    """A column of the general table.
+
+    Attributes:
+        title: Its name in CSV files.
+        cell: Computes the cell of a line.
+        optional: Whether it is left out if all its cells are blank.
+        name: A short name by which pages and figures refer to it.
+    """
 
     title: str
-    cell: Callable[[Row], Cell | str]
+    cell: Callable[[Line], Cell | str]
+    _: KW_ONLY
     optional: bool = False
     name: str = ""
 
     @classmethod
-    def end(cls, title: str, value: str) -> "Column":
-        """One of ``runs.VALUES`` with its interval over the seeds."""
-        return cls(title, lambda row: row.unit.show(row.own.interval(value)), name=value)
+    def end(cls, title: str, measure: Measure | str) -> "Column":
+        """A measure in the unit of the runs' metric, with its interval over seeds."""
+        return cls(title, lambda line: line.unit.show(line.row.interval(measure)), name=_name_of(measure))
 
     @classmethod
-    def mean(cls, title: str, value: str) -> "Column":
-        """The mean of such a value alone."""
-        return cls(title, lambda row: mean_only(row.own.interval(value)), name=value)
+    def mean(cls, title: str, measure: Measure | str) -> "Column":
+        """A measure in its own unit, of which only the mean is written."""
+        return cls(title, lambda line: mean_only(line.row.interval(measure)), name=_name_of(measure))
 
     @classmethod
-    def less(
-        cls, title: str, others: Callable[[Row], Runs], value: str, optional: bool = False, name: str = ""
-    ) -> "Column":
-        """The difference of such a value to that of other runs, paired by seed; blank where there are none."""
-        return cls(title, lambda row: row.unit.gain(row.own.less(others(row), value)), optional, name)
+    def number(cls, title: str, measure: Measure, form: str, *, name: str = "") -> "Column":
+        """The mean of a measure as a plain number, without an interval in CSV files either."""
+        return cls(title, lambda line: Cell(mean_of(line.row, measure), form.format), name=name)
 
     @classmethod
-    def tested(cls, title: str, value: str) -> "Column":
-        """A value that only some experiments test."""
+    def less(cls, title: str, baseline: Baseline, measure: Measure | str, **options: Any) -> "Column":
+        """A measure minus that of a baseline, paired by seed. It is blank where there is no baseline."""
 
-        def cell(row: Row) -> Cell:
-            interval = row.own.interval(value)
-            return row.unit.show(None if math.isnan(interval.mean) else interval)
+        def cell(line: Line) -> Cell:
+            return line.unit.gain(line.results.with_rows([line.row]).less(baseline(line), measure))
 
-        return cls(title, cell, True, value)
+        return cls(title, cell, **options)
+
+    @classmethod
+    def if_evaluated(cls, title: str, measure: str) -> "Column":
+        """A measure that only some studies evaluate."""
+
+        def cell(line: Line) -> Cell:
+            interval = line.row.interval(measure)
+            return line.unit.show(interval if interval and not math.isnan(interval.mean) else None)
+
+        return cls(title, cell, optional=True, name=measure)
+
+
+def _name_of(measure: Measure | str) -> str:
+    return measure if isinstance(measure, str) else ""
+
+
+def mean_of(row: Row, measure: Measure | str) -> float | None:
+    interval = row.interval(measure)
+    return interval.mean if interval else None
+
+
+def versus(**fields: Any) -> Baseline:
+    """Return the baseline that has these fields under a line's condition, on as many graphs if there is a choice."""
+
+    def baseline(line: Line) -> Results:
+        candidates = line.results.condition(line.row).select(**fields)
+        return (candidates.select(graphs=line.row.record.get("graphs")) or candidates).first
+
+    return baseline
+
+
+def itself(**fields: Any) -> Baseline:
+    """Return the baseline that is a line's own method with these fields, under any condition."""
+    return lambda line: line.results.select(variant=line.row.variant, **fields)
+
+
+def base_algorithm(line: Line) -> Results:
+    """Select the method that a line's method runs on top of, on the same graphs. Most methods have none."""
+    core = line.row.record.get("core")
+    family = variant_of({"method": core, "graphs": 1}) if core else None
+    return versus(family=family, graphs=line.row.record.get("graphs"))(line)
+
+
+def less_dpsgd(**fields: Any) -> list[Column]:
+    """Return the worst worker and the averaged model, minus D-PSGD with these fields under the same condition."""
+    dpsgd = versus(family=REFERENCE, **fields)
+    return [Column.less(f"{end}, less {REFERENCE}'s", dpsgd, end, name=f"{end} gain") for end in ("worst", "averaged")]
+
+
+def _only_at_mid(column: Column) -> Column:
+    return replace(
+        column, cell=lambda line: column.cell(line) if line.results.preset == "mid" else Cell(None), optional=True
+    )
 
 
 WORST, MEAN = Column.end("worst worker", "worst"), Column.end("mean worker", "mean")
 AVERAGED = Column.end("averaged model", "averaged")
 ENDS = (WORST, MEAN, AVERAGED)
-RATE = Column("learning rate", lambda row: Cell(rate_of(row.own[0].run), "{:g}".format), name="lr")
+RATE = Column("learning rate", lambda line: Cell(rate_of([*line.row.runs.values()][0]), "{:g}".format), name="lr")
+EPOCHS = Column("epochs", lambda line: Cell(line.row.record["epochs"]))
 MEGABYTES, SECONDS = Column.mean("logical MB", "megabytes"), Column.mean("modelled s", "seconds")
-#: On the labels of each worker's own shard.
-PERSONALISED = tuple(Column.tested(f"{which} worker, personalised", f"personalised_{which}")
-                     for which in ("worst", "mean"))  # fmt: skip
+#: Accuracy on the labels of each worker's own shard.
+PERSONALISED = [Column.if_evaluated(f"{end} worker, personalised", f"personalised_{end}") for end in ("worst", "mean")]
+LESS_RELEASED = [
+    Column.less(f"{end}, less released schedule's", versus(family=RELEASED), end, optional=True)
+    for end in ("worst", "averaged")
+]
+#: For studies whose preset mid tunes each method's learning rate, and evaluates several kinds of BatchNorm statistics.
+AT_RATES = [
+    _only_at_mid(column)
+    for column in (
+        RATE,
+        Column.less("worst, less its core's on the same graphs", base_algorithm, "worst", name="worst gain on core"),
+        Column.if_evaluated("worst worker, statistics anew", "fresh_worst"),
+        Column.if_evaluated("mean worker, statistics anew", "fresh_mean"),
+        Column.if_evaluated("averaged model, mean of the workers' statistics", "own_averaged"),
+    )
+]
 
 
-def released(row: Row) -> Runs:
-    """The schedule that the released code calls D-PSGD, under the same condition."""
-    return row.counterpart(RELEASED)
-
-
-def core(row: Row) -> Runs:
-    """What a method wraps, on as many graphs, under the same condition."""
-    name = row.runs.cores.get(row.own[0].family)
-    return row.counterpart(name, graphs=row.config.get("graphs")) if name else Runs(())
-
-
-LESS_RELEASED = tuple(Column.less(f"{value}, less released schedule's", released, value, optional=True)
-                      for value in ("worst", "averaged"))  # fmt: skip
-
-
-def in_mid(column: Column) -> Column:
-    """A column that only preset mid has."""
-    blank = Cell(None)
-    return replace(column, cell=lambda row: column.cell(row) if row.runs.preset == "mid" else blank, optional=True)
-
-
-#: Of experiments whose preset mid gives each method a rate of its own, and tests each policy of BatchNorm.
-AT_RATES = tuple(map(in_mid, (
-    RATE,
-    Column.less("worst, less its core's on the same graphs", core, "worst", name="worst gain on core"),
-    Column.tested("worst worker, statistics anew", "fresh_worst"),
-    Column.tested("mean worker, statistics anew", "fresh_mean"),
-    Column.tested("averaged model, mean of the workers' statistics", "own_averaged"),
-)))  # fmt: skip
-
-
-def filled(caption: str, runs: Experiment, head: str, columns: Sequence[Column]) -> Table:
-    """The table with a row for every label, which stands under ``head``."""
-    rows = [Row(runs, own, Unit.of(runs)) for own in runs.by_label.values()]
-    found: dict[str, Sequence[Cell | str]] = {head: runs.labels, "seeds": [Cell(len(row.own)) for row in rows]}
+def filled(results: Results, columns: Iterable[Column], text: str, head: str = "", **options: Any) -> Table:
+    """Return the general table with a caption. The labels stand under ``head``; ``options`` go to ``Table.of``."""
+    unit = Unit.of(results)
+    lines = [Line(results, row, unit) for row in results.recorded_rows]
+    cells: dict[str, Sequence[Cell | str]] = {
+        head or results.name: results.labels,
+        "seeds": [Cell(len(line.row.runs)) for line in lines],
+    }
+    titles = {}
     for column in columns:
-        cells = [column.cell(row) for row in rows]
-        if not column.optional or any(not isinstance(cell, Cell) or cell.value is not None for cell in cells):
-            found[column.title] = cells
-    titles = {column.name: column.title for column in columns if column.name and column.title in found}
-    return Table.of(caption, [dict(zip(found, c, strict=True)) for c in zip(*found.values(), strict=True)], titles)
+        own = [column.cell(line) for line in lines]
+        if not column.optional or any(not isinstance(cell, Cell) or cell.value is not None for cell in own):
+            cells[column.title] = own
+            titles |= {column.name: column.title} if column.name else {}
+    rows = [dict(zip(cells, line, strict=True)) for line in zip(*cells.values(), strict=True)]
+    return Table.of(text, rows, titles, **options)
 
 
-def by_label(columns: Iterable[Column], note: str | Callable[[Experiment], str] = "") -> Maker:
-    """The table of a study."""
-    columns = tuple(columns)
+def by_label(
+    columns: Sequence[Column],
+    note: Note = "",
+    *,
+    plotted: Sequence[str] = (),
+    shown: Mapping[str, str] | None = None,
+    explain_unit: bool = True,
+) -> Callable[[Results], Table]:
+    """Return the function that makes a study's table.
 
-    def table(root: Path, name: str) -> Table:
-        runs = Experiment(root, name)
-        told = note(runs) if callable(note) else note
-        return filled(caption(runs, told, words(Unit.of(runs))), runs, name, columns)
+    Args:
+        columns: The columns after the label and the number of seeds.
+        note: The sentences of the caption that explain them.
+        plotted: The names or titles of the columns that the general figure shows, the most important one first.
+        shown: The headings of those columns that ``headings.py`` does not know.
+        explain_unit: Whether the caption ends with the usual sentences on the metric and its intervals.
+    """
+
+    def table(results: Results) -> Table:
+        require_runs(results)
+        sentences = note(results) if callable(note) else note, words(Unit.of(results)) if explain_unit else ""
+        return filled(results, columns, caption(results, *sentences), plotted=plotted, shown=shown)
 
     return table
 
 
-def beside_dpsgd(*columns: Column, note: str | Callable[[Experiment], str] = "", **fields: Any) -> Maker:
-    """The table of a study that compares methods with D-PSGD, with ``columns`` of its own behind those that all have.
-
-    fields: what the runs of D-PSGD must have besides the condition, such as ``graphs=1``.
-    """
-    return by_label([*ENDS, *less_dpsgd(**fields), *PERSONALISED, *columns], note)
+def beside_dpsgd(*columns: Column, note: Note = "", **fields: Any) -> Callable[[Results], Table]:
+    """Return the table of the final accuracies, their differences to D-PSGD with these fields, and further columns."""
+    all_columns = [*ENDS, *less_dpsgd(**fields), *PERSONALISED, *columns]
+    return by_label(all_columns, note, plotted=("worst gain", "worst", "averaged"))
 
 
-def less_dpsgd(**fields: Any) -> list[Column]:
-    """Differences of the worst worker and of the averaged model."""
-
-    def plain(row: Row) -> Runs:
-        return row.counterpart(REFERENCE, **fields)
-
-    return [
-        Column.less(f"{value}, less {REFERENCE}'s", plain, value, name=f"{value} gain")
-        for value in ("worst", "averaged")
-    ]
-
-
-def methods(root: Path, name: str) -> Table:
-    """The table of an experiment that has none of its own: differences to D-PSGD, disagreement and cost."""
-    runs = Experiment(root, name, whole=True)
-    unit = Unit.of(runs)
-    named = "%" if unit == PERCENT else unit.metric
-    ends = [replace(column, title=f"{column.title} ({named})") for column in ENDS]
+def methods(results: Results) -> Table:
+    """Return the table of a study that declares none: final accuracies, differences to D-PSGD, consensus and cost."""
+    require_runs(results, whole=True)
+    unit = Unit.of(results)
+    ends = [replace(end, title=f"{end.title} ({'%' if unit == PERCENT else unit.metric})") for end in ENDS]
     columns = [*ends, *less_dpsgd(), *PERSONALISED, Column.mean("consensus distance", "consensus"), MEGABYTES, SECONDS]
-    return filled(f"{name}: {setting(runs)} {legend(unit)}", runs, "method", columns)
+    return filled(results, columns, f"{results.name}: {setting(results)} {legend(unit)}", head="method")

@@ -32,9 +32,11 @@ from baselines.discovery import variant_of
 from experiments.report.captions import brief
 from experiments.report.cells import Cell, Table, Unit
 from experiments.report.headings import MODELS
-from experiments.report.runs import REFERENCE, Entry, Runs, agree, own_fields
+from experiments.report.runs import REFERENCE
 from experiments.running.configuration import DEFAULTS
 from experiments.running.outdated import check_current
+from experiments.study.fields import agree, own_fields
+from experiments.study.listed import results_of
 
 #: What is made equal -> the column of it, as a function of a run's rows, and its unit.
 AXES = {
@@ -239,9 +241,7 @@ def distinct(selections: Sequence[Selection]) -> list[Selection]:
 
 def setting(selections: Sequence[Selection]) -> str:
     """On what they were made, in words."""
-    return brief(
-        Runs(Entry(one.name, seed, run, one.name, one.name, 0) for seed, run in one.runs.items()) for one in selections
-    )
+    return brief(results_of((one.name, seed, run) for seed, run in one.runs.items()) for one in selections)
 
 
 def graph_letters(config: Mapping) -> str:

@@ -2,12 +2,11 @@
 
 import re
 from collections.abc import Callable, Iterable, Sequence
-from functools import partial
 from pathlib import Path
 
 from aldsgd.support.statistics import LEVEL, Interval, mean_interval
 from experiments.report.captions import PRESETS, brief, span
-from experiments.report.cells import PERCENT, UNKNOWN, Cell, Table
+from experiments.report.cells import PERCENT, Cell, Table, points
 from experiments.report.claimed import (
     AGAIN,
     BESIDE,
@@ -24,8 +23,6 @@ from experiments.report.claimed import (
     repeated,
     search_of,
 )
-from experiments.report.primary_comparisons import points
-from experiments.report.runs import Experiment, Runs
 from experiments.report.verdicts import (
     CONFIRMED,
     Decision,
@@ -38,8 +35,8 @@ from experiments.report.verdicts import (
     pair,
     verdicts,
 )  # fmt: skip
+from experiments.study.results import Results
 
-NONE = "none was tried yet"
 #: The name of a comparison: "MATCHA against D-PSGD (slow links)".
 COMPARED = re.compile(r"(.+) against (.+) \((.+)\)")
 #: Columns that only published claims have.
@@ -49,7 +46,7 @@ OF_PAPERS = (
 )  # fmt: skip
 
 
-def rows(runs: Runs, larger: Runs, claims: Iterable[Claim], others: Sequence[Runs] = ()) -> list[dict]:
+def rows(runs: Results, larger: Results, claims: Iterable[Claim], others: Sequence[Results] = ()) -> list[dict]:
     """One row a claim; runs as from ``looks``, others as from ``repeated``."""
     found = []
     for one, there in verdicts(runs, larger, claims, others):
@@ -109,7 +106,7 @@ SHOWN = {
 }
 
 
-def caption(runs: Experiment, published: bool) -> str:
+def caption(runs: Results, published: bool) -> str:
     """How the claims were judged, and on what."""
     groups = [own for name in CONDITIONS for own in runs.under(name).by_label.values()]
     on = f"{brief(groups)}. {PRESETS.get(runs.preset, '')}" if groups else "Nothing has been measured yet."
@@ -133,9 +130,10 @@ def caption(runs: Experiment, published: bool) -> str:
     )
 
 
-def table(root: Path, name: str) -> Table:
+def table(results: Results) -> Table:
     """The published claims, or the methods of one's own, that an experiment judged."""
-    runs, larger = looks(root, name)
+    root = results.folder
+    runs, larger = looks(root, results.name)
     claims = claims_of(runs)
     published = claims[0] in CLAIMS
     others = repeated(root) if published else []
@@ -151,7 +149,7 @@ def settled(root: Path) -> list[tuple[Decision, Decision | None]]:
     return [pair for pair in verdicts(runs, larger, CLAIMS, repeated(root)) if pair[0].claim.judged]
 
 
-def reached(searches: Sequence[Runs], claim: Claim) -> list[Interval]:
+def reached(searches: Sequence[Results], claim: Claim) -> list[Interval]:
     """Accuracy of a claim's method and of its baseline: over the searches where all are there, else over the seeds of
     the first."""
     tested = CONDITIONS[claim.condition].tested
@@ -165,7 +163,7 @@ def in_short(root: Path) -> Table:
     """What became of each claim that was judged, the largest gain first, and what both methods reached."""
     runs, larger = looks(root, "referee")
     searches = [runs, *repeated(root)]
-    judged: list[tuple[list[Runs], Decision, Decision | None, str]] = [
+    judged: list[tuple[list[Results], Decision, Decision | None, str]] = [
         (searches, one, there, "") for one, there in settled(root) if one.difference
     ]
     judged += [([own], one, None, f", entered as {name}") for name, own in entries(root).items()
@@ -223,9 +221,9 @@ def beside(root: Path) -> Table:
     )
 
 
-def counted(root: Path, amended: bool = True) -> str:
-    """How many claims are confirmed, of how many that are judged: "7 of 23"; amended: redefined ones count, too."""
-    words = [one.word for one, _ in settled(root) if amended or not one.claim.first]
+def counted(root: Path) -> str:
+    """How many claims are confirmed, of how many that are judged: "7 of 23"."""
+    words = [one.word for one, _ in settled(root)]
     return f"{words.count(CONFIRMED)} of {len(words)}"
 
 
@@ -255,29 +253,6 @@ def first_count(root: Path) -> str:
     return f"{words.count(CONFIRMED)} of {len(words)}"
 
 
-def on_cifar10(root: Path, missed: bool = False) -> str:
-    """What became of the confirmed claims on CIFAR-10, or of those that ``missed`` it: "6 of 7 gain, 5 of them
-    significantly"."""
-    all_there = [there for one, there in settled(root) if missed == (one.word != CONFIRMED)]
-    found = [there for there in all_there if there]
-    gaining = sum(there.difference.mean > 0 for there in found if there.difference)
-    confirmed = sum(there.word == CONFIRMED for there in found)
-    tried = f"{len(found)}" if len(found) == len(all_there) else f"the {len(found)} tried so far"
-    return f"{gaining} of {tried} gain, {confirmed} of them significantly" if found else NONE
-
-
-def reached_again(root: Path) -> str:
-    """From which accuracy to which the methods and baselines ended there: "28 to 51 %"."""
-    larger = looks(root, "referee")[1]
-    ends = [
-        own.interval(CONDITIONS[one.claim.condition].tested).mean
-        for one, there in settled(root)
-        if there
-        for own in pair(larger, one.claim)
-    ]
-    return f"{100 * min(ends):.0f} to {100 * max(ends):.0f} %" if ends else UNKNOWN
-
-
 def at_edges(root: Path) -> str:
     """For how many methods the best value of the main parameter was the least or the largest: "15 of 22"."""
     runs, _ = looks(root, "referee")
@@ -303,9 +278,5 @@ TABLES = {"found_referee": in_short, "found_beside": beside, "found_redefined": 
 NUMBERS: dict[str, Callable[[Path], str]] = {
     "published gains that are confirmed": counted,
     "published gains that are confirmed as first compared": first_count,
-    "confirmed gains that were never redefined": partial(counted, amended=False),
-    "confirmed gains that hold on CIFAR-10": on_cifar10,
-    "other gains that are confirmed on CIFAR-10": partial(on_cifar10, missed=True),
-    "accuracies of these on CIFAR-10": reached_again,
     "methods whose main parameter is at the edge": at_edges,
 }

@@ -140,7 +140,7 @@ def cost(root: Path) -> Table:
             {
                 "experiment": f"`{name}`",
                 "preset": runs.preset,
-                "runs": f"{len(runs)} of {runs.listed}" if len(runs) < runs.listed else str(len(runs)),
+                "runs": f"{len(runs)} of {len(runs) + runs.num_missing}" if runs.num_missing else str(len(runs)),
                 "not in a row above": Cell(len(new)),
                 "hours of those": Cell(sum(new) / 3600, "{:.2f}".format),
                 "seconds a run, least": Cell(min(own.values()), "{:.1f}".format),

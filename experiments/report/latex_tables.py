@@ -10,7 +10,7 @@ import re
 import unicodedata
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass, field, replace
-from itertools import groupby
+from itertools import accumulate, groupby, takewhile
 
 from experiments.report.captions import for_print
 from experiments.report.cells import Table
@@ -34,6 +34,8 @@ RULES_HEIGHT = 22.0
 WRAP_ABOVE = 130.0
 #: A column may be widened to this, so that its title takes fewer lines.
 TITLE_WIDTH = 48.0
+#: LaTeX first sets a caption in one line, which must be shorter than 16,384 pt at up to 12 pt.
+LONGEST_CAPTION = 10_000.0
 #: Widths of characters at 8 pt, rounded up. Other lower-case letters and digits are 4.3 wide, and the rest is 7.
 CHARACTER_WIDTHS = {
     **dict.fromkeys(".,:;!'il[]|", 2.4),
@@ -162,11 +164,6 @@ def total_width(widths: Sequence[float]) -> float:
     return sum(widths) + COLUMN_GAP * (len(widths) - 1)
 
 
-def is_group_heading(row: Sequence[str]) -> bool:
-    """Return whether a row only names the group of rows below it."""
-    return is_heading(row)
-
-
 def split_columns(columns: list[Column], rows: Sequence[Sequence[str]], page_width: float) -> list[list[Column]]:
     """Divide the columns into panels that fit the page. Each repeats the columns that identify a row."""
 
@@ -174,7 +171,7 @@ def split_columns(columns: list[Column], rows: Sequence[Sequence[str]], page_wid
         return total_width([column.least_width for column in panel]) <= page_width
 
     def identify_rows(count: int) -> bool:
-        blocks = [list(block) for _, block in groupby(rows, is_group_heading)]
+        blocks = [list(block) for _, block in groupby(rows, is_heading)]
         return all(len({tuple(row[:count]) for row in block}) == len(block) for block in blocks)
 
     key_count = 1
@@ -218,7 +215,7 @@ def narrow_to_page(panel: Sequence[Column], page_width: float) -> None:
 
 def row_height(panel: Sequence[Column], row: Sequence[str]) -> float:
     """Estimate the height of a row."""
-    if is_group_heading(row):
+    if is_heading(row):
         return LINE_HEIGHT * len(wrap_lines(row[0], total_width([column.width for column in panel]))) + 5
     cells = ((row[column.index], column.width) for column in panel)
     return LINE_HEIGHT * max(
@@ -231,7 +228,7 @@ def tabular(panel: Sequence[Column], rows: Sequence[Sequence[str]]) -> list[str]
     lines = [rf"\begin{{tabular}}{{@{{}}{''.join(column.side for column in panel)}@{{}}}}", r"\toprule"]
     lines += [" & ".join(column.head() for column in panel) + r" \\", r"\midrule"]
     for position, row in enumerate(rows):
-        if is_group_heading(row):
+        if is_heading(row):
             width = max(WRAP_ABOVE, total_width([column.width for column in panel]))
             text = rf"\textbf{{{panel[0].escape(row[0][2:-2])}}}"
             text = paragraph(text, width, escape=str) if text_width(row[0]) > width else text
@@ -259,11 +256,21 @@ def split_pages(
             end, room = start + 1, room - head - heights[start]
             while end < len(rows) and heights[end] <= room:
                 end, room = end + 1, room - heights[end]
-            if start + 1 < end < len(rows) and is_group_heading(rows[end - 1]):
+            if start + 1 < end < len(rows) and is_heading(rows[end - 1]):
                 end -= 1
             page += [r"\medskip"] * bool(page) + tabular(panel, rows[start:end])
             start = end
     yield page
+
+
+def split_caption(text: str, escape: Callable[[str], str]) -> tuple[str, str]:
+    """Return the sentences that fit into a caption, or else the words that do, and the rest of the text."""
+    words = text.split(" ")
+    widths = accumulate(text_width(f"{escape(word)} ") for word in words)
+    count = sum(1 for _ in takewhile(lambda width: width <= LONGEST_CAPTION, widths))
+    if count < len(words):
+        count = max((index + 1 for index in range(count) if words[index].endswith(".")), default=count)
+    return " ".join(words[:count]), " ".join(words[count:])
 
 
 def to_latex(table: Table, label: str = "", page_width: float = PAGE_WIDTH) -> str:
@@ -279,7 +286,7 @@ def to_latex(table: Table, label: str = "", page_width: float = PAGE_WIDTH) -> s
     titles, *rows = table.text
     if titles[0] in (label, label.partition(".")[0], named and named[1]):  # an internal name
         titles[0] = "configuration"
-    cells = [row for row in rows if not is_group_heading(row)]
+    cells = [row for row in rows if not is_heading(row)]
     columns = [Column.measure(index, title, [row[index] for row in cells]) for index, title in enumerate(titles)]
     escape = latex if table.is_markdown else _escape_latex
     columns = [replace(column, escape=escape) for column in columns]
@@ -290,7 +297,7 @@ def to_latex(table: Table, label: str = "", page_width: float = PAGE_WIDTH) -> s
     panels = split_columns(columns, rows, room)
     for panel in panels:
         narrow_to_page(panel, room)
-    caption = for_print(table.caption)
+    caption, notes = split_caption(for_print(table.caption), escape)
     caption_height = 12.0 * math.ceil(1.25 * text_width(f"Table 1: {table.title} {caption}") / width) + 24
     reference = "tab:" + re.sub(r"[^A-Za-z0-9_.-]", "-", label)
     font = rf"\fontsize{{{FONT_SIZE}}}{{{LINE_HEIGHT}}}\selectfont\setlength{{\tabcolsep}}{{{gap / 2:g}pt}}"
@@ -302,4 +309,6 @@ def to_latex(table: Table, label: str = "", page_width: float = PAGE_WIDTH) -> s
         floats.append(
             "\n".join([r"\begin{table*}[tp]", r"\centering", *top, r"\smallskip", font, *page, r"\end{table*}"])
         )
+    if notes:  # outside the float, where they can run over several pages
+        floats.append(rf"{{\footnotesize\noindent Notes on Table~\ref{{{reference}}}: {escape(notes)}\par}}")
     return "\n\n".join(floats)

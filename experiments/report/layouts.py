@@ -4,7 +4,6 @@ import csv
 import math
 import sys
 from collections.abc import Callable, Mapping
-from pathlib import Path
 from typing import Any
 
 from aldsgd.support.statistics import Interval
@@ -126,9 +125,6 @@ def layout(wide: bool | None = None) -> str:
     return "terminal" if sys.stdout.isatty() and not wide else "markdown"
 
 
-def print_table(table: Callable[[Path, str], Table], name: str, results: str, wide: bool | None) -> None:
-    """A table of a folder of results, as it fits the terminal."""
-    try:
-        print(LAYOUTS[layout(wide)](table(Path(results), name)))
-    except ImportError as error:
-        print(f"every run is complete; their table needs {error.name}, which is not installed here")
+def print_table(table: Table, wide: bool | None = None) -> None:
+    """Print a table as it fits the terminal, or as Markdown."""
+    print(LAYOUTS[layout(wide)](table), flush=True)

@@ -8,7 +8,8 @@ from numpy.typing import ArrayLike
 from aldsgd.graphs.links import COUNTED, Link
 from aldsgd.records.runs import Run
 from aldsgd.support.errors import ConfigError
-from experiments.report.runs import Runs
+from experiments.report.runs import REFERENCE
+from experiments.study.results import Results, Row
 
 #: Gigabits per second, and seconds per message.
 BANDWIDTHS = (1, 10, 100)
@@ -54,6 +55,18 @@ def seconds_on(run: Run, link: Link) -> np.ndarray:
     return run.network["modelled_compute_s"].to_numpy() + messages * link.latency + size / link.bandwidth
 
 
+def target_of(results: Results, row: Row) -> float:
+    """Return 95 % of the value at which the curve of D-PSGD's mean worker ends on a row's graph, or NaN without it.
+
+    All rows on a graph share this target, whatever their number of graphs or epochs. The curve counts, and not the
+    final evaluation, which may use other samples.
+    """
+    same_condition = results.condition(row).select(family=REFERENCE, graphs=1)
+    dpsgd = same_condition or results.select(variant=REFERENCE, graph=row.record.get("graph"))
+    interval = dpsgd.first.interval("curve_end")
+    return np.nan if interval is None else 0.95 * interval.mean
+
+
 def first_reached(run: Run, target: float) -> int | None:
     """Row of ``run.network`` at which the mean worker's curve first reaches ``target`` at a test; None if never."""
     reached = run.curve[f"mean_{run.metrics[0]}"] >= target
@@ -61,13 +74,13 @@ def first_reached(run: Run, target: float) -> int | None:
 
 
 def where_first_ends(
-    ours: Runs, theirs: Runs, curve: Callable[[Run], tuple[ArrayLike, ArrayLike]]
+    ours: Results, theirs: Results, curve: Callable[[Run], tuple[ArrayLike, ArrayLike]]
 ) -> tuple[dict[int, float], dict[int, float]]:
     """seed -> what either run of that seed has reached when the one that spends less ends, on the line between two
     tests; NaN before the first. curve: what a run has spent by each test, and what it has reached there."""
     found: tuple[dict[int, float], dict[int, float]] = {}, {}
-    for seed in ours.by_seed.keys() & theirs.by_seed.keys():
-        pair = [np.asarray(curve(runs.by_seed[seed]), dtype=float) for runs in (ours, theirs)]
+    for seed in ours.row.runs.keys() & theirs.row.runs.keys():
+        pair = [np.asarray(curve(runs.row.runs[seed]), dtype=float) for runs in (ours, theirs)]
         end = min(spent[-1] for spent, _ in pair)
         for values, (spent, reached) in zip(found, pair, strict=True):
             values[seed] = float(np.interp(end, spent, reached, left=np.nan))
@@ -86,3 +99,12 @@ def mean_at(run: Run, spent: np.ndarray, at: float) -> float:
     """
     values = run.curve[f"mean_{run.metrics[0]}"].to_numpy(dtype=float)
     return float(np.interp(at, spent[: len(values)], values, left=np.nan))
+
+
+def losses(run: Run, *, averaged: bool = False) -> np.ndarray:
+    """Return the test loss at each evaluation, of the mean worker or of the averaged model."""
+    if averaged:
+        return run.network["averaged_loss"].to_numpy(dtype=float)
+    workers = run.workers
+    _, evaluation = np.unique(workers["epoch"], return_inverse=True)
+    return np.bincount(evaluation, weights=workers["test_loss"]) / np.bincount(evaluation)

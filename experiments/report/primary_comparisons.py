@@ -21,11 +21,12 @@ from aldsgd.support.statistics import (
     position,
     verdict,
 )
-from experiments.report.cells import Cell, Estimate, Table, plus_minus, scaled
+from experiments.report.cells import Cell, Table, points
 from experiments.report.links import over_bytes, where_first_ends
-from experiments.report.runs import Experiment, Runs, experiment
+from experiments.report.runs import Experiment, experiment
 from experiments.shared.rates import OWN_RATES, SHARED
 from experiments.shared.scales import TWICE
+from experiments.study.results import Results, Row
 
 ONE, THREE, ON_MATCHA = "AL-DSGD on D-PSGD", "AL-DSGD, three graphs", "AL-DSGD on MATCHA"
 #: A difference of gains that is better because a loss is smaller.
@@ -33,7 +34,7 @@ NO_GAIN = "smaller loss, no gain found"
 NO_DIFFERENCE = "no difference found"
 #: seed -> value of ours, and of theirs.
 Pair = tuple[Mapping[int, float], Mapping[int, float]]
-Source = Mapping[str, Runs]
+Source = Mapping[str, Results]
 
 
 @dataclass(frozen=True)
@@ -93,13 +94,13 @@ def sparse_less_dense(source: Source) -> Pair:
     return gain_of_leaders(source["sparsity"], "38.5"), gain_of_leaders(source["sparsity"], "100")
 
 
-def gain_of_leaders(sparsity: Runs, level: str) -> dict[int, float]:
+def gain_of_leaders(sparsity: Results, level: str) -> dict[int, float]:
     """seed -> the worst worker of AL-DSGD on three graphs of a level, less that of D-PSGD on the same."""
     cell = sparsity.select(graph=f"paper:{level}", graphs=3)
     return cell.select(family=ONE).minus(cell.select(family="D-PSGD"), "worst")
 
 
-def beside_cheap_gossip(runs: Runs, ours: str) -> Pair:
+def beside_cheap_gossip(runs: Results, ours: str) -> Pair:
     """The mean worker at equal bytes, in ``communication``: a method, and MATCHA, which sends half, at twice the
     epochs."""
     cheap = runs.under(TWICE).select(variant="MATCHA")
@@ -108,11 +109,12 @@ def beside_cheap_gossip(runs: Runs, ours: str) -> Pair:
 
 def with_last_tests(source: Source) -> Source:
     """The same runs, whose curves end with the last test, as when the comparisons were named; it is on other images."""
-    plain = {"interim_images": None}
-    return {
-        name: Runs(one._replace(run=replace(one.run, config=one.run.config | plain)) for one in runs)
-        for name, runs in source.items()
-    }
+
+    def whole_curves(row: Row) -> Row:
+        runs = {seed: replace(run, config=run.config | {"interim_images": None}) for seed, run in row.runs.items()}
+        return replace(row, runs=runs)
+
+    return {name: results.with_rows(map(whole_curves, results.rows)) for name, results in source.items()}
 
 
 PRIMARY = (
@@ -140,7 +142,7 @@ FIRST_AT_HALF, ONCE = ("final_accuracy", "convergence", "sparsity"), ("communica
 def needed(root: Path) -> Source:
     """The experiments that the comparisons need; those of another preset than mid count as not run."""
     found = {name: experiment(root, name) for name in (*FIRST_AT_HALF, *ONCE)}
-    return {name: runs if runs.preset == "mid" else Runs(()) for name, runs in found.items()}
+    return {name: runs if runs.preset == "mid" else runs.with_rows([]) for name, runs in found.items()}
 
 
 def word(
@@ -243,11 +245,6 @@ def then_and_now(root: Path) -> Table:
         "as they stand": "tuned on all epochs",
     }
     return Table.of(caption, rows, shown=shown)
-
-
-def points(interval: Interval | None) -> Estimate:
-    """A difference in percentage points with its sign."""
-    return Estimate(scaled(interval, 100), lambda i: plus_minus(i, "+"), missing="-")
 
 
 #: Further tables by name.

@@ -11,7 +11,7 @@ from experiments.report.cells import UNKNOWN
 from experiments.report.claimed import AGAIN, CONDITIONS, MARGIN, SEARCH, SEARCHES, SEEDS, UNREAD, Claim, search_of
 from experiments.report.comparison import Selection, common_end, values_at
 from experiments.report.primary_comparisons import NO_DIFFERENCE
-from experiments.report.runs import Runs
+from experiments.study.results import Results
 
 CONFIRMED, REFUTED = "confirmed", "worse here"
 TOO_SMALL, ANOTHER = "not testable at this scale", "made for another condition"
@@ -29,18 +29,18 @@ class Decision(NamedTuple):
     each: tuple[float, ...] = ()
 
 
-def best(runs: Runs, label: str, condition: str) -> str:
+def best(runs: Results, label: str, condition: str) -> str:
     """The run label of the configuration that a search chose."""
-    return runs.under(search_of(label, condition)).best(CONDITIONS[condition].tested)[0].label
+    return runs.under(search_of(label, condition)).best(CONDITIONS[condition].tested).row.label
 
 
-def pair(runs: Runs, claim: Claim) -> tuple[Runs, Runs]:
+def pair(runs: Results, claim: Claim) -> tuple[Results, Results]:
     """The judged runs of a claim's method and baseline."""
     here = runs.under(claim.condition)
     return here.of(f"{claim.method}, {claim.condition}"), here.of(f"{claim.baseline}, {claim.condition}")
 
 
-def difference(runs: Runs, claim: Claim, axis: str = "epochs", share: float = 1.0) -> Interval | None:
+def difference(runs: Results, claim: Claim, axis: str = "epochs", share: float = 1.0) -> Interval | None:
     """Method less baseline, paired by seed: at the end, or at equal "bytes" or "time", where who spends less ends, on
     the line between two tests; share: of the way there. None where either was not run."""
     ours, theirs = pair(runs, claim)
@@ -50,9 +50,9 @@ def difference(runs: Runs, claim: Claim, axis: str = "epochs", share: float = 1.
     if axis == "epochs" and share == 1:
         a, b = ({seed: float(np.nan_to_num(v)) for seed, v in own.values(tested).items()} for own in (ours, theirs))
         return paired_by_seed(a, b)
-    both = [Selection(own[0].label, own.by_seed) for own in (ours, theirs)]
+    both = [Selection(own.row.label, own.row.runs) for own in (ours, theirs)]
     end = share * common_end(both, axis)
-    a, b = (values_at(one, f"{tested}_{runs.metric}", axis, end) for one in both)
+    a, b = (values_at(one, f"{tested}_{both[0].first.metrics[0]}", axis, end) for one in both)
     return paired_by_seed(a, b)
 
 
@@ -67,7 +67,7 @@ def word(claim: Claim, found: Interval | None, p: float | None, seeds: int = SEE
     return {"above": CONFIRMED, "below": REFUTED}.get(position(found, near=MARGIN, p=p, pairs=0), NO_DIFFERENCE)
 
 
-def decisions(runs: Runs, claims: Iterable[Claim], seeds: int = SEEDS, tests: int | None = None) -> list[Decision]:
+def decisions(runs: Results, claims: Iterable[Claim], seeds: int = SEEDS, tests: int | None = None) -> list[Decision]:
     """Each claim, corrected over all that are judged, or over so many ``tests``."""
     claims = list(claims)
     found = {claim.name: difference(runs, claim) for claim in claims if claim.trained}
@@ -81,7 +81,7 @@ def decisions(runs: Runs, claims: Iterable[Claim], seeds: int = SEEDS, tests: in
 
 
 def verdicts(
-    runs: Runs, larger: Runs, claims: Iterable[Claim], others: Sequence[Runs] = ()
+    runs: Results, larger: Results, claims: Iterable[Claim], others: Sequence[Results] = ()
 ) -> list[tuple[Decision, Decision | None]]:
     """Each claim as all searches judge it, and as it came out on CIFAR-10, None where it was not tried there; runs as
     from ``looks``, others as from ``repeated``."""
@@ -109,14 +109,14 @@ def together(found: Sequence[Decision]) -> Decision:
     return first._replace(each=gains, p=None if None in p else max(p))
 
 
-def configuration(runs: Runs, label: str, condition: str) -> str:
+def configuration(runs: Results, label: str, condition: str) -> str:
     """What a search chose, in words, and what of it lies at an edge of what was tried."""
     search = search_of(label, condition)
     tried = runs.under(search)
     if not tried:
         return ""
     chosen = best(runs, label, condition)
-    config = tried.of(chosen)[0].run.config
+    config = tried.of(chosen).row.record
     words = chosen.removeprefix(f"{search}, ")  # "lr 0.1, k 4", also of a method whose search this process did not make
     names = [part.partition(" ")[0] for part in words.split(", ")]
     edges = [name for name in names if name in config and at_edge(config[name], tried.field(name))]
@@ -135,7 +135,7 @@ def notes(claim: Claim) -> list[str]:
     return [*unread, *(note for note, holds in said.items() if holds), *filter(None, [claim.doubt])]
 
 
-def main_parameter(runs: Runs, label: str, condition: str) -> dict[str, Any]:
+def main_parameter(runs: Results, label: str, condition: str) -> dict[str, Any]:
     """Name and value, as a search chose it; {} for a method that has none."""
-    config = runs.of(best(runs, label, condition))[0].run.config
+    config = runs.of(best(runs, label, condition)).row.record
     return {name: config[name] for name in SEARCH.get(label, ())}

@@ -19,17 +19,15 @@ Cost: one CPU core; 112 runs of about 35 s.
 """
 
 import math
-from pathlib import Path
 from typing import cast
 
 from experiments.report.captions import caption
 from experiments.report.cells import Cell, Table
-from experiments.report.runs import Entry as Recorded
-from experiments.report.runs import Experiment, Runs
-from experiments.report.tables.gossip_diloco import losses
+from experiments.report.runs import require_runs
 from experiments.running.script import script
 from experiments.shared.scales import TUNING_SEED, Entry
 from experiments.shared.setups.gossip_diloco import MODELS, compared
+from experiments.study.results import Results, Row
 
 SEEDS = dict.fromkeys(("smoke", "cpu"), (TUNING_SEED,))
 #: Not among the runs of ``experiments.all``: it needs transformers and the model hub.
@@ -54,24 +52,30 @@ def configurations(preset: str, seed: int) -> list[Entry]:
     return entries
 
 
-def best(tries: Runs) -> Recorded:
-    """That of the lowest loss; one that is no number never is."""
-    return min(tries, key=lambda entry: loss if math.isfinite(loss := losses(entry.run)[-1]) else math.inf)
+def final_loss(row: Row) -> float:
+    return sum(run.final["averaged_loss"] for run in row.runs.values()) / len(row.runs)
 
 
-def table(root: Path, name: str) -> Table:
+def best(tries: Results) -> Row:
+    """Return the row with the lowest loss. A run that diverged is never the best."""
+    return min(tries.recorded_rows, key=lambda row: loss if math.isfinite(loss := final_loss(row)) else math.inf)
+
+
+def table(runs: Results) -> Table:
     """Every try; the best of each method is marked."""
-    runs = Experiment(root, name)
+    require_runs(runs)
     chosen = {best(own.select(variant=variant)).label for own in runs.by_name.values() for variant in own.variants}
     rows = [
         {
-            name: entry.label,
-            "loss": Cell(losses(entry.run)[-1], "{:.3f}".format),
-            "chosen": "chosen" * (entry.label in chosen),
+            runs.name: row.label,
+            "loss": Cell(final_loss(row), "{:.3f}".format),
+            "chosen": "chosen" * (row.label in chosen),
         }
-        for entry in runs
+        for row in runs.recorded_rows
     ]
-    return Table.of(caption(runs, "Loss of the averaged model on validation windows, in nats."), rows)
+    return Table.of(
+        caption(runs, "Loss of the averaged model on validation windows, in nats."), rows, plotted=("loss",)
+    )
 
 
 if __name__ == "__main__":

@@ -1,8 +1,10 @@
 """The numbers that tables and figures read from a run."""
 
 import math
-from collections.abc import Callable
+from collections.abc import Callable, Collection
 from functools import partial
+
+import numpy as np
 
 from aldsgd.records.runs import Run
 
@@ -42,3 +44,13 @@ VALUES: dict[str, Measure] = {
     },
     **{f"personalised_{model}": partial(_if_evaluated, f"{model}_personalised_accuracy") for model in _MODELS},
 }
+
+
+def without_workers(left_out: Collection[int], combine: Callable[[list[float]], float] = np.mean) -> Measure:
+    """Return the measure that combines the final accuracies of all other workers."""
+
+    def measure(run: Run) -> float:
+        ends = run.ends(f"test_{run.metrics[0]}")
+        return float(combine([value for worker, value in ends.items() if worker not in left_out]))
+
+    return measure

@@ -117,22 +117,7 @@ NO_ROW = Row(ListedTrial("", "", {}), (), {})
 
 
 @dataclass(frozen=True)
-class Recorded:
-    """What a results folder holds of one preset of a study whose table reads the stored list itself."""
-
-    preset: str
-    _: KW_ONLY
-    folder: Path = Path("results")
-    name: str = ""
-    listed: bool = False
-
-    @property
-    def has_runs(self) -> bool:
-        return self.listed
-
-
-@dataclass(frozen=True)
-class Results(Recorded):
+class Results:
     """The recorded runs of a study, arranged in the rows of its table. Its length is the number of runs.
 
     Attributes:
@@ -163,6 +148,9 @@ class Results(Recorded):
 
     def __iter__(self) -> Iterator[Entry]:
         return (Entry(row.label, seed, run) for row in self.rows for seed, run in row.runs.items())
+
+    def __getitem__(self, index: int) -> Entry:
+        return list(self)[index]
 
     @property
     def frame(self) -> "pd.DataFrame":

@@ -1,24 +1,22 @@
 """Accuracy over AL-DSGD's coefficients, and over each method's learning rate. python -m figures.studies.sensitivity"""
 
 import numpy as np
-import pandas as pd
 from matplotlib.axes import Axes
 
-from experiments.report.runs import Experiment, Runs
+from experiments.shared.setups.paper import sweep_of
+from experiments.study.results import Results
 from figures import style
 from figures.common import Figure, ends, figure, finish, script
 
 
-def coefficient_map(axes: Axes, runs: Runs, best: str, degree: str) -> None:
+def coefficient_map(axes: Axes, runs: Results, best: str, degree: str) -> None:
     """Draw the mean worker's accuracy as a grid of numbers over the two coefficients ``best`` and ``degree``."""
     axes.set(xlabel=f"{best} (lowest-loss leader)", ylabel=f"{degree} (highest-degree leader)")
     axes.grid(False)
     if not runs:
         axes.text(0.5, 0.5, "not measured", transform=axes.transAxes, ha="center")
         return
-    points = [(entry.run.config[best], entry.run.config[degree], entry.run.final["mean_accuracy"]) for entry in runs]
-    frame = pd.DataFrame(points, columns=[best, degree, "accuracy"])
-    grid = 100 * frame.groupby([degree, best])["accuracy"].agg(lambda seeds: seeds.mean(skipna=False)).unstack()
+    grid = 100 * runs.frame.groupby([degree, best])["mean"].agg(lambda seeds: seeds.mean(skipna=False)).unstack()
     axes.pcolormesh(grid.to_numpy(), cmap="Blues", vmin=0, vmax=100)
     for (row, column), accuracy in np.ndenumerate(grid.to_numpy()):
         axes.text(
@@ -34,7 +32,7 @@ def coefficient_map(axes: Axes, runs: Runs, best: str, degree: str) -> None:
     axes.set_yticks(np.arange(grid.shape[0]) + 0.5, [f"{value:g}" for value in grid.index])
 
 
-def learning_rates(axes: Axes, runs: Runs) -> None:
+def learning_rates(axes: Axes, runs: Results) -> None:
     """Draw each method's accuracy against the learning rate."""
     rates = sorted(runs.field("lr"))
     for place, variant in enumerate(runs.variants):
@@ -47,13 +45,12 @@ def learning_rates(axes: Axes, runs: Runs) -> None:
 
 
 @figure("sensitivity")
-def draw(runs: Experiment) -> Figure:
+def draw(runs: Results) -> Figure:
     """Two maps of the coefficients, and one panel of learning rates."""
-    with_leaders = runs.select(method="aldsgd")
-    weights_only = with_leaders.select(order="released", p1=0.0, p2=0.0)
-    force_only = with_leaders.select(order="printed", c1=0.0, c2=0.0)
-    mapped = {*weights_only.labels, *force_only.labels}
-    by_rate = Runs(entry for entry in runs if entry.label not in mapped)
+    weights_only, force_only, by_rate = (
+        runs.with_rows(row for row in runs.recorded_rows if sweep_of(row.record) == sweep)
+        for sweep in ("weights", "forces", "lr")
+    )
     fig, ((weights, force, rates),) = style.grid(1, 3, 2.9, 2.0, width_ratios=(1, 1, 1.25))
     coefficient_map(weights, weights_only, "c1", "c2")
     coefficient_map(force, force_only, "p1", "p2")

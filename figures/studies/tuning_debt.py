@@ -8,8 +8,8 @@ from matplotlib.lines import Line2D
 from aldsgd.records.listings import MissingRuns
 from aldsgd.support.commands import call
 from experiments.report.claimed import MARGIN, claims_of, looks
-from experiments.report.runs import Runs
 from experiments.report.tables.tuning_debt import WITHIN, every, itself, reaching
+from experiments.study.results import Results
 from figures import style
 from figures.common import Figure, figure, script
 
@@ -18,7 +18,7 @@ SHOWN = (-6, 24)
 
 
 @figure("tuning_debt", lambda results, _: looks(results, "referee")[0])
-def draw(runs: Runs) -> Figure:
+def draw(runs: Results) -> Figure:
     found = every(runs, claims_of(runs)) if runs else {}
     if not found:
         raise MissingRuns(f"no search of the referee is complete: make them with {call('referee')}")

@@ -1,6 +1,5 @@
 """Every experiment's smoke runs have a table and a figure, of all runs or of some, whatever their labels say."""
 
-import importlib
 import json
 import re
 import subprocess
@@ -18,13 +17,11 @@ from aldsgd.graphs.links import Link
 from aldsgd.records.listings import load_experiment, write_experiment
 from aldsgd.records.store import RunStore
 from baselines.discovery import VARIANTS
-from experiments import communication as traffic_of
 from experiments.all import labelled, plan_commands
-from experiments.report.links import seconds_on
-from experiments.report.runs import Entry, Experiment, Runs, rate_of
-from experiments.report.tables.communication import target_of
+from experiments.report.links import seconds_on, target_of
+from experiments.report.runs import Experiment, rate_of
 from experiments.report.tables.searches import chosen
-from experiments.report.tables.who_leads import mean_gain, times
+from experiments.report.tables.who_leads import mean_gain, time_ratio
 from experiments.running import one_run
 from experiments.running.configuration import RunConfig
 from experiments.running.forecast import missing_runs
@@ -42,7 +39,6 @@ from experiments.shared.scales import (
     PROPOSED,
     SMALL,
     TUNING_SEED,
-    TWICE,
     conditions_of,
     twice,
 )
@@ -51,10 +47,9 @@ from experiments.studies.leader_choice import equal_time
 from experiments.studies.leader_choice.proposal import less_best
 from experiments.studies.robustness import half_rates
 from experiments.study.catalogue import listed_study, script_modules
+from experiments.study.results import NO_ROW, ListedTrial, Results, Row
 from figures import all as figures
 from figures import style
-from figures.extended import baseline_audit as audit
-from figures.extended import communication as traffic
 from tests.helpers.calling import surroundings
 
 pytestmark = pytest.mark.long
@@ -144,8 +139,8 @@ def test_smoke_presets_are_small(smoke):
 
 def test_figures_and_tables_come_back_byte_for_byte(smoke, tmp_path):
     for folder in ("first", "second"):
-        for name in ("extended.convergence", "studies.sensitivity", "extended.baseline_audit"):
-            importlib.import_module(f"figures.{name}").draw(smoke, tmp_path / folder)
+        for name in ("convergence", "sensitivity", "baseline_audit"):
+            figures.figures_named(name)[0](smoke, tmp_path / folder)
         (tmp_path / folder / "tables.md").write_text(paper_tables.render("all", smoke), encoding="utf-8")
     assert len(list((tmp_path / "first").iterdir())) == 10  # a PDF, a PNG and a caption of each, and the tables
     for path in sorted((tmp_path / "first").iterdir()):
@@ -183,7 +178,7 @@ def test_tables_and_figures_of_some_of_the_runs_say_so(smoke, tmp_path):
 
 def test_tables_and_figures_never_import_torch():
     paths = [path.relative_to(ROOT).with_suffix("") for path in (ROOT / "figures").rglob("[a-z]*.py")]
-    assert len(paths) > 50
+    assert len(paths) > 40
     code = "import sys, paper_tables\n" + "".join(f"import {'.'.join(path.parts)}\n" for path in paths)
     subprocess.run([sys.executable, "-c", f"{code}assert 'torch' not in sys.modules"], cwd=ROOT, check=True)
 
@@ -191,7 +186,7 @@ def test_tables_and_figures_never_import_torch():
 def test_methods_are_held_to_one_target_and_one_reference_whatever_graphs_and_epochs_they_use():
     runs = Experiment(ROOT / "results", "communication")
     assert {"D-PSGD", "D-PSGD, three graphs", "AL-DSGD, three graphs", "MATCHA, twice the epochs"} <= set(runs.labels)
-    (target,) = {target_of(runs, label) for label in runs.labels}
+    (target,) = {target_of(runs, row) for row in runs.rows}
     # The tests before the last one are on other images.
     curves = [entry.run.network["mean_accuracy"] for entry in runs.of("D-PSGD")]
     assert target == pytest.approx(0.95 * sum(curve.iloc[-2] for curve in curves) / len(curves))
@@ -199,37 +194,6 @@ def test_methods_are_held_to_one_target_and_one_reference_whatever_graphs_and_ep
     expected = sooner.of("AL-DSGD, three graphs").less(sooner.of("D-PSGD"), "area")
     rows = paper_tables.table("convergence", ROOT / "results").rows.set_index("convergence")
     assert rows.loc["AL-DSGD, three graphs", "less D-PSGD's"].value.mean == pytest.approx(100 * expected.mean)
-
-
-def test_what_has_twice_the_epochs_is_drawn_beside_itself_alone(tmp_path, monkeypatch):
-    """Where its own run, or all that it is compared with, is not complete yet, the rest is drawn."""
-    entries, recorded, notes = traffic_of.configurations("mid", 0), RunStore(ROOT / "results"), []
-    listed = [(label, 0, config.record()) for label, config, _ in entries]
-    monkeypatch.setattr(traffic, "finish", lambda fig, runs, note: notes.append(note) or fig)
-    for methods in (("D-PSGD", "MATCHA"), ("D-PSGD",), ()):
-        root = tmp_path / str(len(methods))
-        (root / "runs").mkdir(parents=True)
-        for label, _, config in listed:
-            if label in (*methods, f"MATCHA, {TWICE}"):
-                recorded.load(config).lay_out(root / "runs")
-        write_experiment(root, "communication", "mid", listed, {label: named for label, _, named in entries})
-        traffic.draw(root, tmp_path)
-    assert [note.startswith("dotted: twice the epochs") for note in notes] == [True, False, False]
-
-
-def test_the_audit_draws_methods_of_one_number_of_graphs_by_their_names(tmp_path, monkeypatch):
-    # The methods of its preset mid, of runs that are recorded.
-    methods = ("D-PSGD (released schedule)", "D-PSGD", "AL-DSGD, three graphs")
-    known = [(label, 0, c.record()) for label, c, _ in half_rates.configurations("mid", 0) if label in methods]
-    for _, _, config in known:
-        RunStore(ROOT / "results").load(config).lay_out(tmp_path / "runs")
-    write_experiment(tmp_path, "baseline_audit", "mid", known)
-    drawn = []
-    monkeypatch.setattr(audit, "finish", lambda fig, runs, methods, note: drawn.append((methods, note)) or fig)
-    audit.draw(tmp_path, tmp_path)
-    ((methods, note),) = drawn
-    assert {"D-PSGD", "AL-DSGD, three graphs"} <= set(methods) and "AL-DSGD on D-PSGD" not in methods
-    assert "different start" in note and "2,000 test images" in note
 
 
 def test_the_audit_marks_the_workers_that_never_exchange():
@@ -325,29 +289,29 @@ def test_the_rule_at_equal_time_meets_others_with_twice_the_epochs():
     assert at("skew 0.1, twice the epochs", 0.1) == twice(at("skew 0.1", 0.1))
     runs = Experiment(ROOT / "results", "equal_time")
     for condition in runs.conditions:
-        cells = {variant: runs.select(variant=variant, condition=condition) for variant in runs.variants}
-        shares = {name: times(own, cells[PROPOSED]) for name, own in cells.items()}
-        assert all(0.85 < share <= 1 for share in shares.values()) and len(shares) == 4, shares
-    assert times(cells[PROPOSED], Runs(())) is None
+        proposed = condition.select(variant=PROPOSED).row
+        shares = [time_ratio(row, proposed) for row in condition.rows]
+        assert all(0.85 < share <= 1 for share in shares) and len(shares) == 4, shares
+    assert time_ratio(proposed, NO_ROW) is None
 
 
 def test_gains_pair_seeds_weigh_conditions_alike_and_meet_the_best():
-    def entry(variant, condition, seed, worst):
-        run = SimpleNamespace(final={"worst_accuracy": worst}, metrics=("accuracy",), config={}, meta={})
-        return Entry(f"{variant}, {condition}", seed, run, variant, variant, condition, f"place {condition}")
+    def row(variant, condition, worst_by_seed):
+        config = VARIANTS[variant].changes | {"graphs": 1}
+        runs = {
+            seed: SimpleNamespace(final={"worst_accuracy": worst}, metrics=("accuracy",), config=config, meta={})
+            for seed, worst in enumerate(worst_by_seed)
+        }
+        return Row(ListedTrial(f"{variant}, {condition}", f"place {condition}", config), [*runs], runs)
 
-    values = {(0, 0): (0.5, 0.4), (0, 1): (0.6, 0.4), (1, 0): (0.3, 0.4), (1, 1): (0.5, 0.4), (1, 2): (0.9, 0.1)}
-    runs = Runs(
-        entry(name, condition, seed, worst)
-        for place, name in enumerate((PROPOSED, "all-reduce"))
-        for (condition, seed), pair in values.items()
-        for worst in pair[place : place + 1]
-    )
+    rows = [row(PROPOSED, 0, (0.5, 0.6)), row(PROPOSED, 1, (0.3, 0.5, 0.9))]
+    rows += [row("all-reduce", 0, (0.4, 0.4)), row("all-reduce", 1, (0.4, 0.4, 0.1))]
+    runs = Results("cpu", rows, listed=True)
     gain = mean_gain(runs, PROPOSED, "all-reduce")  # seed 0: 0.1, -0.1; seed 1: 0.2, 0.1; seed 2 lacks a condition
     assert gain.n == 2 and gain.mean == pytest.approx(0.075)
     assert mean_gain(runs, PROPOSED, "nobody") is None and mean_gain(runs, PROPOSED, PROPOSED) is None
-    plain = [entry("D-PSGD", 0, seed, worst) for seed, worst in ((0, 0.3), (1, 0.49))]
-    best, gap = less_best(Runs([*runs, *plain]), "place 0")  # 0.395 in the mean, less than all-reduce's 0.4
+    with_dpsgd = runs.with_rows([*rows, row("D-PSGD", 0, (0.3, 0.49))])
+    best, gap = less_best(with_dpsgd, "place 0")  # 0.395 in the mean, less than all-reduce's 0.4
     assert best == "all-reduce" and gap.mean == pytest.approx(0.15)
     assert less_best(runs, "nowhere") == ("none", None)
 

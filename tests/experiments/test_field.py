@@ -17,7 +17,6 @@ from aldsgd.support.errors import ConfigError
 from baselines.related.d2 import matrix_of
 from experiments.report.links import mean_at, seconds_on
 from experiments.report.runs import Experiment
-from experiments.report.tables.field import LINKS
 from experiments.report.tables.searches import chosen as best_of
 from experiments.running.configuration import RunConfig
 from experiments.running.one_run import prepare
@@ -30,6 +29,7 @@ from experiments.shared.setups import field as field_setup
 from experiments.shared.setups import schedules as schedules_setup
 from experiments.studies.heterogeneity import skew
 from experiments.studies.other_methods import compression, field, local_steps, schedules
+from experiments.studies.other_methods.field import LINKS
 from experiments.studies.other_methods.schedules import comparisons
 
 ROOT = Path(__file__).parents[2]
@@ -95,7 +95,7 @@ def test_every_method_of_the_repository_is_in_the_field():
 
 def test_rates_are_the_best_of_their_grids_and_lie_inside_them():
     runs = Experiment(RESULTS, "field_rates")
-    best = {runs.of(label)[0].named: runs.of(label)[0].run.config for label in best_of(runs).values()}
+    best = {runs.of(label).row.comparison: runs.of(label).row.record for label in best_of(runs).values()}
     assert set(best) == set(CHOSEN) == set(field_rates.searches())
     for search, values in CHOSEN.items():
         assert {name: best[search][name] for name in values} == values, search

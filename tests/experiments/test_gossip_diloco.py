@@ -14,7 +14,6 @@ from aldsgd.records.listings import write_experiment
 from aldsgd.records.store import RunStore
 from experiments.report.links import seconds_on
 from experiments.report.runs import Experiment
-from experiments.report.tables import gossip_diloco as gossip_diloco_tables
 from experiments.running.configuration import from_record
 from experiments.running.one_run import train_run
 from experiments.running.options import Execution
@@ -23,7 +22,7 @@ from experiments.shared import four_texts
 from experiments.shared.setups import gossip_diloco as gossip_diloco_setup
 from experiments.shared.step_times import waiting_clock
 from experiments.studies.other_methods import gossip_diloco as study
-from figures.studies.gossip_diloco import draw
+from figures.all import figure_of
 
 RESULTS = Path(__file__).parents[2] / "results"
 MODELS = ("from scratch", "fine-tuned")
@@ -44,20 +43,20 @@ def test_each_worker_has_a_text_of_its_own_and_no_window_serves_twice():
 
 def test_every_method_had_as_many_tries_and_runs_at_its_best():
     tries, runs = Experiment(RESULTS, "gossip_diloco_rates"), Experiment(RESULTS, "gossip_diloco")
-    assert len(tries) == tries.listed and len(runs) == runs.listed == 2 * 7 * 3
+    assert tries.num_missing == runs.num_missing == 0 and len(runs) == 2 * 7 * 3
     assert all(name.endswith("_validation") for name in tries.field("dataset"))
     for model in MODELS:
-        assert len({*Counter(entry.variant for entry in tries.under(model)).values()}) == 1
-        for entry in runs.under(model):
-            best = search.best(tries.under(model).select(variant=entry.variant)).run.config
-            assert all(entry.run.config.get(name) == best.get(name) for name in ("lr", "nu", "mu", "tau", "epochs"))
+        assert len({*Counter(row.variant for row in tries.under(model).rows).values()}) == 1
+        for row in runs.under(model).rows:
+            best = search.best(tries.under(model).select(variant=row.variant)).record
+            assert all(row.record.get(name) == best.get(name) for name in ("lr", "nu", "mu", "tau", "epochs"))
 
 
 @pytest.mark.parametrize("method", [name for name in gossip_diloco_setup.METHODS if name != "DeMo"])
 def test_one_slow_link_costs_as_much_as_if_all_were_slow(method):
     """By the clock of workers who wait for those they hear and for nobody else."""
     run = Experiment(RESULTS, "gossip_diloco").of(f"{method}, from scratch")[0].run
-    config, (fast, slow) = from_record(run.config), gossip_diloco_tables.LINKS.values()
+    config, (fast, slow) = from_record(run.config), study.LINKS.values()
     algorithm = config.algorithm(run.meta["extra"]["steps_per_epoch"])
     clock = waiting_clock(algorithm, run.meta["extra"]["parameters"], 0.01, (slow, fast, fast, fast))
     for step in range(int(run.final["step"])):
@@ -104,4 +103,4 @@ def test_preset_smoke_trains_is_drawn_and_decides_nothing(tmp_path):
     write_experiment(tmp_path, "gossip_diloco", "smoke", listed, {label: model for label, _, model in entries})
     table = paper_tables.table("gossip_diloco", tmp_path)
     assert "no conclusion" in table.caption and table.rows["verdict"].tolist() == ["too few seeds"] * 6
-    assert {path.suffix for path in draw(tmp_path, tmp_path)} == {".pdf", ".png"}
+    assert {path.suffix for path in figure_of("gossip_diloco")(tmp_path, tmp_path)} == {".pdf", ".png"}

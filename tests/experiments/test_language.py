@@ -11,7 +11,6 @@ from aldsgd.method.step import Exchange, Gossip, Meter, Step
 from aldsgd.network.clocks import Clock, ComputeTimes, SynchronousClock
 from aldsgd.records.listings import lists
 from experiments.report.runs import experiment, rate_of
-from experiments.report.tables import language as language_tables
 from experiments.report.tables.searches import chosen
 from experiments.running.configuration import RunConfig
 from experiments.running.one_run import prepare
@@ -19,6 +18,7 @@ from experiments.running.options import Execution
 from experiments.shared.rates import NoRate, by_setting
 from experiments.shared.scales import method
 from experiments.studies.other_methods import language
+from experiments.study.results import NO_ROW, Row
 
 RESULTS = Path(__file__).parents[2] / "results"
 
@@ -43,16 +43,21 @@ def test_time_on_equal_links_is_what_the_run_recorded(label):
     extra = {"steps_per_epoch": trainer.steps, "parameters": trainer.workers.parameters.shape[1]}
     run = SimpleNamespace(config=config.record(), meta={"extra": extra}, network={"epoch": [2]})
     expected = final["modelled_compute_s"] + final["modelled_communication_s"]
-    assert language_tables.replayed(run, (link,) * 8) == pytest.approx([expected], rel=1e-9)
+    assert language.replayed(run, (link,) * 8) == pytest.approx([expected], rel=1e-9)
+
+
+def test_a_method_that_a_record_names_is_not_imported():
+    run = SimpleNamespace(config={"method": "absent_module:Method"}, network=[1, 2])
+    assert pd.isna(language.replayed(run, [])).tolist() == [True, True]
 
 
 def test_what_is_paid_lies_between_two_tests():
     workers = pd.DataFrame({"epoch": [1, 1, 2, 2, 3, 3], "test_loss": [2.9, 3.1, 1.9, 2.1, 1.4, 1.6]})
     run = SimpleNamespace(workers=workers, network=pd.DataFrame({"step": [10, 20, 30]}))
-    own = [SimpleNamespace(seed=4, run=run)]
+    own, spent = Row(NO_ROW.trial, [4], {4: run}), lambda run: run.network["step"].to_numpy()
     for target, steps in ((3.5, 10), (3.0, 10), (2.5, 15), (1.75, 25), (1.5, 30)):
-        assert language_tables.paid(own, target, "steps") == {4: pytest.approx(steps)}
-    assert language_tables.paid(own, 1.4, "steps") == {}
+        assert language.paid(own, target, spent) == {4: pytest.approx(steps)}
+    assert language.paid(own, 1.4, spent) == {}
 
 
 def test_rates_are_the_best_that_were_found():

@@ -9,8 +9,8 @@ from aldsgd.records.listings import write_experiment
 from aldsgd.records.store import RunStore
 from aldsgd.support.errors import ConfigError
 from baselines.discovery import VARIANTS
-from experiments.report.tables.final_accuracy import COLUMNS, policies
 from experiments.shared.rates import OWN_RATES
+from experiments.studies.extended.final_accuracy import batchnorm
 
 WHICH = ("worst", "mean", "best", "averaged")
 
@@ -37,10 +37,10 @@ def made_up(root, also: tuple[str, ...]) -> np.ndarray:
 
 def test_differences_are_within_a_run(tmp_path):
     values = 100 * made_up(tmp_path, ("own", "fresh"))
-    table = policies(tmp_path)
+    table = batchnorm(tmp_path)
     own, fresh, default = values[:, 1], values[:, 2], values[:, 0]
     expected = (own[:, 0], fresh[:, 0] - own[:, 0], default[:, 3], own[:, 3] - default[:, 3])
-    for title, numbers in zip(COLUMNS, expected, strict=True):
+    for title, numbers in zip(table.rows.columns[1:], expected, strict=True):
         cell = table.rows[title][0].value
         interval = stats.ttest_1samp(numbers, 0.0).confidence_interval(0.95)
         assert (cell.mean, cell.low, cell.high) == pytest.approx((numbers.mean(), *interval), rel=1e-9)
@@ -49,5 +49,5 @@ def test_differences_are_within_a_run(tmp_path):
 
 def test_runs_under_one_policy_are_refused(tmp_path):
     made_up(tmp_path, ())
-    with pytest.raises(ConfigError, match="evaluated under several BatchNorm policies; train its preset mid"):
-        policies(tmp_path)
+    with pytest.raises(ConfigError, match="evaluated under several BatchNorm policies"):
+        batchnorm(tmp_path)

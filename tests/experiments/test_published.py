@@ -17,14 +17,12 @@ import paper_tables
 from aldsgd.records.listings import lists, write_experiment
 from aldsgd.records.store import RunStore
 from aldsgd.support.statistics import Interval
-from experiments import final_accuracy, main_result
-from experiments.report.pages import ANSWERS
 from experiments.report.paper import equal_rates
 from experiments.report.runs import Experiment, experiment
-from experiments.report.tables import published
-from experiments.report.tables.final_accuracy import headline
 from experiments.shared.rates import OWN_RATES
 from experiments.shared.scales import entries_of
+from experiments.studies.extended import final_accuracy, main_result
+from experiments.studies.extended.final_accuracy import headline
 from tests.helpers.second import listing, read, records
 
 ROOT = Path(__file__).parents[2]
@@ -147,35 +145,32 @@ def test_pandas_and_scipy_find_the_same_differences_and_verdict(store, tmp_path)
 )
 def test_the_rule_at_its_bounds(rotation, leaders, word):
     """Points: mean and half-width."""
-    assert published.decide(*(Interval(mean / 100, half / 100, 5) for mean, half in (rotation, leaders))) == word
+    assert main_result.decide(*(Interval(mean / 100, half / 100, 5) for mean, half in (rotation, leaders))) == word
 
 
 def test_the_rule_is_the_one_that_was_written_before_the_runs():
     page = (ROOT / "docs" / "preregistration.md").read_text(encoding="utf-8")
     head = " ".join(page.split("\n### `published`")[1].split("\n### ")[0].replace("\n>", "\n").split())
-    assert published.MARGIN == 0.015 and head.count("+1.5") == 5
+    assert main_result.MARGIN == 0.015 and head.count("+1.5") == 5
     assert (
         "*Confirmed*" in head and "has its upper end below +1.5. *Refuted* where what leaders add lies wholly" in head
     )
 
 
 @pytest.mark.parametrize(("leaders", "word"), [(0.0, "confirmed"), (0.04, "refuted"), (0.015, "undecided")])
-def test_the_sentence_of_the_readme_follows_the_verdict(tmp_path, leaders, word):
+def test_the_caption_follows_the_verdict(tmp_path, leaders, word):
     root = made_up(tmp_path, leaders=leaders)
     assert f"is {word} by the pre-registered rule: rotation adds +5." in paper_tables.table("published", root).caption
-    said = published.reason(root)
-    assert said.partition("{")[0].startswith(published.REASONS[word].partition("{")[0]) and "+5." in said
-    assert all(other == word or published.REASONS[other].partition("{")[0] not in said for other in published.REASONS)
 
 
 @pytest.mark.parametrize(
     ("alone", "seeds", "words"),
     [
         (0.05, 3, "the explanation by a second graph is refuted"),
-        (-0.02, 3, "cannot have produced it at this scale"),
+        (-0.02, 3, "cannot have produced the published gain at this scale"),
         (0.015, 3, "stays open"),
-        (0.05, 2, "in 2 runs of each: no verdict"),
-        (0.05, 1, "in one run of each: no verdict"),
+        (0.05, 2, "no verdict"),
+        (0.05, 1, "no verdict"),
     ],
 )
 def test_the_rule_at_the_length_of_the_paper(tmp_path, alone, seeds, words):
@@ -183,27 +178,20 @@ def test_the_rule_at_the_length_of_the_paper(tmp_path, alone, seeds, words):
     root = made_up(tmp_path, preset="long", seeds=seeds, alone=alone)
     ends = from_csvs(root)
     a, b = (ends.loc[cell, "worst"].sort_index() for cell in (LED_1, PLAIN_1))
-    said = published.at_length(Experiment(root, "published"))
+    said = main_result.long_verdicts(Experiment(root, "published"))
     assert words in said and f" {(a - b).mean():+.2f}" in said and said in paper_tables.table("published", root).caption
     if seeds == 3:
         low, high = stats.ttest_rel(a, b).confidence_interval(0.95)
         assert (low > 1.5, high < 1.5) == ("refuted" in words, "cannot" in words)
 
 
-@pytest.mark.parametrize(
-    ("second", "words"), [(0.0219, "does not give"), (0.0221, "without leaders"), (None, "too little")]
-)
-def test_the_rule_on_a_second_graph_at_that_length(tmp_path, second, words):
-    """Below 2.4 points it is no reason for the published gain, and the README's sentence says so."""
-    root = made_up(tmp_path, preset="long", seeds=1, second=second or 0)
-    ends = from_csvs(root).droplevel("seed")
-    if second is None:
-        Experiment(root, "published")[2].run.csv.unlink()
-        expected = f" {ends.loc[PLAIN_1, 'six'] - ends.loc[PLAIN_1, 'pair']:.1f} points behind"
-    else:
-        expected = f" {ends.loc[PLAIN_2, 'worst'] - ends.loc[PLAIN_1, 'worst']:+.2f} points"
-    for said in (paper_tables.table("published", root).caption, published.reason(root)):
-        assert words in said and expected in said
+@pytest.mark.parametrize(("second", "too_little"), [(0.0219, True), (0.0221, False)])
+def test_the_rule_on_a_second_graph_at_that_length(tmp_path, second, too_little):
+    """Below 2.4 points it is no reason for the published gain."""
+    root = made_up(tmp_path, preset="long", seeds=1, second=second)
+    ends, said = from_csvs(root).droplevel("seed"), paper_tables.table("published", root).caption
+    assert f" {ends.loc[PLAIN_2, 'worst'] - ends.loc[PLAIN_1, 'worst']:+.2f} points" in said
+    assert ("too little" in said) == too_little
 
 
 def test_what_is_said_of_the_recorded_second_graph_follows_from_the_last_rows():
@@ -216,12 +204,12 @@ def test_what_is_said_of_the_recorded_second_graph_follows_from_the_last_rows():
         ends[config["method"] == "aldsgd", config["graphs"]] = 100 * last.set_index("worker")["test_accuracy"]
     gain, cost = ends[False, 2].min() - ends[False, 1].min(), ends[False, 1].min() - ends[True, 1].min()
     assert gain - cost < 2.4 < gain and (ends[False, 2] > ends[False, 1]).all()
-    assert f"adds {gain:+.2f} points (one run, without leaders)" in published.reason(ROOT / "results")
+    assert f"a second graph adds {gain:+.2f} points." in paper_tables.table("published.long", ROOT / "results").caption
 
 
 def test_without_long_runs_nothing_is_said_of_them(tmp_path):
-    assert "not measured yet" in published.at_length(experiment(tmp_path, "published.long"))
-    assert headline(experiment(tmp_path, "final_accuracy.long")) == ANSWERS["headlines"][""]
+    assert main_result.long_verdicts(experiment(tmp_path, "published.long")) == ""
+    assert headline(experiment(tmp_path, "final_accuracy.long")) == ""
 
 
 def headline_runs(root: Path, gain: float, seeds: int) -> Path:
@@ -247,7 +235,7 @@ def headline_runs(root: Path, gain: float, seeds: int) -> Path:
         (0.055, 3, "above", "lies in this interval"),
         (0.0, 3, "below", "no such gain"),
         (0.015, 3, "open", "undecided"),
-        (0.05, 2, "few", "in 2 runs of each: no verdict"),
+        (0.05, 2, "few", "no verdict"),
     ],
 )
 def test_the_headline_follows_its_rule(tmp_path, gain, seeds, word, words):
@@ -316,8 +304,6 @@ def test_preset_long_is_printed_without_data_and_trained_only_when_asked(tmp_pat
 
 
 def test_there_is_no_verdict_before_all_runs_are_complete(tmp_path):
-    open_ = published.REASONS[""]
-    assert published.reason(tmp_path) == open_ and "is being measured" in open_
     for name, changes in {
         "few": {"seeds": 4},
         "smoke": {"preset": "smoke"},
@@ -327,13 +313,12 @@ def test_there_is_no_verdict_before_all_runs_are_complete(tmp_path):
         root = made_up(tmp_path / name, **changes)
         if name == "part":
             Experiment(root, "published")[-1].run.csv.unlink()
-        assert published.reason(root) == open_, name
         assert "is not decided" in paper_tables.table("published", root).caption
 
 
 def test_before_there_are_runs_the_table_names_the_command(tmp_path):
     write_experiment(tmp_path, "other", "smoke", [])
-    assert "python -m experiments.main_result --preset mid" in published.table(tmp_path, "published").caption
+    assert "python -m experiments.main_result --preset mid" in paper_tables.table("published", tmp_path).caption
 
 
 def test_the_gain_table_of_the_report_is_of_paired_runs():
@@ -350,11 +335,12 @@ def test_the_gain_table_of_the_report_is_of_paired_runs():
 
 
 def test_the_public_log_has_its_source():
-    head = published.LOG.read_text(encoding="utf-8").splitlines()[1]
-    caption = published.reported(ROOT / "results").caption
+    path = ROOT / "results" / "reported" / "released_code.csv"
+    head = path.read_text(encoding="utf-8").splitlines()[1]
+    caption = main_result.reported(ROOT / "results").caption
     for source in ("tomasz-kanas/Adjacent_Leader_Dencentralized_SGD", "05bd9f9", "results/LLDSGD_8_athena"):
         assert source in head and source in caption
-    log = published.log()
+    log = pd.read_csv(path, comment="#")
     assert log["last_epoch"].tolist() == [100, 150, 200, 200]
     assert (log["workers_0_and_4"] < log["other_six"]).all()
 

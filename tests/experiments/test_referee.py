@@ -256,7 +256,7 @@ def test_a_further_search_has_seeds_and_a_folder_of_its_own(tmp_path, monkeypatc
     ended = call(referee, "--search", "3", "--results", tmp_path)
     assert ended.code == 0, ended.err
     (runs,) = repeated(tmp_path)
-    assert {one.seed for one in runs if "search of" in one.named} == {120, 121, 122}
+    assert {seed for row in runs.rows if "search of" in row.comparison for seed in row.runs} == {120, 121, 122}
     assert {one.seed for one in runs.under("equal workers")} == {*range(50, 60)}
     assert call(referee, "--search", "2", "--preset", "smoke").refused
 

@@ -55,7 +55,7 @@ def test_the_variants_are_slightly_less_accurate_with_fresh_seeds(variant):
 def test_the_earlier_fused_engine_is_not_more_accurate_than_plain_torch(label):
     runs = pd.DataFrame(
         {"engine": run.meta["extra"]["engine"], "worst": run.final["worst_accuracy"]}
-        for run in experiment(RESULTS, "doubts.mid").of(label).by_seed.values()
+        for run in experiment(RESULTS, "doubts.mid").of(label).row.runs.values()
     )
     by_engine = runs.groupby("engine")["worst"]
     assert by_engine.count().to_dict() == {"fused": 5, "loop": 5}

@@ -20,7 +20,7 @@ from aldsgd.support.errors import ConfigError
 from aldsgd.support.statistics import Interval, verdict
 from baselines.discovery import VARIANTS
 from experiments.report.cells import Estimate, Table, Unit, markdown, number, plus_minus
-from experiments.report.columns import Column, by_label
+from experiments.report.columns import Column, Line, base_algorithm, by_label, itself, versus
 from experiments.report.layouts import latex, to_csv, to_markdown
 from experiments.report.runs import Experiment
 from figures import all as all_figures
@@ -267,8 +267,7 @@ def test_a_label_without_a_named_condition_has_that_of_its_configuration(tmp_pat
     entries = [record(tmp_path, label, 0, [row]) for label in ("D-PSGD", "all-reduce", "MATCHA")]
     write_experiment(tmp_path, "mine", "cpu", entries, {"MATCHA": "apart"})
     runs = Experiment(tmp_path, "mine")
-    assert [(entry.label, entry.named) for entry in runs.select(condition=runs[0].condition)] == [
-        ("D-PSGD", None), ("all-reduce", None)]  # fmt: skip
+    assert [part.labels for part in runs.conditions] == [["D-PSGD", "all-reduce"], ["MATCHA"]]
 
 
 def test_a_difference_is_to_one_label_of_one_metric_on_what_was_tested(tmp_path):
@@ -278,10 +277,10 @@ def test_a_difference_is_to_one_label_of_one_metric_on_what_was_tested(tmp_path)
         for label in ("D-PSGD", "MATCHA") for lr in (0.1, 0.2)
     ]  # fmt: skip
     write_experiment(tmp_path, "larger", "cpu", entries)
-    with pytest.raises(ConfigError, match="'D-PSGD, lr 0.1' and 'MATCHA, lr 0.1' are different runs"):
-        by_label([Column.less("", lambda row: row.runs.select(lr=0.1), "mean")])(tmp_path, "larger")
-    own = by_label([Column.less("x", lambda row: row.runs.select(lr=0.1, variant=row.variant), "mean")])
-    table = own(tmp_path, "larger")
+    with pytest.raises(ConfigError, match="'D-PSGD, lr 0.1' and 'MATCHA, lr 0.1'"):
+        by_label([Column.less("", lambda line: line.results.select(lr=0.1), "mean")])(Experiment(tmp_path, "larger"))
+    own = by_label([Column.less("x", itself(lr=0.1), "mean")])
+    table = own(Experiment(tmp_path, "larger"))
     assert list(table.rows["x"].map(str)) == ["", "+0.00"] * 2
     assert "Validation accuracy at the last epoch" in table.caption
     fitted = record(tmp_path, "D-PSGD", 0, [{f"{which}_r2": 0.9 for which in ("worst", "mean", "best")}], ("r2",), lr=9)
@@ -326,10 +325,12 @@ def test_the_counterpart_is_found_by_fields(tmp_path):
     entries = [(name, *record(tmp_path, label, 0, [row], **changes)[1:]) for (name, label), changes in cells.items()]
     write_experiment(tmp_path, "mine", "cpu", entries)
     runs = Experiment(tmp_path, "mine")
-    found = {label: runs.counterpart(label, "D-PSGD").labels for label in runs.labels}
+    lines = {row.label: Line(runs, row, Unit()) for row in runs.rows}
+    found = {label: versus(family="D-PSGD")(line).labels for label, line in lines.items()}
     assert found == {"a": ["b"], "b": ["b"], "c": ["c"], "d": ["d"], "e": ["d"], "f": ["c"], "g": []}
-    assert runs.counterpart("e", "D-PSGD", graphs=1).labels == ["c"]
-    assert runs.cores == {"AL-DSGD on D-PSGD": "D-PSGD"} and runs.select(graph="star", graphs=2).labels == ["d", "e"]
+    assert versus(family="D-PSGD", graphs=1)(lines["e"]).labels == ["c"]
+    assert base_algorithm(lines["e"]).labels == ["d"] and not base_algorithm(lines["d"])
+    assert runs.select(graph="star", graphs=2).labels == ["d", "e"]
     frame = runs.frame.set_index("label")
     assert frame.loc["e", ["graphs", "c1", "worst", "family"]].tolist() == [2, 0.5, 0.5, "AL-DSGD on D-PSGD"]
 

@@ -13,6 +13,7 @@ from aldsgd.records.store import RunStore
 from experiments.report import gains
 from experiments.report.claimed import CLAIMS, CONDITIONS, looks
 from experiments.report.tables import tuning_debt as tuning_debt_tables
+from experiments.study.listed import listed_results
 from tests.helpers.pretended_runs import record
 
 ROOT = Path(__file__).parents[2]
@@ -73,7 +74,7 @@ def test_more_configurations_never_make_the_median_choice_worse_on_the_seeds_tha
 
 
 def test_without_a_search_nothing_is_said(tmp_path):
-    assert tuning_debt_tables.in_short(tmp_path) == "not measured"
+    assert tuning_debt_tables.table(tmp_path).text[1:] == [["not measured"]]
 
 
 def test_a_search_with_one_seed_cannot_both_choose_and_judge(tmp_path):
@@ -93,6 +94,8 @@ def test_a_search_with_one_seed_cannot_both_choose_and_judge(tmp_path):
         table = tuning_debt_tables.table(tmp_path)
         assert ("several seeds" in table.caption) == (len(seeds) == 1) and len(table.rows) == len(seeds)
     assert table.rows["all tried"][0].value == pytest.approx(10, abs=1)
-    referee = gains.table(tmp_path, "referee")  # by who has not searched, and knows the method from its runs alone
+    referee = gains.table(
+        listed_results(tmp_path, "referee")
+    )  # by who has not searched, and knows the method from its runs alone
     assert "configurations (2, on validation images)" in referee.caption
     assert referee.rows["configurations"][0].count("(lr and k at the edge)") == 2

@@ -4,7 +4,7 @@ import math
 
 import pytest
 
-from experiments.report.tables.stragglers import crossing, overtaking
+from experiments.studies.asynchronous.stragglers import crossing, overtaking
 
 
 def test_a_difference_passes_zero_between_two_factors():

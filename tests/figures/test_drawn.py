@@ -19,7 +19,6 @@ from baselines.discovery import VARIANTS
 from experiments.report.runs import Experiment
 from figures import all as all_figures
 from figures import common, quickstart, style
-from figures.studies import judges
 from tests.experiments.test_tables import METHODS, ROOT, learning_curves, network_row, record
 
 
@@ -174,12 +173,11 @@ def test_a_figure_without_a_script_of_its_name_is_found_in_its_subfolder(name, m
 
 @pytest.mark.long
 def test_all_figures(tmp_path, capsys):
-    """Each listing is drawn by the module of its name, others as an overview; what is missing is said."""
+    """Each listing is drawn whatever its name; what is missing is said."""
     entry = record(tmp_path, "D-PSGD", 0, [network_row(0.5, 0.6, 0.7, 1.0, 1)])
     for name in ("judges", "all", "style", "my grid"):
         write_experiment(tmp_path, name, "cpu", [entry, ("$odd_{label", *entry[1:])])
     write_experiment(tmp_path, "starts", "cpu", [("never run", 0, entry[2] | {"lr": 7})])
-    assert all_figures.figure_of("judges") is judges.draw
     written = {path.stem for path in all_figures.draw(tmp_path, tmp_path / "out")}
     assert written == {"judges", "all", "style", "my grid"}
     assert "left out: 1 of 1 runs of starts are missing" in capsys.readouterr().err
@@ -239,7 +237,7 @@ def test_a_users_own_method_brings_its_label_and_look_and_may_be_gone(tmp_path, 
     runs = Experiment(tmp_path, "mine")
     assert runs.variants == ["D-PSGD", "Elastic", "mine_b:METHOD", "mine_c:METHOD", "absent:METHOD"]
     assert style.look("Elastic").color == "#123456"
-    assert all(runs.counterpart(label, "D-PSGD").labels == ["D-PSGD"] for label in runs.labels)
+    assert len(runs.conditions) == 1
     assert paper_tables.render("mine", tmp_path).count("+0.00") == 8
 
 

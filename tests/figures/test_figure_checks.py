@@ -1,7 +1,6 @@
 """What a machine can check of every figure at both widths; each is drawn once, from what is recorded, and not saved."""
 
 import io
-from functools import cache
 from itertools import combinations, product
 from pathlib import Path
 
@@ -12,7 +11,7 @@ import pytest
 from matplotlib.collections import LineCollection
 from matplotlib.text import Annotation
 
-from aldsgd.records.listings import load_experiment, write_experiment
+from aldsgd.records.listings import write_experiment
 from baselines.discovery import VARIANTS
 from experiments.report.comparison import select
 from figures import compare, style
@@ -26,16 +25,6 @@ pytestmark = pytest.mark.long
 
 ROOT = Path(__file__).resolve().parents[2]
 RESULTS = ROOT / "results"
-#: Curves that leave their panel on purpose: what no longer trains, far below the rest.
-CUT = {
-    "who_leads",
-    "proposal",
-    "leaders",
-    "leaders_cifar10",
-    "equal_time",
-    "heterogeneous",
-    "field",
-}
 #: One name and different limits on purpose: figures and axes whose panels are of data sets or ranges far apart.
 APART = {("final_accuracy", "test accuracy (%)"), ("faults", "accuracy lost (points)"),
          ("real_links", "seconds per step"), ("group_size", "test accuracy (%)"),
@@ -49,7 +38,7 @@ def drawn() -> dict:
     found = {}
 
     def kept(fig, stem):
-        style.tidy(fig)
+        style.lay_out(fig)
         fig.draw_without_rendering()
         fig.boxes = [(text, text.get_window_extent()) for text in texts(fig)]
         if fig.get_figwidth() == style.PAGE_WIDTH:
@@ -60,7 +49,6 @@ def drawn() -> dict:
 
     with pytest.MonkeyPatch.context() as patch:
         patch.setattr(style, "save", kept)
-        patch.setattr("experiments.report.runs.load_experiment", cache(load_experiment))
         pair = [select(RESULTS, f"method={method},dataset=digits,graphs=1") for method in ("dpsgd", "matcha")]
         for width in style.WIDTHS:
             for name in usual(RESULTS):
@@ -203,7 +191,7 @@ def test_equal_names_have_equal_limits(drawn):
 def test_no_marker_or_interval_is_cut_off(drawn):
     cut = []
     for (name, width), fig in drawn.items():
-        for axes in panels(fig) if name not in CUT else ():
+        for axes in panels(fig):
             box, title = axes.bbox, axes.get_title(loc="left")
             for line in axes.lines:
                 if line.get_marker() in ("None", "none", None, "") or not in_data(line, axes):

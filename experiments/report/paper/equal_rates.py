@@ -5,20 +5,20 @@ from pathlib import Path
 
 from aldsgd.support.statistics import Interval, paired_by_seed
 from experiments.report.cells import Cell, Table
-from experiments.report.links import first_reached
+from experiments.report.links import first_reached, target_of
 from experiments.report.paper import wording
 from experiments.report.primary_comparisons import THREE
-from experiments.report.runs import Runs, experiment
-from experiments.report.tables.communication import target_of
+from experiments.report.runs import experiment
 from experiments.shared.rates import SHARED
 from experiments.shared.scales import OTHERWISE
 from experiments.shared.setups.paper import CONTROL
 from experiments.shared.trials import EQUAL_TERMS
+from experiments.study.results import Results
 
 RECOMMENDED = "as in the authors' README"
 
 
-def pairs(root: Path) -> Iterator[tuple[str, Runs, Runs]]:
+def pairs(root: Path) -> Iterator[tuple[str, Results, Results]]:
     """Yield the name of the leaders' setting, its runs, and the D-PSGD runs with the same graphs and learning rate."""
     shared = experiment(root, "final_accuracy.mid").under(SHARED)
     doubts = experiment(root, "doubts.mid")
@@ -34,10 +34,10 @@ def pairs(root: Path) -> Iterator[tuple[str, Runs, Runs]]:
         yield f"{name}, fresh seeds", replication.of(f"AL-DSGD, {name} ({group})"), dpsgd
 
 
-def bytes_per_seed(runs: Runs, target: float) -> dict[int, float] | None:
+def bytes_per_seed(runs: Results, target: float) -> dict[int, float] | None:
     """Return the bytes that each seed sends until it reaches the target, or None if some seed never does."""
     bytes_by_seed = {}
-    for seed, run in runs.by_seed.items():
+    for seed, run in runs.row.runs.items():
         row = first_reached(run, target)
         if row is None:
             return None
@@ -45,7 +45,7 @@ def bytes_per_seed(runs: Runs, target: float) -> dict[int, float] | None:
     return bytes_by_seed
 
 
-def extra_bytes(al_dsgd: Runs, dpsgd: Runs, target: float) -> Interval | None:
+def extra_bytes(al_dsgd: Results, dpsgd: Results, target: float) -> Interval | None:
     """Return the fraction by which AL-DSGD's bytes to the target exceed D-PSGD's, paired by seed."""
     al_dsgd_bytes, dpsgd_bytes = bytes_per_seed(al_dsgd, target), bytes_per_seed(dpsgd, target)
     if al_dsgd_bytes is None or dpsgd_bytes is None:
@@ -57,7 +57,7 @@ def extra_bytes(al_dsgd: Runs, dpsgd: Runs, target: float) -> Interval | None:
 def equal_rates_table(root: Path) -> Table:
     """Return the measures of claims C7 (speed) and C6 (bytes) for every recorded pair."""
     communication = experiment(root, "communication.mid")
-    target = target_of(communication, THREE) if communication.of(THREE) else float("nan")
+    target = target_of(communication, communication.of(THREE).row) if communication.of(THREE) else float("nan")
     lines: list[wording.Line] = []
     for name, al_dsgd, dpsgd in pairs(root):
         if speed := al_dsgd.less(dpsgd, "area"):

@@ -12,7 +12,7 @@ from experiments.report.paper.engine_accuracy import engine_accuracy_table
 from experiments.report.paper.equal_rates import equal_rates_table
 from experiments.report.paper.full_size import SETTING, FullSizeRuns, accuracy_by_group_size
 from experiments.report.paper.full_size_curves import curves_table
-from experiments.report.paper.leader_effects import leader_effects_table
+from experiments.report.paper.leader_effects import count_verdicts, leader_effects_table
 from experiments.report.paper.main_result import AL_DSGD, ANNOUNCED, BASELINE, CONTROL, headline_table
 from experiments.report.paper.rules import PREDICTED
 from experiments.shared.setups.paper import islands
@@ -129,6 +129,7 @@ NUMBERS: dict[str, Callable[[Path], str]] = {
     "worst worker's gain at the upper end": partial(_final_gain, name="medium_al_dsgd", worker="worst"),
     "gain over MATCHA on the sparsest graph": partial(_final_gain, name="sparsest_on_matcha", worker="mean"),
     "late gain over the control": _late_gain_over_control,
+    "comparisons with and without leaders": count_verdicts,
 }
 TABLES = {
     "main_headline": main_headline_table,

@@ -8,8 +8,8 @@ import numpy as np
 
 from aldsgd.support.commands import call
 from experiments.report.cells import Cell, Table
-from experiments.report.claimed import CLAIMS, CONDITIONS, MARGIN, Claim, claims_of, looks, search_of
-from experiments.report.runs import Runs
+from experiments.report.claimed import CONDITIONS, MARGIN, Claim, claims_of, looks, search_of
+from experiments.study.results import Results
 
 #: Title of a column -> how many configurations a baseline has tried.
 TRIED = {f"{count} tried": count for count in (1, 2, 3, 6, 12)} | {"all tried": 10**6}
@@ -17,12 +17,12 @@ TRIED = {f"{count} tried": count for count in (1, 2, 3, 6, 12)} | {"all tried": 
 WITHIN = 4
 
 
-def searched(runs: Runs, label: str, condition: str, within: float = math.inf) -> np.ndarray:
+def searched(runs: Results, label: str, condition: str, within: float = math.inf) -> np.ndarray:
     """Accuracies (configurations, seeds) of a search, of the learning rates ``within`` so many times the best."""
     tried, column = runs.under(search_of(label, condition)), CONDITIONS[condition].tested
-    own = tried.by_label.values()
+    own = tried.rows
     found = np.nan_to_num([[value for _, value in sorted(each.values(column).items())] for each in own])
-    rates = np.array([each[0].run.config["lr"] for each in own])
+    rates = np.array([each.record["lr"] for each in own])
     apart = np.abs(np.log(rates / rates[found.mean(axis=1).argmax()]))
     return found[apart <= math.log(within) + 1e-6] if within < math.inf else found
 
@@ -49,7 +49,7 @@ def drawn(found: np.ndarray) -> list[float]:
     return [float(np.median(reached[sizes == size])) for size in range(1, count + 1)]
 
 
-def gains(runs: Runs, claim: Claim) -> list[float]:
+def gains(runs: Results, claim: Claim) -> list[float]:
     """What a method gains on its baseline where that tried 1, 2, ... and all configurations; [] without a search, or
     where it has a single seed, which cannot both choose and judge."""
     searches = [runs.under(search_of(label, claim.condition)) for label in (claim.method, claim.baseline)]
@@ -60,13 +60,13 @@ def gains(runs: Runs, claim: Claim) -> list[float]:
     return [best(ours) - other for other in drawn(theirs)]
 
 
-def every(runs: Runs, claims: Iterable[Claim]) -> dict[Claim, list[float]]:
+def every(runs: Results, claims: Iterable[Claim]) -> dict[Claim, list[float]]:
     """The gains of each claim that is judged."""
     found = {claim: gains(runs, claim) for claim in claims if claim.judged}
     return {claim: own for claim, own in found.items() if own}
 
 
-def itself(runs: Runs, claims: Iterable[Claim]) -> dict[Claim, list[float]]:
+def itself(runs: Results, claims: Iterable[Claim]) -> dict[Claim, list[float]]:
     """What a baseline with its whole search would gain on the same one that tried fewer: what no method adds."""
     return every(runs, [claim._replace(method=claim.baseline) for claim in claims])
 
@@ -76,7 +76,7 @@ def reaching(found: dict[Claim, list[float]], tried: int) -> int:
     return sum(own[min(tried, len(own)) - 1] >= MARGIN for own in found.values())
 
 
-def debt(runs: Runs, claims: Iterable[Claim]) -> Table:
+def debt(runs: Results, claims: Iterable[Claim]) -> Table:
     """One row a claim, by what is left of it when the baseline has tried all."""
     claims = list(claims)
     found, rows = every(runs, claims), []
@@ -104,7 +104,7 @@ def debt(runs: Runs, claims: Iterable[Claim]) -> Table:
     )
 
 
-def table(root: Path, name: str = "referee") -> Table:
+def table(root: Path) -> Table:
     """That of the published claims, or of a method of one's own, whose search is recorded in ``root``."""
     runs, _ = looks(root, "referee")
     return debt(runs, claims_of(runs))
@@ -114,23 +114,6 @@ def counts(root: Path) -> Table:
     """The last rows of that table, which count."""
     whole = table(root)
     return whole._replace(rows=whole.rows[-2:].rename(columns={"claim": "how many of the claims"}))
-
-
-def in_short(root: Path) -> str:
-    """How many published claims look like gains, by how much the baseline was tuned, as the README says it."""
-    found = every(looks(root, "referee")[0], CLAIMS)
-    if not found:
-        return "not measured"
-    return (
-        f"{reaching(found, 1)} of {len(found)} if the baseline tried one configuration, {reaching(found, 3)} if it "
-        f"tried three, and {reaching(found, 10**6)} if it tried all"
-    )
-
-
-def on_themselves(root: Path) -> str:
-    """How many baselines look like gains on themselves where they tried one configuration: "23 of 23"."""
-    found = itself(looks(root, "referee")[0], CLAIMS)
-    return f"{reaching(found, 1)} of {len(found)}" if found else "not measured"
 
 
 #: Tables beside those of experiments.

@@ -25,6 +25,8 @@ PARTS: dict[str, dict[str, Any]] = {
     "leaders at every 5th batch": {"period": 5},
     "leaders at every 40th batch": {"period": 40},
 }
+#: A gain must exceed 1.5 points to count, and preset long needs three seeds for a verdict (docs/preregistration.md).
+MARGIN, LONG_SEEDS = 0.015, 3
 
 
 def cell(base: RunConfig, label: str, level: str, graphs: int) -> RunConfig:
@@ -46,3 +48,12 @@ def islands(config: Mapping[str, Any]) -> list[list[int]]:
     used = 2 if gossip == "dpsgd_released" else None
     edges = {edge for graph in graphs for matching in graph.matchings[:used] for edge in matching}
     return Topology.from_edges(config["workers"], sorted(edges)).components()
+
+
+def sweep_of(record: Mapping) -> str:
+    """Return the sweep of ``sensitivity`` that a run belongs to: "weights", "forces" or "lr"."""
+    if record["method"] == "aldsgd" and (record["order"], record["p1"], record["p2"]) == ("released", 0, 0):
+        return "weights"
+    if record["method"] == "aldsgd" and (record["order"], record["c1"], record["c2"]) == ("printed", 0, 0):
+        return "forces"
+    return "lr"

@@ -25,12 +25,12 @@ Cost: one CPU core; 105 runs of 1 to 35 s.
 
 from aldsgd.support.statistics import paired_by_seed, verdict
 from experiments.report.cells import Cell, plus_minus, scaled
-from experiments.report.columns import AVERAGED, MEAN, WORST, Column, Row, by_label
-from experiments.report.runs import Experiment
-from experiments.report.tables.stragglers import GRADIENTS, gradients, waiting
+from experiments.report.columns import AVERAGED, MEAN, WORST, Column, Line, by_label, mean_of
+from experiments.report.tables.asynchronous import GRADIENTS, LESS_SYNCHRONOUS, gradients, synchronous_form
 from experiments.running.script import script
 from experiments.shared.scales import FORMS, Entry
 from experiments.shared.setups.asynchronous import BASES, FURTHER, METHODS, timed
+from experiments.study.results import Results
 
 WORKERS = {"smoke": (4, 9), "cpu": (8, 32, 128), "paper": (8, 32, 128, 512)}
 
@@ -50,7 +50,7 @@ def configurations(preset: str, seed: int) -> list[Entry]:
     return found
 
 
-def growth(runs: Experiment, variant: str) -> str:
+def growth(runs: Results, variant: str) -> str:
     """How the gain of a method over its synchronous form grows with the number of workers, by the criterion of the
     script: where the interval of the difference lies above zero."""
     sizes = [runs.select(workers=n) for n in sorted(runs.field("workers"))]
@@ -61,13 +61,12 @@ def growth(runs: Experiment, variant: str) -> str:
     return f"{variant} {plus_minus(scaled(grown, 100), '+')} ({verdict(grown) or 'no difference found'})"
 
 
-def times(row: Row) -> Cell:
-    """Gradients over those of the synchronous form."""
-    slower = gradients(waiting(row))
-    return Cell(gradients(row.own) / slower if slower else None, "{:.2f}".format)
+def relative_gradients(line: Line) -> Cell:
+    ours, theirs = (mean_of(row, gradients) for row in (line.row, synchronous_form(line).row))
+    return Cell(ours / theirs if ours and theirs else None, "{:.2f}".format)
 
 
-def note(runs: Experiment) -> str:
+def note(runs: Results) -> str:
     told = [growth(runs, variant) for variant in runs.variants if variant in FORMS]
     return (
         "Each worker has the same virtual time in all runs, except for a third more with 128 workers. Gradients are "
@@ -77,12 +76,10 @@ def note(runs: Experiment) -> str:
 
 
 table = by_label(
-    [
-        GRADIENTS, Column("times its synchronous form's", times), MEAN, WORST, AVERAGED,
-        Column.less("mean, less its synchronous form's", waiting, "mean"),
-    ],
+    [GRADIENTS, Column("times its synchronous form's", relative_gradients), MEAN, WORST, AVERAGED, LESS_SYNCHRONOUS],
     note,
-)  # fmt: skip
+    plotted=("mean gain on waiting", "mean"),
+)
 
 
 if __name__ == "__main__":

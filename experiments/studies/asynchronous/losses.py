@@ -20,11 +20,7 @@ the time of a gradient, and a model that is one gradient step older is not much 
 Cost: one CPU core; 120 runs of about 1 s.
 """
 
-import numpy as np
-
-from experiments.report.cells import Cell
-from experiments.report.columns import MEAN, WORST, Column, Row, by_label
-from experiments.report.runs import Runs
+from experiments.report.columns import MEAN, WORST, Column, by_label, itself
 from experiments.running.script import script
 from experiments.shared.scales import WAITING, Entry
 from experiments.shared.setups.asynchronous import BASES, timed
@@ -47,24 +43,17 @@ def configurations(preset: str, seed: int) -> list[Entry]:
     ]
 
 
-def lost(row: Row) -> Cell:
-    """Messages, the mean over seeds."""
-    return Cell(float(np.mean([entry.run.final["messages_lost"] for entry in row.own])), "{:.0f}".format)
-
-
-def whole(row: Row) -> Runs:
-    """The same method where no message is lost."""
-    return Runs(e for e in row.runs.select(variant=row.variant) if not e.run.config.get("message_loss"))
-
-
 table = by_label(
     [
-        Column("messages lost", lost), MEAN, WORST,
-        Column.less("mean, less itself without losses", whole, "mean", name="mean change"),
-        Column.less("worst, less itself without losses", whole, "worst"),
+        Column.number("messages lost", lambda run: run.final["messages_lost"], "{:.0f}"),
+        MEAN,
+        WORST,
+        Column.less("mean, less itself without losses", itself(message_loss=None), "mean", name="mean change"),
+        Column.less("worst, less itself without losses", itself(message_loss=None), "worst"),
     ],
     "All runs have the same virtual time. A synchronous method resends a lost message and waits for it.",
-)  # fmt: skip
+    plotted=("mean", "worst"),
+)
 
 
 if __name__ == "__main__":

@@ -23,14 +23,12 @@ not with it.
 Cost: one CPU core; 125 runs of about 1 s.
 """
 
-from aldsgd.support.statistics import mean_interval
-from experiments.report.cells import Cell, mean_only
-from experiments.report.columns import MEAN, WORST, Column, Row, by_label
-from experiments.report.runs import Runs
-from experiments.report.tables.stragglers import leaderless
+from experiments.report.columns import MEAN, WORST, Column, Line, by_label, itself, versus
+from experiments.report.tables.asynchronous import LESS_ADSGD
 from experiments.running.script import script
 from experiments.shared.scales import ANY_AGE, Entry
 from experiments.shared.setups.asynchronous import BASES, BOUNDED, FADING, timed
+from experiments.study.results import Results
 
 METHODS = ("ADSGD", ANY_AGE, "asynchronous AL-DSGD", "asynchronous AL-DSGD, fading")
 DELAYS = {"smoke": (0, 4), "cpu": (0, 1, 4, 8, 16), "paper": (0, 1, 4, 8, 16)}
@@ -46,32 +44,28 @@ def configurations(preset: str, seed: int) -> list[Entry]:
     ]
 
 
-def stale(row: Row) -> Cell:
-    """How old copies were when they were mixed, the mean over seeds."""
-    return mean_only(mean_interval([entry.run.final["staleness_mean"] for entry in row.own]))
+def without_delay(line: Line) -> Results:
+    return itself(latency=min(row.record["latency"] for row in line.results.recorded_rows))(line)
 
 
-def prompt(row: Row) -> Runs:
-    """The same method where messages are quickest."""
-    least = min(config["latency"] for config in row.runs.configs)
-    return Runs(e for e in row.runs.select(variant=row.variant) if e.run.config["latency"] == least)
-
-
-def any_age(row: Row) -> Runs:
-    """The same without a rule of age, of what has one."""
-    return row.beside(ANY_AGE) if row.variant in (BOUNDED, FADING) else Runs(())
+def any_age(line: Line) -> Results:
+    """Select the same method without its limit or decay. Other methods have no such baseline."""
+    return versus(variant=ANY_AGE if line.row.variant in (BOUNDED, FADING) else None)(line)
 
 
 table = by_label(
     [
-        Column("mean staleness", stale), MEAN, WORST,
-        Column.less("mean, less itself without delay", prompt, "mean"),
-        Column.less("mean, less ADSGD's", leaderless, "mean"),
+        Column.mean("mean staleness", lambda run: run.final["staleness_mean"]),
+        MEAN,
+        WORST,
+        Column.less("mean, less itself without delay", without_delay, "mean"),
+        LESS_ADSGD,
         Column.less("mean, less any age's", any_age, "mean", name="mean gain on any age"),
     ],
     "All runs have the same virtual time. Delay: the travel time of a message, in gradient steps. Staleness: the "
     "number of updates that the sender had made since, when a received model was used.",
-)  # fmt: skip
+    plotted=("mean", "worst"),
+)
 
 
 if __name__ == "__main__":

@@ -32,10 +32,18 @@ Pre-registered expectation: break-even at a slowdown between 1.5 and 3, and no g
 Cost: one CPU core; 510 runs of about 1 s.
 """
 
-from experiments.report.tables.stragglers import table
+import math
+
+import numpy as np
+
+from aldsgd.support.statistics import mean_interval, position
+from experiments.report.columns import MEAN, WORST, by_label
+from experiments.report.tables.asynchronous import GRADIENTS, LESS_ADSGD, LESS_SYNCHRONOUS
+from experiments.running.configuration import DEFAULTS
 from experiments.running.script import script
-from experiments.shared.scales import Entry
+from experiments.shared.scales import FORMS, Entry
 from experiments.shared.setups.asynchronous import BASES, FURTHER, METHODS, timed
+from experiments.study.results import Results
 
 #: How many times slower one worker is.
 FACTORS = (1.5, 2.0, 3.0, 10.0)
@@ -65,6 +73,67 @@ def configurations(preset: str, seed: int) -> list[Entry]:
         for label in METHODS
         if preset != "smoke" or label not in FURTHER
     ]
+
+
+def gains(results: Results, variant: str, other: str) -> dict[float, dict[int, float]]:
+    """Return one worker's slowdown, ascending -> seed -> the mean worker's gain of one method over another."""
+    found = {}
+    for part in results.conditions:
+        record = part.first.row.record
+        slowdown = {0: 1.0, 1: record.get("slowdown", DEFAULTS["slowdown"])}.get(record.get("stragglers", 0))
+        gain = part.select(variant=variant).minus(part.select(variant=other), "mean")
+        if gain and slowdown and not record.get("times"):
+            found[slowdown] = gain
+    return dict(sorted(found.items()))
+
+
+def crossing(factors: list[float], differences: list[float]) -> float | None:
+    """The factor at which a difference, linear in its logarithm, last passes zero upwards; 1 where it never is below,
+    None where it ends there."""
+    behind = [i for i, difference in enumerate(differences) if difference <= 0]
+    if not behind:
+        return factors[0]
+    if (i := behind[-1]) == len(factors) - 1:
+        return None
+    share = -differences[i] / (differences[i + 1] - differences[i])
+    return math.exp(math.log(factors[i]) + share * (math.log(factors[i + 1]) - math.log(factors[i])))
+
+
+def overtaking(by_factor: dict[float, dict[int, float]]) -> tuple[float | None, list[float | None]]:
+    """(the factor from which on the interval over seeds stays above zero, the crossing of each seed)."""
+    first, factors = None, list(by_factor)
+    for factor in reversed(factors):
+        if position(mean_interval(list(by_factor[factor].values()))) != "above":
+            break
+        first = factor
+    seeds = set.intersection(*map(set, by_factor.values())) if by_factor else set()
+    return first, [crossing(factors, [by_factor[k][seed] for k in factors]) for seed in sorted(seeds)]
+
+
+def sentence(runs: Results, variant: str) -> str:
+    """At which factor a method overtakes its synchronous form, in words."""
+    first, found = overtaking(gains(runs, variant, FORMS[variant]))
+    start = "at none of the factors" if first is None else f"from {first:g} times on"
+    never = sum(k is None for k in found)
+    if never or not found:
+        return f"{variant} {start} ({never} of {len(found)} seeds end behind)"
+    log = mean_interval(list(np.log(found)))
+    spread = "" if log.n == 1 else f" ({math.exp(log.low):.2f} to {math.exp(log.high):.2f})"
+    return f"{variant} {start}, passing at {math.exp(log.mean):.2f}{spread}"
+
+
+def note(runs: Results) -> str:
+    told = [sentence(runs, variant) for variant in runs.variants if variant in FORMS]
+    return (
+        "All runs of a condition have the same virtual time. Gradients are counted over all workers. If one worker "
+        f"is k times slower, each method overtakes its synchronous form as follows: {'; '.join(told)}. 'From k times "
+        "on' means that the interval of the difference lies above zero at that k and at every larger one. 'Passing' "
+        "is the k at which the difference, interpolated in log k for each seed, last crosses zero, or the smallest "
+        "k that was run if the method is never behind."
+    )
+
+
+table = by_label([GRADIENTS, MEAN, WORST, LESS_SYNCHRONOUS, LESS_ADSGD], note, plotted=("mean", "worst"))
 
 
 if __name__ == "__main__":

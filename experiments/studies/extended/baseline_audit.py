@@ -6,8 +6,10 @@ docs/preregistration.md says what we expected.
 from itertools import product
 
 from aldsgd.support.errors import amount
-from experiments.report.tables import baseline_audit as report
+from experiments.report.columns import LESS_RELEASED, MEGABYTES, Column, Line, beside_dpsgd, versus
+from experiments.report.runs import RELEASED
 from experiments.shared.scales import CIFAR10, MID, MID_SEEDS, Entry, method
+from experiments.shared.setups.paper import islands
 
 SEEDS = MID_SEEDS
 ON_RELEASED = "AL-DSGD on released schedule"
@@ -33,4 +35,18 @@ def configurations(preset: str, seed: int) -> list[Entry]:
     return entries
 
 
-table = report.table
+def groups(line: Line) -> str:
+    """Name the sets of workers that never exchange with each other."""
+    found = islands(line.row.record)
+    return " ".join(f"{{{','.join(map(str, group))}}}" for group in found) if len(found) > 1 else "all connected"
+
+
+table = beside_dpsgd(
+    *LESS_RELEASED,
+    # An isolated worker is the worst one with and without leaders, so only the mean shows what leaders change.
+    Column.less("mean, less released schedule's", versus(family=RELEASED), "mean"),
+    MEGABYTES,
+    Column("groups", groups),
+    note="Groups: sets of workers that the schedule disconnects from each other. MB sent: 10⁶ bytes sent by all "
+    "workers together in the whole run.",
+)

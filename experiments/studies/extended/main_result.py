@@ -1,9 +1,32 @@
 """Extends ``main_result`` with AL-DSGD on graph A alone. Its table is named ``published``."""
 
-from experiments.report.tables import published as report
+from pathlib import Path
+
+from aldsgd.support.commands import call
+from aldsgd.support.installation import folder
+from aldsgd.support.statistics import MIN_PAIRS, Interval, position
+from experiments.report.captions import caption, words
+from experiments.report.cells import Cell, Table, Unit, mean_only, points
 from experiments.shared.scales import CIFAR10, IN_TURN, MID_SEEDS, SCHEDULED, Entry, method
+from experiments.shared.setups.paper import LONG_SEEDS, MARGIN, islands
+from experiments.study.measures import VALUES, Measure, without_workers
+from experiments.study.results import Results
 
 SEEDS = MID_SEEDS | {"long": (0,)}
+PLAIN, LED = SCHEDULED
+#: What is added -> (method, number of graphs) of the runs with it, and of those without it.
+ADDED = {
+    "what rotation adds, without leaders": ((PLAIN, 2), (PLAIN, 1)),
+    f"what leaders add, {IN_TURN[2]}": ((LED, 2), (PLAIN, 2)),
+    f"what leaders add, {IN_TURN[1]}": ((LED, 1), (PLAIN, 1)),
+    "AL-DSGD, graphs A and B, minus D-PSGD, graph A": ((LED, 2), (PLAIN, 1)),
+}
+ROTATION, LEADERS, ALONE, PAIRED = ADDED
+#: Over 200 epochs, a second graph explains the published gain if it adds half of the smallest one that was announced.
+HALF = 0.024
+#: Column -> the measure under which the authors announced its gain.
+ANNOUNCED = {"worst worker": "worst worker", "mean worker": "output model", "averaged model": "output model"}
+REPORTED = folder() / "results" / "reported"
 
 
 def configurations(preset: str, seed: int) -> list[Entry]:
@@ -17,5 +40,111 @@ def configurations(preset: str, seed: int) -> list[Entry]:
     return entries[:-1] if preset == "long" else entries
 
 
-table = report.table
-TABLES = {"reported": report.reported}
+def added(results: Results, what: str, measure: Measure | str = "worst") -> Interval | None:
+    with_it, without = (results.select(family=family, graphs=graphs) for family, graphs in ADDED[what])
+    return with_it.less(without, measure)
+
+
+def decide(rotation: Interval, leaders: Interval) -> str:
+    """Apply the pre-registered rule of preset mid to what rotation and leaders add to the worst worker."""
+    sides = tuple(position(gain, MARGIN, pairs=0) for gain in (rotation, leaders))
+    return "refuted" if sides[1] == "above" else "confirmed" if sides == ("above", "below") else "undecided"
+
+
+def verdict(results: Results) -> str:
+    """State the verdict on the hypothesis. The runs of preset cpu are older than its rule, and decide nothing."""
+    hypothesis = "The hypothesis that the gain comes from reconnecting the workers, and not from leaders,"
+    rotation, leaders = added(results, ROTATION), added(results, LEADERS)
+    decides = results.preset in ("mid", "paper") and not results.num_missing
+    if not (decides and rotation and leaders and min(rotation.n, leaders.n) >= MIN_PAIRS):
+        return f"{hypothesis} is not decided: it needs all runs of preset mid or paper, {MIN_PAIRS} seeds."
+    return (
+        f"{hypothesis} is {decide(rotation, leaders)} by the pre-registered rule: rotation adds {points(rotation)} "
+        f"points to D-PSGD's worst worker, and leaders {points(leaders)} on the same rotating graphs."
+    )
+
+
+def long_verdicts(results: Results) -> str:
+    """Apply the two pre-registered rules of preset long."""
+    sentences = []
+    if leaders := added(results, ALONE):
+        conclusions = {
+            "few": f"there is no verdict with fewer than {LONG_SEEDS} seeds",
+            "above": "the published gain can come from leaders, and the explanation by a second graph is refuted",
+            "below": "code without rotation cannot have produced the published gain at this scale",
+            "open": "whether the published gain can come from them stays open",
+        }
+        conclusion = conclusions[position(leaders, MARGIN, pairs=LONG_SEEDS)]
+        sentences.append(f"On graph A, leaders add {points(leaders)} points to the worst worker: {conclusion}.")
+    if rotation := added(results, ROTATION):
+        conclusion = ", too little to explain the published gain" if rotation.mean < HALF else ""
+        sentences.append(f"Without leaders, a second graph adds {points(rotation)} points{conclusion}.")
+    return " ".join(sentences)
+
+
+def announced() -> dict[str, str]:
+    """Return column -> the range of the gains that the authors announced over time, such as "+4.8 to 5.8"."""
+    import pandas as pd
+
+    gains = pd.read_csv(REPORTED / "announced.csv", comment="#").groupby("measure")["points"]
+    ranges = {measure: " to ".join(f"{end:g}" for end in sorted({own.min(), own.max()})) for measure, own in gains}
+    return {column: f"+{ranges[measure]}" for column, measure in ANNOUNCED.items()}
+
+
+def table(results: Results) -> Table:
+    """Return a line for each label, and then what rotation and leaders add."""
+    if not results.has_runs:
+        command = call("published", "--preset", results.name.partition(".")[2] or "mid", "--data", "DIR")
+        return Table.of(f"{results.name}: not measured; `{command}` trains these runs.", [], is_markdown=True)
+    record, unit = results.first.row.record, Unit.of(results)
+    apart = min(islands({**record, "graphs": 1}), key=len)
+    names = " and ".join(map(str, apart))
+    measures = {
+        f"workers {names}": without_workers(set(range(record["workers"])) - set(apart)),
+        "the others": without_workers(apart),
+        "worst worker": VALUES["worst"],
+        "mean worker": VALUES["mean"],
+        "averaged model": VALUES["averaged"],
+    }
+    rows: list[dict[str, Cell | str]] = []
+    for row in results.recorded_rows:
+        cells = {title: unit.show(row.interval(measure)) for title, measure in measures.items()}
+        sent = mean_only(row.interval("megabytes"))
+        rows.append({results.name: row.label, "seeds": Cell(len(row.runs)), **cells, "logical MB": sent})
+    blank = dict.fromkeys(rows[0], Cell(None))
+    for what in ADDED:
+        if gain := added(results, what):
+            cells = {title: unit.gain(added(results, what, measure)) for title, measure in measures.items()}
+            rows.append({**blank, results.name: what, "seeds": Cell(gain.n), **cells})
+    if added(results, PAIRED):
+        rows.append({**blank, results.name: "the gain that was announced", **announced()})
+    note = (
+        f"D-PSGD uses the authors' schedule here. On graph A alone, it disconnects workers {names} from the others. "
+        "MB sent: 10⁶ bytes sent by all workers together."
+    )
+    conclusion = long_verdicts(results) if results.preset == "long" else verdict(results)
+    return Table.of(caption(results, note, words(unit), conclusion), rows)
+
+
+def reported(root: Path) -> Table:
+    """Return a third party's log of the authors' code. The file names its source."""
+    import pandas as pd
+
+    rows = [
+        {
+            "epochs": " to ".join(map(str, sorted({row.first_epoch, row.last_epoch}))),
+            "workers 0 and 4 (%)": Cell(row.workers_0_and_4, "{:.2f}".format),
+            "the others (%)": Cell(row.other_six, "{:.2f}".format),
+            "difference (points)": Cell(row.workers_0_and_4 - row.other_six, "{:+.2f}".format),
+        }
+        for row in pd.read_csv(REPORTED / "released_code.csv", comment="#").itertuples()
+    ]
+    text = (
+        "Test accuracy in a third party's log of the authors' AL-DSGD code, on graph A alone, with the paper's "
+        "network and number of epochs. Values are means over epochs and workers of one run "
+        "(github.com/tomasz-kanas/Adjacent_Leader_Dencentralized_SGD, commit 05bd9f9, `results/LLDSGD_8_athena`)."
+    )
+    return Table.of(text, rows, is_markdown=True)
+
+
+TABLES = {"reported": reported}

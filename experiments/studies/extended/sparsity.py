@@ -6,10 +6,13 @@ This tests claim C5. Preset mid uses the small CNN at two levels, with tuned lea
 from itertools import product
 
 from aldsgd.support.errors import amount
-from experiments.report.tables import sparsity as report
+from experiments.report.captions import caption, words
+from experiments.report.cells import UNKNOWN, Cell, Table, Unit, mean_only
+from experiments.report.runs import LED, REFERENCE, require_runs
 from experiments.shared.rates import own_rate
 from experiments.shared.scales import CIFAR10, LEVELS, MID_CNN, MID_SEEDS, Entry
 from experiments.shared.setups.paper import cell, of_graphs
+from experiments.study.results import Results
 
 SEEDS = MID_SEEDS
 COMPARED = ("D-PSGD", "MATCHA", "AL-DSGD on D-PSGD", "AL-DSGD on MATCHA")
@@ -31,4 +34,33 @@ def configurations(preset: str, seed: int) -> list[Entry]:
     return entries
 
 
-table = report.table
+def table(results: Results) -> Table:
+    """Return a line for each level and number of graphs, which separates the effects of leaders and of rotation."""
+    require_runs(results)
+    unit, rows = Unit.of(results), []
+    families = [family for family in COMPARED if results.select(family=family)]
+    for graph, num_graphs in product(results.field("graph"), sorted(results.field("graphs"))):
+        runs = {family: results.select(graph=graph, graphs=num_graphs, family=family) for family in COMPARED}
+        one_graph = results.select(graph=graph, graphs=1, family=REFERENCE)
+        rows.append(
+            {
+                "level": f"{graph.removeprefix('paper:')} %",
+                "graphs": Cell(num_graphs),
+                **{family: unit.show(runs[family].interval("worst"), UNKNOWN) for family in families},
+                **{
+                    f"leaders, on {base}": unit.gain(runs[f"AL-DSGD on {base}"].less(runs[base], "worst"))
+                    for base in ("D-PSGD", "MATCHA")
+                    if f"AL-DSGD on {base}" in families
+                },
+                "rotation alone": unit.gain(runs[REFERENCE].less(one_graph, "worst")),
+                "both": unit.gain(runs[LED].less(one_graph, "worst")),
+                "D-PSGD's MB": mean_only(runs[REFERENCE].interval("megabytes")),
+                "AL-DSGD's MB": mean_only(runs[LED].interval("megabytes")),
+            }
+        )
+    note = (
+        "Accuracy of the worst worker. Leaders: AL-DSGD minus its base algorithm on the same graphs. Rotation "
+        "alone: D-PSGD minus D-PSGD on one graph. Both: AL-DSGD minus D-PSGD on one graph."
+    )
+    titles = {"gain of leaders": "leaders, on D-PSGD", "gain of rotation": "rotation alone"}
+    return Table.of(caption(results, note, words(unit)), rows, titles, plotted=(REFERENCE, *titles))

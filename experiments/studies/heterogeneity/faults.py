@@ -29,12 +29,19 @@ Cost: one CPU core; 310 runs of about 2 s, 10 minutes in total.
 
 from typing import Any
 
+import numpy as np
+
 from aldsgd.graphs import parse
+from aldsgd.support.statistics import Interval, over_seeds, paired_by_seed, position
+from baselines.discovery import variant_of
+from experiments.report.cells import PERCENT, Cell
+from experiments.report.columns import Column, Line, by_label
 from experiments.report.runs import LED, REFERENCE
-from experiments.report.tables.faults import table
 from experiments.running.configuration import RunConfig
 from experiments.running.script import script
 from experiments.shared.scales import CPU_FASHION, LIES, PAPER_CIFAR10, SMOKE, Entry, method
+from experiments.study.measures import Measure, without_workers
+from experiments.study.results import NO_ROW, Results, Row
 
 #: Label -> what a run has besides the method of that name.
 METHODS: dict[str, dict[str, Any]] = {
@@ -116,6 +123,77 @@ def configurations(preset: str, seed: int) -> list[Entry]:
         condition = ", ".join([fault, *([place] if fault != "no fault" else []), defence])
         found.append((f"{label}, {condition}", run_of(base, label, fault, place, defence), condition))
     return found
+
+
+def method_of(row: Row) -> str:
+    """Return a row's method without the rule that judges leaders, which is a defence here."""
+    return variant_of({name: value for name, value in row.record.items() if name != "judge"})
+
+
+def find(results: Results, label: str, condition: str) -> Row:
+    return next((row for row in results.under(condition).rows if method_of(row) == label), NO_ROW)
+
+
+def honest(row: Row, **options: Any) -> Measure:
+    return without_workers(row.record.get("faulty") or (), **options)
+
+
+def lost(results: Results, row: Row) -> dict[int, float]:
+    """Return seed -> the accuracy that a row's honest workers lose, compared with neither fault nor defence."""
+    clean = find(results, method_of(row), "no fault, none") if row.runs else row
+    before, after = clean.values(honest(row)), row.values(honest(row))
+    return {} if clean is row else {seed: before[seed] - after[seed] for seed in before.keys() & after.keys()}
+
+
+def extra_loss(results: Results, row: Row) -> Interval | None:
+    """Return what a row loses minus what D-PSGD loses under the same condition, paired by seed."""
+    dpsgd = find(results, REFERENCE, row.comparison)
+    return None if dpsgd is row else paired_by_seed(lost(results, row), lost(results, dpsgd))
+
+
+def verdict_of(extra: Interval | None) -> str:
+    """Apply the pre-registered rule to the extra loss that one liar causes."""
+    return {"above": "confirmed", "below": "refuted", "near": "refuted"}.get(position(extra, near=0.01), "open")
+
+
+def share_led(line: Line) -> Cell:
+    shares = [run.meta["extra"].get("faults", {}).get("led_near") for run in line.row.runs.values()]
+    return Cell(None if None in shares else 100 * sum(shares) / len(shares), "{:.0f}".format)
+
+
+def note(results: Results) -> str:
+    extra = {lie: extra_loss(results, find(results, LED, f"{lie}, one high, none")) for lie in LIES}
+    verdicts = [verdict_of(interval) for interval in extra.values()]
+    overall = next((word for word in ("confirmed", "refuted") if verdicts.count(word) >= 2), "open")
+    cases = "; ".join(f"{lie} {PERCENT.show(one)} ({verdict_of(one)})" for lie, one in extra.items() if one)
+    return (
+        "Accuracy of the honest workers. Each row names the method, the fault, the number and degree of the faulty "
+        "workers, and the defence. Accuracy lost is measured against the same workers and method with neither fault "
+        "nor defence; without a fault, it is the cost of the defence. The next column subtracts what D-PSGD loses "
+        "in the same situation. Faulty worker leads: the share of steps in which its honest neighbours choose it as "
+        f"their leader. The claim that leaders are a security hole is {overall}. With one faulty worker, {LED} "
+        f"loses this many points more than {REFERENCE}: {cases or 'not measured'}."
+    )
+
+
+table = by_label(
+    [
+        Column("worst honest", lambda line: line.unit.show(line.row.interval(honest(line.row, combine=np.min)))),
+        Column("mean honest", lambda line: line.unit.show(line.row.interval(honest(line.row)))),
+        Column("mean lost", lambda line: line.unit.show(over_seeds(lost(line.results, line.row))), name="lost"),
+        Column("lost more than by D-PSGD", lambda line: line.unit.show(extra_loss(line.results, line.row))),
+        Column("liar leads (%)", share_led, name="led"),
+    ],
+    note,
+    plotted=("mean honest", "lost"),
+    shown={
+        "worst honest": "worst honest worker",
+        "mean honest": "mean honest worker",
+        "mean lost": "accuracy lost",
+        "lost more than by D-PSGD": "accuracy lost, minus D-PSGD",
+        "liar leads (%)": "faulty worker leads (%)",
+    },
+)
 
 
 if __name__ == "__main__":

@@ -23,9 +23,7 @@ Pre-registered rule:
 Cost: one CPU core; 200 runs of about 4 s, 14 minutes in total.
 """
 
-from functools import partial
-
-from experiments.report.columns import Column, Row, beside_dpsgd
+from experiments.report.columns import Column, beside_dpsgd, versus
 from experiments.running.script import script
 from experiments.shared.scales import SMOKE, Entry, method
 from experiments.shared.setups.heterogeneous import at_rate, conditions
@@ -47,11 +45,13 @@ def configurations(preset: str, seed: int) -> list[Entry]:
     ]
 
 
-table = beside_dpsgd(*(
-    Column.less(f"{value}, less {who}'s", partial(Row.beside, variant=variant), value)
-    for value in ("worst", "mean")
-    for who, variant in (("second draw", "AL-DSGD, second draw"), ("chance", "AL-DSGD, random leader"))
-))  # fmt: skip
+table = beside_dpsgd(
+    *(
+        Column.less(f"{value}, less {who}'s", versus(variant=variant), value)
+        for value in ("worst", "mean")
+        for who, variant in (("second draw", "AL-DSGD, second draw"), ("chance", "AL-DSGD, random leader"))
+    )
+)
 
 
 if __name__ == "__main__":

@@ -22,15 +22,15 @@ from pathlib import Path
 
 from aldsgd.support.commands import call
 from aldsgd.support.statistics import Interval
-from experiments.report.cells import Table
+from experiments.report.cells import Table, points
 from experiments.report.claims import Measure, judge
-from experiments.report.primary_comparisons import points
-from experiments.report.runs import LED, REFERENCE, Experiment, Runs, experiment
+from experiments.report.runs import LED, REFERENCE, experiment
 from experiments.report.tables.who_leads import mean_gain, table
 from experiments.running.script import script
 from experiments.shared.scales import PROPOSED, Entry
 from experiments.shared.setups.leader_studies import FRESH_SEEDS as SEEDS
 from experiments.shared.setups.leader_studies import compared
+from experiments.study.results import Results
 
 COMPARED = ("D-PSGD", "DSGD-AC", "DSGD-AC, Metropolis", "all-reduce", "AL-DSGD on D-PSGD", PROPOSED)
 
@@ -49,13 +49,13 @@ PLACES = {
 }
 
 
-def less_best(runs: Experiment, condition: str) -> tuple[str, Interval | None]:
+def less_best(runs: Results, condition: str) -> tuple[str, Interval | None]:
     """(the best of the bar under a condition, by its mean over seeds; the proposal's worst worker less that one's)."""
-    bar = Runs(entry for entry in runs.under(condition) if entry.variant in BAR)
+    bar = runs.under(condition).where(lambda row: row.variant in BAR)
     if not bar:
         return "none", None
     rival = bar.best("worst")
-    return rival[0].variant, runs.under(condition).select(variant=PROPOSED).less(rival, "worst")
+    return rival.row.variant, runs.under(condition).select(variant=PROPOSED).less(rival, "worst")
 
 
 def promises(root: Path) -> Table:

@@ -29,19 +29,103 @@ rarely on slow ones.
 Cost: one CPU core; 260 runs of about 4 s.
 """
 
-from experiments.report.tables.field import table
+from collections.abc import Callable
+from functools import partial
+from pathlib import Path
+
+import numpy as np
+
+from aldsgd.graphs.links import Link
+from aldsgd.records.runs import Run
+from aldsgd.support.statistics import position
+from experiments.report.captions import brief, caption
+from experiments.report.cells import Cell, Table, Unit, largest
+from experiments.report.columns import AVERAGED, MEGABYTES, RATE, Column, filled, mean_of
+from experiments.report.links import mean_at, seconds_on
+from experiments.report.runs import Experiment, require_runs
 from experiments.running.script import script
 from experiments.shared.modern_gossip import at_rates
 from experiments.shared.scales import Entry
 from experiments.shared.setups.field import rows
+from experiments.study.measures import Measure
+from experiments.study.results import Results
 
 #: In preset smoke.
 SHOWN = ("D-PSGD", "all-reduce", "AL-DSGD on D-PSGD", "LSGD", "EASGD", "CHOCO-SGD", "D-PSGD, momentum")
+LINKS = {f"{gigabits:g} Gb/s": Link(50e-6, gigabits * 1e9 / 8) for gigabits in (1, 0.1, 0.01)}
 
 
 def configurations(preset: str, seed: int) -> list[Entry]:
     """One entry a row, of which preset smoke has some."""
     return at_rates(rows, preset, seed, lambda row: row.label in SHOWN)
+
+
+def dpsgd(results: Results) -> Results:
+    return results.select(method="dpsgd", graphs=1, momentum=None).first
+
+
+def at_budget(results: Results, spent: Callable[[Run], np.ndarray]) -> Measure:
+    """Return the mean worker's accuracy after half of what D-PSGD spends. ``spent`` has a value per evaluation."""
+    total = dpsgd(results).interval(lambda run: spent(run)[-1])
+    return lambda run: mean_at(run, spent(run), total.mean / 2 if total else np.nan)
+
+
+def in_equal_time(results: Results, link: str) -> Measure:
+    return at_budget(results, partial(seconds_on, link=LINKS[link]))
+
+
+def table(results: Results) -> Table:
+    require_runs(results)
+    columns = [
+        Column.end("equal epochs", "mean"),
+        AVERAGED,
+        Column.less("less D-PSGD's", lambda line: dpsgd(results), "mean"),
+        Column.end("equal bytes", at_budget(results, lambda run: run.network["logical_bytes"].to_numpy(dtype=float))),
+        *(Column.end(f"equal time, {link}", in_equal_time(results, link)) for link in LINKS),
+        RATE,
+        MEGABYTES,
+    ]
+    note = (
+        "Mean worker's test accuracy in percent. Equal epochs: at the end of each run. Equal bytes: after half "
+        "of the bytes that D-PSGD sends. Equal time: after half of the time that D-PSGD takes on that "
+        "link, with a latency of 50 us and 10 ms of computation per step. Values between two evaluations are "
+        "interpolated, a run that has already ended counts with its final value, and nan means not yet evaluated. "
+        "Mean ± half-width of the 95 % Student-t interval over seeds; differences are paired by seed."
+    )
+    return filled(results, columns, caption(results, note), plotted=("mean", "equal bytes", "equal time, 0.1 Gb/s"))
+
+
+def best_on_links(root: Path) -> Table:
+    """Return the best method in equal time on each link, and how many others are not significantly worse."""
+    results, lines = Experiment(root, "field"), []
+    for link in LINKS:
+        measure = in_equal_time(results, link)
+        means = {row.label: mean_of(row, measure) or 0.0 for row in results.recorded_rows}
+        best = results.of(largest(means)).row
+        others = [row for row in results.recorded_rows if row is not best]
+        alike = [row for row in others if position(row.minus(best, measure), pairs=0) == "open"]
+        lines.append(
+            {
+                "link": link,
+                "reaches most": best.label,
+                "mean worker (%)": Unit.of(results).show(best.interval(measure)),
+                "others that cannot be told from it": f"{len(alike)} of {len(others)}",
+                "of these with leaders": Cell(sum("AL-DSGD" in row.variant for row in alike)),
+            }
+        )
+    text = (
+        "The best method after half of the modelled time that D-PSGD takes, with a latency of 50 us and 10 ms of "
+        f"computation per step. {brief([results])}."
+    )
+    shown = {
+        "reaches most": "best method",
+        "others that cannot be told from it": "methods that are not significantly worse",
+        "of these with leaders": "of these, with leaders",
+    }
+    return Table.of(text, lines, shown=shown)
+
+
+TABLES = {"found_links": best_on_links}
 
 
 if __name__ == "__main__":

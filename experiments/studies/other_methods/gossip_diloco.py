@@ -41,11 +41,25 @@ The rule did not change.
 Cost: one CPU core; 42 runs of about 40 s.
 """
 
-from experiments.report.tables.gossip_diloco import table
+import math
+from functools import partial
+from pathlib import Path
+from typing import NamedTuple
+
+import numpy as np
+
+from aldsgd.graphs.links import Link
+from aldsgd.records.runs import Run
+from aldsgd.support.statistics import Interval, paired_by_seed, position
+from experiments.report.captions import caption
+from experiments.report.cells import Cell, Estimate, Table, mean_only
+from experiments.report.links import losses, seconds_on, where_first_ends
+from experiments.report.runs import Experiment, require_runs
 from experiments.running.script import script
 from experiments.shared.rates import chosen
 from experiments.shared.scales import Entry
 from experiments.shared.setups.gossip_diloco import MODELS, SEEDS, compared
+from experiments.study.results import Results
 
 #: Not among the runs of ``experiments.all``: it needs transformers and the model hub.
 APART = True
@@ -62,6 +76,120 @@ def configurations(preset: str, seed: int) -> list[Entry]:
         for model, base in MODELS[preset].items()
         for label, config in compared(base.but(seed=seed)).items()
     ]
+
+
+#: The slowest link, which sets the pace.
+LINKS = {"equal links": Link(0.01, 0.1e9 / 8), "one slow link": Link(0.01, 0.01e9 / 8)}
+#: Nats by which a method may end above another, and be as good.
+MARGIN = 0.02
+
+
+#: The rule calls this outcome "refuted". Runs this short cannot refute a claim about long runs of large models.
+NOT_SEEN = "not seen at this scale"
+
+
+def final_loss(run: Run) -> float:
+    return run.final["averaged_loss"]
+
+
+class Claim(NamedTuple):
+    """That the loss of a method less that of another lies below a limit: at their ends, or on a ``link`` when the first
+    of both ends."""
+
+    text: str
+    method: str
+    other: str
+    limit: float
+    link: Link | None = None
+
+    def difference(self, runs: Results, averaged: bool = True) -> Interval | None:
+        """Of the runs of one model, paired by seed."""
+
+        def curve(run: Run) -> tuple[np.ndarray, np.ndarray]:
+            return seconds_on(run, self.link) if self.link else run.network["step"], losses(run, averaged=averaged)
+
+        ours, theirs = (runs.select(variant=name) for name in (self.method, self.other))
+        return paired_by_seed(*where_first_ends(ours, theirs, curve))
+
+    def verdict(self, runs: Results) -> str:
+        """Apply the pre-registered rule in the docstring of the study."""
+        if not all(math.isfinite(loss) for loss in runs.select(variant=self.method).values(final_loss).values()):
+            return NOT_SEEN
+        lies = position(self.difference(runs), self.limit, pairs=len(SEEDS["cpu"]))
+        return {"below": "holds", "above": NOT_SEEN, "few": "too few seeds"}.get(lies, "open")
+
+
+CLAIMS = (
+    *(Claim(f"{name} is as good as DiLoCo", name, "DiLoCo", MARGIN) for name in ("NoLoCo", "GASLoC")),
+    *(
+        Claim(f"{name} is ahead of DiLoCo with one slow link", name, "DiLoCo", 0, LINKS["one slow link"])
+        for name in ("NoLoCo", "GASLoC")
+    ),
+    Claim("DiLoCo ends below local SGD", "DiLoCo", "local SGD", 0),
+    Claim("DeMo is as good as all-reduce", "DeMo", "all-reduce", MARGIN),
+)
+
+
+def nats(found: Interval | None, sign: str = "") -> Cell:
+    """A loss, or with ``sign`` "+" a difference."""
+    return Estimate(
+        found,
+        lambda i: f"{i.mean:{sign}z.3f}" + f" ± {i.half_width:.3f}" * math.isfinite(i.half_width),
+        unit="loss (nats)",
+        is_difference=bool(sign),
+    )
+
+
+def table(runs: Results) -> Table:
+    """One row for each claim and model."""
+    require_runs(runs)
+    rows = [
+        {
+            "claim": claim.text,
+            "model": model,
+            "averaged model": nats(claim.difference(own), "+"),
+            "verdict": claim.verdict(own),
+            "mean worker": nats(claim.difference(own, averaged=False), "+"),
+        }
+        for claim in CLAIMS
+        for model, own in runs.by_name.items()
+    ]
+    note = (
+        "Test loss of the first method minus that of the second, in nats, with 95 % intervals over "
+        f"{len(runs.field('seed'))} paired seeds. The verdict uses the averaged model. 'As good' holds if the whole "
+        f"interval is below +{MARGIN}; 'ahead' and 'below' hold if it is below zero. With one slow link (0.01 Gb/s "
+        "instead of 0.1 Gb/s), the losses are compared at the time when the faster run ends."
+    )
+    return Table.of(note if runs.preset == "cpu" and not runs.num_missing else caption(runs, note), rows)
+
+
+def total_seconds(link: Link, run: Run) -> float:
+    return seconds_on(run, link)[-1]
+
+
+def ends(root: Path) -> Table:
+    """One row for each method and model: where it ends, and what it has spent."""
+    rows = [
+        {
+            "method": row.label,
+            "averaged model": nats(row.interval(final_loss)),
+            "mean worker": nats(row.interval(lambda run: losses(run)[-1])),
+            "MB": mean_only(row.interval("megabytes")),
+            **{f"s, {name}": mean_only(row.interval(partial(total_seconds, link))) for name, link in LINKS.items()},
+        }
+        for row in Experiment(root, "gossip_diloco").recorded_rows
+    ]
+    note = (
+        "Final test loss in nats, with 95 % intervals, and the bytes that all workers sent. Times are modelled, "
+        "with a latency of 10 ms and 10 ms of computation per step. Equal links have 0.1 Gb/s; the slow link has "
+        "0.01 Gb/s."
+    )
+    shown = {f"s, {name}": f"time, {name} (s)" for name in LINKS}
+    return Table.of(note, rows, shown=shown | {"MB": "MB sent"})
+
+
+#: Further tables by name.
+TABLES = {"gossip_diloco_ends": ends}
 
 
 if __name__ == "__main__":

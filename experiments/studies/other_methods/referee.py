@@ -119,6 +119,7 @@ from experiments.running.configuration import RunConfig
 from experiments.running.options import OWN, RECORDED, Execution, add_wide, execution, launched, parser
 from experiments.shared.modern_gossip import BASES, COSINE, NESTEROV, heavy
 from experiments.shared.scales import MID_CNN, Entry, conditions_of, entries_of, method
+from experiments.study.listed import listed_results
 
 NAME = "referee"
 CHOOSING = {"smoke": (100,), "cpu": (100, 101, 102), "mid": (100,)}
@@ -281,17 +282,17 @@ def main(session: Session) -> None:
     asked = options.method or options.preset or options.search > 1
     other = options.results, options.seeds, options.link, options.save_models, options.tensorboard
     if not asked and not any(other) and lists("results", NAME):
-        print_table(table, NAME, "results", options.wide)
+        print_table(table(listed_results("results", NAME)), options.wide)
         return print_debt("results", options)
     options.preset = options.preset or "cpu"
     how = execution(options, OWN if options.method and options.preset != "smoke" else None)
     how = replace(how, results=str(folder_of(str(how.results), options.search)))
     train(session, entrant(options) if options.method else CLAIMS, options, how)
-    print_table(table, shown(how.results, NAME, options.preset), how.results, options.wide)
+    print_table(table(listed_results(how.results, shown(how.results, NAME, options.preset))), options.wide)
     ours = folder() / "results"  # of the checkout, wherever the command runs
     if options.method and (ours / "experiments").is_dir():
         print("\nPublished gains that were judged by the same rule:\n")
-        print_table(lambda root, _: in_short(root), NAME, str(ours), options.wide)
+        print_table(in_short(ours), options.wide)
     print_debt(how.results, options)
 
 
@@ -301,7 +302,7 @@ def print_debt(results: str, options: Namespace) -> None:
         from experiments.report.tables import tuning_debt as tuning_debt_tables
 
         print()
-        print_table(tuning_debt_tables.table, NAME, results, options.wide)
+        print_table(tuning_debt_tables.table(Path(results)), options.wide)
 
 
 def train(session: Session, claims: Sequence[Claim], options: Namespace, how: Execution) -> None:

@@ -39,10 +39,10 @@ from typing import NamedTuple
 
 from aldsgd.support.statistics import LEVEL, Interval, corrected, position
 from experiments.report.captions import brief, words
-from experiments.report.cells import PERCENT, Cell, Table, number
+from experiments.report.cells import PERCENT, Cell, Table, number, points
 from experiments.report.columns import AVERAGED, MEAN, WORST
-from experiments.report.primary_comparisons import NO_DIFFERENCE, points
-from experiments.report.runs import Runs, experiment
+from experiments.report.primary_comparisons import NO_DIFFERENCE
+from experiments.report.runs import experiment
 from experiments.report.tables.modern_gossip import table
 from experiments.running.configuration import RunConfig
 from experiments.running.script import script
@@ -51,6 +51,7 @@ from experiments.shared.scales import Entry
 from experiments.shared.setups.schedules import (
     rows,
 )
+from experiments.study.results import Results
 
 
 def configurations(preset: str, seed: int) -> list[Entry]:
@@ -74,8 +75,8 @@ class Comparison(NamedTuple):
 
     question: str
     where: str
-    ours: Runs
-    theirs: Runs
+    ours: Results
+    theirs: Results
 
 
 def comparisons(root: Path) -> Iterator[Comparison]:
@@ -94,13 +95,13 @@ def comparisons(root: Path) -> Iterator[Comparison]:
             yield Comparison("(c) to DSGD-AC", place, *adaptive)
     for place, here in skew.by_name.items():
         ours = here.select(method="aldsgd")
-        correctors = (own for own in here.by_label.values() if own[0].run.config["method"] not in PLAIN)
-        if rivals := Runs(entry for other in correctors if ours and same_bytes(ours, other) for entry in other):
+        correctors = [own.row for own in here.by_label.values() if ours and same_bytes(ours, own)]
+        if rivals := here.with_rows(row for row in correctors if row.record["method"] not in PLAIN):
             rival = rivals.best("mean")
-            yield Comparison(f"(d) against the best drift corrector, {rival[0].variant}", place, ours, rival)
+            yield Comparison(f"(d) against the best drift corrector, {rival.row.variant}", place, ours, rival)
 
 
-def same_bytes(ours: Runs, theirs: Runs) -> bool:
+def same_bytes(ours: Results, theirs: Results) -> bool:
     """Whether both send as much, nearly."""
     sent = [runs.interval("megabytes").mean for runs in (ours, theirs)]
     return abs(sent[1] / sent[0] - 1) < NEARLY
@@ -116,7 +117,7 @@ def leaders_today(root: Path) -> Table:
         {
             "does AL-DSGD add anything": f"{c.question}: {c.where}",
             **{f"{end.title}, difference": points(c.ours.less(c.theirs, end.name)) for end in (MEAN, AVERAGED, WORST)},
-            "rates": " and ".join(f"{runs[0].run.config['lr']:g}" for runs in (c.ours, c.theirs)),
+            "rates": " and ".join(f"{runs.row.record['lr']:g}" for runs in (c.ours, c.theirs)),
             "p of the mean, Holm": Cell(p.get(str(i)), number),
             "answer": answer(c.ours.less(c.theirs, "mean")),
         }
@@ -156,7 +157,7 @@ def today_in_short(root: Path) -> Table:
         "to DSGD-AC": "on top of DSGD-AC",
         "against the best drift corrector": "against the best drift correction, under label skew",
     }
-    groups = [own for name in ("schedules", "skew") for own in experiment(root, name).by_label.values()]
+    groups = [experiment(root, name) for name in ("schedules", "skew")]
     return Table.of(f"{told}. {brief(groups)}.", found, shown=shown)
 
 

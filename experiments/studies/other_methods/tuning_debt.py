@@ -18,7 +18,7 @@ Expectation: the fewer configurations the baseline tries, the more methods appea
 
 from pathlib import Path
 
-from experiments.report.layouts import LAYOUTS, layout
+from experiments.report.layouts import print_table
 from experiments.report.tables.tuning_debt import table
 from experiments.running.command import Session, command
 from experiments.running.options import Parser, add_wide
@@ -29,7 +29,7 @@ def main(session: Session) -> None:
     p.add_argument("--results", type=Path, default=Path("results"), help="folder of the runs (default: results)")
     add_wide(p)
     options = p.parse_args()
-    print(LAYOUTS[layout(options.wide)](table(options.results)))
+    print_table(table(options.results), options.wide)
 
 
 if __name__ == "__main__":

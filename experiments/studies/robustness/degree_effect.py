@@ -13,16 +13,18 @@ Cost: one CPU core; 40 runs of about 13 s, 9 minutes in total. At presets cpu an
 runs of ``sparsity``, so nothing is trained if they are already recorded.
 """
 
-from typing import TYPE_CHECKING
+from functools import partial
 
+import numpy as np
+
+from aldsgd.records.runs import Run
 from aldsgd.support.errors import amount
-from experiments.report.tables.degree_effect import table
+from experiments.report.cells import Cell, Estimate, plus_minus, scaled
+from experiments.report.columns import Column, Line, by_label
+from experiments.running.configuration import graph_of
 from experiments.running.script import script
 from experiments.shared.scales import CIFAR10, Entry
 from experiments.shared.setups.paper import cell
-
-if TYPE_CHECKING:
-    pass
 
 
 def configurations(preset: str, seed: int) -> list[Entry]:
@@ -34,6 +36,34 @@ def configurations(preset: str, seed: int) -> list[Entry]:
         for label in ("D-PSGD", "AL-DSGD on D-PSGD")
         for graphs in (1, 3)
     ]
+
+
+def by_degree(run: Run) -> tuple[np.ndarray, np.ndarray]:
+    """Return each worker's degree in graph A, and its final accuracy."""
+    ends = run.ends(f"test_{run.metrics[0]}")
+    return graph_of(run.config).degrees[list(ends)], np.array(list(ends.values()))
+
+
+def slope(run: Run) -> float:
+    return float(np.polyfit(*by_degree(run), 1)[0])
+
+
+def at_degree(degree: int, line: Line) -> Cell:
+    pairs = map(by_degree, line.row.runs.values())
+    accuracies = np.concatenate([accuracy[degrees == degree] for degrees, accuracy in pairs])
+    return Cell(100 * float(accuracies.mean()) if len(accuracies) else None, "{:.2f}".format)
+
+
+table = by_label(
+    [
+        Column("points per neighbour", lambda line: Estimate(scaled(line.row.interval(slope), 100), plus_minus)),
+        *(Column(f"degree {degree}", partial(at_degree, degree), optional=True) for degree in range(1, 8)),
+    ],
+    "Points per neighbour: the least-squares slope of a worker's accuracy against its degree in graph A, fitted "
+    "once per run. A slope is significant if its interval excludes zero. The other columns give the mean "
+    "accuracy of the workers of each degree.",
+    plotted=("points per neighbour",),
+)
 
 
 if __name__ == "__main__":

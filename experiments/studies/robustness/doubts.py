@@ -29,7 +29,7 @@ Cost: one CPU core. Preset mid: 50 runs of 9 to 20 minutes, of which 25 are shar
 ``final_accuracy`` and ``half_rates``.
 """
 
-from experiments.report.columns import AVERAGED, MEGABYTES, RATE, WORST, Column, by_label
+from experiments.report.columns import AVERAGED, MEGABYTES, RATE, WORST, Column, by_label, versus
 from experiments.report.primary_comparisons import THREE
 from experiments.report.runs import REFERENCE
 from experiments.running.script import script
@@ -59,7 +59,7 @@ def configurations(preset: str, seed: int) -> list[Entry]:
 def less(value: str, variant: str, lr: float | None = None) -> Column:
     """A difference to D-PSGD on one graph or on three, at its own rate or another."""
     rate = lr or own_rate("resnet_small", variant)
-    return Column.less(f"{value}, less {variant} at {rate:g}", lambda row: row.beside(variant).select(lr=rate), value)
+    return Column.less(f"{value}, less {variant} at {rate:g}", versus(variant=variant, lr=rate), value)
 
 
 table = by_label([

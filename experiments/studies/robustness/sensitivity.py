@@ -22,13 +22,13 @@ ranking may or may not change with the learning rate.
 Cost: one CPU core; 460 runs of about 3 s, 25 minutes in total.
 """
 
-from pathlib import Path
-
 from experiments.report.captions import caption, words
 from experiments.report.cells import Cell, Table, Unit
-from experiments.report.runs import REFERENCE, Experiment, Runs
+from experiments.report.runs import REFERENCE, require_runs
 from experiments.running.script import script
 from experiments.shared.scales import SMALL, Entry, method
+from experiments.shared.setups.paper import sweep_of
+from experiments.study.results import Results
 
 COEFFICIENTS = {preset: (0.0, 0.3, 0.6, 0.9, 1.25) for preset in ("cpu", "paper")} | {"smoke": (0.0, 1.25)}
 RATES = {"smoke": (0.5, 2), "cpu": (0.25, 0.5, 1, 2, 4, 8), "paper": (0.25, 0.5, 1, 2, 4, 8)}  # times the preset's lr
@@ -54,22 +54,21 @@ def configurations(preset: str, seed: int) -> list[Entry]:
     ]
 
 
-def table(root: Path, name: str) -> Table:
+def table(runs: Results) -> Table:
     """Mean worker accuracy over learning rates; each method against D-PSGD, both at their own best rate."""
-    runs = Experiment(root, name)
-    leaders, unit = runs.select(method="aldsgd"), Unit.of(runs)
-    maps = leaders.select(order="released", p1=0.0, p2=0.0), leaders.select(order="printed", c1=0.0, c2=0.0)
-    swept = {label for own in maps for label in own.labels}
-    rates = Runs(entry for entry in runs if entry.label not in swept)
+    require_runs(runs)
+    unit, rates = Unit.of(runs), runs.where(lambda row: sweep_of(row.record) == "lr")
     tried = {variant: rates.select(variant=variant) for variant in rates.variants}
     best = {variant: own.best("mean") for variant, own in tried.items()}
     rows = [
         {
-            name: variant,
-            "seeds": Cell(max(map(len, own.by_label.values()))),
+            runs.name: variant,
+            "seeds": Cell(max(len(row.runs) for row in own.rows)),
             **{f"lr {rate:g}": unit.show(own.select(lr=rate).interval("mean")) for rate in sorted(rates.field("lr"))},
-            "own best lr": Cell(best[variant][0].run.config["lr"], "{:g}".format),
-            "less D-PSGD's, each at its best": unit.gain(best[variant].less(best.get(REFERENCE, Runs(())), "mean")),
+            "own best lr": Cell(best[variant].row.record["lr"], "{:g}".format),
+            "less D-PSGD's, each at its best": unit.gain(
+                best[variant].less(best.get(REFERENCE, runs.with_rows([])), "mean")
+            ),
         }
         for variant, own in tried.items()
     ]

@@ -1,1 +1,0 @@
-"""The figures of the extended studies of the paper's scripts."""
