@@ -135,11 +135,11 @@ def source_rows(row: Row, values: Mapping[int, float], *, scale: float, **column
     return [described | columns | {"seed": seed, "value": scale * value} for seed, value in values.items()]
 
 
-def record_accuracy(axes: Axes, row: Row, measure: Measure, **columns: Any) -> None:
+def record_accuracy(axes: Axes, row: Row, measure: Measure | str, **columns: Any) -> None:
     source_data.record(axes, source_rows(row, row.values(measure), scale=100, quantity=ACCURACY, **columns))
 
 
-def record_gain(axes: Axes, row: Row, baseline: Row, measure: Measure, **columns: Any) -> None:
+def record_gain(axes: Axes, row: Row, baseline: Row, measure: Measure | str, **columns: Any) -> None:
     theirs = baseline.values(measure)
     gains = {seed: value - theirs[seed] for seed, value in row.values(measure).items() if seed in theirs}
     source_data.record(axes, source_rows(row, gains, scale=100, quantity=GAIN, baseline=baseline.label, **columns))

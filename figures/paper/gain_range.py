@@ -12,7 +12,7 @@ from experiments.report.paper.rules import UPPER_END
 from experiments.report.paper.sparsity import num_edges
 from experiments.shared.scales import LEVELS
 from experiments.shared.trials import AUTHORS
-from experiments.study.results import Results, Row, mean_worker
+from experiments.study.results import Results, Row
 from figures import source_data, style
 from figures.paper.common import GAIN, METHOD, add_caption, finish_panels, look_of, means_and_errors, record_gain
 
@@ -33,7 +33,7 @@ _SUBJECT = (
 
 def _measured_rows(results: Results) -> list[Row]:
     rows = [row for row in results.rows if row.trial.comparison == AUTHORS and row.config.method == "aldsgd"]
-    return [row for row in rows if results.gain(row, mean_worker)]
+    return [row for row in rows if results.gain(row, "mean")]
 
 
 def has_predictions(results: Results) -> bool:
@@ -56,7 +56,7 @@ def _plot_predictions(axes: Axes, row: Row, handles: dict[str, Artist]) -> None:
 
 def _plot_measurement(axes: Axes, results: Results, row: Row, baseline: Row, handles: dict[str, Artist]) -> None:
     name, _, marker = _ROTATIONS[row.config.graphs]
-    (mean,), (error,) = means_and_errors([results.gain(row, mean_worker)])
+    (mean,), (error,) = means_and_errors([results.gain(row, "mean")])
     edges, label = num_edges(row.config), f"measured, {name}"
     axes.errorbar(edges, mean, error, color=look_of(row).color, marker=marker, markersize=7, elinewidth=1, zorder=3)
     (handles[label],) = axes.plot([], [], marker, color="0.1", markersize=6, label=label)
@@ -65,7 +65,7 @@ def _plot_measurement(axes: Axes, results: Results, row: Row, baseline: Row, han
     offset = {"xytext": (-6, 6) if is_above else (6, -7), "textcoords": "offset points"}
     side = {"ha": "center", "va": "bottom" if is_above else "top"}
     axes.annotate(f"{mean:+z.2f}", (edges, mean), **offset, **side, weight="bold")
-    record_gain(axes, row, baseline, mean_worker, worker="mean", edges=edges)
+    record_gain(axes, row, baseline, "mean", worker="mean", edges=edges)
 
 
 def plot_gain_range(results: Results) -> Figure:

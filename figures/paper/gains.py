@@ -13,7 +13,7 @@ from experiments.report.paper import wording
 from experiments.report.paper.ablation import name_block
 from experiments.shared.trials import AUTHORS
 from experiments.study.lookup import load_rows
-from experiments.study.results import Results, Row, worst_worker
+from experiments.study.results import Results, Row
 from figures import style
 from figures.paper.common import (
     ACCURACY,
@@ -62,16 +62,16 @@ def retrained(results: Results, row: Row) -> Row:
 
 def plot_gain(axes: Axes, position: int, results: Results, row: Row) -> bool:
     """Draw a row's gain over each set of its baseline's runs, and return whether there is a second set."""
-    baseline, gain = results.baseline_of(row), results.gain(row, worst_worker)
+    baseline, gain = results.baseline_of(row), results.gain(row, "worst")
     if baseline is None or gain is None:
         return False
     second = retrained(results, baseline)
-    repeated = row.minus(second, worst_worker)
+    repeated = row.minus(second, "worst")
     plot_interval(axes, position - (0 if repeated is None else 0.13), row, gain, look_of_interval(gain))
-    record_gain(axes, row, baseline, worst_worker, worker="worst")
+    record_gain(axes, row, baseline, "worst", worker="worst")
     if repeated is not None:
         plot_interval(axes, position + 0.22, row, repeated, REPEATED)
-        record_gain(axes, row, second, worst_worker, worker="worst")
+        record_gain(axes, row, second, "worst", worker="worst")
     return repeated is not None
 
 
@@ -106,8 +106,8 @@ def plot_gains(results: Results, *, notes: str = "") -> Figure:
     has_second_set = False
     for position, (_, row) in enumerate(lines):
         if row is not None:
-            plot_interval(accuracies, position, row, row.interval(worst_worker), FILLED | {"marker": "|"})
-            record_accuracy(accuracies, row, worst_worker, worker="worst")
+            plot_interval(accuracies, position, row, row.interval("worst"), FILLED | {"marker": "|"})
+            record_accuracy(accuracies, row, "worst", worker="worst")
             has_second_set |= plot_gain(gains, position, results, row)
     gains.axvline(0, color="0.3", linewidth=0.7, zorder=1)
     accuracies.set(title="Worst worker", xlabel=ACCURACY)

@@ -13,7 +13,7 @@ from experiments.report.paper import wording
 from experiments.report.paper.connectivity import BASE_ALGORITHMS, schedule_of
 from experiments.report.paper.wording import base_algorithm
 from experiments.report.paper.workers import one_worker
-from experiments.study.results import MEASURES, Results, Row
+from experiments.study.results import Results, Row
 from figures import style
 from figures.common import within_percent
 from figures.paper.common import (
@@ -83,10 +83,10 @@ def _write_gains(axes: Axes, position: int, results: Results, row: Row) -> None:
     if (baseline := results.baseline_of(row)) is None:
         return
     lines = []
-    for name, measure in MEASURES.items():
-        if gain := results.gain(row, measure):
+    for name in ("mean", "worst"):
+        if gain := results.gain(row, name):
             lines.append(f"{name}{'' if style.narrow() else ' worker'} {100 * gain.mean:+z.1f}")
-            record_gain(axes, row, baseline, measure, worker=name)
+            record_gain(axes, row, baseline, name, worker=name)
     where = {"transform": axes.get_xaxis_transform(), "ha": "center", "va": "top"}
     axes.text(position, 0.99, "\n".join(lines), **where, size=style.small(7), weight="bold")
 

@@ -17,7 +17,7 @@ from experiments.report.paper.main_result import CONTROL, EVERY_EDGE, headline_r
 from experiments.shared.setups.paper import islands
 from experiments.shared.trials import AUTHORS
 from experiments.study.overrides import method_name
-from experiments.study.results import Results, Row, worst_worker
+from experiments.study.results import Results, Row
 from figures import style
 from figures.paper.common import (
     ACCURACY,
@@ -83,15 +83,15 @@ def plot_final(axes: Axes, results: Results, rows: Sequence[Row], marked: Collec
     for position, row in enumerate(rows):
         looks = [(MARKED if worker in marked else OTHERS) | {"markersize": 4.5} for worker in range(row.config.workers)]
         plot_final_workers(axes, position, row, looks)
-        baseline, gain = results.baseline_of(row), results.gain(row, worst_worker)
-        if baseline is None or gain is None or (level := baseline.interval(worst_worker)) is None:
+        baseline, gain = results.baseline_of(row), results.gain(row, "worst")
+        if baseline is None or gain is None or (level := baseline.interval("worst")) is None:
             continue
         start, points = 100 * level.mean, 100 * gain.mean
         axes.axhline(start, color="0.5", linewidth=0.6, linestyle="--", zorder=1)
         arrow = {"arrowstyle": "->", "linewidth": 0.9, "shrinkA": 0, "shrinkB": 3}
         axes.annotate("", (position, start + points), (position, start), arrowprops=arrow)
         axes.annotate(f"{points:+z.1f}", (position + 0.04, start + points / 2), va="center", fontweight="bold")
-        record_gain(axes, row, baseline, worst_worker, worker="worst")
+        record_gain(axes, row, baseline, "worst", worker="worst")
     name_methods(axes, rows)
     if len(rows) <= 4:
         graphs = [f"on {wording.graphs_of(row.config)}" for row in rows]

@@ -8,7 +8,7 @@ from experiments.report.captions import listed
 from experiments.report.paper import wording
 from experiments.report.paper.sparsity import num_edges, series
 from experiments.shared.setups.paper import islands
-from experiments.study.results import MEASURES, Measure, Results, Row
+from experiments.study.results import Results, Row
 from figures import style
 from figures.paper.common import (
     ACCURACY,
@@ -25,10 +25,6 @@ from figures.paper.common import (
 from figures.paper.gain_range import has_predictions, plot_gain_range
 
 
-def degree_label(row: Row) -> str:
-    return str(num_edges(row.config))
-
-
 def missing_note(methods: dict[str, list[Row]]) -> str:
     """Return the text that names the points which a panel lacks."""
     lines = []
@@ -39,15 +35,15 @@ def missing_note(methods: dict[str, list[Row]]) -> str:
     return f"(not recorded: {'; '.join(lines)})" if lines else ""
 
 
-def plot_methods(axes: Axes, methods: dict[str, list[Row]], measure: Measure, **columns: str) -> None:
+def plot_methods(axes: Axes, methods: dict[str, list[Row]], worker: str) -> None:
     for index, rows in enumerate(methods.values()):
         edges = np.array([num_edges(row.config) for row in rows])
-        mean, error = means_and_errors([row.interval(measure) for row in rows])
+        mean, error = means_and_errors([row.interval(worker) for row in rows])
         offset = 0.4 * ((index + 0.5) / len(methods) - 0.5)  # keeps the bars of the methods apart
         axes.errorbar(edges - offset, mean, error, **line_style(rows[0]), elinewidth=0.8)
-        axes.set_xticks(edges, [degree_label(row) for row in rows])
+        axes.set_xticks(edges)
         for row in rows:
-            record_accuracy(axes, row, measure, edges=num_edges(row.config), **columns)
+            record_accuracy(axes, row, worker, worker=worker, edges=num_edges(row.config))
     axes.xaxis.set_inverted(True)  # from dense to sparse, as in the table
     axes.set_xlabel(f"edges per graph {missing_note(methods)}".strip())  # below the panel, where no curve can cross it
 
@@ -65,7 +61,7 @@ def _plot_accuracies(results: Results) -> Figure:
     figure, panels = style.grid(2, len(comparisons), 4.2, 1.8, across=len(comparisons), sharex="all", sharey="all")
     for column, (comparison, methods) in zip(panels.T, comparisons.items(), strict=True):
         for axes, name in zip(column, ("worst", "mean"), strict=True):
-            plot_methods(axes, methods, MEASURES[name], worker=name)
+            plot_methods(axes, methods, name)
             axes.set(ylabel=f"{name} worker's {ACCURACY}")
         column[0].set_title(wording.capitalized(comparison))
     add_legend(figure, results.rows)

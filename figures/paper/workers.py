@@ -8,7 +8,7 @@ from matplotlib.figure import Figure
 
 from experiments.report.paper import wording
 from experiments.report.paper.workers import one_worker
-from experiments.study.results import Results, Row, worst_worker
+from experiments.study.results import Results, Row
 from figures import style
 from figures.paper.common import (
     ACCURACY,
@@ -45,7 +45,7 @@ def plot_group(axes: Axes, rows: Sequence[Row]) -> None:
 def write_gains(axes: Axes, results: Results, rows: Sequence[Row]) -> None:
     """Write the worst worker's gain at the top of the panel, in bold if its interval excludes zero."""
     for position, row in enumerate(rows):
-        baseline, gain = results.baseline_of(row), results.gain(row, worst_worker)
+        baseline, gain = results.baseline_of(row), results.gain(row, "worst")
         if baseline is not None and gain is not None:
             axes.text(
                 position,
@@ -57,7 +57,7 @@ def write_gains(axes: Axes, results: Results, rows: Sequence[Row]) -> None:
                 fontsize=style.small(7),
                 fontweight="bold" if abs(gain.mean) > gain.half_width else "normal",
             )
-            record_gain(axes, row, baseline, worst_worker, worker="worst")
+            record_gain(axes, row, baseline, "worst", worker="worst")
 
 
 def explain_gains(results: Results) -> str:
@@ -65,7 +65,7 @@ def explain_gains(results: Results) -> str:
     meaning = (
         "The number above a method is its worst worker's gain over its baseline in the same panel, in percentage points"
     )
-    gains = (results.gain(row, worst_worker) for row in results.rows)
+    gains = (results.gain(row, "worst") for row in results.rows)
     if any(gain is not None and gain.n > 1 for gain in gains):
         return f"{meaning} and paired by seed; it is bold if its interval excludes zero."
     return f"{meaning}."

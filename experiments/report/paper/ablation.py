@@ -2,9 +2,9 @@
 
 from experiments.report.cells import Label, Table
 from experiments.report.paper import wording
-from experiments.report.paper.workers import gain_cells
+from experiments.report.paper.workers import gain_cells, result_cells
 from experiments.shared.trials import AUTHORS, EQUAL_TERMS, EQUAL_TERMS_ONE_GRAPH
-from experiments.study.results import MEASURES, Results, Row
+from experiments.study.results import Results, Row
 
 #: Column title -> the coefficients for the best worker and for the maximum-degree worker.
 COEFFICIENT_COLUMNS = {"weights": ("c1", "c2"), "forces": ("p1", "p2")}
@@ -30,23 +30,21 @@ def rotation_pairs(results: Results) -> list[tuple[Row, Row]]:
     return [(rotating, fixed) for rotating, fixed in pairs if rotating is not None]
 
 
-def part_line(results: Results, row: Row) -> wording.Line:
-    accuracies = {name: wording.estimate(row.interval(measure)) for name, measure in MEASURES.items()}
-    return {**wording.row_head(row), **coefficient_cells(row), **accuracies, **gain_cells(results, row)}
-
-
 def ablation_table(results: Results) -> Table:
     results = results.without_missing_rows()
+
+    def line_of(row: Row) -> wording.Line:
+        return {**wording.row_head(row), **coefficient_cells(row), **result_cells(results, row)}
+
     lines: list[wording.Line] = []
     for rows in results.groups:
-        block = wording.block(results, rows, [part_line(results, row) for row in rows])
+        block = wording.block(results, rows, [*map(line_of, rows)])
         heading = str(block[0]["method"])
         lines += [{"method": Label(heading, name_block(heading))}, *block[1:]]
     if pairs := rotation_pairs(results):
         lines.append(wording.heading("Rotation on equal terms: three graphs minus graph A"))
     for rotating, fixed in pairs:
-        gains = {f"gain, {name}": wording.difference(rotating.minus(fixed, m)) for name, m in MEASURES.items()}
-        lines.append({"method": wording.row_label(rotating), **gains})
+        lines.append({"method": wording.row_label(rotating), **gain_cells(rotating, fixed)})
     subject = "Final test accuracy (%) of the mean and the worst worker with single parts of AL-DSGD switched on."
     notes = (
         "Gains are in points over the first row of the block. "

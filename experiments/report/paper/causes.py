@@ -9,8 +9,8 @@ from experiments.report.paper import wording
 from experiments.report.paper.communication import bytes_sent
 from experiments.report.paper.full_size import MATCHA, ON_MATCHA
 from experiments.report.paper.rules import exceeds
-from experiments.report.paper.workers import gain_cells
-from experiments.study.results import MEASURES, Results, Row, worst_worker
+from experiments.report.paper.workers import result_cells
+from experiments.study.results import Results, Row
 
 ROTATION = "MATCHA (control)"
 DPSGD, CONNECTED = "D-PSGD", "D-PSGD, matchings exchanged"
@@ -48,7 +48,7 @@ def _apply_rule(results: Results, judge: Callable[..., str], baseline: str, *lab
     if incomplete := [f'"{row.label}"' for row in rows if not row.runs.keys() >= set(_SEEDS)]:
         return f"No verdict yet: it needs seeds {_SEEDS[0]} to {_SEEDS[-1]} of {listed(incomplete)}."
     first, *others = (Row(row.trial, _SEEDS, {seed: row.runs[seed] for seed in _SEEDS}) for row in rows)
-    return judge(*(row.minus(first, worst_worker) for row in others))
+    return judge(*(row.minus(first, "worst") for row in others))
 
 
 def verdicts(results: Results) -> list[str]:
@@ -59,17 +59,14 @@ def verdicts(results: Results) -> list[str]:
     ]
 
 
-def _line(results: Results, row: Row) -> wording.Line:
-    accuracies = {name: wording.estimate(row.interval(measure)) for name, measure in MEASURES.items()}
-    sent = wording.estimate(row.interval(bytes_sent), scale=1e-9)
-    return {**wording.row_head(row), "GB sent": sent, **accuracies, **gain_cells(results, row)}
-
-
 def causes_table(results: Results) -> Table:
     results = results.without_missing_rows()
-    lines: list[wording.Line] = []
-    for rows in results.groups:
-        lines += wording.block(results, rows, [_line(results, row) for row in rows])
+
+    def line_of(row: Row) -> wording.Line:
+        sent = wording.estimate(row.interval(bytes_sent), scale=1e-9)
+        return {**wording.row_head(row), "GB sent": sent, **result_cells(results, row)}
+
+    lines = wording.blocks(results, line_of)
     subject = "Final test accuracy (%) of the mean and the worst worker, and the bytes sent by all workers together."
     notes = "Gains are in points over the first row of the block. The control rotates graphs but has no leaders."
     return wording.make_table(wording.caption(results, subject, notes), lines, title=wording.title("Causes", results))

@@ -8,8 +8,9 @@ from experiments.report.captions import listed
 from experiments.report.cells import Cell, Table
 from experiments.report.links import first_reached
 from experiments.report.paper import wording
+from experiments.report.paper.workers import ACCURACIES
 from experiments.shared.trials import AUTHORS, EQUAL_TERMS
-from experiments.study.results import MEASURES, Results, Row
+from experiments.study.results import Results, Row
 
 TARGET_SHARE = 0.95
 
@@ -33,7 +34,7 @@ def reference_row(results: Results) -> Row | None:
 
 def target_accuracy(reference: Row) -> float:
     """Return 95 % of the accuracy at which the curve of the reference's mean worker ends."""
-    ends = reference.values(lambda run: float(run.curve["mean_accuracy"].iloc[-1]))
+    ends = reference.values("curve_end")
     return TARGET_SHARE * sum(ends.values()) / len(ends)
 
 
@@ -84,11 +85,11 @@ def communication_table(results: Results) -> Table:
         line = wording.row_head(row)
         line[f"{unit} in total"] = wording.estimate(row.interval(bytes_sent), scale=1 / unit_size)
         line[f"{unit} to target"] = target_cell(row, target, unit_size)
-        for name, measure in MEASURES.items():
-            line[f"{name} worker"] = wording.estimate(row.interval(measure), spread=True)
+        for name in ACCURACIES:
+            line[f"{name} worker"] = wording.estimate(row.interval(name), spread=True)
         return line
 
-    lines = [line for rows in results.groups for line in wording.block(results, rows, [*map(line_of, rows)])]
+    lines = wording.blocks(results, line_of)
     subject = "Bytes sent by all workers together, and test accuracy (%) after the last epoch."
     note = "" if reference is None else target_note(reference) + lost_target_note(results, target)
     return wording.make_table(

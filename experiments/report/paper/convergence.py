@@ -71,7 +71,7 @@ def convergence_table(results: Results) -> Table:
             line["gain in average"] = wording.difference(results.gain(row, average_accuracy))
         return line
 
-    lines = [line for rows in results.groups for line in wording.block(results, rows, [*map(line_of, rows)])]
+    lines = wording.blocks(results, line_of)
     subject = (
         "Training loss and test accuracy (%) of the worst worker at the given epochs: the highest loss and the "
         "lowest accuracy of any worker."

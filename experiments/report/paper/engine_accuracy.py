@@ -13,7 +13,6 @@ from aldsgd.records.store import RunStore
 from aldsgd.support.statistics import mean_interval
 from experiments.report.cells import Cell, Table
 from experiments.report.paper import wording
-from experiments.study.results import worst_worker
 
 
 class Pair(NamedTuple):
@@ -42,8 +41,8 @@ def engine_of(run: Run) -> str | None:
 
 def summarize_pairs(name: str, pairs: list[Pair]) -> wording.Line:
     """Return one line of the table: the worst worker's accuracy with each engine, and the paired difference."""
-    plain = [worst_worker(pair.plain) for pair in pairs]
-    fused = [worst_worker(pair.fused) for pair in pairs]
+    plain = [pair.plain.final["worst_accuracy"] for pair in pairs]
+    fused = [pair.fused.final["worst_accuracy"] for pair in pairs]
     differences = [after - before for before, after in zip(plain, fused, strict=True)]
     return {
         "learning rate": name,

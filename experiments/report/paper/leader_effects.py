@@ -13,11 +13,9 @@ from aldsgd.support.statistics import Interval, mean_interval, verdict
 from experiments.report.cells import Cell, Table
 from experiments.report.paper import wording
 from experiments.running.configuration import RunConfig, from_record
-from experiments.study.results import worst_worker
 
 #: The replication's seeds are kept apart from those that suggested its hypotheses.
 REPLICATION_SEEDS = range(10, 20)
-BASES = {"dpsgd": "D-PSGD", "dpsgd_released": "authors' D-PSGD", "matcha": "MATCHA"}
 #: (c1, c2, p1, p2, period) -> the name of that variant. The coefficients of the authors' README need none.
 VARIANTS = {
     (0.3, 0.1, 0.2, 0.2, 1): "",
@@ -70,7 +68,7 @@ class Effect:
         }
         graphs = f"{wording.level_of(config)} {wording.graphs_of(config).replace(', ', '')}"
         learning_rate = f"lr {config.lr}" + ("" if self.same_learning_rate else f" vs {self.base.lr}")
-        parts = [BASES.get(config.core, config.core), graphs, learning_rate]
+        parts = [wording.BASE_NAMES.get(config.core, config.core), graphs, learning_rate]
         return ", ".join([*parts, *(text for text, applies in details.items() if text and applies)])
 
 
@@ -90,12 +88,14 @@ def _pair_runs(root: Path) -> Iterator[Effect]:
     for run in RunStore(root).runs():
         record = run.config
         on_test_set = record["dataset"] in ("cifar10", "cifar100") and not record.get("validation")
-        uses_own_files = any(name.endswith(("_content", "_source")) for name in record)
-        if on_test_set and not uses_own_files and record["method"] in ("aldsgd", *BASES):
+        # Code or data of the user's own is left out, also because reading its configuration would import it.
+        is_custom = any(name.endswith(("_content", "_source", "edits")) for name in record)
+        is_custom |= any(":" in str(record.get(name)) for name in ("model", "core"))
+        if on_test_set and not is_custom and record["method"] in ("aldsgd", *wording.BASE_NAMES):
             # Evaluations before the last one do not change the final accuracy.
             config = from_record(record).but(seed=0, eval_every=1, interim_images=None, also=())
             configs[key := config.key] = config
-            accuracies[key][record["seed"]] = worst_worker(run)
+            accuracies[key][record["seed"]] = run.final["worst_accuracy"]
     at_any_learning_rate = defaultdict(list)
     for config in configs.values():
         at_any_learning_rate[config.but(lr=1.0).key].append(config)

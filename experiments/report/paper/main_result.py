@@ -6,9 +6,9 @@ from pathlib import Path
 
 from experiments.report.cells import Cell, Label, Table
 from experiments.report.paper import wording
-from experiments.report.paper.workers import SUBJECT, worker_line
+from experiments.report.paper.workers import SUBJECT, gain_cells, worker_line
 from experiments.shared.trials import AUTHORS
-from experiments.study.results import MEASURES, Results, Row
+from experiments.study.results import Results, Row
 
 BASELINE, AL_DSGD, CONTROL = "D-PSGD (baseline)", "AL-DSGD", "D-PSGD (control)"
 EVERY_EDGE = "D-PSGD, every edge"
@@ -64,9 +64,7 @@ def comparison_lines(results: Results) -> list[wording.Line]:
     rows = preregistered_rows(results)
     lines: list[wording.Line] = []
     if AL_DSGD in rows and CONTROL in rows:
-        leaders = {name: rows[AL_DSGD].minus(rows[CONTROL], measure) for name, measure in MEASURES.items()}
-        cells = {f"gain, {name}": wording.difference(gain) for name, gain in leaders.items()}
-        lines.append({"method": "AL-DSGD minus control", **cells})
+        lines.append({"method": "AL-DSGD minus control", **gain_cells(rows[AL_DSGD], rows[CONTROL])})
     return [*lines, announced_line()] if has_papers_task(results) else lines
 
 

@@ -6,7 +6,7 @@ from dataclasses import dataclass
 from aldsgd.support.statistics import LEVEL, Interval, holm, p_value
 from experiments.report.cells import Cell, Table
 from experiments.report.paper import wording
-from experiments.study.results import Results, worst_worker
+from experiments.study.results import Results
 
 PREREGISTERED_SEEDS = tuple(range(10, 20))
 NUM_COMPARISONS = 3
@@ -27,7 +27,7 @@ class Comparison:
 
 def compare(results: Results) -> dict[str, Comparison]:
     """Return label -> comparison with D-PSGD, with Holm's correction over all of them."""
-    gains = {row.label: results.gain(row, worst_worker) for row in results.rows if row.trial.baseline}
+    gains = {row.label: results.gain(row, "worst") for row in results.rows if row.trial.baseline}
     p_values = {label: p_value(gain) if gain and gain.n > 1 else math.nan for label, gain in gains.items()}
     corrected = holm(p_values, max(NUM_COMPARISONS, len(gains)))
     return {label: Comparison(gain, p_values[label], corrected[label]) for label, gain in gains.items()}
@@ -52,7 +52,7 @@ def replication_table(results: Results) -> Table:
     for row in results.rows:
         line = wording.row_head(row)
         line["seeds"] = Cell(len(row.runs))
-        line["worst worker"] = wording.estimate(row.interval(worst_worker), digits=2, spread=True)
+        line["worst worker"] = wording.estimate(row.interval("worst"), digits=2, spread=True)
         if comparison := comparisons.get(row.label):
             line["gain"] = wording.difference(comparison.gain)
             line["p value"] = p_cell(comparison.p)

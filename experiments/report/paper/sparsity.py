@@ -4,19 +4,13 @@ from aldsgd.graphs import parse
 from experiments.report.cells import Label, Table
 from experiments.report.paper import wording
 from experiments.running.configuration import RunConfig
-from experiments.study.results import MEASURES, Results, Row
+from experiments.study.results import Results, Row
 
 #: The authors name a level by its total degree as a percentage of this one.
 FULL_DEGREE = 13
 DEGREE_NOTE = "AL-DSGD rotates three graphs, unless its row says otherwise. The percentages are the authors' names."
 #: The row of preset paper with the two rotating graphs of the authors' command.
 TWO_GRAPHS = "AL-DSGD on D-PSGD, two graphs"
-
-
-def total_degree(config: RunConfig) -> int:
-    """Return the paper's total degree of a run's graphs: 13, 11, 9, 7 or 5."""
-    level = config.graph.split(":")[1].removesuffix("%")
-    return round(FULL_DEGREE * float(level) / 100)
 
 
 def num_edges(config: RunConfig) -> int:
@@ -32,31 +26,27 @@ def series(results: Results) -> dict[str, dict[str, list[Row]]]:
 
 
 def degree_name(config: RunConfig) -> str:
-    """Return both names of a sparsity level, such as "degree 7 (53.8 %)"."""
+    """Return the CSV column of a sparsity level, such as "degree 7 (53.8 %)". Tables show the number of edges."""
     if not config.graph.startswith("paper:"):
         return config.graph
-    return f"degree {total_degree(config)} ({wording.level_of(config)})"
-
-
-def column_title(row: Row) -> str:
-    return degree_name(row.config)
+    percent = float(config.graph.split(":")[1].removesuffix("%"))
+    return f"degree {round(FULL_DEGREE * percent / 100)} ({wording.level_of(config)})"
 
 
 def sparsity_table(results: Results) -> Table:
     results = results.without_missing_rows()
-    levels = {column_title(row): row.config for row in results.rows}
+    levels = {degree_name(row.config): row.config for row in results.rows}
     blank = dict.fromkeys(levels, "")  # keeps the levels in order if some runs are missing
     lines: list[wording.Line] = []
     for name in ("worst", "mean"):
-        measure = MEASURES[name]
         for comparison, methods in series(results).items():
             lines.append(wording.heading(f"{name.capitalize()} worker, {comparison}"))
             for rows in methods.values():
-                cells = {column_title(row): wording.estimate(row.interval(measure), spread=True) for row in rows}
+                cells = {degree_name(row.config): wording.estimate(row.interval(name), spread=True) for row in rows}
                 lines.append({"method": wording.row_label(rows[0]), **blank, **cells})
                 if baselines := [baseline for row in rows if (baseline := results.baseline_of(row))]:
                     compared = [row for row in rows if results.baseline_of(row)]
-                    gains = {column_title(row): wording.difference(results.gain(row, measure)) for row in compared}
+                    gains = {degree_name(row.config): wording.difference(results.gain(row, name)) for row in compared}
                     over = wording.row_label(baselines[0])
                     lines.append({"method": Label(f"gain over {over}", f"gain over {over.shown}"), **gains})
     subject = "Test accuracy (%) after the last epoch, by the number of edges per graph."

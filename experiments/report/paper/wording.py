@@ -244,6 +244,11 @@ def block(results: Results, rows: Sequence[Row], lines: Sequence[Line]) -> list[
     return [] if results.recorded_share else [heading(name), *lines]
 
 
+def blocks(results: Results, line_of: Callable[[Row], Line]) -> list[Line]:
+    """Return a line for each row, in one ``block`` for each group."""
+    return [line for rows in results.groups for line in block(results, rows, [*map(line_of, rows)])]
+
+
 #: Labels that programs read -> the names that the pages and figures use.
 SHOWN_AS = {
     "forces": "pulls",

@@ -1,11 +1,16 @@
-"""The table of every worker's final accuracy, for ``final_accuracy`` and ``baseline_audit``."""
+"""The table of every worker's final accuracy, and the columns that the other tables share with it."""
+
+from functools import partial
 
 from aldsgd.records.runs import Run
 from experiments.report.cells import Cell, Table
 from experiments.report.paper import wording
-from experiments.study.results import MEASURES, Measure, Results, Row
+from experiments.study.results import Measure, Results, Row
 
 SUBJECT = "Test accuracy (%) of workers 0 to 7 after the last epoch, their mean, and the worst worker of each run."
+#: The accuracies that the paper's tables show, each with its gain. Adding "averaged" adds the averaged model, and
+#: ``experiments.study.measures.VALUES`` has the other names.
+ACCURACIES = ("mean", "worst")
 
 
 def one_worker(worker: int) -> Measure:
@@ -17,26 +22,25 @@ def one_worker(worker: int) -> Measure:
     return accuracy
 
 
-def gain_cells(results: Results, row: Row) -> dict[str, Cell | str]:
-    """Return the gains of the mean and the worst worker over the row's baseline; blank for a baseline itself."""
-    compared = results.baseline_of(row) is not None
-    return {
-        f"gain, {name}": wording.difference(results.gain(row, measure)) if compared else ""
-        for name, measure in MEASURES.items()
-    }
+def gain_cells(row: Row, baseline: Row | None) -> dict[str, Cell | str]:
+    """Return a row's gains over a baseline, which are blank if there is none."""
+    return {f"gain, {name}": wording.difference(row.minus(baseline, name)) if baseline else "" for name in ACCURACIES}
+
+
+def result_cells(results: Results, row: Row) -> dict[str, Cell | str]:
+    """Return a row's final accuracies, and their gains over its baseline."""
+    accuracies = {name: wording.estimate(row.interval(name)) for name in ACCURACIES}
+    return accuracies | gain_cells(row, results.baseline_of(row))
 
 
 def worker_line(results: Results, row: Row) -> wording.Line:
     workers = {str(worker): wording.estimate(row.interval(one_worker(worker))) for worker in range(row.config.workers)}
-    summary = {name: wording.estimate(row.interval(measure)) for name, measure in MEASURES.items()}
-    return {**wording.row_head(row), **workers, **summary, **gain_cells(results, row)}
+    return {**wording.row_head(row), **workers, **result_cells(results, row)}
 
 
 def workers_table(results: Results) -> Table:
     results = results.without_missing_rows()
-    lines = []
-    for rows in results.groups:
-        lines += wording.block(results, rows, [worker_line(results, row) for row in rows])
+    lines = wording.blocks(results, partial(worker_line, results))
     return wording.make_table(
         wording.caption(results, SUBJECT, wording.GAINS), lines, title=wording.title("Final accuracy", results)
     )
