@@ -24,6 +24,7 @@ pytestmark = pytest.mark.long
 
 ROOT = Path(__file__).parents[2]
 UP, DOWN, OPEN = Interval(0.03, 0.01, 5), Interval(-0.03, 0.01, 5), Interval(0.01, 0.02, 5)
+METHODS = ("D-PSGD", "D-PSGD (released schedule)", "MATCHA", "AL-DSGD, three graphs")
 FEW = Interval(0.03, 0.001, 4)
 
 
@@ -50,7 +51,7 @@ def store(root, name, preset, values, seeds=5, dataset="cifar10", suffix=""):
 
 
 def made_up(root, preset="cpu", seeds=5):
-    values = {label: (0.50, 0.60, 0.30, 0.60) for label in VARIANTS}
+    values = dict.fromkeys(METHODS, (0.50, 0.60, 0.30, 0.60))
     values["AL-DSGD, three graphs"] = (0.556, 0.621, 0.35, 0.62)
     values["D-PSGD (released schedule)"] = (0.40, 0.55, 0.30, 0.50)
     store(root, "final_accuracy", preset, values, seeds, suffix=", CIFAR-10")
@@ -214,10 +215,11 @@ def test_a_damaged_list_is_no_experiment_that_took_nothing(tmp_path):
         cost(tmp_path)
 
 
+@pytest.mark.filterwarnings("ignore:.*damaged or gone")
 def test_some_of_the_runs_are_called_some(tmp_path):
     made_up(tmp_path)
     experiment(tmp_path, "convergence").select(variant="AL-DSGD, three graphs").by_seed[0].csv.unlink()
-    listed = 5 * len(VARIANTS)
+    listed = 5 * len(METHODS)
     assert f"{listed - 1} of {listed} runs are complete" in paper_tables.table("claim_evidence", tmp_path).caption
 
 

@@ -1,10 +1,13 @@
 """index.html in a real browser: it shows what the checker and the logs say, and loads nothing from elsewhere."""
 
 import json
+import os
 import re
 import shutil
+import socket
 import subprocess
 import sys
+import unicodedata
 from pathlib import Path
 from urllib.parse import unquote, urlparse
 
@@ -140,6 +143,77 @@ def test_every_table_is_numbered_and_equals_that_of_paper_tables(ours, open_page
         assert page.text_content(f"#table-{number}") == f"Table {number}. {table.title}"
 
 
+def test_the_controls_and_the_folded_results_work_in_firefox(ours, tmp_path):
+    marionette = pytest.importorskip("marionette_driver.marionette")
+    if not (binary := shutil.which("firefox-esr")):
+        pytest.skip("needs firefox-esr")
+    with socket.create_server(("127.0.0.1", 0)) as unused:
+        port = unused.getsockname()[1]
+    firefox = marionette.Marionette(
+        bin=os.path.realpath(binary), port=port, headless=True, workspace=str(tmp_path), gecko_log=str(tmp_path / "log")
+    )
+    try:
+        firefox.start_session()
+        firefox.navigate((ours / "index.html").as_uri())
+        for value in ("53.8", "matcha", "3"):
+            firefox.find_element("css selector", f'input[value="{value}"]').click()
+        (state,) = firefox.find_elements("css selector", ".state:not([hidden])")
+        assert state.is_displayed() and state.get_attribute("data-state") == "53.8/matcha/3"
+        folded = firefox.find_element("css selector", 'table[data-name="paper_final_accuracy"]')
+        assert not folded.is_displayed()
+        firefox.find_element("tag name", "summary").click()
+        assert folded.is_displayed()
+    finally:
+        firefox.cleanup()
+
+
+def test_the_printed_page_has_every_figure_table_and_column(ours, open_page, tmp_path):
+    if not shutil.which("pdftotext"):
+        pytest.skip("needs poppler-utils")
+    page, pdf = open_page(ours), tmp_path / "page.pdf"
+    page.pdf(path=pdf, format="A4")
+    assert page.locator("details[open]").count() == 0, "the screen shows what it showed before"
+    text = subprocess.check_output(["pdftotext", "-raw", pdf, "-"], encoding="utf-8")
+    printed = unicodedata.normalize("NFKC", "".join(text.split()))
+    images = subprocess.check_output(["pdfimages", "-list", pdf], text=True).count(" image ")
+    assert images == len(PAPER_OUTPUTS)
+    for number, name in enumerate(PAPER_OUTPUTS, start=1):
+        assert f"Figure{number}." in printed and f"Table{number}." in printed
+        for line in paper_tables.table(name, ROOT / "results").text:
+            assert "".join("".join(line).split()).replace("**", "") in printed, (name, line)
+
+
+def test_the_numbers_of_each_answer_are_in_an_unfolded_table_of_its_section(ours, open_page):
+    for section in open_page(ours).locator("section:has(.answer)").all():
+        cells = " ".join(section.locator("td:visible").all_inner_texts()).split()
+        answer = section.locator(".answer").inner_text()
+        assert set(re.findall(r"[+-]\d+\.\d+|\d+\.\d(?= %)", answer)) <= set(cells)
+        if "bytes" in answer:
+            rows = section.locator(".evidence tr").evaluate_all(CELLS)
+            sent = {(method, graphs): float(stay) for method, graphs, _, stay in rows[1:]}
+            assert f"{sent['AL-DSGD on MATCHA', '53.8 %'] / sent['MATCHA', '53.8 %']:.2f} times" in answer
+
+
+def test_the_page_has_each_limitation_of_the_readme(ours, open_page):
+    section = (ROOT / "README.md").read_text(encoding="utf-8").split("## Limitations\n")[1].split("\n## ")[0]
+    plain = re.sub(r"<!--.*?-->|\]\(.*?\)|[\[`*]", "", section)
+    expected = [" ".join(item.split()) for item in plain.split("\n- ")[1:]]
+    assert len(expected) >= 4 and open_page(ours).locator(".limitation li").all_inner_texts() == expected
+
+
+def test_each_linked_csv_file_has_the_names_of_its_table(ours):
+    for name in PAPER_OUTPUTS:
+        table, path = paper_tables.table(name, ROOT / "results"), ours / "page" / f"{name}.csv"
+        stored, expected, block = pd.read_csv(path, comment="#"), [], ""
+        for first, *_ in table.text[1:]:
+            if first.startswith("**"):
+                block = first.strip("*")
+            else:
+                expected.append((block, first))
+        assert list(zip(stored.get("shown_block", stored["block"]), stored["shown_name"], strict=True)) == expected
+        assert all(heading in path.read_text(encoding="utf-8") for heading in table.text[0])
+
+
 @pytest.mark.parametrize("width", [LAPTOP, PHONE])
 def test_the_page_fits_the_screen_and_all_its_links_and_images_exist(width, ours, open_page):
     page = open_page(ours, width)
@@ -164,7 +238,8 @@ def test_a_users_folder_shows_their_runs_as_text_and_none_of_our_verdicts(tmp_pa
     assert script("all", draw, ["--page", "--results", str(mine), "--out", str(out)]) == 0
 
     page = open_page(out)
-    assert page.inner_text("h1") == f"Results in {mine}"
+    assert page.inner_text("h1") == f"Results in {mine.name}"
+    assert not [path.name for path in out.rglob("*") if path.is_file() and tmp_path.name.encode() in path.read_bytes()]
     assert page.locator(".answer, .limitation, #explorer").count() == 0
     assert "62.5" in page.inner_text('table[data-name="paper_convergence"]')
     assert page.locator('table[data-name="names #1"] tbody th').all_text_contents() == AWKWARD_NAMES

@@ -34,8 +34,8 @@ class Question(NamedTuple):
 def finding(runs: FullSizeRuns) -> str:
     """Return the two pre-registered verdicts on the main result as one sentence."""
     outcome, source = rules.judge_reproduction(runs).outcome, rules.judge_source(runs).outcome
-    gain = f"AL-DSGD's announced gain {_REPRODUCES[outcome]}"
-    return f"Against the baseline that we infer from its code, {gain}{_SOURCES.get(source, '')}."
+    baseline = "against the baseline that we infer from its code"
+    return f"AL-DSGD's announced gain {_REPRODUCES[outcome]} {baseline}{_SOURCES.get(source, '')}."
 
 
 def _answer_main_result(root: Path) -> str:
