@@ -54,7 +54,12 @@ def stem(config: Mapping) -> str:
     return "-".join([*parts, key(config)])
 
 
+def file_name_only(value: str) -> str:
+    """Return a value such as ``table:/home/me/sales.csv`` without the folders of its absolute path."""
+    return FOLDERS.sub(r"\1", value)
+
+
 def without_folders(config: Mapping) -> dict:
     """Return a configuration with only the file's name in place of each absolute path, which old records can hold."""
     paths = {field: config[field] for field in PATH_FIELDS if isinstance(config.get(field), str)}
-    return {**config, **{field: FOLDERS.sub(r"\1", path) for field, path in paths.items()}}
+    return {**config, **{field: file_name_only(path) for field, path in paths.items()}}

@@ -12,6 +12,7 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any, NamedTuple
 
+from aldsgd.records.keys import file_name_only
 from aldsgd.records.runs import write
 from aldsgd.support.errors import ConfigError, checked_format, one_line
 from experiments.shared.trials import Trial
@@ -127,12 +128,16 @@ def _read(path: Path) -> ChangedExperiment:
     def trials(stored: Sequence[StoredTrial]) -> list[Trial]:
         return [*map(read_trial, stored)]
 
+    # The page is sent to others, so it names the user's files without their folders.
+    changes, change_note = [*map(str, fields["changes"])], str(fields["change_note"])
+    for change in changes:
+        change_note = change_note.replace(change, file_name_only(change))
     return ChangedExperiment(
         name=path.stem,
         script=str(fields["script"]),
         preset=str(fields["preset"]),
-        changes=[*map(str, fields["changes"])],
-        change_note=str(fields["change_note"]),
+        changes=[*map(file_name_only, changes)],
+        change_note=change_note,
         seeds=[*map(int, fields["seeds"])],
         points=[*map(trials, fields["points"])],
         comparisons=[Comparison(**each | {"default": trials(each["default"])}) for each in fields["comparisons"]],

@@ -171,7 +171,7 @@ class Writer:
         if question.evidence:
             curves = curves_table(self.results)
             evidence = curves._replace(rows=curves.rows[["method", "graphs", *question.evidence]])
-        return Section(question.text, str(question.answer(self.results)), parts, evidence=evidence)
+        return Section(question.text, str(question.answer(self.results)), parts, question.note, evidence)
 
     def study_section(self, study: Study) -> Section | None:
         """Return the section of a study, or None if too many of its runs are missing."""

@@ -22,10 +22,12 @@ from experiments.report.paper import wording
 from experiments.report.paper.convergence import Curve, common_epochs
 from experiments.report.paper.main_result import CONTROL
 from experiments.report.paper.sparsity import TWO_GRAPHS, num_edges
+from experiments.running.configuration import RunConfig
 from experiments.shared.setups.paper import islands
 from experiments.shared.trials import AUTHORS, EQUAL_TERMS, EQUAL_TERMS_ONE_GRAPH
 from experiments.study.catalogue import load_study
 from experiments.study.results import Measure, Results, Row
+from experiments.study.stored_trials import RecordedConfig
 from figures import source_data, style
 from figures.common import ends, script, within_percent
 
@@ -197,10 +199,20 @@ def name_methods(axes: Axes, rows: Sequence[Row], *, upright: bool = False) -> N
     axes.xaxis.grid(False)
 
 
+def has_known_edges(config: RunConfig) -> bool:
+    """Return whether a run's graph can be built. Of a graph from a file, a record has only the file's name."""
+    return not (isinstance(config, RecordedConfig) and config.graph.startswith("file:"))
+
+
+def is_split(config: RunConfig) -> bool:
+    """Return whether a run is known to leave its workers in groups that never communicate."""
+    return has_known_edges(config) and len(islands(config.record() | {"graph": config.graph})) > 1
+
+
 def disconnection_note(rows: Iterable[Row]) -> str:
     """Return the sentence that says so if a baseline's schedule splits its workers."""
     baselines = (row for row in rows if row.runs and row.config.method == "dpsgd_released" and row.config.graphs == 1)
-    if any(len(islands(row.config.record())) > 1 for row in baselines):
+    if any(is_split(row.config) for row in baselines):
         return "On graph A alone, the authors' D-PSGD splits the workers into groups that never communicate."
     return ""
 

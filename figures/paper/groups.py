@@ -20,6 +20,7 @@ from figures.paper.common import (
     ACCURACY,
     add_caption,
     explain_comparisons,
+    has_known_edges,
     legend_name,
     means_and_errors,
     record_accuracy,
@@ -42,7 +43,10 @@ def can_show_groups(results: Results) -> bool:
     if len(groups) != 1 or len(groups[0]) > _MOST_METHODS:
         return False
     configs = [row.config for row in groups[0]]
-    return all(base_algorithm(config) in BASE_ALGORITHMS and config.workers == len(POSITIONS) for config in configs)
+    return all(
+        base_algorithm(config) in BASE_ALGORITHMS and config.workers == len(POSITIONS) and has_known_edges(config)
+        for config in configs
+    )
 
 
 def _name_groups(size: int, workers: int) -> str:

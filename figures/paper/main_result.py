@@ -26,6 +26,8 @@ from figures.paper.common import (
     add_caption,
     explain_comparisons,
     finish_panels,
+    has_known_edges,
+    is_split,
     legend_name,
     line_style,
     mean_curve,
@@ -149,7 +151,7 @@ def name_workers(workers: Sequence[int]) -> str:
 
 def describe_graphs(rows: Sequence[Row], marked: Sequence[int]) -> str:
     rotating = [row for row in rows if row.config.graphs > 1]
-    reconnects = marked and rotating and len(islands(rotating[0].config.record())) == 1
+    reconnects = marked and rotating and not is_split(rotating[0].config)
     return (
         f"The authors' D-PSGD, the schedule of their code, uses only the solid edges. (a) On graph A, it disconnects "
         f"{name_workers(marked)} from the others. (b) "
@@ -159,7 +161,7 @@ def describe_graphs(rows: Sequence[Row], marked: Sequence[int]) -> str:
 
 def plot(results: Results) -> Figure:
     rows = [row for row in rows_to_draw(results) if row.runs] or [row for row in results.rows if row.runs]
-    with_graphs = rows[0].trial.comparison == AUTHORS
+    with_graphs = rows[0].trial.comparison == AUTHORS and has_known_edges(rows[0].config)
     marked = disconnected_workers(rows[0].config.graph) if with_graphs else []
     figure, (*graph_panels, final, curves) = make_panels(with_graphs=with_graphs)
     for index, axes in enumerate(graph_panels):

@@ -7,7 +7,6 @@ from matplotlib.figure import Figure
 from experiments.report.captions import listed
 from experiments.report.paper import wording
 from experiments.report.paper.sparsity import num_edges, series
-from experiments.shared.setups.paper import islands
 from experiments.study.results import Results, Row
 from figures import style
 from figures.paper.common import (
@@ -17,6 +16,7 @@ from figures.paper.common import (
     add_legend,
     explain_comparisons,
     finish_panels,
+    is_split,
     legend_name,
     line_style,
     means_and_errors,
@@ -51,7 +51,7 @@ def plot_methods(axes: Axes, methods: dict[str, list[Row]], worker: str) -> None
 def split_note(results: Results) -> str:
     """Return the sentence on the levels at which even rotating graphs leave the authors' schedule disconnected."""
     rows = [row for row in results.rows if row.runs and row.config.record()["core"] == "dpsgd_released"]
-    edges = [num_edges(row.config) for row in rows if len(islands(row.config.record())) > 1]
+    edges = [num_edges(row.config) for row in rows if is_split(row.config)]
     return f"With {listed(edges)} edges, it does so on AL-DSGD's rotating graphs too." if edges else ""
 
 

@@ -17,7 +17,7 @@ import pytest
 import paper_tables
 from aldsgd.records.listings import write_experiment
 from aldsgd.theory.setting import Setting
-from experiments import convergence
+from experiments import convergence, main_result
 from experiments.running.configuration import RunConfig
 from figures.all import draw
 from figures.common import script
@@ -143,6 +143,7 @@ def test_every_table_is_numbered_and_equals_that_of_paper_tables(ours, open_page
         assert page.text_content(f"#table-{number}") == f"Table {number}. {table.title}"
 
 
+@pytest.mark.filterwarnings("ignore::ResourceWarning")  # the driver leaves a socket open for each try to connect
 def test_the_controls_and_the_folded_results_work_in_firefox(ours, tmp_path):
     marionette = pytest.importorskip("marionette_driver.marionette")
     if not (binary := shutil.which("firefox-esr")):
@@ -175,8 +176,8 @@ def test_the_printed_page_has_every_figure_table_and_column(ours, open_page, tmp
     assert page.locator("details[open]").count() == 0, "the screen shows what it showed before"
     text = subprocess.check_output(["pdftotext", "-raw", pdf, "-"], encoding="utf-8")
     printed = unicodedata.normalize("NFKC", "".join(text.split()))
-    images = subprocess.check_output(["pdfimages", "-list", pdf], text=True).count(" image ")
-    assert images == len(PAPER_OUTPUTS)
+    images = subprocess.check_output(["pdfimages", "-list", pdf], text=True)
+    assert len(re.findall(r"(?m)^ *\d+ +\d+ image ", images)) == len(PAPER_OUTPUTS)
     for number, name in enumerate(PAPER_OUTPUTS, start=1):
         assert f"Figure{number}." in printed and f"Table{number}." in printed
         for line in paper_tables.table(name, ROOT / "results").text:
@@ -269,3 +270,29 @@ def test_a_users_page_has_the_experiment_with_their_method_and_the_effect_of_the
     assert "Paged" in page.locator("tbody th").all_text_contents()
     assert sum("Effect of the change: lambda_N = 0.4" in title for title in page.locator("h3").all_text_contents()) == 1
     assert page.locator('table[data-name="other_runs"]').count() == 0
+
+
+def test_a_users_page_names_their_files_without_the_folders(tmp_path, monkeypatch):
+    (private := tmp_path / "privatehome").mkdir()
+    monkeypatch.chdir(tmp_path)
+    rows = [f"{index / 200},{index * 37 % 200 / 200},{'yes' if index > 100 else 'no'}\n" for index in range(200)]
+    (private / "sales.csv").write_text("a,b,sold\n" + "".join(rows))
+    (private / "ring.txt").write_text("".join(f"{worker} {(worker + 1) % 8}\n" for worker in range(8)))
+    data, graph = f"table:{private}/sales.csv,sold", f"file:{private}/ring.txt"
+    options = "--preset", "smoke", "--seeds", 0, "--methods", "dpsgd", "--jobs", 1, "--results", private / "mine"
+    for change in (["--graph", graph], []):  # the second run lets the page show the effect of the graph
+        ended = run_study(main_result, *options, "--dataset", data, *change)
+        assert ended.code == 0, ended.err
+    single = RunConfig(method="dpsgd", dataset=data, graph=graph, epochs=4)
+    write_run(private / "mine", single, [0.5] * 8)
+    listed = single.but(lr=0.5)
+    write_run(private / "mine", listed, [0.5] * 8)
+    write_experiment(private / "mine", "own_list", "cpu", [("mine", 0, listed.record())])
+
+    monkeypatch.chdir(ROOT)
+    assert script("all", draw, ["--page", "--results", str(private / "mine"), "--out", str(tmp_path / "out")]) == 0
+    files = {path: path.name.encode() + path.read_bytes() for path in (tmp_path / "out").rglob("*") if path.is_file()}
+    assert b"sales.csv" in files[tmp_path / "out" / "index.html"]
+    assert {
+        path.name: re.findall(rb".{0,40}privatehome", text) for path, text in files.items() if b"privatehome" in text
+    } == {}

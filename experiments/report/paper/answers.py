@@ -22,13 +22,14 @@ _SOURCES = {
 class Question(NamedTuple):
     """A question, and the function that answers it from a results folder or raises ``MissingRuns``.
 
-    ``evidence`` names the columns of the table `full_size_curves` on which the answer rests. It is empty if the
-    experiment's own table has the deciding numbers.
+    If the experiment's own table lacks the deciding numbers, ``evidence`` names their columns in the table
+    `full_size_curves`, and ``note`` explains them.
     """
 
     text: str
     answer: Callable[[Path], object]
     evidence: tuple[str, ...] = ()
+    note: str = ""
 
 
 def finding(runs: FullSizeRuns) -> str:
@@ -74,12 +75,16 @@ QUESTIONS = {
         "Does AL-DSGD converge faster?",
         lambda root: judge_speed(FullSizeRuns.load(root)),
         evidence=("mean worker", "worst worker", "training loss"),
+        note="Test accuracy (%) and training loss of single full-size runs, averaged over all evaluations. AL-DSGD "
+        "differs from the control only in its leaders, whereas its gains in the next table also include rotation.",
     ),
     "sparsity": Question("Is the gain larger on sparse graphs?", judge_sparsity),
     "communication": Question(
         "Does AL-DSGD need less communication?",
         lambda root: judge_bytes(FullSizeRuns.load(root)),
         evidence=("GB to reach", "GB to stay"),
+        note="Bytes that all workers of a full-size run send until the mean worker first reaches 95 % of the "
+        "baseline's final accuracy, and until it stays above that. A saving must show in both columns.",
     ),
     "ablation": Question("Which part of AL-DSGD matters?", _answer_ablation),
 }

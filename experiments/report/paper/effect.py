@@ -4,6 +4,7 @@ import math
 from collections.abc import Iterable, Mapping
 from typing import Any
 
+from aldsgd.records.keys import file_name_only
 from aldsgd.support.errors import amount
 from aldsgd.support.statistics import Interval
 from experiments.report.captions import listed, span
@@ -20,7 +21,7 @@ WORKERS = ("mean", "worst")
 def value_text(value: Any) -> str:
     if isinstance(value, float):
         return repr(value).removesuffix(".0")
-    return "none" if value is None else str(value)
+    return "none" if value is None else file_name_only(str(value))
 
 
 def values_text(values: Mapping[str, Any]) -> str:

@@ -28,7 +28,7 @@ def series(results: Results) -> dict[str, dict[str, list[Row]]]:
 def degree_name(config: RunConfig) -> str:
     """Return the CSV column of a sparsity level, such as "degree 7 (53.8 %)". Tables show the number of edges."""
     if not config.graph.startswith("paper:"):
-        return config.graph
+        return wording.level_of(config)
     percent = float(config.graph.split(":")[1].removesuffix("%"))
     return f"degree {round(FULL_DEGREE * percent / 100)} ({wording.level_of(config)})"
 

@@ -3,6 +3,7 @@
 from collections.abc import Callable, Iterable, Mapping, Sequence
 
 from aldsgd.graphs.paper import EXCHANGED
+from aldsgd.records.keys import file_name_only
 from aldsgd.support.errors import amount
 from aldsgd.support.statistics import Interval
 from experiments.report.captions import SPOKEN, listed, span
@@ -104,7 +105,7 @@ def capitalized(text: str) -> str:
 def level_of(config: RunConfig) -> str:
     """Return the paper's name of a sparsity level, such as "53.8 %". Any other graph keeps its own name."""
     if not config.graph.startswith("paper:"):
-        return config.graph
+        return file_name_only(config.graph)
     return f"{config.graph.removeprefix('paper:').removesuffix(EXCHANGED)} %"
 
 
@@ -114,7 +115,7 @@ def graphs_of(config: RunConfig) -> str:
 
 
 def dataset_of(config: RunConfig) -> str:
-    return SPOKEN.get(config.dataset, config.dataset)
+    return SPOKEN.get(config.dataset, file_name_only(config.dataset))
 
 
 def model_of(config: RunConfig) -> str:
