@@ -5,17 +5,14 @@ A column that is numbers, or dates, in two ways is neither until something says 
 
 import re
 import unicodedata
-from collections.abc import Callable, Iterable, Sequence
-from contextlib import suppress
+from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
-from datetime import datetime, timedelta
 from functools import cache, lru_cache
 from itertools import pairwise, repeat, takewhile
 from typing import Literal
 
 import numpy as np
 
-from aldsgd.files.data_names import Asked as Asked
 from aldsgd.support.errors import ConfigError
 
 #: A cell without a value among numbers or dates, in lower case.
@@ -43,31 +40,20 @@ CODE = re.compile(r"\d+[^\W\d_]+")
 PLACE = re.compile(r"\d+[A-JN-UX-Z]")
 #: A hyphen, a minus or a dash.
 SIGN = "[-+−–]?"
-MONTHS = "jan feb mar apr may jun jul aug sep oct nov dec".split()
-MONTH = rf"(?P<month>{'|'.join(MONTHS)})[a-z]*\.?"
-#: A word before a date, but no month: "Mar 21 - Apr 20" is no day of 2020.
-WEEKDAY = rf"(?:(?!{'|'.join(MONTHS)})[a-z]{{3,9}},? )?"
-CLOCK = (
-    r"(?P<hour>\d\d?)(?P<minutes>:\d\d(?::\d\d(?:[.,]\d+)?)?)(?: ?(?P<half>[ap])\.?m\.?)?"
-    r"(?: ?(?:Z|UTC|GMT|(?P<zone>[-+]\d\d:?\d\d)))?"
+MONTH = r"(?:jan|feb|mar|apr|may|jun|jul|aug|sep|oct|nov|dec)[a-z]*\.?"
+CLOCK = r"\d\d?:\d\d(?::\d\d(?:[.,]\d+)?)?(?: ?[ap]\.?m\.?)?(?: ?(?:Z|UTC|GMT|[-+]\d\d:?\d\d))?"
+#: What looks like a date or a time of day. pandas decides whether it is one.
+DATE = re.compile(
+    r"(?=.)(?:(?:mon|tue|wed|thu|fri|sat|sun)[a-z]*,? )?"
+    r"(?P<day>\d{4}[-/.]\d\d?(?:[-/.]\d\d?)?|\d\d?(?:[-/.]\d\d?[-/.]\d\d(?:\d\d)?|[-/.](?:19|20)\d\d)|\d{8}(?=T)"
+    rf"|(?:\d{{1,4}}[-. ]*)?{MONTH}(?:,?[-. ]*\d{{1,4}}){{1,2}}|\d{{4}}[-. ]*{MONTH})?"
+    rf"(?:(?(day)(?:T|,? ))(?P<clock>{CLOCK}|(?<=T)\d{{4,6}}Z?))?",
+    re.I,
 )
-#: A date by year, month and day; by two numbers and a year; by month and year; in words; and a time of day.
-YEAR_FIRST, YEAR_LAST, MONTH_YEAR, *IN_WORDS, TIME = (
-    re.compile(form, re.I)
-    for form in (
-        rf"(?P<year>\d{{4}})(?P<mark>[-/.])(?P<month>\d\d?)(?:(?P=mark)(?P<day>\d\d?))?(?:[T ]{CLOCK})?",
-        rf"(?P<one>\d\d?)(?P<mark>[-/.])(?P<other>\d\d?)(?P=mark)(?P<year>\d{{4}}|\d\d)(?:,? {CLOCK})?",
-        rf"(?P<month>0?[1-9]|1[0-2])[-/.](?P<year>(?:19|20)\d\d)(?:,? {CLOCK})?",
-        rf"(?P<year>\d{{4}})[-. ]*{MONTH}(?:[-. ]+(?P<day>\d\d?))?(?: {CLOCK})?",
-        rf"{WEEKDAY}(?P<day>\d\d?)[-. ]+{MONTH},?[-. ]*(?P<year>\d{{4}}|\d\d)(?:,? {CLOCK})?",
-        rf"{WEEKDAY}{MONTH}(?:[- ](?P<day>\d\d?)\b(?=,?[-. ]+\d))?,?[-. ]*(?P<year>\d{{4}}|\d\d)(?:,? {CLOCK})?",
-        CLOCK,
-    )
-)
-
-DATES = (YEAR_FIRST, YEAR_LAST, MONTH_YEAR, *IN_WORDS, TIME)
-#: A month and its year, or its day.
-MONTH_ALONE = re.compile(rf"{MONTH} (?P<year>\d\d)", re.I)
+#: The formats of a day, with spaces between its parts. Those with {} have the day and the month in either order.
+DAY_FORMATS = "%Y %m %d|{} %Y|{} %y|%Y %m|%m %Y|%Y%m%d|%Y %b %d|%Y %b|%d %b %Y|%d %b %y|%b %d %Y|%b %d %y|%b %Y|%b %y"
+#: A day and a month in either order, and a year.
+YEAR_LAST = re.compile(r"(\d\d?)[-/.](\d\d?)[-/.](\d{4}|\d\d)\b.*")
 #: A month, or a year from summer to summer.
 SEASON = re.compile(r"(\d{4})[-/](\d\d)").fullmatch
 #: 24.12 and 01.2024, which are no numbers where some begin with a zero.
@@ -144,36 +130,9 @@ def number(text: str, mark: str) -> tuple[float, str] | None:
     return (-1 if minus else 1) * float(digits), found["before"] or found["after"] or ""
 
 
-def day(text: str, dayfirst: bool) -> float | None:
-    """Days since 1970 at which tidy ``text`` is, or a time of day in days; None where it is neither.
-
-    A month without a day is its first. Years of two digits are 1969 to 2068, as POSIX has them.
-    """
-    if text[4:5] == text[7:8] == "-" or text[8:9] == "T":  # 20240131T0930, too
-        with suppress(ValueError, OverflowError):  # the usual ones, many times faster
-            moment = datetime.fromisoformat(text)
-            ahead = moment.utcoffset() or timedelta()
-            return (moment.replace(tzinfo=None) - ahead - datetime(1970, 1, 1)) / timedelta(days=1)
-    found = next(filter(None, (form.fullmatch(text) for form in DATES)), None)
-    if found is None:
-        return None
-    part = {"year": "1970", "month": "1", "day": None} | found.groupdict()
-    month, day_of = part["month"], part["day"]
-    if "one" in part:
-        month, day_of = part["one"], part["other"]
-        month, day_of = (day_of, month) if dayfirst or part["mark"] == "." else (month, day_of)
-    month = MONTHS.index(month[:3].lower()) + 1 if month.isalpha() else int(month)
-    year = int(part["year"]) + (0 if len(part["year"]) > 2 else 1900 if int(part["year"]) > 68 else 2000)
-    hour = int(part["hour"] or 0)
-    hour = hour % 12 + 12 * (part["half"] in "pP") if part["half"] else hour
-    clock = f"{hour:02}{part['minutes'] or ':00'}{part['zone'] or ''}"
-    usual = f"{year:04}-{month:02}-{int(day_of or 1):02}T{clock}"
-    return None if usual == text else day(usual, dayfirst)
-
-
 def when(text: str) -> bool:
-    """Whether tidy ``text`` is a date or a time of day."""
-    return day(text, True) is not None or day(text, False) is not None
+    """Whether tidy ``text`` looks like a date or a time of day."""
+    return DATE.fullmatch(text) is not None
 
 
 def is_date(cell: str) -> bool:
@@ -187,18 +146,6 @@ def is_value(cell: str) -> bool:
     return number(cell, ".") is not None or number(cell, ",") is not None or when(cell)
 
 
-def readings(texts: Sequence[str], read: Callable, answers: tuple, unclear: Callable) -> dict:
-    """Answer -> what ``read(text, answer)`` makes of the texts, of each answer by which it reads all of them; None is
-    the answer where both say the same. unclear: whether a text may say two things."""
-    tried, found = answers if any(map(unclear, texts)) else answers[:1], {}
-    for answer in tried:
-        values = [*takewhile(lambda value: value is not None, map(read, texts, repeat(answer)))]
-        if len(values) == len(texts):
-            found[answer] = values
-    same = len(found) == len(tried) and found[tried[0]] == found[tried[-1]]
-    return {None: found[tried[0]]} if same else found
-
-
 def are_codes(texts: Sequence[str]) -> bool:
     """Whether tidy texts are whole numbers of which some have letters that are no unit, as 2WD, and 12A beside 12."""
     some = [text for text in texts if not text.isdecimal()]
@@ -206,28 +153,21 @@ def are_codes(texts: Sequence[str]) -> bool:
 
 
 def of_numbers(texts: Sequence[str]) -> dict[str | None, list[tuple[float, str]]]:
-    """Decimal sign -> numbers and units, by each sign that makes numbers of one unit of all the tidy ``texts``.
-
-    Beside 999 the sign in 1,234 is between thousands, beside 1234 it is not; beside 2 it may be either, and so it may
-    where it would be the least of all numbers one way, and among the others in the other.
-    """
+    """Decimal sign -> numbers and units, by each sign that makes numbers of one unit of all the tidy ``texts``. The
+    sign is None if both give the same."""
     if max(map(len, texts), default=0) == 2 and any(re.fullmatch(r"\d-", text) for text in texts):
         return {}  # 2- is a grade where no number is longer
     if any(text[0] == "0" for text in texts) and all(map(POINTED, texts)) or are_codes(texts):
         return {}
-    found = readings(texts, number, (".", ","), lambda text: "," in text or "." in text)
-    for mark, values in [*found.items()]:
-        units = {unit for _, unit in values}
-        if len(units) > 1 and not (len(units - {""}) == 1 and re.fullmatch(CURRENCY, max(units))):
-            del found[mark]
-    if plain := len(found) > 1 and {int(text) for text in texts if text.isdecimal()} - {0}:
-        pairs = [pair for pair in zip(*found.values(), strict=True) if pair[0] != pair[1]]
-        largest = {mark: max(abs(pair[i][0]) for pair in pairs) for i, mark in enumerate(found)}
-        decimal, thousands = sorted(found, key=largest.get)
-        among = largest[decimal] < min(plain) <= largest[thousands] <= max(plain)
-        if not among and max(plain) > min(999, 10 * largest[decimal]):
-            del found[thousands if max(plain) > 999 else decimal]
-    return found
+    marks = ".," if any("," in text or "." in text for text in texts) else "."
+    found: dict = {}
+    for mark in marks:
+        values = [*takewhile(bool, map(number, texts, repeat(mark)))]
+        units = {value[1] for value in values if value}
+        has_one_unit = len(units) < 2 or len(units - {""}) == 1 and re.fullmatch(CURRENCY, max(units))
+        if len(values) == len(texts) and has_one_unit:
+            found[mark] = values
+    return {None: found["."]} if len(found) == len(marks) and found["."] == found[marks[-1]] else found
 
 
 def are_seasons(texts: Sequence[str]) -> bool:
@@ -235,36 +175,59 @@ def are_seasons(texts: Sequence[str]) -> bool:
     return len(texts) > 2 and all(found and (int(found[1]) + 1) % 100 == int(found[2]) for found in map(SEASON, texts))
 
 
-def of_dates(texts: Sequence[str]) -> dict[bool | None, list[float]]:
-    """Whether days come before months -> days since 1970, by each order that makes dates of all the tidy ``texts``;
-    none where what should be years of two digits changes more often than the days or months, as in 24-01-31 and May 31,
-    or lies nearer together in other centuries, as births in 45 and 72 do; nor where times stand beside dates, or some
-    have seconds and others none: 3:45 beside 1:02:10 is in minutes; nor where 2009-10 and 2010-11 are years."""
-    if texts and not when(texts[0]):
-        return {}  # most columns, at a glance
-    times = map(TIME.fullmatch, texts)
-    if len({time and (1 if time["half"] else time["minutes"].count(":")) for time in times}) > 1 or are_seasons(texts):
+def of_dates(texts: Sequence[str]) -> dict[bool | None, np.ndarray]:
+    """Whether days come before months -> days since 1970, by each order that makes dates of all the tidy ``texts``.
+
+    The order is None if both give the same. A month without a day is its first, and a time alone is on 1 January 1970.
+    """
+    parts = [found.group("day", "clock") for found in takewhile(bool, map(DATE.fullmatch, texts)) if found]
+    if not parts or len(parts) < len(texts) or are_seasons(texts):
         return {}
-    parts = [found.group("one", "other", "year") for text in texts if (found := YEAR_LAST.fullmatch(text))]
-    ones, months = ({part[i] for part in parts} for i in (0, 1))
-    if {year for *_, year in parts} == {"01"} != ones and len(ones) < len(months) and max(map(int, months)) < 13:
-        return {}  # the first day of each month, as in 14-02-01, or days of 2001
-    short = [(one, year) for one, _, year in parts]
-    short += [(found["month"], found["year"]) for text in texts if (found := MONTH_ALONE.fullmatch(text))]
-    first, last = ({*each} for each in zip(*short, strict=True)) if short else ((), ())
-    if short and max(map(int, last)) < 32 and max(map(len, last)) == 2 and max(map(int, months), default=0) < 13:
-        # With dashes the year often comes first, too; some day after the 28th tells where it does not.
-        either = all("-" in text for text in texts) and all(one.isdecimal() and int(one) < 29 for one in first)
-        if len(last) > len(first) / (1 + either):
-            return {}
-    years = sorted((int(year) - 69) % 100 for year in last if len(year) == 2)
-    if max((b - a for a, b in pairwise(years)), default=0) > 100 - (years[-1] - years[0] if years else 0):
+    import pandas as pd
+
+    day_of, days = pd.factorize(np.array([day or "" for day, _ in parts], dtype=object))
+    clock_of, clocks = pd.factorize(np.array([clock or "" for _, clock in parts], dtype=object))
+    # A time alone beside dates is unclear, and 3:45 beside 1:02:10 may be minutes and seconds.
+    if "" in days and (len(days) > 1 or len({clock.count(":") for clock in clocks if "m" not in clock.lower()}) > 1):
         return {}
-    orders = readings(texts, day, (True, False), YEAR_LAST.fullmatch)
-    for dayfirst, days, others in ((True, ones, months), (False, months, ones)):
-        if len(orders) > 1 and {*map(int, days)} == {1} and len(others) > 2:
-            return {dayfirst: orders[dayfirst]}  # the first day of each month rather than some days of one
-    return orders
+    if _has_doubtful_years([*days]):
+        return {}
+
+    def since_1970(words: Iterable[str], form: str) -> np.ndarray:
+        moments = pd.to_datetime([*words], format=form, errors="coerce", utc=True).as_unit("us")
+        return ((moments - pd.Timestamp(0, unit="s", tz="UTC")) / pd.Timedelta(1, "D").as_unit("us")).to_numpy()
+
+    times = since_1970((f"1970-01-01T{clock or '00:00'}" for clock in clocks), "mixed")
+    spaced = [" ".join(re.findall(r"\d+|(?<![a-z])[a-z]{3}", day.lower())) or "1970 01" for day in days]
+    orders = {True: "%d %m", False: "%m %d"}
+    has_points = any("." in day and YEAR_LAST.fullmatch(day) for day in days)  # only those who begin with the day do so
+    readings: dict = {}
+    for dayfirst in [True] if has_points else orders:
+        dates = np.full(len(days), np.nan)
+        for form in DAY_FORMATS.replace("{}", orders[dayfirst]).split("|"):
+            if len(unread := np.flatnonzero(np.isnan(dates))):
+                dates[unread] = since_1970((spaced[i] for i in unread), form)
+        if not np.isnan(values := dates[day_of] + times[clock_of]).any():
+            readings[dayfirst] = values
+    are_equal = has_points and readings or len(readings) == 2 and np.array_equal(*readings.values())
+    return {None: readings[True]} if are_equal else readings
+
+
+def _has_doubtful_years(days: list[str]) -> bool:
+    """Whether two digits at the end may be no year, as in 24-01-31 and May 31, or not one from 1969 to 2068."""
+    short = re.compile(r"(\d\d?(?=\W\d+\W)|[^\W\d]+(?= \d\d$))(?:\W(\d+))?\W(\d\d)")
+    parts = [found.groups() for found in map(short.fullmatch, days) if found]
+    if not parts:
+        return False
+    first, middle, last = ({*column} for column in zip(*parts, strict=True))
+    if max(map(int, last)) < 32 and all(int(month or 1) < 13 for month in middle):
+        # A year changes less often than a day. With dashes it often comes first, unless a day after the 28th does.
+        may_lead = all("-" in day for day in days) and all(one.isdecimal() and int(one) < 29 for one in first)
+        if len(last) > len(first) / (1 + may_lead) or last == {"01"} != first and len(first) < len(middle):
+            return True
+    # Births in 45 and 72 lie nearer together as 1945 and 1972 than as 2045 and 1972.
+    years = sorted((int(year) - 69) % 100 for year in last)
+    return max((b - a for a, b in pairwise(years)), default=0) > 100 - (years[-1] - years[0])
 
 
 def filled(cells: Iterable[str]) -> list[str]:

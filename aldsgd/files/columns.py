@@ -2,8 +2,8 @@
 
 import re
 import warnings
-from collections.abc import Iterable, MutableMapping, Sequence
-from dataclasses import dataclass
+from collections.abc import Iterable, Sequence
+from dataclasses import dataclass, replace
 from math import inf, isnan
 
 import numpy as np
@@ -11,15 +11,13 @@ import pandas as pd
 
 from aldsgd.files import cells as written
 from aldsgd.files.cells import Spelling, same, tidy
-from aldsgd.files.missing_codes import codes_in
+from aldsgd.files.missing_codes import check_codes
 from aldsgd.support.errors import ConfigError, amount, brief
 
 #: So many different values are few.
 FEW = 20
 #: Values of a column of text that have inputs of their own; the rarer ones share one.
 MOST_VALUES = 256
-#: What to do about a number that is none.
-EMPTY = "empty these cells if they stand for no value"
 #: Names of columns that number the rows, or what they are about.
 ID = re.compile(
     r"(?i:(?:index|idx|key|#|(?:row|sl?\.?)?[ _.]?(?:id|no|nr|num|number|names?)\.?|row|unnamed: 0(?:\.\d+)?|level_0))"
@@ -76,6 +74,16 @@ class Column:
         low, high = (float(end.replace(",", "")) for end in found.groups()[:2]) if found else (0.0, 0.0)
         return low, high, found and found[3] or ""
 
+    def fitted(self, values: np.ndarray, train: np.ndarray) -> "Column":
+        """Return the column with the statistics of the rows ``train`` (N,) bool; ``values`` is from ``column_of``."""
+        if self.kind != "text":
+            known = ~np.isnan(values)
+            own = values[train & known] if (train & known).any() else values[known]
+            return replace(self, mean=(own.mean(),), std=(own.std() or 1.0,))
+        shares = np.bincount(values[train], minlength=self.width)[: len(self.values)] / train.sum()
+        mean = (*shares, *[1 - shares.sum()] * self.rest)
+        return replace(self, mean=mean, std=tuple(np.sqrt(p * (1 - p)) or 1.0 for p in np.clip(mean, 0, 1)))
+
     def inputs(self, cells: pd.Series, place: str, spelt: Spelling, usual: Spelling) -> np.ndarray:
         """Standardised inputs float32 (N, width); a gap among numbers has their mean. spelt, usual: how these rows
         write numbers and dates, and how the table did. Raises ConfigError."""
@@ -112,8 +120,7 @@ class Column:
             raise ConfigError(f"{where} is in {read.unit}, and had {unit or 'no unit'} in training: write it so")
         if unit == "%" and not read.unit and 0 < most <= 1:
             raise ConfigError(f"{where} has {most:g}, which is {most:g} % or {100 * most:g} %: write the sign")
-        if codes := codes_in(read.values, where, (low, high)):
-            warnings.warn(f"{where} has {codes}, apart from those of training: {EMPTY}", stacklevel=2)
+        check_codes(read.values, where, (low, high))
         slack = 0.1 * (high - low)
         outside = low < high and ((read.values < low - slack) | (read.values > high + slack)).any()  # medians take long
         if outside and not low - slack <= (usual := np.nanmedian(read.values)) <= high + slack:
@@ -133,37 +140,35 @@ class Column:
         return np.array(places, dtype=np.int64)[codes]
 
 
-def column_of(
-    cells: pd.Series, spelt: Spelling, place: str, train: np.ndarray, doubts: MutableMapping[str, str]
-) -> Column | str:
-    """What a column is taken for, with the statistics of the rows ``train`` (N,) bool; or why it is left out. doubts:
-    gets its numbers that perhaps stand for no value."""
+def column_of(cells: pd.Series, spelt: Spelling, place: str) -> tuple[Column, np.ndarray] | str:
+    """What a column is taken for, without its statistics, and its numbers or codes (N,); or why it is left out."""
     name = str(cells.name)
     read = measured(cells, spelt, name, place)
     if read is None:
-        return column_of_text(cells, name, train)
+        return column_of_text(cells, name)
     read = dated(read)
     values, gaps = read.values, np.isnan(read.values)
     if gaps.all():
         return "no values"
-    doubts[name] = codes_of(cells, read, f"column {brief(name)} of {place}")
+    check_meaning(cells, read, f"column {brief(name)} of {place}")
     if not np.nanmax(np.abs(values)) < 1e150:  # whose squares are none
         raise ConfigError(f"column {brief(name)} of {place} has numbers that are not finite: leave these cells empty")
     steps = np.diff(values) == 1 if read.kind == "number" and whole(values) and len(values) > 1 else np.zeros(1)
     # Ids of sites or patients come again; one that counts up tells nothing but how the table was sorted.
     counted = ID.fullmatch(name) and steps.mean() > 0.5 and (np.diff(values) > 0).all()
-    if counted or name.startswith("Unnamed: ") and read.kind == "number" and (steps.mean() > 0.5 or are_places(values)):
+    # pandas saves the places of rows also after they were drawn or sorted. A scale, such as 0, 5, 10, has equal steps.
+    is_index = name.startswith("Unnamed: ") and read.kind == "number" and whole(values) and not gaps.any()
+    if counted or is_index and (steps.mean() > 0.5 or len({*values}) == len(values) and np.ptp(np.diff(values))):
         return "the numbers of the rows"
-    own = values[train & ~gaps] if (train & ~gaps).any() else values[~gaps]
     ends = np.nanmin(values), np.nanmax(values)
     low, high = (written.shown_day(end) if read.kind == "date" else f"{end:,.6g}" for end in ends)
     about = [f"{read.kind}s from {low} to {high} {read.unit}".strip()]
     about += ["by its name an id"] * bool(ID.fullmatch(name))
     about += ["counting the rows"] * bool(steps.all()) + [amount(gaps.sum(), "gap")] * bool(gaps.any())
-    return Column(name, read.kind, ", ".join(about), spelt=read.spelt, mean=(own.mean(),), std=(own.std() or 1.0,))
+    return Column(name, read.kind, ", ".join(about), spelt=read.spelt), values
 
 
-def column_of_text(cells: pd.Series, name: str, train: np.ndarray) -> Column | str:
+def column_of_text(cells: pd.Series, name: str) -> tuple[Column, np.ndarray] | str:
     """``column_of`` for text."""
     codes, names = classes_of(cells)
     counts = np.bincount(codes, minlength=len(names))
@@ -172,27 +177,27 @@ def column_of_text(cells: pd.Series, name: str, train: np.ndarray) -> Column | s
         return f"text of {len(names) - blank:,} different values"
     kept = np.sort(np.argsort(-counts, kind="stable")[: len(names) if len(names) <= MOST_VALUES else MOST_VALUES - 1])
     rest = len(kept) < len(names)
-    shares = np.bincount(codes[train], minlength=len(names)) / train.sum()
-    mean = [*shares[kept], *[1 - shares[kept].sum()] * rest]
-    std = [np.sqrt(share * (1 - share)) or 1.0 for share in np.clip(mean, 0, 1)]
+    place = np.full(len(names), len(kept))
+    place[kept] = np.arange(len(kept))
     shown = ", ".join(names[i] or "(blank)" for i in kept[:5]) + ", ..." * (len(names) > 5)
     about = f"text of {len(names)} values ({shown})" + f", the {len(names) - len(kept)} rarest as one" * rest
     about += f", {apart}" if (apart := spelt_apart(names)) else ""
     if blank and len(names) > 2 and counts[1:].max() == 1:
         about += ", each in one row: fill the blank cells, where they mean the one above"
-    return Column(name, "text", about, tuple(names[i] for i in kept), rest, mean=tuple(mean), std=tuple(std))
+    return Column(name, "text", about, tuple(names[i] for i in kept), rest), place[codes]
 
 
 def targets_of(
-    cells: pd.Series, spelt: Spelling, place: str, task: str | None, doubts: MutableMapping[str, str], few: bool = False
+    cells: pd.Series, spelt: Spelling, place: str, task: str | None, few: bool = False
 ) -> tuple[np.ndarray, tuple[str, ...] | None, str]:
     """Classes int64 (N,), -1 for a gap, and their names; or numbers to regress on, NaN for a gap, None, and their
-    unit. doubts: gets numbers that perhaps stand for no value. few: whether it may be one value."""
+    unit. few: whether it may be one value."""
     name, where = str(cells.name), f"column {brief(str(cells.name))} of {place}"
     answers = cells.dtype.kind == "b" or cells.dtype.kind == "O" and truths(texts_of(cells)[1])
     if read := None if answers else measured(cells, spelt, name, place):
         read = dated(read)
-        doubts[name], known = codes_of(cells, read, where), read.values[~np.isnan(read.values)]
+        check_meaning(cells, read, where)
+        known = read.values[~np.isnan(read.values)]
         found = np.unique(known)
         # Whole numbers are classes, unless hardly any of them comes again; 1.0 is one to regress on, but in a column of
         # classes.
@@ -291,23 +296,19 @@ def whole(values: np.ndarray) -> bool:
     return not (np.floor(values) < values).any()
 
 
-def codes_of(cells: pd.Series, read: Measured, where: str) -> str:
-    """Numbers of a column that perhaps stand for no value, as ``codes_in`` has them. Warns of times that may be ratios.
-
-    Raises ConfigError where all are years in brackets, which accountants put around numbers below zero, and where the
-    least of them stands for a gap.
-    """
+def check_meaning(cells: pd.Series, read: Measured, where: str) -> None:
+    """Raise ConfigError for times that may be ratios, years in brackets, and numbers that may stand for a gap."""
     if read.kind == "date":
         texts = {str(text).strip() for text in cells.dropna().unique()[:1000]}
         named = RATIO.search(str(cells.name)) and all(re.fullmatch(r"\d+:\d+", text) for text in texts)
         if named or 1 < len(texts) <= FEW / 2 and all(map(PARTS, texts)):  # lengths of time are more than dilutions
-            told = f"{where} has {cells.dropna().iloc[0]}, which is read as a time"
-            warnings.warn(f"{told}: if it is a ratio, write it as a number, such as 0.1", stacklevel=2)
-        return ""
+            told = f"{where} has {cells.dropna().iloc[0]}, which may be a ratio or a time"
+            raise ConfigError(f"{told}: write a number such as 0.1, or a time such as 01:10:00")
+        return
     years = -2100 < np.fmin.reduce(read.values, initial=inf) <= -1800 and np.nanmax(read.values) <= -1800
     if years and (text := str(cells.dropna().iloc[0]))[0] == "(":
         raise ConfigError(f"{where} has {text}, a year or a number below zero: write it without brackets")
-    return codes_in(read.values, where)
+    check_codes(read.values, where)
 
 
 def refuse_odd(cells: pd.Series, codes: np.ndarray, texts: list[str], where: str) -> None:
@@ -338,13 +339,6 @@ def classes_of(cells: pd.Series, read: Measured | None = None) -> tuple[np.ndarr
         keys.append((-inf, "") if isnan(value) or text in written.BLANKS else (value, name))
     place = {name: i for i, (_, name) in enumerate(sorted({keys[code] for code in pd.unique(codes)}))}
     return np.array([place.get(name, -1) for _, name in keys])[codes], [*place]
-
-
-def are_places(values: np.ndarray) -> bool:
-    """Whether numbers are the places of rows in a table from which they were drawn or sorted, as pandas saves them; a
-    scale, such as 0, 5, 10, has equal steps."""
-    known = whole(values) and not np.isnan(values).any() and len({*np.diff(values)}) > 1
-    return bool(known and 0 <= values.min() <= values.max() < 10 * len(values) and len({*values}) == len(values))
 
 
 def spelt_apart(names: Iterable[str]) -> str:

@@ -3,28 +3,15 @@
 import bz2
 import gzip
 import lzma
-import re
 import zipfile
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
-from itertools import combinations
 from pathlib import Path
 
-from aldsgd.support.errors import ConfigError, brief, one_line, plain
+from aldsgd.support.errors import ConfigError, one_line, plain
 from aldsgd.support.paths import user_path
 
 PACKED: dict[bytes, Callable] = {b"\x1f\x8b": gzip.open, b"BZh": bz2.open, b"\xfd7zXZ": lzma.open}
-#: How texts begin that say that their letters have 32 bits, or 16.
-MARKS = {"\ufeff".encode(f"utf-{bits}-{order}"): f"utf-{bits}" for bits in (32, 16) for order in ("le", "be")}
-#: Encodings of Chinese, Japanese and Korean from before UTF-8.
-ASIAN = ["cp932", "gb18030", "big5", "cp949", "euc_jp"]
-#: Windows' code pages: the letters beside a to z of some languages of each, and where some of them never stand.
-PAGES = {
-    "cp1252": ("àâæçéèêëîïôœùûü áéíñóúü àáâãçéêíóôõú àèéìòù äöüß åäöéü æøåé äöšž áæéíðóöúýþ", "ñ(?![aeiouáéíóú])"),
-    "cp1250": ("ąćęłńóśźż áčďéěíňóřšťúůýž áäčďéíľňóôšťúýž ŕĺ áéíóöőúüű ăâîşţ čćđšž",
-               "[ńśź][aeiouy]|ăo|[^aeiouy ][čćř](?![aeiouyáéíóú])"),
-    "cp1254": ("âçğı\u0307îöşüû", "[ğı][ğı]"),
-}  # fmt: skip
 
 
 @contextmanager
@@ -48,7 +35,8 @@ def content_of(path: Path, most: int = -1) -> bytes:
         if path.exists() and not path.is_file():  # a pipe or a device might never end
             raise OSError("it is not a file")
         with open(path, "rb") as file:
-            start = file.read(8)
+            start = file.read(64)
+        check_not_pointer(start, path)
         if start.startswith(b"PK\3\4"):
             with zipfile.ZipFile(path) as packed:
                 names = [name for name in packed.namelist() if not name.startswith("__MACOSX") and name[-1] != "/"]
@@ -60,51 +48,30 @@ def content_of(path: Path, most: int = -1) -> bytes:
             return file.read(most)
 
 
+def check_not_pointer(start: bytes, path: Path | str) -> None:
+    """Raise ConfigError if a file that begins with these bytes only stands in for one that is stored in Git LFS."""
+    if start.startswith(b"version https://git-lfs.github.com/spec/"):
+        raise ConfigError(f"{path} is only a Git LFS pointer: fetch the file with 'git lfs pull'")
+
+
 def text_of(content: bytes, path: Path) -> tuple[str, tuple[str, ...]]:
-    """The text of a file in whatever letters, and what to say of it. Raises ConfigError for what is no text."""
-    encoding = next((encoding for mark, encoding in MARKS.items() if content.startswith(mark)), "utf-8-sig")
-    notes: tuple[str, ...] = ()
-    zeros = [content[place : 2**16 : 2].count(0) for place in (0, 1)] if encoding == "utf-8-sig" else [0, 0]
-    # Blanks, line ends and Latin letters have one each.
-    if max(zeros) > min(len(content), 2**16) / 50 and not min(zeros):
-        encoding = "utf-16-be" if zeros[0] else "utf-16-le"
-    try:
-        text = content.decode(encoding)
-    except UnicodeDecodeError:
-        if encoding != "utf-8-sig" or any(zeros):
-            raise ConfigError(f"{path} is in an unknown encoding: save it as UTF-8") from None
-        text, notes = of_page(content, path)
+    """Decode UTF-8, UTF-16 or UTF-32 with a byte-order mark, or Windows-1252. Return the text and a note on it."""
+    from bs4 import UnicodeDammit  # only here: training needs torch and NumPy alone
+
+    # Latin-1 decodes any bytes, so the library never comes to guess a code page.
+    decoded = UnicodeDammit(content, user_encodings=["utf-8", "cp1252", "latin-1"])
+    text, encoding = decoded.unicode_markup or "", decoded.original_encoding
     if any(letter in text for letter in "\0\1\2"):
         raise ConfigError(f"{path} contains NUL bytes, so it is not a text file: name a CSV, or a text in UTF-8")
-    return text.replace("\r\n", "\n").replace("\r", "\n") if "\r" in text else text, notes
+    if encoding == "latin-1":
+        raise ConfigError(f"{path} is in an unknown encoding: save it as UTF-8")
+    text = text.replace("\r\n", "\n").replace("\r", "\n") if "\r" in text else text
+    return text, ("not UTF-8, so read as Windows-1252",) if encoding == "cp1252" else ()
 
 
-def of_page(content: bytes, path: Path) -> tuple[str, tuple[str, ...]]:
-    """A text with letters for its bytes that are no UTF-8, and what to say: by the code page of Windows of which the
-    fewest languages have them all, or as a last resort by an Asian one. Raises ConfigError where there is none, or two.
-    """
-    text = content.decode("utf-8-sig", "surrogateescape")
-    words = sorted({word for word in re.findall(r"[^\0-@[-`{-\x7f]+", text) if re.search("[\udc80-\udcff]", word)})
-    ways = []
-    for page, (languages, never) in PAGES.items():
-        table = {0xDC00 + i: bytes([i]).decode(page, "replace") for i in range(128, 256)}
-        read = " ".join(words).translate(table)
-        letters = {*re.findall(r"(?![a-z–—’µªº])(?:[^\W\d_]|\ufffd|(?<=[a-z])\S(?=[a-z]))", read.lower())}
-        groups = (each for count in range(1, 6) for each in combinations(languages.split(), count))
-        if fewest := next((len(each) for each in groups if letters <= {*"".join(each)}), 0):
-            odd = bool(re.search(never, read.lower()))
-            ways.append((fewest, odd, f"Windows-{page[2:]}, as in {brief(read)}", table))
-    ways = [way for way in ways if way[:2] == min(each[:2] for each in ways)]
-    # Words of other alphabets have no letter from a to z.
-    if not ways or sum(len(word) > 1 and not re.search("[a-zA-Z]", word) for word in words) > len(words) / 2:
-        from charset_normalizer import from_bytes  # only here: training needs torch and NumPy alone
-
-        found = from_bytes(content, cp_isolation=ASIAN)
-        best = next((each for each in found if not re.search("[\uff61-\uff9f]", str(each))), None)  # half of a letter
-        if best is None:
-            raise ConfigError(f"{path} is in an unknown encoding: save it as UTF-8")
-        told = brief(" ".join(re.findall(r"[^\0-\x7f]+", str(best))[:20]))
-        return str(best), (f"non-UTF-8 characters guessed to be {best.encoding}, as in {told}",)
-    if len({text.translate(way[-1]) for way in ways}) > 1:
-        raise ConfigError(f"{path} is not UTF-8, but {' or '.join(way[2] for way in ways)}: save it as UTF-8")
-    return text.translate(ways[0][-1]), (f"non-UTF-8 characters read as {ways[0][2]}",)
+def read_text(path: Path, most_bytes: int) -> str:
+    """Return the text of a file, which may be compressed. Raises ConfigError if it is larger than ``most_bytes``."""
+    content = content_of(path, most_bytes + 1)
+    if len(content) > most_bytes:
+        raise ConfigError(f"{path} is too large: the limit is {most_bytes // 2**20} MiB")
+    return text_of(content, path)[0]

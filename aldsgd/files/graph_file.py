@@ -9,7 +9,6 @@ import warnings
 from collections.abc import Callable
 from pathlib import Path
 from typing import Any
-from xml.etree import ElementTree
 
 import networkx as nx
 import numpy as np
@@ -19,31 +18,19 @@ from aldsgd.files import encodings, table_formats
 from aldsgd.files.cells import same
 from aldsgd.files.data_names import Asked
 from aldsgd.files.encodings import content_of, text_of
-from aldsgd.files.graph_damage import check_cells, check_names
 from aldsgd.files.graph_layouts import read_table
-from aldsgd.files.graph_matrix import Weights, weights_of_printed
+from aldsgd.files.graph_matrix import Weights, parse_weights, weights_of_printed, weights_of_text
 from aldsgd.files.graph_printed import holds_groups, parse_printed, read_matchings
-from aldsgd.files.graph_reading import NONE, Edge, Link, Reading, as_number, graph_of
+from aldsgd.files.graph_reading import MISSING, NONE, Reading, as_number, check_size, graph_of
 from aldsgd.files.graph_table import BY_LINE_HEADING, HEADING, NoLinkError, table_of, table_of_items
+from aldsgd.files.rows import ERROR_CELL, SEPARATORS
 from aldsgd.files.stored_arrays import NPY, load_archive, load_npy, to_numpy
-from aldsgd.files.text_rows import SEPARATORS
-from aldsgd.files.weights_text import parse_weights, weights_of_text
 from aldsgd.support.errors import ConfigError, brief, one_line, plain
 from aldsgd.support.graph_limits import MOST_EDGES, edge_count, worker_count
 
 MOST_BYTES = 32 * MOST_EDGES
 #: numpy.savetxt writes 1,000 steps of 100 workers in 250 MB.
 MOST_WEIGHT_BYTES = 2**28
-
-
-def read_edges(path: str | Path) -> tuple[int | None, dict[int, Edge], tuple[str, ...]]:
-    """The worker count that a file states, as by a first line ``n COUNT``, or None; its edges by their line numbers
-    from 1, or in their order where they are not in lines; and the names of its workers. An edge that is there in both
-    directions is one.
-
-    Raises ConfigError for a file that cannot be read, or holds no graph.
-    """
-    return read_graph(path)[:3]
 
 
 def read_graph(path: str | Path) -> Reading:
@@ -60,13 +47,15 @@ def read_graph(path: str | Path) -> Reading:
     except (NoLinkError, csv.Error) as error:
         odd = error if isinstance(error, NoLinkError) else NoLinkError(1)
         line = next(iter(text.split("\n")[odd.line - 1 :]), text)
-        raise ConfigError(f"line {odd.line} of {shown} is not {odd.wanted}: {brief(line.strip())}") from None
+        problem = f"is not {odd.wanted}"
+        if ERROR_CELL.search(line) or not MISSING.isdisjoint(re.split(r"[\s,;:|]+", line)):
+            problem = "holds a spreadsheet error or a missing value; correct it, or rename the worker"
+        raise ConfigError(f"line {odd.line} of {shown} {problem}: {brief(line.strip())}") from None
     except Exception as error:  # each format has errors of its own
         raise ConfigError(f"cannot read the graph in {shown} ({one_line(error)}): give 'i j' lines") from None
     edge_count(len(reading.edges))
     if reading.n is None and not reading.edges:
         raise ConfigError(f"the edge list {shown} is empty: write 'i j' lines, or 'n COUNT' for no edges")
-    check_names(reading, text.split("\n"), shown, declared=reading.sure > 0)
     for note in filter(None, reading.notes):
         warnings.warn(f"the graph's file: {note}", stacklevel=3)
     return reading
@@ -105,11 +94,10 @@ def _read_printed(text: str, shown: str) -> Reading | None:
     if value is None:
         return None
     if isinstance(value, dict):
-        return _of_json(json.dumps(value))._replace(sure=2)
+        return _of_json(json.dumps(value))
     if holds_groups(value):
         return read_matchings(value, shown)
     table = table_of_items(value, shown, heading.strip())
-    check_cells(table)
     try:
         return read_table(table)
     except NoLinkError as error:
@@ -126,10 +114,8 @@ def _read_text(text: str, shown: str) -> Reading:
     if isinstance(read, str):
         raise ValueError(read)
     if read and (reading := read(text)):
-        return reading._replace(sure=2)
-    table = table_of(text, shown)
-    check_cells(table)
-    return read_table(table)
+        return reading
+    return read_table(table_of(text, shown))
 
 
 def _as_rows(array: np.ndarray, shown: str) -> str:
@@ -182,14 +168,17 @@ def _matrix_market(text: str) -> Any:
 
 def _of_matrix(text: str) -> Reading:
     """A square matrix, whose entries off the diagonal are edges."""
-    graph = nx.from_scipy_sparse_array(_matrix_market(text), create_using=nx.DiGraph)
+    entries = _matrix_market(text)
+    check_size(zip(entries.row[entries.data != 0].tolist(), entries.col[entries.data != 0].tolist(), strict=True))
+    graph = nx.from_scipy_sparse_array(entries, create_using=nx.DiGraph)
     return graph_of(graph, [(a, b, data) for a, b, data in graph.edges(data=True) if a != b and data["weight"]], True)
 
 
 def _of_graph6(text: str) -> Reading:
     """Read graph6 or sparse6. A few bytes may declare billions of nodes, which networkx would create."""
     kind, _, data = text.strip().encode().partition(b"<<")
-    worker_count(nx.readwrite.graph6.data_to_n([byte - 63 for byte in data.removeprefix(b":")[:8]])[0])
+    size = [byte - 63 for byte in data.removeprefix(b":")[:4]]
+    worker_count(size[0] if size[0] < 63 else size[1] << 12 | size[2] << 6 | size[3])
     return _of_networkx(nx.from_sparse6_bytes(data) if b"sparse" in kind else nx.from_graph6_bytes(data))
 
 
@@ -207,53 +196,30 @@ def _of_gml(text: str) -> Reading:
 
 
 def _of_xml(text: str) -> Reading:
-    """GraphML and GEXF of any version: nodes and edges, with what their attributes and the elements in them say."""
-    root = ElementTree.fromstring(text.lstrip())
-    for part in root.iter():
-        part.tag = part.tag.rpartition("}")[2]
-    keys = {key.get("id"): key.get("attr.name") or key.get("title") for key in root.iter() if key.get("id")}
-
-    def told(part: ElementTree.Element) -> dict[str, str | None]:
-        own = {keys.get(each.get("key", each.get("for"))): each.get("value", each.text) for each in part.iter()}
-        label = part.find(".//NodeLabel")  # of yEd
-        return {"label": label.text} if label is not None else part.attrib | {key: own[key] for key in own if key}
-
-    nodes, links = {node.get("id"): node for node in root.iter("node")}, [*root.iter("edge")]
-    if within := sum(len([*node.iter("node")]) - 1 for node in nodes.values()):
-        raise ValueError(f"of {len(nodes)} workers and {len(links)} links {within} stand within another worker")
-    usual = {graph.get("edgedefault", graph.get("defaultedgetype")) for graph in root.iter("graph")}
-    ends = [(link.get("source"), link.get("target"), told(link)) for link in links]
-    return graph_of({name: told(node) for name, node in nodes.items()}, ends, "directed" in usual)
+    """Read GraphML or GEXF."""
+    if len(re.findall(r"<graph[\s>]", text)) > 1:
+        raise ValueError("it has several graphs, or a graph within a node")
+    read = nx.read_gexf if "<gexf" in text[:10_000] else nx.read_graphml
+    # The text is decoded already. Gephi 0.9 writes the namespace with www.
+    text = re.sub(r"\A\s*(<\?xml.*?>)?", "", text).replace("www.gexf.net/1.3", "gexf.net/1.3")
+    with warnings.catch_warnings(action="ignore"):  # about attributes without a type, and ports
+        return _of_networkx(read(io.BytesIO(text.encode())))
 
 
 def _of_json(text: str) -> Reading:
-    """Nodes and links, whose ends are ids or names of nodes, or their places; or the neighbours of each by its name."""
+    """Read nodes and links, as networkx and D3 write them, or the neighbours of each worker by its name."""
     found = json.loads(text)
     if "adjacency" in found:
         return _of_networkx(nx.adjacency_graph(found))
-    for part in ("elements", "graph"):  # of Cytoscape, and of JSON Graph Format
-        found = found[part] if isinstance(found.get(part), dict) and "nodes" in found[part] else found
-    nodes, links = found.get("nodes"), found.get("links", found.get("edges"))
-    if nodes is None and links is None:
+    if "nodes" not in found:
         return _of_names(found)
-    if nodes is None or links is None:
-        raise ValueError("it needs both nodes and links")
-    nodes, links = ([*map(_fields, several)] for several in (nodes, links))
-    links = [
-        (str(link.get("source", link.get("from"))), str(link.get("target", link.get("to"))), link) for link in links
-    ]
-    for key in ("id", "key", "name", "label", None):
-        named = {str(i if key is None else node.get(key)): node for i, node in enumerate(nodes)}
-        if len(named) == len(nodes) and all(a in named and b in named for a, b, _ in links):
-            break
-    return graph_of(named, links, bool(found.get("directed")))
-
-
-def _fields(item: object) -> dict:
-    """What a node or a link says; without names a node is its id, and a link its ends and weight."""
-    if isinstance(item, dict):
-        return item.get("data", item)
-    return dict(zip(("source", "target", "weight"), item, strict=False)) if isinstance(item, list) else {"id": item}
+    edges = "links" if "links" in found else "edges"
+    edge_count(len(found[edges]) // 2)
+    for name in ("id", "name"):  # without either, nodes are known by their places
+        graph = nx.node_link_graph(found, name=name, edges=edges)
+        if len(graph) == len(found["nodes"]):
+            return _of_networkx(graph)
+    raise ValueError("its edges name workers that are not among its nodes")
 
 
 def _of_names(found: dict) -> Reading:
@@ -277,31 +243,16 @@ def _of_names(found: dict) -> Reading:
 
 
 def _of_pajek(text: str) -> Reading:
-    """Vertices, and sections of links, of neighbours or of a matrix, of which networkx reads a single one of links."""
-    names: dict[int, str] = {}
-    links: list[Link] = []
-    count, others = 0, 0
-    for section in re.split(r"^\s*\*+", re.sub(r"^\s*%.*", "", text, flags=re.M), flags=re.M)[1:]:
-        (title, *said), *rows = (line.split() for line in section.split("\n") if line.strip())
-        kind = title.strip("*:").lower()
-        if kind == "vertices" and not count:
-            # Of two kinds of vertices, the first has the rows of a matrix, and the others have its columns.
-            count, others = worker_count(int(said[0])), int(said[1]) if said[1:] and said[1].isdecimal() else 0
-            named = re.findall(r'\n\s*(\d+)[ \t]+(?:"(.*?)"|(\S+))', section)
-            names = {int(number): quoted or bare for number, quoted, bare in named}
-        elif kind == "matrix":
-            entries = ((i, j, float(w)) for i, row in enumerate(rows, 1) for j, w in enumerate(row, 1 + others))
-            links += [(i, j, {"weight": weight}) for i, j, weight in entries if weight and i != j]
-        elif kind in ("edges", "arcs", "edgeslist", "arcslist"):
-            last, weight = (None, 2) if kind.endswith("list") else (2, 3)
-            own = [(int(row[0]), int(other), {"weight": row[2:weight]}) for row in rows for other in row[1:last]]
-            links += own + [(b, a, data) for a, b, data in own if kind.startswith("edges") and a != b]
-        elif kind != "network":
-            raise ValueError(f"it has several graphs, or a section that is not read, *{title}")
-    if len({*names.values()}) == count:
-        return graph_of(names.values(), [(names.get(a), names.get(b), data) for a, b, data in links], True)
-    numbers = [*names] if len(names) == count else range(1, count + 1)  # not all have a line of their own
-    return graph_of(numbers, links, True)
+    """Read Pajek's vertices and one section of edges, arcs or a matrix. networkx would misread any further section."""
+    (_, count), *sections = re.findall(r"^\s*\*(?!network)(\w+)[ \t]*(\d*)", text, re.I | re.M)
+    if [name.lower() for name, _ in sections] not in (["edges"], ["arcs"], ["matrix"]):
+        raise ValueError("Pajek is read with one section *Edges, *Arcs or *Matrix")
+    unnamed = "".join(f"{i} {i}\n" for i in range(1, worker_count(int(count)) + 1))
+    text = re.sub(r"^\s*(?:%.*)?\n|^[ \t]+", "", text, flags=re.M).rstrip()
+    graph = nx.parse_pajek(re.sub(r"(?i)\*vertices.*\n(?=\*)", lambda line: line[0] + unnamed, text))
+    if len(graph) != int(count):
+        raise ValueError("two vertices have one label, or an edge names no vertex")
+    return _of_networkx(graph)
 
 
 def _of_dimacs(text: str) -> Reading:

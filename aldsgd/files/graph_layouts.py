@@ -1,7 +1,10 @@
-"""The layouts in which the rows of a file hold a graph. Each is tried on all rows: a single graph is read, and of
-several the user is asked."""
+"""The layouts in which the rows of a file hold a graph: neighbours, a matrix, or edges.
+
+If the rows fit several layouts, the error asks for a heading.
+"""
 
 import re
+from collections import Counter
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from itertools import chain
@@ -9,314 +12,234 @@ from itertools import chain
 import numpy as np
 
 from aldsgd.files import graph_reading as said
-from aldsgd.files.cells import GAPS, is_date, same
+from aldsgd.files.cells import GAPS, is_date, number, same
 from aldsgd.files.graph_lines import ambiguity, may_be_directed, read_by_line
-from aldsgd.files.graph_matrix import LETTERS, MARKS, parse_entry, split_labels
+from aldsgd.files.graph_matrix import MARKS, labelled
 from aldsgd.files.graph_reading import FLAGS, LINK, NONE, ZERO, Edge, Reading, ends_of, graph_of, is_name, worker_number
-from aldsgd.files.graph_table import BY_LINE, NEAR, PAIR, NoLinkError, Row, Table
+from aldsgd.files.graph_table import BY_LINE, NEAR, PAIR, NoLinkError, Table
 from aldsgd.files.headings import counts_up
+from aldsgd.files.rows import ERROR_CELL, parse_number
 from aldsgd.support.errors import ConfigError, amount, brief
-from aldsgd.support.graph_limits import MOST_WORKERS, is_number
+from aldsgd.support.graph_limits import MOST_WORKERS, edge_count, is_number
 
 ARROWS = frozenset("-- -> --> <-> => → ↔".split())
 WRITE_ENDS = "write 'source' and 'target' above the two that hold the ends of a link"
 #: Headings of columns that hold weights; other columns, such as a loss rate, may well hold tiny numbers.
 WEIGHT_COLUMNS = frozenset("weight weights w wij w_ij value val data x".split())
+NEIGHBOUR = re.compile(r"neighbou?rs?[ _]?\d*", re.I)
+#: Entries of a matrix with the workers' names above and beside it.
+LETTERS = {"x": 1.0, "y": 1.0, "t": 1.0, "n": 0.0, "f": 0.0}
 
 
 def read_table(table: Table) -> Reading:
-    """The graph of a table, in whichever layout. Raises NoLinkError for the line at which the one that fits most lines
-    ends to fit, and ConfigError for what can be read in two ways."""
+    """Return the graph of a table.
+
+    Raises NoLinkError for a line that does not fit the others, and ConfigError if the table can be read in two ways.
+    """
     table = _below_titles(table)
-    if not table.rows:
-        return Reading(table.n, {}, notes=table.notes)
-    # 'n COUNT' above pairs is this package's own way to write an edge list.
-    explicit = table.lists or table.n is not None and not table.by_line and max(map(len, table.cells)) == 2
-    by_line = None if explicit else read_by_line(table)
-    if by_line is not None:
-        by_line = by_line._replace(notes=table.notes + by_line.notes)
+    if not table.cells:
+        return Reading(table.n, {})
     if table.by_line:
-        if by_line is None:
+        reading = read_by_line(table)
+        if reading is None:
             raise ConfigError(
-                f"below '{BY_LINE}' in {table.shown}, every edge must be listed on the lines of both its workers: "
+                f"below '{BY_LINE}' in {table.place}, every edge must be listed on the lines of both its workers: "
                 "correct the lines, or remove the heading and begin each line with its worker, as in '0: 1 2 4'"
             )
-        return by_line
+    elif table.lists or table.n is not None and max(map(len, table.cells)) == 2:
+        reading = neighbours(table) or links(table)
+    else:
+        reading = _unless_by_line(table)
+    skipped = f"{amount(table.skipped, 'line')} of text left out" * (table.skipped > 0)
+    return reading._replace(notes=(*table.notes, skipped, *reading.notes))
+
+
+def _unless_by_line(table: Table) -> Reading:
+    """Read rows that name their workers. Raises ConfigError if line i may instead list the neighbours of worker i."""
+    by_line = read_by_line(table)
     try:
-        reading = _best_reading(table)
-    except NoLinkError:
-        if by_line is None:
-            raise
-        return by_line
-    except ConfigError:
-        if by_line is None and (explicit or not may_be_directed(table)):
+        reading = neighbours(table) or matrix(table) or links(table)
+    except (NoLinkError, ConfigError):
+        if by_line is None and not may_be_directed(table):
             raise
         raise ambiguity(table, symmetric=by_line is not None) from None
-    if by_line is not None and by_line.links() != reading.links():
-        raise ambiguity(table, symmetric=True)
-    if by_line is None and not explicit and not reading.sure and may_be_directed(table):
-        raise ambiguity(table, symmetric=False)
+    if by_line.links() != reading.links() if by_line else not reading.sure and may_be_directed(table):
+        raise ambiguity(table, symmetric=by_line is not None)
     return reading
 
 
-def _best_reading(table: Table) -> Reading:
-    """Try every layout in which the rows name their workers, and return the one graph that they agree on."""
-    found: list[Reading] = []
-    asked: list[ConfigError] = []
-    odd = [NoLinkError(table.rows[0][0])]
-    # Those that say more of the same rows stand first, and ask in their words.
-    counting = [matrix, counted, ends_in_rows] if table.n is None else []  # which say themselves how many there are
-    for layout in [neighbours] if table.lists else [neighbours, *counting, numbered, kinds, links]:
-        try:
-            found += filter(None, [layout(table)])
-        except NoLinkError as error:
-            odd.append(error)
-        except ConfigError as error:
-            asked.append(error)
-    surest = max((reading.sure for reading in found), default=0)
-    if not found or asked and not surest:
-        raise asked[0] if asked else max(odd, key=lambda error: (error.line, error.wanted == PAIR))
-    found = [reading for reading in found if reading.sure == surest]
-    if len(found) > 1 and len({reading.links() for reading in found}) > 1:
-        raise ConfigError(next(reading.question for reading in found if reading.question))
-    return found[0]._replace(notes=table.notes + found[0].notes)
-
-
 def _below_titles(table: Table) -> Table:
-    """The table without the count of workers, and without the titles above it, which are said."""
-    n, rows = table.n, table.rows
-    if rows and rows[0][1][0] == "n" and len(rows[0][1]) == 2 and is_number(rows[0][1][1]):
-        n, rows = int(rows[0][1][1]), rows[1:]
-    titles = next((i for i, (_, words) in enumerate(rows) if len([*filter(None, words)]) > 1 or is_number(words[0])), 0)
-    for i, (_, words) in enumerate(rows[:10]):  # names of groups of columns may stand above these
-        if {"source", "target"} <= {*map(str.lower, words)} or {"from", "to"} <= {*map(str.lower, words)}:
-            ends = ends_of(words)[0]
-            above = {own[end] for _, own in rows[:i] if len(own) == len(words) and all(own) for end in ends}
-            if above and any(not above.isdisjoint(own) for _, own in rows[i:]):  # links that were sorted with it
-                raise NoLinkError(rows[i][0])
-            titles = i  # which stands above each part where files were joined
-            rows = rows[: i + 1] + [row for row in rows[i + 1 :] if row[1] != words]
-            break
-    titles = 0 if table.lists else titles  # where a worker without neighbours stands alone
-    notes = *table.notes, f"{amount(titles, 'line')} above the links left out" * (titles > 0)
-    return replace(table, n=n, rows=rows[titles:], notes=notes)
+    """Remove what stands above a heading with 'source' and 'target', and its repetitions in files that were joined."""
+    for i, heading in enumerate(table.cells[:10]):
+        if {"source", "target"} <= (names := {*map(str.lower, heading)}) or {"from", "to"} <= names:
+            full = [words for words in table.cells[:i] if len(words) == len(heading) and all(words)]
+            above = {words[end] for words in full for end in ends_of(heading)[0]}
+            if above and any(not above.isdisjoint(words) for words in table.cells[i:]):  # they are edges
+                raise NoLinkError(table.lines[i])
+            kept = [i, *(k for k in range(i, len(table.cells)) if table.cells[k] != heading)]
+            lines, cells = [table.lines[k] for k in kept], [table.cells[k] for k in kept]
+            return replace(table, lines=lines, cells=cells, skipped=table.skipped + i)
+    return table
 
 
 def neighbours(table: Table) -> Reading | None:
-    """A worker and its neighbours in each row, all names or all numbers."""
-    headed, (rows, told) = table.names_neighbours, _spread(table.rows)
-    rows, told = rows[headed:], told or table.lists or headed
-    # pandas and R fill short rows with a missing value.
-    padding = said.MISSING - {words[0] for _, words in rows}
-    rows = [(line, ["" if word in padding else word for word in words]) for line, words in rows]
-    widths = {len([*filter(None, words)]) for _, words in rows}
+    """Read a worker and its neighbours from each row. Return None if the rows have another layout."""
+    if len(table.cells) > MOST_WORKERS + 1 and not table.lists:
+        return None
+    headed = len(table.cells[0]) > 1 and all(NEIGHBOUR.fullmatch(name) for name in table.cells[0][1:])
+    table, told = table.below(headed), table.lists or headed
+    if headed and {*map(len, table.cells)} == {2}:  # one cell holds all neighbours
+        table = replace(table, cells=[[worker, *re.split(r" ?[,;|] ?", others)] for worker, others in table.cells])
+    padding = said.MISSING - {words[0] for words in table.cells} | {""}  # pandas and R fill short rows
+    rows = [[words[0], *(word for word in words[1:] if word not in padding)] for words in table.cells]
+    widths = {*map(len, rows)}
     if not rows or not told and max(widths) < 3:
         return None
-    names: dict[str | int | None, str] = {}  # as first written; "Gate" and "gate" are one
-    ends: list[said.Link] = []
-    numbers, twice = worker_number(rows[0][1][0]) is not None, 0
-    place: dict[str, int] = {}
-    for line, words in rows:
-        words = [*filter(None, words)] if words[0] else []
-        keys = [worker_number(word) if numbers else same(word) if is_name(word) else None for word in words]
-        if not keys or None in keys or not told and (keys[0] in keys[1:] or names.get(keys[0]) in place):
-            raise NoLinkError(line, NEAR if len(place) > 1 else PAIR)
-        worker, *others = (
-            names.setdefault(key, str(key) if numbers else word) for key, word in zip(keys, words, strict=True)
-        )
+    are_numbers = worker_number(rows[0][0]) is not None
+    names: dict[str | int | None, str | None] = {None: None}  # as first written; "Gate" and "gate" are one
+    name_of = {}
+    for word in dict.fromkeys(chain(*rows)):
+        key = worker_number(word) if are_numbers else same(word) if is_name(word) else None
+        name_of[word] = names.setdefault(key, str(key) if are_numbers else word)
+    place: dict[str | None, int] = {}
+    pairs: list[tuple] = []
+    for line, words in zip(table.lines, rows, strict=True):
+        worker, *others = map(name_of.get, words)
+        repeats = worker in place or worker in others or len(widths) == 1 and len({*others}) < len(others)
+        if worker is None or None in others or repeats and not told:
+            if told:
+                raise NoLinkError(line, NEAR if len(place) > 1 else PAIR)
+            return None
         place.setdefault(worker, line)
-        twice = twice or line * (len({*others}) < len(others))
-        ends += [(worker, other, {}) for other in others]
-
-    if not numbers and table.n not in (None, len(names)):  # some have no name
-        raise NoLinkError(rows[0][0])
-    pairs = {link[:2] for link in ends}
-    known = place.keys() >= {other for _, other in pairs}
-    if not told and not known and len(widths) == 1 and (numbers or len(rows) > 1):  # which are links with weights
+        pairs += [(worker, other) for other in others]
+    said.check_size(pairs)
+    del names[None]
+    if not are_numbers and table.n not in (None, len(names)):  # some have no name
+        raise NoLinkError(table.lines[0])
+    known, distinct = place.keys() >= {*names.values()}, {*pairs}
+    # Most edges are there from both sides, or each from the worker that comes first, as networkx writes them.
+    back = sum(pair[::-1] in distinct for pair in distinct)
+    if not told and not (known and (2 * back > len(distinct) or all(place[a] < place[b] for a, b in distinct))):
+        if known or len(widths) > 1 or len(rows) == 1 and not are_numbers:
+            raise ConfigError(
+                f"{table.place} may hold links with weights, or a worker and its neighbours in each row: write "
+                "'source,target,weight' or 'worker,neighbour1,neighbour2' above"
+            )
         return None
-    # Most links are there from both sides, or each from the one that comes first, as networkx writes them.
-    back = len([pair for pair in pairs if pair[::-1] in pairs])
-    sure = known and (2 * back > len(pairs) or all(place[one] < place[other] for one, other in pairs))
-    if twice and not table.lists and (len(widths) == 1 or not sure):
-        raise NoLinkError(twice, NEAR)
-    question = (
-        f"{table.shown} may hold links with weights, or a worker and its neighbours in each row: write "
-        "'source,target,weight' or 'worker,neighbour1,neighbour2' above"
-    )
-    if not sure and not told and len(widths) > 1:  # or some weights are missing
-        raise ConfigError(question)
-    reading = graph_of(names.values(), ends, back > 0, table.n)
-    return reading._replace(sure=2 if told and (known or not headed) else int(sure), question=question)
-
-
-def _spread(rows: list[Row]) -> tuple[list[Row], bool]:
-    """The same rows, or, where one cell holds all neighbours of a worker, rows with a cell for each; and whether it
-    does."""
-    if all(len(words) == 2 for _, words in rows) and any(re.search(r"[,;|\s]", words[1]) for _, words in rows):
-        workers = {same(words[0]) for _, words in rows}
-        for mark, are_workers in ((r"\s*[,;|]\s*", workers.intersection), (r"\s+", workers.issuperset)):
-            spread = [(line, [words[0], *re.split(mark, words[1])]) for line, words in rows]
-            several = [words[1:] for _, words in spread if len(words) > 2]
-            clear = "," in mark or len(workers) == len(rows)  # else "gate,roof yard" is a link to a worker of two words
-            if clear and several and all(are_workers(map(same, words)) for words in several):
-                return spread[not workers.issuperset(map(same, spread[0][1])) :], True
-    return rows, False
+    return graph_of(names.values(), [(a, b, {}) for a, b in pairs], back > 0, table.n)._replace(sure=True)
 
 
 def matrix(table: Table) -> Reading | None:
-    """A row and a column for each worker, with their names or without. Raises ConfigError for one that does not say of
-    each pair whether it has a link."""
-    names, cells, named = split_labels(table)
-    corner, shown = table.cells[0][0], table.shown
-    if not 1 < len(cells) <= MOST_WORKERS or any(len(row) != len(cells) for row in cells):
+    """Read a row and a column for each worker, with or without their names. Return None for another layout."""
+    top, shown = table.cells[0], table.place
+    is_square = abs(len(table.cells[-1]) - len(table.cells)) < 2 and len(table.cells) <= MOST_WORKERS + 1
+    if table.n is not None or not is_square or any(_entry(word, table, True) is None for word in table.cells[-1][1:]):
         return None
-
-    says: dict[str, float | None] = {}
-    for word in {word for row in cells for word in row}:
-        value = parse_entry(word)
-        says[word] = (MARKS | LETTERS if named else MARKS).get(word.lower()) if value is None else value
+    names, cells = labelled(table)
+    named = len(cells[0]) < len(table.cells[-1]) and {same(row[0]) for row in table.cells[1:]} <= {*map(same, top)}
+    if not named and ends_of(top)[1] and not said.are_alike({*top} - {""}):  # "source,target,weight" above three edges
+        return None
+    if not 1 < len(cells) or any(len(row) != len(cells) for row in cells):
+        return None
+    if damaged := [line for line, words in table.rows if ERROR_CELL.search(",".join(words))]:
+        raise NoLinkError(damaged[0])
+    says = {word: _entry(word, table, named) for word in {*chain(*cells)}}
     if unclear := [word for word, value in says.items() if value is None]:
-        if named and not corner:
+        if named:
             raise ConfigError(f"{brief(min(unclear))} in the matrix in {shown} may or may not be an edge: write 1 or 0")
         return None
-    entries = np.array([[says[word] for word in row] for row in cells], dtype=float)
-    entries[~np.isfinite(entries)] = 0
-    if len(cells) == 2 and not named:  # "0 6" above "6 0" is one, and "1 2" above "2 1" a link in both directions
-        (one, link), (back, other) = entries
-        if not link or link != back or one != other or one and one.is_integer() or "" in says or ends_of(names)[1]:
-            return None
-    question = ""
-    alike, even = (entries == entries.T).all(), not np.ptp(entries.diagonal())
-    if not named and "" in says and not even and not (alike and entries.max() <= 1):  # rows of different lengths
+    entries = np.nan_to_num(np.array([[*map(says.get, row)] for row in cells], dtype=float), posinf=0, neginf=0)
+    edge_count(np.count_nonzero(np.triu((entries != 0) | (entries.T != 0), 1)))
+    if not named and not _is_matrix(entries, cells, shown):
         return None
-    if not named and ends_of(names)[1] and not said.are_alike({*names}):  # "source,target,weight" above three links
-        return None
-    if not named and all(worker_number(word) is not None for row in cells for word in row[:2]):
-        own = any(row[0] == row[1] for row in cells)  # no worker has a link to itself
-        if len(cells) == 3 and not own and not (alike and even) or ends_of(names)[1] and not (alike or even):
-            return None
-        if not (alike or even and len(cells) > 3):
-            question = (
-                f"{shown} may hold a matrix, or links with weights: write the workers' names above and beside the one, "
-                "'source', 'target' and so on above the other"
-            )
     if named and entries[-1].any() and (entries[-1] == entries[:-1].sum(axis=0)).all():
         raise ConfigError(
             f"the last row of the matrix in {shown}, {brief(names[-1])}, is the sum of the others: remove it"
         )
-    off_diagonal = entries[~np.eye(len(entries), dtype=bool)]
-    if not question:
-        said.check_weights(np.unique(off_diagonal), f"the matrix in {shown}")
     np.fill_diagonal(entries, 0)
-    largest, *smaller = sorted({*entries.flat}, reverse=True)
-    if re.fullmatch("9{3,}|10{8,}", f"{largest:.0f}") and smaller and largest > 10 * smaller[0]:
-        raise ConfigError(
-            f"{largest:.0f} in the matrix in {shown} may be an edge weight, or mean no edge: write 1 or 0"
-        )
-    if np.count_nonzero(entries) == len(cells) * (len(cells) - 1) and entries.min() < 0 < entries.max():
+    values = np.unique(entries)
+    said.check_weights(values, f"the matrix in {shown}")
+    if re.fullmatch("9{3,}|10{8,}", top := f"{values[-1]:.0f}") and values[-1] > 10 * values[-2]:
+        raise ConfigError(f"{top} in the matrix in {shown} may be an edge weight, or mean no edge: write 1 or 0")
+    if np.count_nonzero(entries) == len(cells) * (len(cells) - 1) and values[0] < 0 < values[-1]:
         raise ConfigError(f"numbers below 0 in the matrix in {shown} may or may not be edges: write 0 for no edge")
+    names = names or tuple(map(str, range(len(cells))))
     ends = [(names[i], names[j], {"weight": entries[i, j]}) for i, j in np.argwhere(entries)]
     directed = bool(np.tril(entries).any() and np.triu(entries).any())  # some write one half alone
-    reading = graph_of(names, ends, directed)
-    return None if question and table.names_neighbours else reading._replace(sure=not question, question=question)
+    return graph_of(names, ends, directed)._replace(sure=True)
 
 
-def counted(table: Table) -> Reading | None:
-    """How many workers there are, or workers and links, then the graph."""
-    line, first = table.rows[0][0], [*filter(None, table.cells[0])]
-    below = replace(table, rows=table.rows[1:], notes=())
-    width = min((len([*filter(None, words)]) for words in below.cells), default=0)
-    counts = all(map(is_number, first)) and int(first[0]) > 1 and first[1:] in ([], [str(len(below.rows))])
-    if not counts or len(below.rows) < 2 or width < 2:
-        return None
-    reading = links(below) if first[1:] else read_table(below)
-    workers = {end for edge in reading.edges.values() for end in edge}
-    if int(first[0]) not in (reading.n, len(workers), max(workers, default=0) + 1):
-        return None
-    question = (
-        f"line {line} of {table.shown} is a link, or the numbers of workers and links below: remove it, or "
-        f"write 'n {first[0]}'"
+def _entry(word: str, table: Table, named: bool) -> float | None:
+    """Return the value of a cell of an adjacency matrix. Its unit is ignored, since weights are."""
+    for mark in table.decimal or ".,":
+        if found := number(word, mark):
+            return found[0]
+        if (fraction := parse_number(word, mark)) is not None:
+            return fraction
+    return (MARKS | LETTERS if named else MARKS).get(word.lower())
+
+
+def _is_matrix(entries: np.ndarray, cells: list[list[str]], shown: str) -> bool:
+    """Tell a square of numbers from a list of edges with weights. Raises ConfigError if it may be either."""
+    is_symmetric, is_even = (entries == entries.T).all(), not np.ptp(entries.diagonal())
+    has_blanks = any("" in row for row in cells)
+    if len(cells) == 2:  # "0 6" above "6 0" is a matrix, and "1 2" above "2 1" an edge in both directions
+        is_whole = entries[0, 0] and entries[0, 0].is_integer()
+        return bool(is_symmetric and is_even and entries[0, 1] and not is_whole and not has_blanks)
+    if has_blanks and not is_symmetric:  # an empty row or column may have been lost
+        raise ConfigError(f"{shown} may hold a matrix with empty cells, or rows of different lengths: write 0 in them")
+    if any(worker_number(word) is None for row in cells for word in row[:2]):
+        return True
+    if len(cells) == 3 and all(row[0] != row[1] for row in cells) and not (is_symmetric and is_even):
+        return False
+    if is_symmetric or is_even and len(cells) > 3:
+        return True
+    raise ConfigError(
+        f"{shown} may hold a matrix, or links with weights: write the workers' names above and beside the one, "
+        "'source', 'target' and so on above the other"
     )
-    return reading._replace(sure=len(first) < width, question=question)
 
 
-def ends_in_rows(table: Table) -> Reading | None:
-    """The one ends of all links in a row, and the others in another, as PyTorch Geometric has them."""
-    if len(table.rows) != 2 or not 2 < len(table.cells[0]) == len(table.cells[1]) or not _are_links(*table.cells):
-        return None
-    question = (
-        f"{table.shown} may hold two links with weights, or the ends of all links in two rows: write a link in each "
-        "row, or 'source,target,weight' above"
-    )
-    pairs = enumerate(map(list, zip(*table.cells, strict=True)), start=1)
-    return links(Table(table.shown, [*pairs]))._replace(question=question)
-
-
-def numbered(table: Table) -> Reading | None:
-    """The number of a link, or its time, before its ends."""
-    _, rows, (one, _), known = table.links
-    if known or one > 0 or len(rows) < 3 or len(rows[0][1]) < 3:
-        return None
-    numbers, ones, others, *_ = ([*column] for column in zip(*(words for _, words in rows), strict=True))
-    sure = all(map(is_date, numbers))
-    if not sure:
-        if not all(map(is_number, numbers)) or 1 in (len({*others}), len({*numbers})):  # a weight, or the hub of a star
-            return None
-        ends, both, counting = {*ones, *others}, {*ones}.intersection(others), counts_up(numbers)
-        apart = ends.isdisjoint(numbers) if counting else 4 * len(ends.intersection(numbers)) < len({*numbers})
-        times = apart and 2 * len(both) >= len(ends) > 2 and numbers == sorted(numbers, key=int)
-        if not times and not (counting and _are_links(ones, others)):
-            return None
-        sure = not counting and not _count_workers({*numbers, *ones})
-    question = f"the first column of {table.shown} may number links, or hold one end of each: {WRITE_ENDS}"
-    reading = links(table, (1, 2))
-    if sure and not reading.names:  # numbers of devices rather than of workers
-        plain = graph_of({*chain(*reading.edges.values())}, [(i, j, {}) for i, j in reading.edges.values()])
-        reading = plain._replace(notes=plain.notes + reading.notes)
-    return reading._replace(sure=sure, question=question)
-
-
-def kinds(table: Table) -> Reading | None:
-    """The kind of a link between its ends, as Cytoscape writes it."""
-    heading, rows, *_ = table.links
-    first = rows[0][1] if rows else []
-    if heading or len(first) != 3 or len(rows) < 2 or not is_name(first[1]) or is_name(first[0]) != is_name(first[2]):
-        return None
-    ones, middle, others = ({words[place] for _, words in rows} for place in range(3))
-    if len(middle) > 1 or middle <= ones | others:
-        return None
-    star = is_name(first[0]) and len(others) > 1 and len(ones) == len(rows) and ones.isdisjoint(others)
-    question = f"{table.shown} may have {brief(first[1])} at the end of each link, or as its kind: {WRITE_ENDS}"
-    return links(table, (0, 2))._replace(sure=not star, question=question)
-
-
-def links(table: Table, ends: Edge | None = None) -> Reading:
-    """A link in each row, below a heading or none. ends: the columns that hold its ends, where these are not the first
-    or those that the heading names."""
-    heading, rows, usual, known = table.links
-    if not rows:
+def links(table: Table) -> Reading:
+    """Read an edge from each row. Its ends are in the columns that the heading names, or else in the first two."""
+    heading, ((one, other), known) = table.heading, table.ends
+    table = table.below(bool(heading))
+    if not table.cells:
         return Reading(table.n, {})
-    one, other = ends or usual
+    width = len(heading) or Counter(map(len, table.cells)).most_common(1)[0][0]
+    if odd := [line for line, words in table.rows if len(words) != width or width < 2]:
+        raise NoLinkError(odd[0])
+    columns = {j: [words[j] for words in table.cells] for j in range(width)}
+    if not known and (one, other) == (0, 1):
+        one, other = _unnamed_ends(columns, table, heading)
     # Where a heading says that these are the ends, some may have numbers as names.
-    named = table.n is None and (any if known else all)(is_name(rows[0][1][end]) for end in (one, other))
+    named = table.n is None and (any if known else all)(is_name(table.cells[0][end]) for end in (one, other))
     called: dict[str, tuple[int, str]] = {}  # numbered, as first written; "Gate" and "gate" are one
 
     def place(word: str) -> int | None:
-        return called.setdefault(same(word), (len(called), word))[0] if is_name(word) or known and word else None
+        is_worker = is_name(word) or known and worker_number(word) is not None
+        return called.setdefault(same(word), (len(called), word))[0] if is_worker else None
 
-    pairs, number_of = {}, place if named else worker_number
-    for line, words in rows:
-        i, j = number_of(words[one]), number_of(words[other])
-        if i is None or j is None or not ARROWS.isdisjoint(words[2:-1]):  # "a b -> c" is no link between a and b
-            raise NoLinkError(line)
-        pairs[line] = i, j
-    columns = dict(enumerate(zip(*(words for _, words in rows), strict=True)))
-    if ends is None and not known:
-        _check_others(columns, (one, other), heading, table.shown)
+    in_order = dict.fromkeys(chain.from_iterable(zip(columns[one], columns[other], strict=True)))
+    number_of = {word: (place if named else worker_number)(word) for word in in_order}
+    if None in number_of.values() or not ARROWS.isdisjoint(table.words):
+        for line, words in table.rows:  # "a b -> c" is no edge between a and b
+            if None in (number_of[words[one]], number_of[words[other]]) or not ARROWS.isdisjoint(words[2:-1]):
+                raise NoLinkError(line)
+    ends: list = [*zip(map(number_of.get, columns[one]), map(number_of.get, columns[other]), strict=True)]
+    beside = _beside(columns, (one, other), heading)
+    if not any(not NONE.isdisjoint(map(str.lower, {*column})) for column in beside):  # every row is an edge
+        said.check_size(ends)
+    pairs: dict[int, Edge] = dict(zip(table.lines, ends, strict=True))
+    for word in number_of if named else ():
+        if len(parts := re.split(r"[\s,;|]+", word)) > 1 and all(part in number_of for part in parts):
+            raise ConfigError(f"{brief(word)} in {table.place} may be one worker or several: give each its own cell")
+    if not known:
+        _check_others(columns, (one, other), heading, table.place)
     for column, cells in columns.items():
         if column > max(one, other) and (not heading or heading[column].lower() in WEIGHT_COLUMNS):
-            said.check_weights({*cells}, table.shown)
-    missing, notes = _missing(_beside(columns, (one, other), heading), pairs, table.shown)
+            said.check_weights({*cells}, table.place)
+    missing, notes = _missing(beside, pairs, table.place)
     n, workers, names = len(called) or table.n, {*chain(*pairs.values())}, tuple(name for _, name in called.values())
     alone = missing or any(i == j for i, j in pairs.values())
     if alone and n is None and len(workers) > 1 and (base := min(workers)) < 2 and max(workers) < len(workers) + base:
@@ -326,6 +249,30 @@ def links(table: Table, ends: Edge | None = None) -> Reading:
     edges, more = said.once(there)
     one_way = not {pairs[line][::-1] for line in missing}.isdisjoint(there.values())
     return Reading(n, edges, names, (said.in_order(names), *notes, said.ONE_WAY * one_way, *more))
+
+
+def _unnamed_ends(columns: Mapping[int, Sequence[str]], table: Table, heading: list[str]) -> Edge:
+    """Return the columns of the ends if no heading names them. Raises ConfigError if other cells may be the ends."""
+    first, second, third = ({*columns.get(j, ())} for j in range(3))
+    top, below = table.cells[0], table.cells[1:]
+    may_count = len(below) > 1 and table.n is None and not heading and top[1:] == [str(len(below))]
+    if may_count and is_number(top[0]) and int(top[0]) >= len({*chain(*below)}):
+        raise ConfigError(
+            f"line {table.lines[0]} of {table.place} is an edge, or the numbers of workers and edges below: remove it, "
+            "or write 'source,target' above it"
+        )
+    if not third or len(table.cells) < 2:
+        return 0, 1
+    if all(map(is_date, first)):
+        return 1, 2
+    # The number of an edge may stand before its ends, its kind between them, and all first ends may fill one row.
+    workers = [*map(int, second | third)] if len(third) > 1 < len(first) and all(map(is_number, second | third)) else []
+    is_counter = workers and counts_up(columns[0]) and max(workers) - min(workers) < len(workers)
+    is_kind = len(second) == 1 and is_name(columns[1][0]) and is_name(columns[0][0]) == is_name(columns[2][0])
+    in_two_rows = len(table.cells) == 2 and all(map(is_number, table.words))
+    if is_counter or is_kind or in_two_rows or workers and len(second & third) > 2 * len(first & second):
+        raise ConfigError(f"the first two columns of {table.place} may or may not be the ends: {WRITE_ENDS}")
+    return 0, 1
 
 
 def _check_others(columns: Mapping[int, Sequence[str]], ends: Edge, heading: list[str], shown: str) -> None:
@@ -342,18 +289,6 @@ def _check_others(columns: Mapping[int, Sequence[str]], ends: Edge, heading: lis
         words = [] if heading else [word for word in values if not re.search(r"\d", word) and is_name(word)]
         if words and not all(map(is_name, values)):  # "broken" beside weights
             raise ConfigError(f"{brief(min(words))} beside numbers in {shown} may or may not be an edge: write 1 or 0")
-
-
-def _are_links(ones: Sequence[str], others: Sequence[str]) -> bool:
-    """Whether these can be the ends of all links between workers that are numbered from 0 or 1."""
-    pairs, workers = {*zip(ones, others, strict=True)}, {*ones, *others}
-    return len(pairs) == len(ones) and all(one != other for one, other in pairs) and _count_workers(workers)
-
-
-def _count_workers(words: set[str]) -> bool:
-    """Whether these are the numbers of all workers, from 0 or 1."""
-    numbers = sorted(int(word) for word in words if is_number(word))
-    return len(numbers) == len(words) and numbers in ([*range(len(words))], [*range(1, len(words) + 1)])
 
 
 def _beside(columns: Mapping[int, Sequence[str]], ends: Edge, heading: list[str]) -> list[Sequence[str]]:
@@ -381,6 +316,8 @@ def _missing(beside: list[Sequence[str]], pairs: Mapping[int, Edge], shown: str)
         values, none = {*cells}, {*cells} & NONE
         notes.append(said.ONE_WAY * ("directed" in values))
         clear = values & (LINK | NONE - ZERO)
+        if any(map(ERROR_CELL.search, spelled)) and all(cell in FLAGS or cell[0] in "#e" for cell in values):
+            raise NoLinkError(next(line for line, cell in zip(pairs, column, strict=True) if ERROR_CELL.search(cell)))
         if clear and (odd := values - clear - FLAGS):
             told = f"{brief(min(odd))} beside {brief(min(clear))} in {shown}"
             raise ConfigError(f"{told} may or may not be an edge: write 1 or 0")

@@ -1,14 +1,16 @@
 """Read the layout in which line i lists the neighbours of worker i without naming i, as decentralizepy writes graphs.
 
 Such a file usually also parses as a list of edges, or as rows that begin with their worker, and then gives another
-graph. So it is read only if nothing else fits or if a heading asks for it; otherwise the user has to choose.
+graph. So it is read only below a heading that asks for it; otherwise the user has to choose.
 """
 
 from collections.abc import Iterator
+from itertools import product
 
 from aldsgd.files.graph_reading import MISSING, Reading, graph_of, worker_number
 from aldsgd.files.graph_table import BY_LINE, Table
 from aldsgd.support.errors import ConfigError
+from aldsgd.support.graph_limits import MOST_WORKERS, edge_count
 
 #: The neighbours of each worker that has a line, with workers numbered from 0.
 Neighbours = dict[int, list[int]]
@@ -16,20 +18,19 @@ Neighbours = dict[int, list[int]]
 
 def read_by_line(table: Table) -> Reading | None:
     """Return the graph if the lines list every edge from both of its ends, which hardly happens by chance."""
-    for neighbours, count, first_line, base in _interpretations(table):
+    for neighbours, count in _interpretations(table):
         pairs = {(i, j) for i, others in neighbours.items() for j in others if i != j}
         includes_itself = {i in others for i, others in neighbours.items()}
         if pairs and len(includes_itself) == 1 and all((j, i) in pairs for i, j in pairs):
             workers = range(count or max(neighbours) + 1)
-            reading = graph_of(workers, [(i, j, {}) for i, j in sorted(pairs) if i < j])
-            note = f"line {first_line} is read as the neighbours of worker {base}, the next line of worker {base + 1}"
-            return reading._replace(notes=() if table.by_line else (note,))
+            edge_count(len(pairs) // 2)
+            return graph_of(workers, [(i, j, {}) for i, j in sorted(pairs) if i < j])
     return None
 
 
 def may_be_directed(table: Table) -> bool:
     """Return whether the lines could list outgoing neighbours. Two numbers a line are always taken as an edge."""
-    for neighbours, _, _, _ in _interpretations(table):
+    for neighbours, _ in _interpretations(table):
         listed = {j for others in neighbours.values() for j in others}
         wide = max(map(len, neighbours.values())) > 2
         if wide and listed == neighbours.keys() and not any(i in others for i, others in neighbours.items()):
@@ -46,13 +47,15 @@ def ambiguity(table: Table, *, symmetric: bool) -> ConfigError:
         headings = "'source,target,weight' or 'worker,neighbour1,neighbour2' for the others"
     first = f"write '{BY_LINE}' above the rows" if symmetric else "begin each line with its worker, as in '0: 1 2 4',"
     return ConfigError(
-        f"line i of {table.shown} may list the neighbours of worker i, or each line may hold {other}: {first} for the "
+        f"line i of {table.place} may list the neighbours of worker i, or each line may hold {other}: {first} for the "
         f"first reading, or the heading {headings}" + ", and remove 'n COUNT'" * (table.n is not None)
     )
 
 
-def _interpretations(table: Table) -> Iterator[tuple[Neighbours, int | None, int, int]]:
-    """Yield each way to assign lines to workers: (neighbours, stated count, line of the first worker, its number)."""
+def _interpretations(table: Table) -> Iterator[tuple[Neighbours, int | None]]:
+    """Yield each way to assign lines to workers: (neighbours, stated count)."""
+    if len(table.cells) > MOST_WORKERS + 1:
+        return
     rows: list[tuple[int, list[int]]] = []
     for line, words in table.rows:
         cells = [worker_number(word) for word in words if word and word not in MISSING]
@@ -65,16 +68,9 @@ def _interpretations(table: Table) -> Iterator[tuple[Neighbours, int | None, int
         options.insert(0, (rows[1:], rows[0][1][0], rows[0][0]))
     for body, count, header_line in options:
         # An empty line is either ignored, or stands for a worker without neighbours.
-        placements = [(body[0][0], list(range(len(body))))] * (count in (None, len(body)))
+        placements = [list(range(len(body)))] * (count in (None, len(body)))
         starts = (header_line + 1, body[0][0]) if header_line else (body[0][0], 1)
-        placements += [(start, [line - start for line, _ in body]) for start in starts]
-        for start, workers in placements:
-            if count is not None and not workers[-1] < count <= 2 * len(body):
-                continue
-            for base in (0, 1):
-                yield (
-                    {i: [j - base for j in row] for i, (_, row) in zip(workers, body, strict=True)},
-                    count,
-                    start,
-                    base,
-                )
+        placements += [[line - start for line, _ in body] for start in starts]
+        for workers, base in product(placements, (0, 1)):
+            if count is None or workers[-1] < count <= 2 * len(body):
+                yield {i: [j - base for j in row] for i, (_, row) in zip(workers, body, strict=True)}, count

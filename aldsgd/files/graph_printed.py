@@ -33,6 +33,8 @@ def parse_printed(text: str, shown: str, check_size: Callable[[], object] | None
         return None
     with suppress(ValueError):
         return json.loads(text)
+    if re.fullmatch(r"\[(?:\(\d++, ?\d++\)(?:, ?|\]$))++", text):  # a long list of edges, many times faster
+        return json.loads(text.translate(str.maketrans("()", "[]")))
     if re.search(r"[\s\[]\.\.\.[\s,\]]", text):
         raise ConfigError(f"'...' in {shown} stands for entries that were not printed: save all, as numpy.savetxt does")
     if check_size is None:  # before the syntax tree is built, which is large

@@ -4,15 +4,15 @@ and what the user is told of it."""
 import math
 import re
 import textwrap
-from collections import Counter
 from collections.abc import Iterable, Mapping, Sequence
 from contextlib import suppress
 from itertools import chain, product
 from typing import Any, NamedTuple
 
 from aldsgd.files.cells import same
+from aldsgd.files.rows import ERROR_CELL
 from aldsgd.support.errors import ConfigError, amount
-from aldsgd.support.graph_limits import is_number
+from aldsgd.support.graph_limits import edge_count, is_number, worker_count
 
 #: What says of a pair that it has no link: in numbers, also in words.
 ZERO = frozenset(("0", "0.0", "", "nan"))
@@ -23,12 +23,6 @@ LINK = frozenset("true yes on up active enabled".split())
 #: How programs write a missing value. In other letter cases these are ordinary names, such as "Nan".
 MISSING = frozenset("nan NaN NAN NA N/A n/a <NA> NaT None none null NULL nil undefined missing ? (blank) \\N".split())
 MISSING |= {"inf", "Inf", "-inf", "Infinity", "-Infinity"}
-#: A spreadsheet's error value: in English, in other languages, in LibreOffice, and in a column that is too narrow.
-ERROR_CELL = re.compile(
-    r"#(?:(?:REF|VALUE|NUM|NULL|DIV/0|SPILL|CALC|ERROR|FIELD|BEZUG|WERT|ZAHL|VALEUR|NOMBRE|RIF|VALORE?|VERW|WAARDE)!"
-    r"|(?:NAME|NOME?|NAAM)\?|(?:N/[ABD]|NV|NA|Н/Д)(?![\w/])|[¡¿]\w{2,12}[!?]|[^\W\d_a-z]{3,12}[!?](?=[,;\t|]|$))"
-    r"|\bErr:5\d\d\b|(?<!#)#{3,}+(?=[,;\t|]\w)"
-)
 #: A weight below both limits, the second relative to the largest weight, may be a solver's approximation of zero.
 TINY_WEIGHT, TINY_SHARE = 1e-4, 1e-3
 #: Names of the columns that hold the one and the other end of a link, or words in them, in lower case, clearest first;
@@ -58,10 +52,8 @@ class Reading(NamedTuple):
     names: tuple[str, ...] = ()
     #: What is said of it before training; an empty note is none.
     notes: tuple[str, ...] = ()
-    #: 2 where signs or a heading name the layout, 1 where the file says all twice, as with links in both directions.
-    sure: int = 0
-    #: What the user is asked where another layout gives another graph.
-    question: str = ""
+    #: Whether the rows fit their layout too well for chance.
+    sure: bool = False
     #: If the file groups its edges into matchings, the number of edges in each, in the order of ``edges``.
     matching_sizes: tuple[int, ...] = ()
 
@@ -73,8 +65,8 @@ class Reading(NamedTuple):
 
 
 def is_name(word: str) -> bool:
-    """Whether a word can name a worker, as an address does, too; a number, a link or a part of a pair does not."""
-    if re.search(r"--|->", word) or word.count("(") != word.count(")"):
+    """Whether a word can name a worker, as an address does, too; a number, a link or a missing value does not."""
+    if re.search(r"--|->", word) or word.count("(") != word.count(")") or word in MISSING or ERROR_CELL.search(word):
         return False
     return bool(re.search(r"\w", word)) and not re.fullmatch(r"[-+]?\d*\.?\d*(e[-+]?\d+)?", word, re.I)
 
@@ -170,21 +162,22 @@ def check_weights(weights: Iterable[Any], where: str = "the graph's file") -> No
 
 
 def once(pairs: Mapping[int, Edge], directed: bool = False) -> tuple[dict[int, Edge], tuple[str, ...]]:
-    """Each link by its first line, without those of a worker to itself, and what is said of that: nothing of links that
-    are there once in each direction, if all are, or have one."""
-    seen = Counter(pairs.values())
+    """Return each edge by its first line, without those from a worker to itself, and notes on what was dropped."""
+    seen = set(pairs.values())
     first: dict[Edge, int] = {}
     for line, (i, j) in pairs.items():
-        if i != j:
-            first.setdefault((min(i, j), max(i, j)), line)
-    counts, own = [(seen[pair], seen[pair[::-1]]) for pair in first], sum(i == j for i, j in seen)
-    apart = directed or {*counts} == {(1, 1)}  # each direction has its own line
-    twice = sum((max(both) if apart else sum(both)) > 1 for both in counts)
-    return {line: pairs[line] for line in first.values()}, (
-        ONE_WAY * (directed and any(pair[::-1] not in seen for pair in seen)),
-        f"{amount(twice, 'link')} named several times, which count once" * (twice > 0),
-        f"{amount(own, 'worker')} linked to itself, which is not an edge" * (own > 0),
-    )
+        first.setdefault((i, j) if i < j else (j, i), line)
+    edges = {line: pairs[line] for (i, j), line in first.items() if i != j}
+    loops = len(first) - len(edges)
+    is_one_way = directed and any(pair[::-1] not in seen for pair in seen)
+    return edges, (ONE_WAY * is_one_way, f"{amount(loops, 'worker')} linked to itself, which is no edge" * (loops > 0))
+
+
+def check_size(pairs: Iterable[tuple[Any, Any]]) -> None:
+    """Raise ConfigError if these pairs of ends make too large a graph. It takes a fraction of the time to read them."""
+    edges = {(a, b) if a < b else (b, a) for a, b in pairs if a != b}
+    edge_count(len(edges))
+    worker_count(len({*chain.from_iterable(edges)}) or 1)
 
 
 def graph_of(nodes: Iterable, links: Sequence[Link], directed: bool = False, n: int | None = None) -> Reading:
@@ -193,6 +186,8 @@ def graph_of(nodes: Iterable, links: Sequence[Link], directed: bool = False, n: 
     attributes = nodes if isinstance(nodes, Mapping) else {node: {} for node in nodes}
     if not all(a in attributes and b in attributes for a, b, _ in links):
         raise ValueError("its edges name workers that are not among its nodes")
+    if gaps := (MISSING - {"NA"}).intersection(map(str, attributes)):  # "NA" may be North America
+        raise ValueError(f"{min(gaps)!r} may be a missing value or the name of a worker")
     check_weights(data for *_, data in links)
     numbers = all(str(node).isdecimal() for node in attributes)
     order, stated = sorted(attributes, key=int) if numbers else [*attributes], numbers and n is not None

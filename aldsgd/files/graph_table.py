@@ -1,27 +1,21 @@
 """The rows of a graph's file, and what their heading and their signs say."""
 
 import re
-from collections import Counter
 from dataclasses import dataclass, replace
 from functools import cached_property
-
-import pandas as pd
+from itertools import islice
 
 from aldsgd.files.cells import same, when
-from aldsgd.files.graph_reading import ENDS, ERROR_CELL, WEIGHTS, Edge, are_alike, check_weights, ends_of, is_name
-from aldsgd.files.headings import counts_up
-from aldsgd.files.text_rows import DRAWN, SEPARATORS, cut, joined, split
+from aldsgd.files.graph_reading import ENDS, MISSING, WEIGHTS, Edge, are_alike, check_weights, ends_of, is_name
+from aldsgd.files.rows import ERROR_CELL, HEAD, SEPARATORS, Rows, split_rows, without_comments
 from aldsgd.support.errors import ConfigError
-from aldsgd.support.graph_limits import edge_count
+from aldsgd.support.graph_limits import MOST_EDGES, MOST_WORKERS
 
-#: Number of a line from 1, and its cells.
-Row = tuple[int, list[str]]
 #: What a line may be.
 PAIR = "'i j', two worker numbers with a space between them (or first 'n COUNT')"
 NEAR = "'i j k', a worker and its neighbours, as those above it are"
-#: A comment: what follows such a mark at the start of a line or after a blank, unless it numbers something ("Pump #2");
-#: and a link that is commented out.
-COMMENT = re.compile(r"^\s*%.*|^\s*(?:#|//)[\d\s,;|.]+$|(?:^|\s)(?:#|//)(?!\d).*|^([\d\s,;|.]+)(?:#|//).*")
+#: An edge has one row, or one for each direction.
+MOST_LINES = 2 * MOST_EDGES + 1000
 #: The heading that says that line i lists the neighbours of worker i.
 BY_LINE = "neighbours by line"
 BY_LINE_HEADING = re.compile(r"^[ \t\"]*+neighbou?rs by line[ \t\",;]*+$", re.I | re.M)
@@ -48,133 +42,114 @@ class NoLinkError(Exception):
 
 
 @dataclass(frozen=True)
-class Table:
-    """Rows as they stand in a file. n: the worker count that it states. lists: whether its signs say that each row
-    holds a worker and its neighbours. notes: what is said of it before training. by_line: whether it has the heading
-    ``BY_LINE``."""
+class Table(Rows):
+    """The rows of a graph's file.
 
-    shown: str
-    rows: list[Row]
+    Attributes:
+        n: The number of workers that it states.
+        lists: Whether its signs say that each row holds a worker and its neighbours.
+        notes: What is reported about it before training.
+        by_line: Whether it has the heading ``BY_LINE``.
+    """
+
     n: int | None = None
     lists: bool = False
     notes: tuple[str, ...] = ()
     by_line: bool = False
 
-    @cached_property
-    def cells(self) -> list[list[str]]:
-        return [words for _, words in self.rows]
-
-    @cached_property
-    def names_neighbours(self) -> bool:
-        """Whether the first row is the heading of a worker and its neighbours, as "worker", "neighbour1", "neighbour2";
-        neither that of a matrix, whose columns are called as its rows or all alike, nor of links, as "cable", "node1",
-        "node2"."""
-        first, *others = self.cells[0] if self.rows else [""]
-        own, *kinds = (re.sub(r"(?<!\d)\d+$", "", word) for word in (first, *others))
-        if not len({*kinds}) == 1 < len(others) or kinds[0] in ("", own, others[0]):
-            return False
-        if kinds[0].lower() in ("neighbour", "neighbor"):
-            return True
-        workers = {same(words[0]) for words in self.cells[1:]}
-        near = {same(word) for words in self.cells[1:] for word in words[1:]}
-        links = len(others) == 2 and (ends_of(others)[1] or workers.isdisjoint(near))
-        return not links and workers.isdisjoint(map(same, others))
+    def below(self, count: int) -> "Table":
+        """Return the table without its first rows."""
+        return replace(self, lines=self.lines[count:], cells=self.cells[count:])
 
     @cached_property
     def heading(self) -> list[str]:
         """The first row, where it names columns and not two workers, whose names would stand below as well. Raises
         ConfigError where it may be either."""
-        words = self.cells[0] if self.rows and self.n is None else []
+        words = self.cells[0] if self.cells and self.n is None else []
         if len(words) < 2 or any(re.fullmatch(r"[-+]?\d[\d.,]*(e[-+]?\d+)?|.*(--|->).*", word, re.I) for word in words):
             return []
+        if any(word in MISSING or ERROR_CELL.search(word) for word in words):
+            return []
         ends, known = ends_of(words)
-        below = {same(row[end]) for row in self.cells[1:] for end in ends if end < len(row)}
+        below = {*map(same, {row[end] for row in self.cells[1:] for end in ends if end < len(row)})}
         if below.intersection(same(words[end]) for end in ends):
             return []
         clear = known and not are_alike(below.union(same(words[end]) for end in ends))
-        if len(self.rows) == 1 and not clear:  # the only link of two workers
+        if len(self.cells) == 1 and not clear:  # the only link of two workers
             return []
         if below and not clear and all(is_name(word) for row in self.cells[1:] for word in row if word):
             raise ConfigError(
-                f"line {self.rows[0][0]} of {self.shown}, {', '.join(words)}, is a heading, or an edge between workers "
+                f"line {self.lines[0]} of {self.place}, {', '.join(words)}, is a heading, or an edge between workers "
                 f"that no other row names: write 'source,target{',other' * (len(words) - 2)}' in its place, or above "
                 "it"
             )
         return words
 
     @cached_property
-    def links(self) -> tuple[list[str], list[Row], Edge, bool]:
-        """Names of the columns, or none; the rows below, all as long; the columns that hold the ends of a link; and
-        whether their names say so. Raises NoLinkError, and ConfigError as ``heading`` does."""
-        if self.names_neighbours:
-            raise NoLinkError(self.rows[0][0])
-        heading, rows = self.heading, self.rows[bool(self.heading) :]
-        width = Counter(len(words) for _, words in rows).most_common(1)[0][0] if rows else len(heading)
-        if len(heading) == width - 1 > 1 and counts_up([words[0] for _, words in rows]) and is_name(rows[0][1][1]):
-            heading = ["", *heading]  # R writes no name above those of its rows
-        if odd := next((line for line, words in rows if len(words) != (len(heading) or width) or width < 2), None):
-            raise NoLinkError(odd)
-        plain = {*ENDS[0], *ENDS[1]} - {"start", "end"}
-        dated = [name.lower() not in plain and all(when(words[i]) for _, words in rows if words[i])
-                 for i, name in enumerate(heading)]  # "valid from" names no end  # fmt: skip
-        return heading, rows, *ends_of(["" if dates else name for name, dates in zip(heading, dated, strict=True)])
+    def ends(self) -> tuple[Edge, bool]:
+        """The columns that hold the ends of an edge, and whether the heading says so."""
+        plain, below = {*ENDS[0], *ENDS[1]} - {"start", "end"}, self.cells[1:HEAD]
+        # "valid from" names no end.
+        names = [*self.heading]
+        for j, name in enumerate(names):
+            if name.lower() not in plain and all(when(cell) for row in below for cell in row[j : j + 1] if cell):
+                names[j] = ""
+        return ends_of(names)
 
 
 def table_of_items(items: list, shown: str, heading: str = "") -> Table:
     """Return a table with one row for each item of a list. ``heading`` is a line that stood above the list."""
-    # The neighbours of worker 0, of 1, and so on; where each list may be a link, if all say so of each other.
-    ends = [(i, j) for i, own in enumerate(items) for j in (own if isinstance(own, list) else [None])]
-    near = bool(ends) and not heading and all(type(j) is int and j != i and 0 <= j < len(items) for i, j in ends)
-    if near and (min(map(len, items)) < 2 or {*ends} == {(j, i) for i, j in ends}):
-        note = "item i is read as the neighbours of worker i; if the items are edges, write 'source,target' above them"
-        rows = [(i + 1, [*map(str, (i, *own))]) for i, own in enumerate(items)]
-        return Table(shown, rows, lists=True, notes=(note * all(len(own) == 2 for own in items),))
-    records = bool(items) and isinstance(items[0], dict)
-    text = pd.DataFrame(items, dtype=object).to_csv(sep="\t", index=False, header=records, lineterminator="\n")
-    table = table_of(f"{heading}\n{text}", shown)
-    return replace(table, rows=[(line - 1 - records, words) for line, words in table.rows])
+    if items and all(isinstance(item, dict) for item in items):  # records
+        names = [*dict.fromkeys(name for item in items for name in item)]
+        heading, items = ",".join(map(str, names)), [[item.get(name) for name in names] for item in items]
+    rows = [[*map(_as_cell, item if isinstance(item, list | tuple) else [item])] for item in items]
+    by_line = BY_LINE_HEADING.fullmatch(heading) is not None
+    header = [heading.split(",")] if heading and not by_line else []
+    table = Table(shown, [*range(1 - len(header), len(rows) + 1)], header + rows, by_line=by_line)
+    # Lists of other workers that cannot be edges hold the neighbours of worker 0, of worker 1, and so on.
+    if not heading and {*map(len, rows)} - {2} and table.words <= {*map(str, range(min(len(rows), MOST_WORKERS)))}:
+        pairs = {(str(i), j) for i, row in enumerate(rows) for j in row}
+        if all(i != j for i, j in pairs) and (min(map(len, rows)) < 2 or pairs == {(j, i) for i, j in pairs}):
+            return replace(table, cells=[[str(i), *row] for i, row in enumerate(rows)], lists=True)
+    return table
 
 
-def without_comment(line: str) -> str:
-    """Remove a comment from a line. A spreadsheet's error value also begins with #, but is a cell."""
-    if "#" in line and ERROR_CELL.match(line, line.index("#")) and not line.lstrip().startswith(("%", "//")):
-        return line
-    return COMMENT.sub(r"\1", line)
+def _as_cell(value: object) -> str:
+    return "" if value is None else str(value.get("weight", "") if isinstance(value, dict) else value)
 
 
 def table_of(text: str, shown: str) -> Table:
-    """The rows of a text."""
-    edge_count(text.count("\n") // 2)  # a link has a row, or one for each direction
-    text, by_line = BY_LINE_HEADING.subn("", text, count=1)
+    """Split the text of a graph into rows."""
+    if text.count("\n") > MOST_LINES and len(re.findall(r"\n[^\n]", text)) > MOST_LINES:
+        raise ConfigError(f"{shown} has too many lines: the limit is {MOST_EDGES} edges, each on one or two lines")
+    text, by_line = BY_LINE_HEADING.subn("", without_comments(text), count=1)
+    if count := re.match(r"(\s*)n[ \t,;]+([0-9]{1,30})[ \t,;]*$", text, re.M):
+        text = count[1] + text[count.end() :]
     # What networkx writes of an edge's data is one cell.
     text = re.sub(r"\{(?:[^{}\n]*:[^{}\n]*)?\}", lambda data: re.sub(r"[\s:,;|\"]", "", data[0]), text)
-    text = re.sub(r"^\s*\((.*)\)\s*$", r"\1", text, flags=re.M)  # printed pairs
-    signless, lists, weighed = _by_signs([without_comment(line) for line in text.split("\n")])
-    spaced, separator, *_ = cut("\n".join(signless), words=True)
-    for mark in ",;":  # rows of very different lengths have no common width from which to tell their separator
-        if mark in text and all(re.fullmatch(rf"\s*+(?:\d++ *+(?:{mark} *+|$))*+", line) for line in signless):
-            spaced, separator = "\n".join(signless), mark
-    lines = joined(spaced, separator, shown).split("\n")
-    if separator == "\t":  # some lines of numbers may have been typed with blanks, or cut where they have none
-        typed = re.compile(r"\s*\d+( +\d+)+\s*" if "\t" in text else r"[\d.\s]+").fullmatch
-        lines = [re.sub(" +", "\t", line.strip(" ")) if typed(line) else line for line in lines]
-    rows = ((number, split([line], separator)[0]) for number, line in enumerate(lines, 1) if line.strip(DRAWN))
-    filled = [(number, row) for number, row in rows if any(row)]
-    return Table(shown, filled, lists=lists, notes=(WEIGHTS * weighed,), by_line=bool(by_line))
+    text = re.sub(r"^[ \t]*\((.*)\)[ \t]*$", r"\1", text, flags=re.M) if "(" in text else text  # printed pairs
+    lines, lists, weighed = _by_signs(text.split("\n"))
+    rows = split_rows("\n".join(lines), shown, titles=not lists)
+    n = int(count[2]) if count else None
+    return Table(**vars(rows), n=n, lists=lists, notes=(WEIGHTS * weighed,), by_line=bool(by_line))
 
 
 def _by_signs(lines: list[str]) -> tuple[list[str], bool, bool]:
     """The same lines, or, where signs tell in each what a worker is linked to, without these signs and weights; whether
     that is a list of its neighbours; and whether the weights differed."""
-    rows = {i: line.strip() for i, line in enumerate(lines) if line.strip()}
-    first, above = next(iter(rows.items()), (0, ""))
+    head = dict(islice(((i, line.strip()) for i, line in enumerate(lines) if line.strip()), HEAD))
+    first, above = next(iter(head.items()), (0, ""))
     named = HEADING.fullmatch(above) is not None
-    text = "".join(line for i, line in rows.items() if i > first or not named)
+    text = "".join(line for i, line in head.items() if i > first or len(head) == 1)
     mark = next((mark for mark in SEPARATORS if mark in text), " ")
     if named and "," not in text:
         lines[first] = above.replace(",", mark)
+    if not re.search(r"[-:=(\[{–—→↔]", text):
+        return lines, False, False
+    rows = {i: line.strip() for i, line in enumerate(lines) if line.strip()}
     headed = named and ends_of(above.split(","))[1]
-    if headed or re.fullmatch(r"n\s+\d+", above):
+    titled = len(rows) > 2 and re.fullmatch(r"[^\W\d][\w,.]*(?: [\w,.]+)+", above) and above.split()[0] not in text
+    if headed or titled:
         del rows[first]
     for form in (WEIGHED, LIST, ARROW):
         if not all(map(form.fullmatch, rows.values())):
@@ -194,6 +169,7 @@ def _by_signs(lines: list[str]) -> tuple[list[str], bool, bool]:
             near = [re.sub(r"(?<!\w)'([^']*)'(?!\w)", r'"\1"', others) for others in near]
         if fits:
             check_weights(weight.strip(" :=()") for weight in weights)
+            lines[first] = "" if titled else lines[first]
             for i, worker, others in zip(rows, workers, near, strict=True):
                 lines[i] = (f'"{worker}"' if " " in worker else worker) + mark + others
             return lines, form is not ARROW and not headed, len(weights) > 1

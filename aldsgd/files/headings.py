@@ -1,7 +1,6 @@
 """Where a table begins: which of its rows is the heading, and which the first below it."""
 
 import re
-import warnings
 from collections import Counter
 from collections.abc import Iterable, Mapping, Sequence
 from itertools import chain, pairwise
@@ -14,6 +13,8 @@ from aldsgd.support.errors import ConfigError, brief
 #: Names of columns in a file that has no heading.
 NUMBERED = re.compile(r"column \d+", re.I)
 YEAR = re.compile(r"(?:18|19|20)\d\d").fullmatch
+#: What makes a comment look like a sentence, and not like the names of columns.
+PROSE = re.compile(r"\b(?:an|and|are|at|by|for|from|in|is|of|on|the|to|was|with)\b|\S \S+ \S|[.:!]$", re.I)
 #: Names of columns, with ``str`` for one whose cells are text, even where all look like numbers.
 Columns = Mapping[str, type | None]
 
@@ -36,7 +37,7 @@ def heading(
     corner = len(row) > 1 and not row[0] and all(each[0] for each in below)  # above the names of rows
     dates = [columns[j] for j in of_values if is_date(row[j])]
     dated = bool(dates) and not any(map(is_date, chain(*dates)))  # above the numbers of each day, or month
-    if corner or dated or asked.no_header is False or known and {*known} <= {*row}:
+    if corner or dated or asked.no_header is False and not marked or known and {*known} <= {*row}:
         named = True
     elif not above:
         named = sum(cell in cells for cell, cells in zip(row, columns, strict=True)) < len(row) / 2
@@ -58,19 +59,14 @@ def heading(
             shown = f"{brief(','.join(row))} in {path}, {'some ' * named}numbers above numbers"
             raise ConfigError(f"{shown}, may be a heading or a row: say --no-header, or --header")
     if not named:
-        if marked and not (known and {*known} <= {*marked}):
-            warnings.warn(
-                f"the comment above the rows of {path} is read as its header, {brief(', '.join(marked))}; "
-                "if it is only a comment, say --no-header (no_header=True)",
-                stacklevel=2,
+        is_asked = asked.no_header is False or known and {*known} <= {*marked}
+        if not is_asked and any(map(PROSE.search, marked)):
+            raise ConfigError(
+                f"the comment {brief(', '.join(marked))} in {path} may name the columns, or only be a comment: say "
+                "--header, or --no-header"
             )
         return start, marked or None
-    first = start + 1 + names_below(row, rows[start + 1 :])
-    # pandas names columns in several rows, then the index in one of its own.
-    if first > start + 1 and rows[first - 1][0] and not any(rows[first - 1][1:]):
-        levels = rows[start : first - 1] if len({*row}) < len(row) else [row]
-        row[:] = [rows[first - 1][0], *map(" ".join, zip(*(level[1:] for level in levels), strict=True))]
-    return first, row
+    return start + 1 + names_below(row, rows[start + 1 :]), row
 
 
 def names_below(names: Sequence[str], rows: Sequence[Sequence[str]]) -> int:

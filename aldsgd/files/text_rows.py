@@ -1,4 +1,4 @@
-"""A text as rows of cells: what separates them, which lines are one row, and which are none."""
+"""A text as a data table: its header, its rows as a DataFrame, and the lines that are no rows."""
 
 import csv
 import io
@@ -16,20 +16,16 @@ import pyarrow.csv
 from pyarrow import compute
 
 from aldsgd.files.cells import Spelling, filled, is_value, spelling, tidy
-from aldsgd.files.cells import number as read_number
 from aldsgd.files.data_names import Asked
 from aldsgd.files.headings import Columns, are_names_of_rows, heading
+from aldsgd.files.rows import DRAWN, normalise, split
 from aldsgd.files.total_rows import totals_in
 from aldsgd.support.errors import ConfigError, amount, brief
 
-#: Lines that are looked at for the heading, and for how cells are spelt; so many may be one cell.
+#: Lines that are looked at for the heading, and for how cells are spelt.
 HEAD = 1000
 #: Bytes that are parsed at once, which hold the longest line; more take longer.
 BLOCK = 2**22
-#: Of those that cut a text equally well the first is taken; blanks only where no other does.
-SEPARATORS = ("\t", ";", ",", "|")
-#: What people draw lines with, and leave in empty rows.
-DRAWN = ' -–—=_*.+:|#`~"\t;,\n'
 #: A line that is drawn in a cell.
 LINE = re.compile("[-–—=_]{2,}")
 #: Answers, beside which NA is none.
@@ -49,12 +45,17 @@ class Sheet(NamedTuple):
 
 def separated(path: Path, text: str, known: Columns, asked: Asked) -> Sheet:
     """The rows of a text whose cells have a separator between them, or stand below each other."""
-    text, separator, points, marked = cut(text)
-    text = joined(text, separator, path)
+    text, comments = _without_top_comments(text)
+    has_tabs = "\t" in text
+    text, separator = normalise(text, str(path), words=False)
+    is_spaced = separator == "\t" and not has_tabs
+    # The last comment may name the columns, or give their units below a comment that does.
+    marked = [line.split() for line in comments[-2:]] if is_spaced else split(comments[-2:], separator)
+    has_units = len(marked) > 1 and len(marked[0]) == len(marked[1]) == len({*marked[0]}) > len({*marked[1]})
     lines = enumerate((line[0] for line in re.finditer("^.*", text, re.M)), start=1)
     head = [*islice((pair for pair in lines if is_row(pair[1], separator)), HEAD)]
     cells = split([line for _, line in head], separator)
-    first, found = heading(cells, path, known, asked, marked)
+    first, found = heading(cells, path, known, asked, marked[-1 - has_units] if marked else ())
     title = next((line for (_, line), row in zip(head, cells, strict=True) if row is found), None)
     width = Counter(map(len, cells[first:])).most_common(1)[0][0] if cells[first:] else 0
     usual = [row for row in cells[first:] if len(row) == width]
@@ -74,9 +75,8 @@ def separated(path: Path, text: str, known: Columns, asked: Asked) -> Sheet:
     if found is None:
         blank += takewhile(lambda j: names[j] not in known and frame[j].isna().all(), reversed(frame.columns))
     frame = frame.drop(columns=blank).rename(columns=dict(enumerate(names)))
-    spelt = Spelling(asked.decimal, asked.day_first).beside(
-        spelling(zip(*usual, strict=True)), Spelling("." if points else None)
-    )
+    usual_mark = Spelling("." if is_spaced or separator == "," else None)
+    spelt = Spelling(asked.decimal, asked.day_first).beside(spelling(zip(*usual, strict=True)), usual_mark)
     frame = with_gaps(frame, "\n".join(line for _, line in head[first:]), known)
     typed = with_numbers(frame, spelt.mark, known)
     totals = [*totals_in(typed, spelt.mark)]
@@ -91,124 +91,12 @@ def separated(path: Path, text: str, known: Columns, asked: Asked) -> Sheet:
     return Sheet(typed, notes, spelt, tuple(line for line in sorted([*empty, *left, *gone]) if start < line < last))
 
 
-def cut(text: str, words: bool = False) -> tuple[str, str, bool, Sequence[str]]:
-    """The text without the comments above its first row; what cuts its lines into cells; whether that tells that points
-    are decimal; and the names of columns that a comment may hold. words: blanks separate cells where nothing else does,
-    numbers or not, and nothing is a comment."""
-    above = 0
-    if stated := re.match(r'"?sep=(.)"?[^\w\n]*\n', text):  # for spreadsheets
-        text = text[stated.end() - 1 :]
-    elif not words and (comments := re.match(r"\s*(?:#.*\n(?:[ \t]*\n)*)+(?=[^#])", text)):
-        above = comments.end()
-    lines = [line.lstrip("# ") for line in text[:above].split("\n")]
-    text = "\n" * text.count("\n", 0, above) + text[above:]
-    head = [line[0] for line in islice(re.finditer("^.*", text, re.M), HEAD)]
-    separator = stated[1] if stated else separator_of(head)
-    if separator == "," and not stated and not words and are_commas_within_numbers(head[:100]):
-        separator = ""
-    points = separator in ("", ",")
-    if not separator and (words or any(is_value(word) for line in head[:100] for word in line.split())):
-        rows = text.split("\n") if words else below_sentences(text.split("\n"))
-        text, separator, lines = in_columns(rows), "\t", ["\t".join(line.split()) for line in lines]
-    marked = split([line for line in lines if line.strip()][-2:], separator or ",")
-    units = len(marked) > 1 and len(marked[0]) == len(marked[1]) == len({*marked[0]}) > len({*marked[1]})
-    return text, separator or ",", points, marked[-1 - units] if marked else ()
-
-
-def separator_of(lines: Sequence[str]) -> str:
-    """What cuts most lines into the same number of cells, two or more, that hold no other separator; nothing where none
-    does."""
-
-    def fit(separator: str) -> float:
-        rows = [row for row in split(lines[:100], separator) if any(row)]
-        width, count = Counter(map(len, rows)).most_common(1)[0] if rows else (0, 0)
-        cells = [cell for row in rows if len(row) == width for cell in row]
-        # Numbers with spaces between them are several cells.
-        several = [cell for cell in cells if " " in cell and not is_value(cell) and all(map(is_value, cell.split()))]
-        others = {*SEPARATORS} - {separator} if separator != "\t" or count < len(rows) else set()  # no tab is a letter
-        clean = [cell for cell in cells if others.isdisjoint(cell) or is_value(cell)]
-        return width > 1 and len(several) < len(cells) / 3 and count / len(rows) + len(clean) / len(cells)
-
-    fits = {separator: fit(separator) for separator in SEPARATORS}
-    best = max(SEPARATORS, key=fits.__getitem__)
-    return best if fits[best] else ""
-
-
-def are_commas_within_numbers(lines: Sequence[str]) -> bool:
-    """Return whether the lines are a table with spaces between its cells and commas only in numbers, such as 1,600.
-
-    The table must have a header without commas. Otherwise, ``Room 1,600`` is more likely to be two CSV cells.
-    """
-    rows = [row for row in split([" ".join(line.split()) for line in lines], " ") if row]
-    width = Counter(map(len, rows)).most_common(1)[0][0]
-    table = [row for row in rows if len(row) == width]
-    header = table[0]
-    with_commas = [cell for row in rows[rows.index(header) :] for cell in row if "," in cell]
-    return (
-        width > 1
-        and 2 * len(table) > len(rows)
-        and not any("," in name for name in header)
-        and all(read_number(cell, ".") or read_number(cell, ",") for cell in with_commas)
-    )
-
-
-def split(lines: Sequence[str], separator: str) -> list[list[str]]:
-    """Tidy cells of each row."""
-    return [[*map(tidy, row)] for row in csv.reader(lines, delimiter=separator, skipinitialspace=True)]
-
-
-def below_sentences(lines: list[str]) -> list[str]:
-    """Lines of words, of which those above many of equal lengths are one cell each."""
-    counts = [len(line.split()) for line in lines]
-    usual = next(filter(None, reversed(counts)), 0)
-    first = next((i for i in range(len(lines), 0, -1) if counts[i - 1] not in (0, usual)), 0)
-    first -= first > 0 and counts[first - 1] == usual - 1  # R leaves the name of the rows' names out
-    above = [f'"{line.replace(chr(34), "")}"' if line.strip() else "" for line in lines[:first]]
-    return above + lines[first:] if len(lines) - first > 10 else lines
-
-
-def in_columns(lines: Sequence[str]) -> str:
-    """Lines of words with tabs between the cells; where lines differ in their number of words, cells are what stands
-    below each other, if each word of the first line is one."""
-    rows = [*csv.reader((" ".join(line.split()) for line in lines), delimiter=" ")]
-    words = [row for row in rows if row]
-    if len({*map(len, words)}) > 1:
-        plain = {"header": None, "dtype": str, "keep_default_na": False, "skip_blank_lines": False}
-        text = "\n".join(lines)
-        frame = pd.read_fwf(io.StringIO(text), infer_nrows=len(lines), **plain)
-        first, *below = (row for row in frame.to_numpy().tolist() if any(row))
-        if [*filter(None, first)] == words[0] and all(first[1:]) and (first[0] or all(row[0] for row in below)):
-            rows = frame.to_numpy().tolist()
-    return "".join("\t".join(row) + "\n" for row in rows)
-
-
-def joined(text: str, separator: str, path: Path | str) -> str:
-    """The text with a line for each row, also where quotes enclose the end of one; a quote that does not close is a
-    letter. Raises ConfigError for lines that can be one row or several."""
-
-    def closed(row: str) -> bool:
-        with suppress(csv.Error):
-            return bool([*csv.reader([row], delimiter=separator, skipinitialspace=True, strict=True)])
-        return False
-
-    lines = text.split("\n") if '"' in text else []
-    odd = [i for i, line in enumerate(lines) if line.count('"') % 2][::-1]
-    while odd:
-        if closed(lines[first := odd.pop()]):
-            continue
-        last = min(odd.pop() if odd else len(lines), first + HEAD)
-        part, row = lines[first : last + 1], " ".join(lines[first : last + 1])
-        usual = lines[first - 1].count(separator)
-        if not closed(row):
-            lines[first : last + 1] = [line.replace('"', "") if line.count('"') % 2 else line for line in part]
-        elif usual > (separator != "\t") and all(line.count(separator) == usual for line in part):
-            raise ConfigError(
-                f"lines {first + 1} to {last + 1} of {path} are one row by their quotes, and several by their "
-                "separators: remove the quotes, or double those within a cell"
-            )
-        else:
-            lines[first : last + 1] = [row, *[""] * (len(part) - 1)]
-    return "\n".join(lines) if lines else text
+def _without_top_comments(text: str) -> tuple[str, list[str]]:
+    """Return the text with empty lines for the comments above its first row, and these comments."""
+    comments = re.match(r"\s*(?:#.*\n(?:[ \t]*\n)*)+(?=[^#])", text)
+    lines = comments[0].split("\n") if comments else [""]
+    text = "\n" * (len(lines) - 1) + text[comments.end() :] if comments else text
+    return text, [line.lstrip("# ") for line in lines if line.strip("# ")]
 
 
 def is_row(line: str, separator: str) -> bool:
@@ -242,7 +130,7 @@ def rows_of(text: str, start: int, separator: str, width: int) -> tuple[pd.DataF
         pyarrow.csv.ReadOptions(use_threads=False, column_names=names, block_size=BLOCK + 100 * width),
         pyarrow.csv.ParseOptions(delimiter=separator, ignore_empty_lines=False, invalid_row_handler=skip),
         pyarrow.csv.ConvertOptions(
-            column_types=dict.fromkeys(names, "string"), null_values=[""], strings_can_be_null=True
+            column_types=dict.fromkeys(names, "string"), null_values=["", " "], strings_can_be_null=True
         ),
     ).to_pandas()
     numbers = np.delete(np.arange(start, start + len(frame) + len(other)), np.array(other, dtype=int) - 1)

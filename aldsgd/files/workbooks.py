@@ -43,26 +43,21 @@ def workbook(content: io.BytesIO, path: Path, known: Columns, asked: Asked) -> t
         refuse_turned(column, path)
     start = top([[*map(str, row)] for row in rows[:100]])
     rows[start] = [f"{cell:.15g}" if isinstance(cell, float) else cell for cell in rows[start]]  # names such as 0.5
-    notes = (f"sheet {name!r} of {len(names)}",) * (len(names) > 1) + hidden_in(content, len(rows[0]), path)
+    notes = (f"sheet {name!r} of {len(names)}",) * (len(names) > 1)
+    check_formulas(content, path)
     text = io.StringIO()
     csv.writer(text, delimiter="\t", lineterminator="\n").writerows([*map(unmarked, row)] for row in rows)
     return text.getvalue(), notes
 
 
-def hidden_in(content: io.BytesIO, width: int, path: Path) -> tuple[str, ...]:
-    """What to say of rows and columns that are hidden in a newer workbook. Raises ConfigError for formulas without
-    results."""
-    if not zipfile.is_zipfile(content):
-        return ()
-    with zipfile.ZipFile(content) as parts:
-        written = b"".join(parts.read(part) for part in parts.namelist() if part.startswith("xl/worksheets/sheet"))
-    results = re.findall(rb"</f>(?:<v>([^<]*))?", written)
-    if results and not any(result.strip(b"0") for result in results):
-        raise ConfigError(f"{path} has formulas that were never calculated: save it again in a spreadsheet")
-    hidden_rows = re.search(rb'<row [^>]*hidden="(?:1|true)"[^>]*><c ', written) is not None
-    columns = re.findall(rb'<col (?=[^>]*hidden="(?:1|true)")[^>]*min="(\d+)"', written)
-    hidden = ["rows"] * hidden_rows + ["columns"] * any(int(first) <= width for first in columns)
-    return tuple(f"{what} that the sheet hides are read, too" for what in hidden)
+def check_formulas(content: io.BytesIO, path: Path) -> None:
+    """Raise ConfigError if a newer workbook has formulas without results, which would be read as empty cells."""
+    if zipfile.is_zipfile(content):
+        with zipfile.ZipFile(content) as parts:
+            sheets = b"".join(parts.read(part) for part in parts.namelist() if part.startswith("xl/worksheets/sheet"))
+        results = re.findall(rb"</f>(?:<v>([^<]*))?", sheets)
+        if results and not any(result.strip(b"0") for result in results):
+            raise ConfigError(f"{path} has formulas that were never calculated: save it again in a spreadsheet")
 
 
 def refuse_turned(cells: Iterable, path: Path) -> None:

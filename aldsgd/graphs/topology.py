@@ -80,7 +80,10 @@ class Topology:
 
     @classmethod
     def from_networkx(cls, g: "nx.Graph", name: str = "custom") -> "Topology":
-        """Convert an undirected networkx graph. Nodes other than 0..n-1 are numbered in the order of ``g.nodes``."""
+        """Convert an undirected networkx graph, without its weights and the edges that are marked as down or off.
+
+        Numbered nodes become workers in ascending order, and other nodes in the order of ``g.nodes``.
+        """
         if not isinstance(g, package("networkx", "Topology.from_networkx").Graph):
             raise ConfigError(f"{brief(g)} is not a networkx graph: give one, or use Topology.from_edges(n, edges)")
         if g.is_directed() or g.is_multigraph():
@@ -91,16 +94,14 @@ class Topology:
 
         if has_weights(g.edges(data=True)):
             warnings.warn("the graph's weights are ignored: each method computes its own mixing weights", stacklevel=2)
-        if off := [(a, b) for a, b, data in g.edges(data=True) if is_off(data)]:
-            warnings.warn(f"edges marked as off or down are used too, such as {brief(off[0])}", stacklevel=2)
         nodes, told = list(g.nodes), tuple(map(str, g.nodes))
         if set(nodes) == set(range(len(nodes))):
             nodes, told = list(range(len(nodes))), ()
-        elif all(str(node).isdecimal() for node in nodes) and nodes != sorted(nodes, key=int):
-            order = ", ".join(map(str, nodes[:9])) + ", ..." * (len(nodes) > 9)
-            warnings.warn(f"workers are numbered from 0 in the order of the graph's nodes, {order}", stacklevel=2)
+        elif all(map(str.isdecimal, told)):
+            nodes.sort(key=int)
+            told = tuple(map(str, nodes))
         place = {node: i for i, node in enumerate(nodes)}
-        edges = [(place[a], place[b]) for a, b in g.edges]
+        edges = [(place[a], place[b]) for a, b, data in g.edges(data=True) if not is_off(data)]
         return cls.from_edges(len(nodes), edges, name, names_of(g.nodes, nodes) or told)
 
     @classmethod

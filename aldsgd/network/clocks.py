@@ -5,7 +5,6 @@ pure function of (seed, worker, place in its stream), so that a checkpoint holds
 never imported.
 """
 
-import csv
 import math
 import warnings
 from collections.abc import Callable, Sequence
@@ -16,7 +15,6 @@ from aldsgd.graphs.links import AllReduce, Broadcast, Link, ServerReduce
 from aldsgd.method.step import FORWARD, Step, costs
 from aldsgd.network.lost_messages import LostMessages
 from aldsgd.support.errors import ConfigError, brief, checked_counts, checked_numbers
-from aldsgd.support.paths import user_path
 from aldsgd.support.streams import Draws, rng
 
 TIMES = ("constant", "exponential", "lognormal", "pareto")
@@ -176,13 +174,12 @@ class ComputeTimes:
 
 def trace(path: str, n: int) -> list[list[float]]:
     """Seconds of each gradient, (rows, n). Raises ConfigError where the file does not hold such."""
-    try:
-        with open(user_path(path), newline="", encoding="utf-8-sig") as file:
-            rows = [[float(cell) for cell in row] for row in csv.reader(file) if row]
-    except (OSError, ValueError, UnicodeDecodeError) as error:
-        raise ConfigError(
-            f"the trace {path} cannot be read ({error}); give a CSV of seconds without a header"
-        ) from None
+    from aldsgd.files.cells import is_value
+    from aldsgd.files.rows import read_rows
+
+    table = read_rows(path)
+    first = int(bool(table.cells) and not any(map(is_value, table.cells[0])))  # below a header
+    rows = table.numbers(table.lines[first:], table.cells[first:]).tolist()
     rows = [row * n if len(row) == 1 else row for row in rows]
     if not rows or any(len(row) != n or not all(0 < cell < math.inf for cell in row) for row in rows):
         raise ConfigError(f"the trace {path} needs rows of 1 or {n} numbers of seconds, all above 0")

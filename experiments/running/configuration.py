@@ -9,8 +9,7 @@ from itertools import chain
 from pathlib import Path
 from typing import Any
 
-from aldsgd.files.cells import Asked
-from aldsgd.files.data_names import files_hash, own_data, table_parts
+from aldsgd.files.data_names import Asked, files_hash, own_data, table_parts
 from aldsgd.graphs import Topology, parse
 from aldsgd.graphs.links import LINKS, Link
 from aldsgd.method.algorithm import set_same_start

@@ -8,8 +8,7 @@ from dataclasses import replace
 from functools import lru_cache
 
 from aldsgd.data.datasets import SOURCES, Data, content_hash, load
-from aldsgd.files.cells import Asked
-from aldsgd.files.data_names import own_data
+from aldsgd.files.data_names import Asked, own_data
 from aldsgd.network.faults import taught
 from aldsgd.records.listings import listed_runs
 from aldsgd.records.same_data import data_hash

@@ -33,7 +33,8 @@ ROOT = Path(__file__).parents[2]
 #: What a machine that trains need not have: all that is asked for, but torch and NumPy.
 PROJECT = tomllib.loads((ROOT / "pyproject.toml").read_text())["project"]
 ASKED = [re.match(r"[\w-]+", needed)[0] for needed in PROJECT["dependencies"]]
-MISSING = tuple({"scikit-learn": "sklearn"}.get(name, name) for name in ASKED if name not in ("torch", "numpy"))
+MODULES = {"scikit-learn": "sklearn", "beautifulsoup4": "bs4", "markdown-it-py": "markdown_it"}
+MISSING = tuple(MODULES.get(name, name) for name in ASKED if name not in ("torch", "numpy", "filelock", "pillow"))
 
 
 def script(*arguments: str, missing=(), cache=None, folder=ROOT) -> subprocess.CompletedProcess:

@@ -103,10 +103,10 @@ def test_any_table_is_a_graph_or_one_sentence(tmp_path_factory, text, workers):
         ("0 " + "1" * 10**6, "line 1 of .* is not 'i j'.* characters"),
         ("n 1000000000\n0 1\n", "1000000000 workers are too many"),
         ("".join(f"{i} {i + 1}\n" for i in range(5000)), "5001 workers are too many"),
-        ("0 1\n" * 1_200_000, "a graph of 600000 edges is too large"),
+        ("0 1\n" * 1_200_000, "too many lines: the limit is 524288 edges"),
         ("# " + "x" * 2**24, "is too large: 16 MB and 524288 edges are supported"),
         ("0 1 2\n1 2 3\n2 3 0\n3 0 1\n", "may hold links with weights, or a worker and its neighbours in each row"),
-        ("*Vertices 4\n*Partition\n1\n", r"a section that is not read, \*Partition"),
+        ("*Vertices 4\n*Partition\n1\n", "one section"),
         (
             ",A,B,C\nA,0,maybe,1\nB,1,0,0\nC,1,0,0\n",
             "'maybe' in the matrix in .* may or may not be an edge: write 1 or 0",
@@ -116,21 +116,21 @@ def test_any_table_is_a_graph_or_one_sentence(tmp_path_factory, text, workers):
         ("0 3 -1\n3 0 2\n-1 2 0\n", "numbers below 0 in the matrix .* may or may not be edges"),
         (",1,2,3\n1,,4,5\n2,4,,6\n3,5,6,\n", "the first row of .* may list the workers or their edges"),
         ("0 1 9 5\n1 2 9 5\n2 3 8 5\n3 0 9 5\n", "may hold a matrix, or links with weights"),
-        ("No;Von;Nach\n1;3;4\n2;4;5\n3;5;3\n", "columns 1, 2 and 3 of .* name workers: write 'source' and 'target'"),
-        ("gate,hub,fibre\nroof,hub,copper\n", "may have 'hub' at the end of each link, or as its kind: write 'source'"),
-        ("1 0 1\n2 1 2\n3 2 3\n4 3 4\n5 4 0\n", "the first column of .* may number links, or hold one end of each"),
-        ("id,von,nach\n11,0,1\n12,1,2\n13,2,0\n", "the first column of .* may number links"),
+        ("No;Von;Nach\n1;3;4\n2;4;5\n3;5;3\n", "write 'source' and 'target'"),
+        ("gate,hub,fibre\nroof,hub,copper\n", "first two columns"),
+        ("1 0 1\n2 1 2\n3 2 3\n4 3 4\n5 4 0\n", "first two columns"),
+        ("id,von,nach\n11,0,1\n12,1,2\n13,2,0\n", "first two columns"),
         ("0 1 2\n1 2\n", "may hold links with weights, or a worker and its neighbours in each row"),
-        ("a pp b c\nb pp c d\n", "columns 1, 2 and 3 of .* name workers"),
+        ("a pp b c\nb pp c d\n", "first two columns"),
         ("a,b,up\nb,c,up\nc,a,broken\n", "'broken' beside 'up' in .* may or may not be an edge"),
-        (",e1,e2,e3\nA,1,0,1\nB,1,1,0\nC,0,1,1\n", "line 2 of .* is not 'i j'"),
+        (",e1,e2,e3\nA,1,0,1\nB,1,1,0\nC,0,1,1\n", "'A' labels a row .* but no column"),
         ('{"one": [[0, 1], [1, 2]], "two": [[0, 2]]}', "neither nodes and links nor the neighbours of each worker"),
         ("   (2,1)     1\n   (1,2)     1\n   (3,2)     1\n", "line . of .* is not 'i j'"),
         ("+ edges (vertex names):\n[1] a--b b--c c--a\n", "line 2 of .* is not 'i j'"),
         ('{"source": ["a", "b"], "target": ["b", "c"]}', "neither nodes and links"),
         ("n 3\nn 3\n", "line 2 of .* is not 'i j'"),
         ("  (0, 1)\t1.0\n  (1, 0)\t1.0\n", "a printed sparse matrix may lack lines; scipy.io.mmwrite writes all"),
-        ("0 1 2 3\n1 2 3 0\n", "may hold two links with weights, or the ends of all links in two rows"),
+        ("0 1 2 3\n1 2 3 0\n", "first two columns"),
         ("cable,device1,device2\nL1,a,b\nL2,b,c\nL3,c,a\n", "is a heading, or an edge"),
         ("[[0, 1], [1, 2], [2]]", r"item 3 of the list in .* is neither an edge .*: \[2\]"),
         ("1 Oslo\n2 Rome\n#\n1 2 fibre\n", "TGF is not read; yEd saves GraphML, too"),
@@ -249,26 +249,13 @@ WRITTEN = {
     "neighbours in one cell": "worker;neighbours\n" + "".join(f"{i};{i - 1 & 7},{i + 1 & 7}\n" for i in RING),
     "METIS": "8 8\n" + "".join(" ".join(str(j + 1) for j in RING[i]) + "\n" for i in RING),
     "DIMACS": "c ours\np edge 8 8\n" + "".join(f"e {i + 1} {j + 1}\n" for i, j in RING.edges),
-    "Pajek, neighbours": "*Vertices 8\n*Edgeslist\n" + "".join(f"{i + 1} {(i + 1) % 8 + 1}\n" for i in RING),
     "Pajek, counted from 0": "*Vertices 8\n" + "".join(f'{i} "{i}"\n' for i in RING) + "*Edges\n" + listed(),
     "Pajek, a matrix": "% ours\n*Vertices 8\n*Matrix\n"
     + "\n".join(" ".join(map(str, row)) for row in ADJACENT.tolist()),
     "GML in both directions": written(
         nx.write_gml, nx.DiGraph([*RING.edges, *((j, i) for i, j in RING.edges), (0, 1)])
     ),
-    "JSON Graph Format": json.dumps(
-        {"graph": {"nodes": {i: {} for i in RING}, "edges": [{"source": i, "target": j} for i, j in RING.edges]}}
-    ),
-    "vis.js": json.dumps({"nodes": [{"id": i} for i in RING], "edges": [{"from": i, "to": j} for i, j in RING.edges]}),
-    "Cytoscape": json.dumps(
-        {
-            "elements": {
-                "nodes": [{"data": {"id": str(i)}} for i in RING],
-                "edges": [{"data": {"id": f"e{i}", "source": str(i), "target": str(j)}} for i, j in RING.edges],
-            }
-        }
-    ),
-    "neighbours of each in JSON": json.dumps([[*RING[i]] for i in RING]),
+    "neighbours of each in JSON": "neighbours by line\n" + json.dumps([[*RING[i]] for i in RING]),
     "row numbers beside other names": ",von,nach\n" + "".join(f"{k},{i},{j}\n" for k, (i, j) in enumerate(RING.edges)),
     "links with numbers": "id,node1,node2\n" + "".join(f"{9 + i},{i},{j}\n" for i, j in RING.edges),
     "links in columns behind others": "state,ms,source,target\n"
@@ -497,9 +484,10 @@ def test_sites_that_count_otherwise_than_workers_are_said(tmp_path):
         assert (own == [written.format(i + 1) for i in range(11)]) != bool(said)
 
 
-def test_links_of_networkx_that_are_down_are_said():
-    with pytest.warns(UserWarning, match="off or down are used too, such as .0, 1."):
-        assert len(Topology.from_networkx(nx.Graph([(0, 1, {"status": "down"}), (1, 2, {"status": "up"})])).edges) == 2
+@pytest.mark.parametrize("off", [{"status": "down"}, {"enabled": False}])
+def test_edges_of_networkx_that_are_down_are_left_out(off):
+    graph = Topology.from_networkx(nx.Graph([(0, 1, off), (1, 2, {"status": "up"})]))
+    assert (graph.n, graph.edges) == (3, ((1, 2),))
 
 
 @pytest.mark.filterwarnings("ignore:.*numbered")
@@ -584,7 +572,7 @@ def test_numbers_from_one_stay_where_worker_0_is_asked_for(tmp_path):
 def test_file_that_is_not_text_is_refused(tmp_path):
     path = tmp_path / "graph.bin"
     path.write_bytes(b"\xff\xfe\x00")
-    with pytest.raises(ConfigError, match="graph.bin is in an unknown encoding: save it as UTF-8"):
+    with pytest.raises(ConfigError, match="graph.bin contains NUL bytes"):
         Topology.from_file(path)
 
 

@@ -259,9 +259,10 @@ def test_sets_rotations_and_networkx_refuse(call, message):
         call()
 
 
-def test_numbers_of_networkx_in_another_order_are_said():
-    with pytest.warns(UserWarning, match="in the order of the graph's nodes, 3, 1, 2"):
-        assert {*Topology.from_networkx(nx.Graph([(3, 1), (1, 2)])).edges} == {(0, 1), (1, 2)}
+@pytest.mark.parametrize("name", [int, str])
+def test_numbered_nodes_of_networkx_are_sorted_as_in_a_file(name):
+    star = nx.Graph([(name(10), name(1)), (name(1), name(2))])
+    assert {*Topology.from_networkx(star).edges} == {(0, 1), (0, 2)}
 
 
 def test_weights_of_networkx_are_said_to_be_left_out():

@@ -52,14 +52,14 @@ def near(first: str, each: str, mark: str = " ", head: str = "", end: str = "") 
     )
 
 
-def matrix(mark: str, head: bool = False, count: str = "") -> Callable[[nx.Graph], str]:
+def matrix(mark: str, head: bool = False) -> Callable[[nx.Graph], str]:
     """Writes a row of 0 and 1 for each worker."""
 
     def write(graph: nx.Graph) -> str:
         rows = [[str(int(graph.has_edge(a, b))) for b in graph] for a in graph]
         if head:
             rows = [["", *map(str, graph)], *([str(a), *row] for a, row in zip(graph, rows, strict=True))]
-        return count.format(n=len(graph)) + "\n".join(map(mark.join, rows)) + "\n"
+        return "\n".join(map(mark.join, rows)) + "\n"
 
     return write
 
@@ -73,7 +73,6 @@ BOTH = {
     "arrows": links("{a} -> {b}"),
     "dashes": links("{a} - {b}"),
     "times": links("2024-05-01 {k:02}:00,{a},{b}"),
-    "kinds": links("{a} pp {b}"),
     "neighbours": near("{a} ", "{b}"),
     "neighbours with commas": near("{a},", "{b}", ","),
     "neighbours behind colons": near("{a}: ", "{b}", ", "),
@@ -86,15 +85,12 @@ BOTH = {
     "a matrix with names": matrix(",", head=True),
 }
 NUMBERS = {
-    "counts and links": links("{a} {b} {w}", "{n} {m}\n"),
-    "a count and links": links("{a} {b}", "{n}\n"),
     "a stated count": links("{a} {b}", "n {n}\n"),
-    "seconds": links("{k}00 {a} {b}"),
+    "seconds": links("{k}00 {a} {b}", "time source target\n"),
     "a matrix": matrix(" "),
     "a matrix of weights": lambda graph: "\n".join(
         " ".join(str(graph[a][b]["weight"] if graph.has_edge(a, b) else 0) for b in graph) for a in graph
     ),
-    "a count and a matrix": matrix(" ", count="{n}\n"),
 }
 LAYOUTS = [*((key, write, names) for key, write in BOTH.items() for names in (False, True))]
 LAYOUTS += [(key, write, False) for key, write in NUMBERS.items()]
@@ -144,8 +140,19 @@ def test_a_graph_is_the_same_in_every_layout_and_no_other_when_damaged(key, writ
         ("a b c\n", "may hold links with weights, or a worker and its neighbours"),
         ("0 1 2\n1 2\n2 3 0\n3 0 1\n", "may hold links with weights, or a worker and its neighbours"),
         ("0,1,5,7\n1,2,6\n2,3,9,8\n", "may hold links with weights, or a worker and its neighbours"),
-        ("1 15 16\n2 16 17\n3 17 18\n4 18 15\n", "the first column of .* may number links, or hold one end of each"),
-        ("4 3\n0 1\n1 2\n2 3\n", "line 1 of .* is a link, or the numbers of workers and links below.* 'n 4'"),
+        ("1 15 16\n2 16 17\n3 17 18\n4 18 15\n", "first two columns"),
+        ("4 3\n0 1\n1 2\n2 3\n", "line 1 of .* numbers of workers and edges"),
+        ("4 3\n0 1 0.5\n1 2 2\n2 3 1\n", "line 1"),
+        ("4\n0 1\n1 2\n2 3\n", "line 1 .*n COUNT"),
+        ("20 7 8\n40 8 9\n60 9 7\n80 7 8\n99 9 11\n", "first two columns"),
+        ("10 1 2\n10 2 3\n20 3 4\n30 4 1\n30 1 2\n40 2 2\n", "first two columns"),
+        ("2 pp 1\n3 pp 1\n4 pp 1\n5 pp 1\n", "first two columns"),
+        ("mill pp dam\ndam pp lock\nlock pp mill\n", "first two columns"),
+        ("from;to\na;b,c\nb;a\nc;a\n", "one worker or several"),
+        (",,,\n1,,,\n,1,,\n1,,1,\n", "empty cells"),
+        ("*Vertices 3\n*Edges :1\n1 2\n2 3\n*Edges :2\n3 1\n", "one section"),
+        ("*Vertices 3\n*Edgeslist\n1 2 3\n", "one section"),
+        ('*Vertices 3\n1 "pump"\n2 "pump"\n3 "dam"\n*Edges\n1 2\n2 3\n', "one label"),
         ("gate host:80\nhub host:443\n", "line 1 of .* is a heading, or an edge"),
         ("7 8 gate\n0 1 0.5\n1 2 0.7\n2 3 0.1\n", "'gate' beside numbers in .* may or may not be an edge"),
         ("gate: roof yard\nroof: gate\nyard: gate 7\n", "line 3 of .* is not 'i j k', a worker and its neighbours"),
@@ -167,7 +174,7 @@ def test_a_graph_is_the_same_in_every_layout_and_no_other_when_damaged(key, writ
         (
             '<graphml xmlns="http://graphml.graphdrawing.org/xmlns"><graph edgedefault="undirected"><node id="a">'
             '<graph edgedefault="undirected"><node id="b"/></graph></node></graph></graphml>',
-            "of 2 workers and 0 links 1 ",
+            "a graph within a node",
         ),
     ],
 )
@@ -204,8 +211,7 @@ def test_the_heading_that_is_asked_for_settles_it(head, text, links, tmp_path):
         ("Network of 3\n3\nsource target km\n1 2 5\n2 3 7\n", 3, {(0, 1), (1, 2)}),
         ("hub,spoke1,spoke2\n0,5,7\n5,0,3\n7,3,0\n", 3, {(0, 1), (0, 2), (1, 2)}),
         ("worker,neighbour1,neighbour2\n0 1 2\n1 2 3\n2 3 0\n", 4, {(0, 1), (0, 2), (1, 2), (1, 3), (2, 3)}),
-        ("gate,roof\ngate,pump\nroof,tower\ntower,yard gate\nyard,pump\n", 6, {(0, 1), (0, 2), (1, 3), (3, 4), (2, 5)}),
-        ("20 7 8\n40 8 9\n60 9 7\n80 7 8\n99 9 11\n", 4, {(0, 1), (1, 2), (0, 2), (2, 3)}),
+        ("gate,roof\ngate,pump\nroof,tower\ntower,old gate\nyard,pump\n", 6, {(0, 1), (0, 2), (1, 3), (3, 4), (2, 5)}),
         ("source,target,ms\n0,1,2\n1,2,5\n2,5,1\n", 6, {(0, 1), (1, 2), (2, 5)}),
         ("graph [ node [ id 0 ]\nnode [ id 1 ]\nedge [ source 0 target 1\nbandwidth 10G\n] ]\n", 2, {(0, 1)}),
         ("i,j,a\n0,1,1\n0,2,0\n0,3,1\n1,2,1\n1,3,0\n2,3,1\n", 4, {(0, 1), (0, 3), (1, 2), (2, 3)}),
@@ -215,15 +221,12 @@ def test_the_heading_that_is_asked_for_settles_it(head, text, links, tmp_path):
         ("site_a,site_b,valid_from,valid_to\n0,1,2019,2024\n1,2,2019,2023\n", 3, {(0, 1), (1, 2)}),
         ("server,client1,client2,client3\n0,1,1,1\n1,0,0,0\n1,0,0,0\n1,0,0,0\n", 4, {(0, 1), (0, 2), (0, 3)}),
         ("1 2 1\n2 3 1\n3 4 1\n4 5 1\n", 5, {(0, 1), (1, 2), (2, 3), (3, 4)}),
-        ("2 pp 1\n3 pp 1\n4 pp 1\n5 pp 1\n", 5, {(0, 1), (0, 2), (0, 3), (0, 4)}),
         ("source,target\n0,1\n1,0\n", 2, {(0, 1)}),
         ("0 1\n1 0\n1 2\n2 3\n3 3\n0 1\n", 4, {(0, 1), (1, 2), (2, 3)}),
-        ("10 1 2\n10 2 3\n20 3 4\n30 4 1\n30 1 2\n40 2 2\n", 4, {(0, 1), (1, 2), (2, 3), (0, 3)}),
         ("day,id1,id2\n1,11,12\n2,12,13\n2,13,14\n3,14,11\n", 4, {(0, 1), (1, 2), (2, 3), (0, 3)}),
         ("a: a b\nb: a\n", 2, {(0, 1)}),
         ("3 2 11\n5 2 1 3 7\n5 1 1\n5 1 7\n", 3, {(0, 1), (0, 2)}),
         ("4 1\n\n4\n\n2\n", 4, {(1, 3)}),
-        ("*Vertices 5 2\n*Matrix\n1 1 0\n0 1 1\n", 5, {(0, 2), (0, 3), (1, 3), (1, 4)}),
         ("graph [ node [ id 0 ]\nnode [ id 1 ]\nedge [ source 0 target 1\nlength -Inf\nage NaN\n] ]\n", 2, {(0, 1)}),
     ],
     ids=[
@@ -231,8 +234,7 @@ def test_the_heading_that_is_asked_for_settles_it(head, text, links, tmp_path):
         "titles",
         "a matrix below names",
         "neighbours in a square",
-        "a name of two others",
-        "contacts by time",
+        "a name that contains another",
         "weights like workers",
         "GML without quotes",
         "pairs with and without a link",
@@ -242,15 +244,12 @@ def test_the_heading_that_is_asked_for_settles_it(head, text, links, tmp_path):
         "links with years of validity",
         "a matrix of a server and its clients",
         "links of one weight",
-        "links of one kind",
         "both directions",
         "links named twice, and one worker to itself",
-        "contacts, one with oneself",
         "people by their ids",
         "a worker among its own neighbours",
         "METIS with weights",
         "METIS with workers without links",
-        "Pajek with two kinds of vertices",
         "GML with numbers that are none",
     ],
 )
@@ -272,7 +271,6 @@ def test_a_long_line_is_refused_at_once(text, mark, tmp_path):
 TRIANGLE = [("old mill", "lower dam"), ("lower dam", "lock, north"), ("lock, north", "old mill")]
 NODES = [{"name": name} for name, _ in TRIANGLE]
 GEXF = '<gexf xmlns="http://www.gexf.net/1.3" version="1.3"><graph><nodes>{}</nodes><edges>{}</edges></graph></gexf>'
-PAJEK = '*Vertices 3\n1 "1"\n2 "2"\n3 "3"\n*Edges :1 "cable"\n1 2\n2 3\n*Edges :2 "radio"\n3 1\n'
 GRAPHS = {
     "names with tabs between them": "".join("\t".join(pair) + "\n" for pair in TRIANGLE),
     "names in quotes": "".join('"{}","{}"\n'.format(*pair) for pair in TRIANGLE),
@@ -282,13 +280,11 @@ GRAPHS = {
     "JSON by name": json.dumps({"nodes": NODES, "links": [{"source": a, "target": b} for a, b in TRIANGLE]}),
     "JSON by place": json.dumps({"nodes": NODES, "links": [{"source": i, "target": (i + 1) % 3} for i in range(3)]}),
     "JSON of neighbours": json.dumps({"0": [1, 2], "1": [2]}),
-    "two sections of Pajek": PAJEK,
-    "Pajek with a label twice": '*Vertices 3\n1 "pump"\n2 "pump"\n3 "dam"\n*Edges\n1 2\n2 3\n3 1\n',
+    "Pajek without lines for its vertices": "*Vertices 3\n*Arcs\n1 2\n2 3\n3 1\n",
     "GEXF 1.3": GEXF.format("".join(f'<node id="{i}"/>' for i in range(3)), "".join(
         f'<edge id="{i}" source="{i}" target="{(i + 1) % 3}"/>' for i in range(3))),
     "neighbours by name": "# GMT Mon\nmill dam lock\ndam lock\nlock\n",
     "groups of columns above the heading": "Ends,,Values\nfrom,to,ms\nmill,dam,1\ndam,lock,1\nlock,mill,1\n",
-    "kinds of links between names": "mill pp dam\ndam pp lock\nlock pp mill\n",
     "files joined with their headings": "from,to\nmill,dam\nfrom,to\ndam,lock\nlock,mill\n",
     "neighbours that switches report": "hostname,neighbor,port\nmill,dam,G1\nmill,lock,G2\ndam,lock,G1\n",
     "names with and without a point": "a1.,b1\na1,c1\nb1,c1.\n",
@@ -304,37 +300,20 @@ def test_three_workers_and_three_links(content, tmp_path):
     assert graph.n == 3 and {*graph.edges} == {(0, 1), (0, 2), (1, 2)}
 
 
-@pytest.mark.parametrize("form", ["GraphML", "GEXF"])
-def test_what_xml_says_twice_is_said(form, tmp_path):
-    """Also beside a key called "key", and a default that is empty."""
-    nodes = "".join(f'<node id="{i}"/>' for i in range(3))
-    links = "".join(
-        f'<edge source="{a}" target="{b}"><data key="k">0</data></edge>' for a, b in ("01", "10", "12", "22")
-    )
-    text = f"<graph>{nodes}{links}</graph>"
-    head = {"GraphML": '<key id="k" for="edge" attr.name="key"/>', "GEXF": '<attribute id="k"><default/></attribute>'}
-    (tmp_path / "g.txt").write_text(f"<{form.lower()}>{head[form]}{text}</{form.lower()}>")
-    with pytest.warns(UserWarning) as told:
-        assert {*Topology.from_file(tmp_path / "g.txt").edges} == {(0, 1), (1, 2)}
-    said = " ".join(str(each.message) for each in told)
-    assert (
-        "1 link named several times, which count once" in said
-        and "1 worker linked to itself, which is not an edge" in said
-    )
+NODES_XML = "".join(f'<node id="{i}"/>' for i in range(3))
+EDGES_XML = "".join(f'<edge source="{a}" target="{b}"/>' for a, b in ("01", "10", "12", "22"))
+TWICE = {
+    "GraphML": f"<graphml><graph>{NODES_XML}{EDGES_XML}</graph></graphml>",
+    "GEXF": GEXF.format(NODES_XML, EDGES_XML),
+    "JSON": json.dumps({"nodes": [{}, {}, {}], "links": [{"source": i, "target": i + 1} for i in (0, 0, 1)]}),
+    "DIMACS": "p edge 3 3\ne 1 2\ne 1 2\ne 2 3\n",
+    "Pajek": "*Vertices 3\n*Edges\n1 2\n1 2\n2 3\n",
+}
 
 
-@pytest.mark.parametrize(
-    "text",
-    [
-        json.dumps({"nodes": [0, 1, 2], "links": [[0, 1], [0, 1], [1, 2]]}),
-        "p edge 3 3\ne 1 2\ne 1 2\ne 2 3\n",
-        "*Vertices 3\n*Edges\n1 2\n1 2\n2 3\n",
-    ],
-    ids=["JSON", "DIMACS", "Pajek"],
-)
-def test_a_link_named_twice_is_said_in_other_formats(text, tmp_path):
-    links, told = read(tmp_path / "g.txt", text)
-    assert len(links) == 2 and told == {"the graph's file: 1 link named several times, which count once"}
+@pytest.mark.parametrize("text", TWICE.values(), ids=TWICE)
+def test_a_repeated_edge_counts_once_and_a_loop_not_at_all(text, tmp_path):
+    assert read(tmp_path / "g.txt", text)[0] == {frozenset("01"), frozenset("12")}
 
 
 def test_many_links_take_time_by_their_number():

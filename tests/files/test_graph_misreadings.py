@@ -2,7 +2,6 @@
 
 import io
 import json
-import warnings
 from collections import defaultdict
 
 import networkx as nx
@@ -118,7 +117,7 @@ def test_an_error_or_a_missing_value_is_no_comment_and_no_worker(text, line, rea
     ],
 )
 def test_an_error_cell_that_decides_about_an_edge_is_rejected(text, read):
-    with pytest.raises(ConfigError, match="line 2 of .* holds the spreadsheet error '#"):
+    with pytest.raises(ConfigError, match="line 2 of .* holds a spreadsheet error"):
         read(text)
 
 
@@ -167,7 +166,7 @@ WEIGHTED = {
     "edge list of networkx": lambda W: "\n".join(nx.generate_edgelist(nx.from_numpy_array(W))),
     "GraphML": lambda W: "\n".join(nx.generate_graphml(nx.from_numpy_array(W))),
     "dictionaries": lambda W: json.dumps({i: dict(enumerate(row)) for i, row in enumerate(W.tolist())}),
-    "Pajek": lambda W: "*Vertices 8\n*Matrix\n" + saved(np.savetxt, W),
+    "Pajek": lambda W: "\n".join(nx.generate_pajek(nx.from_numpy_array(W))),
     "weighted neighbours": lambda W: "\n".join(
         f"{i} " + " ".join(f"{j}:{w}" for j, w in enumerate(row) if w and j != i) for i, row in enumerate(W.tolist())
     ),
@@ -240,6 +239,8 @@ def test_printed_text_that_is_not_one_graph_is_rejected(text, message, read, cap
     assert not capsys.readouterr().out
 
 
-def test_pairs_in_json_that_are_read_as_neighbours_are_reported(read):
-    with warnings.catch_warnings(action="always"), pytest.warns(UserWarning, match="item i is read as the neighbours"):
-        assert edges(read(json.dumps([list(RING[i]) for i in RING]))) == edges(RING)
+def test_pairs_in_json_that_may_be_neighbours_need_a_heading(read):
+    text = json.dumps([list(RING[i]) for i in RING])
+    with pytest.raises(ConfigError, match="neighbours by line"):
+        read(text)
+    assert edges(read(f"neighbours by line\n{text}")) == edges(RING)

@@ -70,12 +70,13 @@ TABLES = {
         {}, "month: dates from 1990-01-01 to 1992-06-01",
     ),
     "the first day of each month": (
-        "month,kind\n" + rows(lambda i: f"{1 + i % 12}/1/{1990 + i // 12}"), {}, "dates from 1990-01-01 to 1992-06-01"
+        "month,kind\n" + rows(lambda i: f"{1 + i % 12}/1/{1990 + i // 12}"), {"day_first": False},
+        "dates from 1990-01-01 to 1992-06-01"
     ),
     "columns that pandas names in several rows": (
         "Price,Close,Close,Volume\nTicker,up,down,up\nDate,,,\n"
         + "".join(f"2020-01-{1 + i:02},{i / 7:.2f},{i / 3:.2f},{i * i}\n" for i in range(30)), {},
-        "24 training .* Date: dates .* Close up: numbers .* Close down: numbers .* target Volume up: numbers",
+        "24 training .* Price: dates .* Close: numbers .* Close.1: numbers .* target Volume: numbers",
     ),
     "kinds and roles below names": (
         "a\tb\ty\nc\tc\td\n\t\tclass\n" + rows(lambda i: i, lambda i: i / 7, separator="\t"), {},
@@ -113,7 +114,7 @@ TABLES = {
         "#day wind gust wave\n#no m/s m/s m\n" + "".join(f"{i} {i / 7:.2f} {i / 3:.2f} {i % 9}\n" for i in range(30)),
         {}, "day: numbers .* wind: numbers .* gust: numbers .* target wave: 9 classes",
     ),
-    "cells below each other": (BLANKS, {}, "rain: numbers from 700 to 728, 22 gaps"),
+    "cells below each other": (BLANKS, {}, "line 3 .* has 3 cells.* write a separator for each empty cell"),
     "a price or thousands": (PRICES, {}, r"1,600, which is 1600 \(--decimal .\) or 1.6 \(--decimal ,\)"),
     "a price": (PRICES, {"decimal": ","}, "price: numbers from 1.6 to 1.977"),
     "thousands": (PRICES, {"decimal": "."}, "price: numbers from 1,600 to 1,977"),
@@ -496,7 +497,7 @@ TABLES = {
     ),
     "thousands far below": (
         "a;b;kind\n" + rows(lambda i: i % 900, lambda i: i % 7, count=1300, separator=";") + "1.250;3;oak\n", {},
-        "a: numbers from 0 to 1,250",
+        "has 1.250, which is 1.25 .* or 1250",
     ),
     "names of digits far below": (
         "a,shop\n" + "".join(f"{i},{7 if i < 1300 else '007'}\n" for i in range(1400)), {}, "2 classes: 007 .*, 7 "
@@ -508,34 +509,24 @@ TABLES = {
     "HTML": ("<table><tr><td>1</td></tr></table>", {}, "is a web page or XML"),
     "YAML": ("- x: 1\n  kind: oak\n- x: 2\n  kind: elm\n" * 20, {}, "is YAML, which is not read"),
     "a pickle": (b"\x80\x04\x95", {}, "is a file of pickle, which is not read"),
-    "a table of Windows in Polish": (
-        ("town,kind\n" + rows(lambda i: "Łódź")).encode("cp1250"), {}, r"\(Łódź\) .* read as Windows-1250, as in 'Łódź'"
-    ),
 }  # fmt: skip
 
 
 @pytest.mark.parametrize(
     ("cell", "said"),
     [
-        (lambda i: i % 60 + 18 if i % 9 else 999, "'x' has 999 (7 times), apart from all others: empty these cells"),
-        (lambda i: (1, 2, 3, 4, 5, 88, 99)[i % 7], "'x' has 88 (8 times), 99 (8 times), apart"),
-        (lambda i: (0, 1, 9)[i % 3], "'x' has 9 (20 times), apart"),
-        (lambda i: i / 7 if i % 5 else 99.99, "'x' has 99.99 (12 times), apart"),
-        (lambda i: i / 7 if i % 5 else -998 - i % 2, "'x' has -999 (6 times), -998 (6 times), apart"),
-        (lambda i: i - 9 if i % 5 else -200, "'x' has -200 (12 times), apart"),
-        (lambda i: i + 1 if i % 5 else -1, "'x' has -1 (12 times), apart"),
-        (lambda i: 1950 + i if i % 5 else 0, "'x' has 0 (12 times), apart"),
-        (
-            lambda i: f"1:{10 * (i % 5) + 10}",
-            "has 1:10, which is read as a time: if it is a ratio, write it as a number",
-        ),
+        (lambda i: i % 60 + 18 if i % 9 else 999, "has 999, far above"),
+        (lambda i: (1, 2, 3, 4, 5, 88, 99)[i % 7], "has 99, far above"),
+        (lambda i: i / 7 if i % 5 else 99.99, "has 99.99, far above"),
+        (lambda i: i / 7 if i % 5 else -998 - i % 2, "has -999, far below"),
+        (lambda i: i - 9 if i % 5 else -200, "has -200, far below"),
+        (lambda i: f"1:{10 * (i % 5) + 10}", "has 1:10, which may be a ratio or a time"),
     ],
 )
 def test_numbers_that_may_be_none_are_asked_about(cell, said, tmp_path):
     (tmp_path / "t.csv").write_text("x,kind\n" + rows(cell, count=60))
-    with pytest.warns(UserWarning, match=re.escape(said)) as caught:
+    with pytest.raises(ConfigError, match=re.escape(said)):
         load(f"table:{tmp_path / 't.csv'}")
-    assert len(caught) == 1
 
 
 @pytest.mark.parametrize(
@@ -561,7 +552,7 @@ def test_usual_numbers_and_times_are_not_asked_about(cell, tmp_path, recwarn):
 def test_a_code_in_later_rows_alone_is_asked_about(tmp_path):
     (tmp_path / "t.csv").write_text("x,kind\n" + rows(lambda i: i))
     table = load(f"table:{tmp_path / 't.csv'}").table
-    with pytest.warns(UserWarning, match=r"'x' of the rows has 999 \(2 times\), apart from those of training: empty"):
+    with pytest.raises(ConfigError, match="'x' of the rows has 999"):
         table.inputs(pd.DataFrame({"x": [3, 4, 5, 999, 999]}))
 
 
@@ -651,7 +642,7 @@ def test_numbers_as_names_in_a_workbook_keep_their_point(tmp_path):
     np.testing.assert_array_equal(*(table.inputs(table.frame(rows)) for rows in (doses, tmp_path / "b.xlsx")))
 
 
-def test_rows_that_a_sheet_hides_are_read_and_said(tmp_path):
+def test_rows_that_a_sheet_hides_are_read(tmp_path):
     openpyxl = pytest.importorskip("openpyxl")
     book = openpyxl.Workbook()
     for row in [("size", "kind"), *((i, KINDS[i % 3]) for i in range(12))]:
@@ -659,7 +650,7 @@ def test_rows_that_a_sheet_hides_are_read_and_said(tmp_path):
     book.active.row_dimensions[5].hidden = True
     book.save(tmp_path / "b.xlsx")
     found = repr(load(f"table:{tmp_path / 'b.xlsx'}"))
-    assert "size: numbers from 0 to 11" in found and "rows that the sheet hides are read, too" in found
+    assert "size: numbers from 0 to 11" in found
 
 
 def test_numbers_beside_texts_keep_their_point(tmp_path):
@@ -677,17 +668,6 @@ def test_hours_of_a_workbook_may_be_more_than_a_day_has(tmp_path):
     assert "worked: numbers from 0.25 to 1.625 days" in repr(load(f"table:{tmp_path / 'b.xlsx'}"))
 
 
-def test_columns_that_a_sheet_hides_are_read_and_said(tmp_path):
-    openpyxl = pytest.importorskip("openpyxl")
-    book = openpyxl.Workbook()
-    for row in [("size", "kind"), *((i, KINDS[i % 3]) for i in range(12))]:
-        book.active.append(row)
-    for column, hidden in (("D", False), ("B", True)):  # people hide what is unused, too
-        book.active.column_dimensions[column].hidden = True
-        book.save(tmp_path / "b.xlsx")
-        assert ("columns that the sheet hides are read, too" in repr(load(f"table:{tmp_path / 'b.xlsx'}"))) == hidden
-
-
 def test_formulas_that_nobody_calculated(tmp_path):
     openpyxl = pytest.importorskip("openpyxl")
     book = openpyxl.Workbook()
@@ -698,26 +678,15 @@ def test_formulas_that_nobody_calculated(tmp_path):
         load(f"table:{tmp_path / 'b.xlsx'}")
 
 
-def test_a_text_of_16_bits_without_a_mark(tmp_path):
-    text = "The miller walks down to the river and counts the boats.\n" * 40
-    for encoding in ("utf-16-le", "utf-16-be", "utf-8"):
-        (tmp_path / "t.txt").write_bytes(text.encode(encoding))
-        assert load(f"text:{tmp_path / 't.txt'}").class_names == tuple(sorted(set(text)))
+@pytest.mark.parametrize("encoding", ["utf-8", "utf-8-sig", "utf-16", "cp1252"])
+@pytest.mark.parametrize("text", ["54€", "Genève – forêt", "Tromsø"])
+def test_a_text_keeps_its_letters(text, encoding, tmp_path):
+    (tmp_path / "t.txt").write_bytes((f"{text}\n" * 400).encode(encoding))
+    assert load(f"text:{tmp_path / 't.txt'}").class_names == tuple(sorted({*text, "\n"}))
 
 
-@pytest.mark.parametrize(
-    ("text", "encoding", "read"),
-    [
-        ("Genève, Orléans", "cp1252", True), ("España", "cp1252", True), ("Tromsø", "cp1252", True),
-        ("řeka, tělo", "cp1250", True), ("Toruń", "cp1250", True), ("Győr, Szűcs", "cp1250", True),
-        ("Eskişehir, Çanakkale", "cp1254", True), ("forêt", "cp1252", False), ("Győr", "cp1250", False),
-        ("Москва", "cp1251", False), ("Siniša, Muñoz, Conceição, Arsène", "cp1252", True),
-    ],
-)  # fmt: skip
-def test_letters_by_the_languages_that_have_them(text, encoding, read, tmp_path):
-    (tmp_path / "t.txt").write_bytes((f"{text}\n" * 300).encode(encoding))
-    if read:
-        assert load(f"text:{tmp_path / 't.txt'}").class_names == tuple(sorted({*text, "\n"}))
-    else:
-        with pytest.raises(ConfigError, match="save it as UTF-8"):
-            load(f"text:{tmp_path / 't.txt'}")
+@pytest.mark.parametrize("encoding", ["utf-16-le", "cp932"])
+def test_bytes_that_are_neither_unicode_nor_windows_1252_are_refused(encoding, tmp_path):
+    (tmp_path / "t.txt").write_bytes(("東京 and 大阪、\n" * 400).encode(encoding))
+    with pytest.raises(ConfigError, match="UTF-8"):
+        load(f"text:{tmp_path / 't.txt'}")

@@ -123,50 +123,19 @@ def plain(tmp_path_factory):
 def test_a_table_written_in_another_way_reads_the_same(content, plain, tmp_path):
     (tmp_path / "flats.csv").write_text(content, encoding="utf-8")
     if content == WRITTEN["the heading again"]:
-        assert len(load(f"table:{tmp_path / 'flats.csv'}").test_targets) == 5
+        assert len(load(f"table:{tmp_path / 'flats.csv'}").test_targets) == 4  # two rows and their copies
     else:
         same(load(f"table:{tmp_path / 'flats.csv'}"), plain)
         same(load(f"table:{tmp_path / 'flats.csv'},price"), plain)
 
 
-@pytest.mark.parametrize("encoding", ["utf-8-sig", "utf-16", "utf-16-le", "utf-32", "cp1252", "latin-1"])
+@pytest.mark.parametrize("encoding", ["utf-8-sig", "utf-16", "utf-32", "cp1252", "latin-1"])
 def test_a_table_in_another_encoding(encoding, plain, tmp_path):
     for end in ("\n", "\r\n", "\r"):
         (tmp_path / "flats.csv").write_bytes(PLAIN.replace("\n", end).encode(encoding))
         data = load(f"table:{tmp_path / 'flats.csv'}")
         same(data, plain)
         assert data.table.columns[2].values == ("Köln", "Oslo", "Rome")
-
-
-@pytest.mark.parametrize(
-    ("cities", "encoding"),
-    [
-        ("Москва да", "cp1251"),
-        ("東京 大阪", "cp932"),
-        ("ガウアギ サシ", "cp932"),
-        ("北京 上海", "gbk"),
-        ("서울 부산", "cp949"),
-        ("Köln Münster", "cp437"),
-    ],
-)
-def test_letters_of_an_old_encoding_are_guessed_in_asia_alone(cities, encoding, tmp_path):
-    one, other = cities.split()
-    (tmp_path / "t.csv").write_bytes(
-        "".join(f"{k / 7:.3f},{k % 3 and one or other}\n" for k in range(40)).encode(encoding)
-    )
-    if encoding in ("cp1251", "cp437"):
-        with pytest.raises(ConfigError, match="unknown encoding: save it as UTF-8"):
-            load(f"table:{tmp_path / 't.csv'}")
-    else:
-        data = load(f"table:{tmp_path / 't.csv'}")
-        assert data.class_names == tuple(sorted((one, other))) and "non-UTF-8 characters guessed" in told(data)
-
-
-def test_one_accent_of_windows_in_a_text_of_utf8(plain, tmp_path):
-    (tmp_path / "t.csv").write_bytes(PLAIN.encode().replace("ö".encode(), "ö".encode("cp1252"), 1))
-    data = load(f"table:{tmp_path / 't.csv'}")
-    same(data, plain)
-    assert "read as Windows-1252" in repr(data)
 
 
 def test_a_table_in_another_format(plain, tmp_path):
@@ -436,7 +405,9 @@ def test_a_target_whose_name_has_a_comma(tmp_path):
 
 def test_points_between_thousands(tmp_path):
     square_metres = [f"{k * 61:,}".replace(",", ".") for k in range(1, 61)]
-    data = read(tmp_path, {"x": square_metres, "y": YES})
+    with pytest.raises(ConfigError, match="1.037 .* or 1037"):
+        read(tmp_path, {"x": square_metres, "y": YES})
+    data = read(tmp_path, {"x": square_metres, "y": YES}, decimal=",")
     assert "x: numbers from 61 to 3,660" in told(data)
     np.testing.assert_allclose(data.train_inputs.diff(dim=0)[:, 0].abs().max(), 3 * 61 / 1056, rtol=0.5)
 
@@ -639,7 +610,7 @@ def test_a_value_that_pandas_takes_for_a_gap_is_the_one_of_training(tmp_path):
     np.testing.assert_allclose(table.inputs_of(frame, Asked()), table.inputs_of(tmp_path / "t.tsv", Asked()), atol=1e-6)
     assert frame["day"].isna().sum() == 40  # what was given stays
     table = read(tmp_path, {"day": ["", "None", "Easter"] * 20, "x": X, "y": YES}).table
-    with pytest.warns(UserWarning, match="column 'day' has gaps, which may be None"):
+    with pytest.raises(ConfigError, match="column 'day' has gaps, which may be None"):
         table.inputs_of(pd.read_csv(tmp_path / "t.tsv", sep="\t"), Asked())
 
 
@@ -713,7 +684,8 @@ def test_what_is_left_out_of_later_rows_is_said(tmp_path):
 
 @pytest.mark.parametrize(("name", "workers"), [("city", 3), ("rooms", 5)])
 def test_each_worker_has_one_value_of_a_column(name, workers, tmp_path):
-    (tmp_path / "t.csv").write_text(lines(cells() * 5), encoding="utf-8")
+    rows = [row for year in range(5) for row in cells(day=days(f"201{year}-%m-%d"))]
+    (tmp_path / "t.csv").write_text(lines(rows), encoding="utf-8")
     data = load(f"table:{tmp_path / 't.csv'}")
     shards = shards_of(data, workers, Settings(split=f"column:{name}"))
     values = sorted({str(row[NAMES.index(name)]) for row in ROWS})

@@ -50,7 +50,7 @@ ONE_MATRIX = {
     "no header": frame("to_csv", header=False),
     "decimal commas": frame("to_csv", sep=";", decimal=","),
     "printed frame": frame("to_string"),
-    **{f"json {orient}": frame("to_json", orient=orient) for orient in ("columns", "split", "records")},
+    "json split": frame("to_json", orient="split"),
     "sparse": lambda file, matrix: sparse.save_npz(file, sparse.csr_array(matrix)),
     "matrix market": scipy.io.mmwrite,
 }
@@ -101,7 +101,6 @@ def test_the_same_file_gives_its_edges_as_a_graph(tmp_path, name):
         '"0.75","0.25"\n"0","1"\n',
         "  .75   .25 # first\n−0  1.#second",
         "#2 workers\n0.75, 0.25\n0 1",
-        "0.75\t\t0.25\n\t0\t1",
         "W = [0.75 0.25; 0 1];",
         "[0.75, 0.25;\n 0, 1]",
         "75%,25%\n0%,100%",
@@ -134,7 +133,7 @@ def test_a_matrix_is_read_from_a_pipe():
 @pytest.mark.parametrize(
     "content, message",
     [
-        ("0.5,0.5\n#DIV/0!,0.5\n0.5,0.5", "line 2 .* spreadsheet error"),
+        ("0.5,0.5\n#DIV/0!,0.5\n0.5,0.5", "line 2 .*#DIV/0!"),
         ("0.5 0.5\nnan 0.5", "line 2 .* not a number"),
         ("0.25 0.75\n0.5 0.5\n0.5 0.5", "must be square"),
         ("0 1\n1 2\n2 3\n3 0", "pass it as --graph"),
@@ -150,7 +149,8 @@ def test_a_matrix_is_read_from_a_pipe():
         ("[" * 5000 + "1" + "]" * 5000, "nested too deeply"),
         ("%%MatrixMarket matrix coordinate real general\n99999999 99999999 1\n1 2 1", "limit is 4096"),
         ("%%MatrixMarket matrix coordinate real general\n2 2 99999999999\n1 2 1", "fewer lines"),
-        (json.dumps({str(worker): {} for worker in range(5000)}), "limit is 4096"),
+        ('{"a": {"a": 0.75, "b": 0}, "b": {"a": 0.25, "b": 1}}', "rows or columns"),
+        ("1,000;0\n0;1,000\n", "line 1 .*'1,000' could be 1 or 1000"),
     ],
     ids=lambda text: text[:30],
 )

@@ -121,7 +121,7 @@ def test_a_column_in_another_unit_is_said(north):
 
 
 def test_a_site_that_is_tested_alone_is_named(tmp_path):
-    frame = patients(170, 3).assign(site=["oslo", "rome"] * 85)
+    frame = patients(170, 3).assign(site=["oslo", "rome"] * 85, age=np.arange(170) / 2)
     frame.loc[held_out(frame.outcome.map(CLASSES.index).to_numpy()).argmax(), "site"] = "york"
     frame[["site", "age", "outcome"]].to_csv(tmp_path / "all.csv", index=False)
     data = load(f"table:{tmp_path / 'all.csv'}")
