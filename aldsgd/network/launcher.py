@@ -1,11 +1,14 @@
 """What a launcher such as ``torchrun`` says to a process in its environment, and how the processes that it has started
 find each other through its key-value store."""
 
+import errno
 import os
 import re
+import socket
 import time
 import uuid
 from collections.abc import Callable
+from datetime import timedelta
 
 import torch
 import torch.distributed as dist
@@ -14,7 +17,9 @@ from aldsgd.network.cluster import adopt_task, current_task, read_number
 from aldsgd.network.patience import Patient, reached
 from aldsgd.support.errors import ConfigError, amount, brief
 from aldsgd.support.graph_limits import is_number
+from aldsgd.support.visible_gpus import VISIBLE
 
+LOOPBACK = "127.0.0.1"
 UNSET = "a launcher such as torchrun sets RANK, WORLD_SIZE and the like; unset them to run in one process"
 MEETING = "{}:{} must be an address of the host of rank 0 that all can reach, and a port that is free there"
 
@@ -41,6 +46,8 @@ def own_device(device: str) -> str:
     if not device.startswith("cuda"):
         return device
     rank, count = launched()[0], torch.cuda.device_count()
+    if os.environ.get(VISIBLE, "").startswith("MIG-"):
+        raise ConfigError("NCCL does not support MIG slices; start one command per slice, without a launcher")
     if has_private_gpus(count):
         return "cuda:0" if device == "cuda" else device
     # Without LOCAL_RANK, assume that the ranks fill one machine after another.
@@ -85,10 +92,34 @@ def launchers_store(timeout: float) -> dist.Store:
     if environment_number("MASTER_PORT", 0) > 65535:
         raise ConfigError(f"MASTER_PORT={os.environ['MASTER_PORT']} in the environment is not a port number: {UNSET}")
     try:
-        return reached(lambda limit: next(dist.rendezvous("env://", timeout=limit))[0], timeout)
+        return reached(_open_store, timeout)
     except (RuntimeError, ValueError) as error:
         place = os.environ.get("MASTER_ADDR"), os.environ.get("MASTER_PORT")
         raise RuntimeError(first_line(error) + f"; {MEETING.format(*place)}" * (None not in place)) from error
+
+
+def on_one_machine() -> bool:
+    """Return whether the environment says that all processes of the job run on this machine."""
+    if (here := read_number("LOCAL_WORLD_SIZE")) is not None:
+        return here == read_number("WORLD_SIZE")
+    # A host's own name may resolve to a loopback address too, although other machines reach it.
+    return os.environ.get("MASTER_ADDR") in ("localhost", LOOPBACK)
+
+
+def _open_store(limit: timedelta) -> dist.Store:
+    """Connect to the job's store. On one machine, rank 0 hosts it on the loopback address, unless torchrun has one."""
+    port = environment_number("MASTER_PORT", 0)
+    if not (port and on_one_machine()) or os.environ.get("TORCHELASTIC_USE_AGENT_STORE") == "True":
+        return next(dist.rendezvous("env://", timeout=limit))[0]
+    (rank, size), listening = launched(), None
+    if rank == 0:
+        try:
+            listening = socket.create_server((LOOPBACK, port)).detach()  # torch's own would listen on all interfaces
+        except OSError as error:
+            # The port may belong to an earlier store of this process, which torch shares. It reports any other owner.
+            if error.errno != errno.EADDRINUSE:
+                raise RuntimeError(f"cannot listen at port {port} ({error.strerror})") from None
+    return dist.TCPStore(LOOPBACK, port, size, rank == 0, limit, multi_tenant=True, master_listen_fd=listening)
 
 
 def meet(

@@ -22,8 +22,8 @@ import torch
 import torch.distributed as dist
 
 from aldsgd.graphs.groups import join_first
-from aldsgd.network.interfaces import Route, choose, outward, route
-from aldsgd.network.launcher import first_line, in_words, launched, launchers_store, meet, own_device
+from aldsgd.network.interfaces import INTERFACE, Route, choose, loopback_interface, outward, route
+from aldsgd.network.launcher import first_line, in_words, launched, launchers_store, meet, on_one_machine, own_device
 from aldsgd.network.patience import Patient, limit_of
 from aldsgd.network.watchdog import Watchdog
 from aldsgd.support.errors import ConfigError, amount, difference
@@ -146,23 +146,8 @@ class World:
         """
         if self.size == 1:
             return
-        # A key beside the numbered texts, so that an older version, which skips this comparison, can be recognised.
-        prefix, own = f"source/{self._texts}", dict[str, str]()
-
-        def tell() -> None:
-            own.update(digests())
-            with self.names(lambda: ALL):
-                self._store.set(
-                    f"{prefix}/{self.rank}", json.dumps([socket.gethostname(), own if self.rank == 0 else {}])
-                )
-
-        self.together(tell)
-        with self.names(lambda: ALL):
-            keys = [f"{prefix}/{rank}" for rank in range(self.size)]
-            if not self._store.check(keys):
-                older = in_words([rank for rank, key in enumerate(keys) if not self._store.check([key])])
-                raise ConfigError(f"an older version of this package runs on {older}; install the same on all machines")
-            first_host, first = json.loads(self._store.get(keys[0]))
+        own = self.together(digests)
+        first_host, first = json.loads(self.first(lambda: json.dumps([socket.gethostname(), own])))
 
         def check() -> None:
             if differing := [name for name in own if first.get(name, own[name]) != own[name]]:
@@ -376,8 +361,8 @@ def join(device: str = "cpu", timeout: float = TIMEOUT) -> World:
             If NCCL cannot connect in this time, the process exits with a message: that call cannot be interrupted.
 
     Raises:
-        ConfigError: There are more processes than GPUs, all processes would share one device, the timeout or the
-            environment is invalid, or another process has an older version of this package.
+        ConfigError: There are more processes than GPUs, all processes would share one device, or the timeout or the
+            environment is invalid.
         PeerError: The processes could not connect.
     """
     limit_of(timeout)
@@ -455,14 +440,13 @@ def connected(world: World, device: str) -> World:
         # Only a wait that blocks can fail here, where it can say what it waited for; else NCCL's watchdog aborts.
         os.environ.setdefault("TORCH_NCCL_BLOCKING_WAIT", "1")
     with world.names(world.silent):
-        told = [f"route/{rank}" for rank in range(world.size)]
-        if not world._store.check(told):
-            older = in_words([rank for rank, key in enumerate(told) if not world._store.check([key])])
-            raise ConfigError(f"an older version of this package runs on {older}; install the same on all machines")
-        routes = [Route(*json.loads(world._store.get(key))) for key in told]
+        routes = [Route(*json.loads(world._store.get(f"route/{rank}"))) for rank in range(world.size)]
         if addresses := outward(routes):
             world.hosts = [each.host for each in routes]
             choose(addresses, world.rank)
+        elif on_one_machine() or len(set(routes)) == 1 and routes[0].own:  # or gloo and NCCL listen publicly
+            for variable in (INTERFACE, "NCCL_SOCKET_IFNAME"):
+                os.environ.setdefault(variable, loopback_interface())
     if cuda:
         take_gpu(world, device == "cuda")
     with world.sending(world.silent):

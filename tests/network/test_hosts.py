@@ -15,7 +15,7 @@ from torch.distributed import HashStore
 
 from aldsgd.network.interfaces import INTERFACE, Route, choose, interface, outward, route
 from aldsgd.network.patience import Patient
-from aldsgd.network.world import World, connected
+from aldsgd.network.world import World
 from aldsgd.own_loop import launch
 from aldsgd.own_loop import membership as elastic
 from aldsgd.support.errors import ConfigError
@@ -75,14 +75,6 @@ def test_one_thread_asks_all_questions():
 
     store = Patient(Telling(), 10.0)
     assert store.check([]) is store.check([]) is not threading.current_thread()
-
-
-def test_an_older_version_on_another_machine_is_named(monkeypatch):
-    monkeypatch.setattr(World, "together", lambda self, function: function())
-    world = World(rank=0, size=2, store=HashStore())
-    with pytest.raises(ConfigError, match="older version of this package runs on rank 1; install the same"):
-        connected(world, "cpu")
-    world.rest()
 
 
 def test_a_world_that_was_left_is_forgotten():
