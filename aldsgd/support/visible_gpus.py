@@ -13,15 +13,30 @@ _GPU_NAME = re.compile(r"\+?\d|GPU-|MIG-")
 _DEVICE_FILES = Path("/dev")
 
 
+def ask_nvidia_smi(*options: str) -> str:
+    """Return what nvidia-smi prints, or "" if it is missing or fails."""
+    with suppress(OSError, subprocess.SubprocessError):
+        command = ["nvidia-smi", *options]
+        return subprocess.run(command, capture_output=True, text=True, errors="replace", timeout=5, check=True).stdout
+    return ""
+
+
 def machine_gpu_count() -> int:
     """Return the number of GPUs to which this process has access, whatever its environment selects."""
     # Containers and Slurm's cgroups take away access to these files. Windows and WSL have only nvidia-smi.
     if files := [file for file in _DEVICE_FILES.glob("nvidia[0-9]*") if file.name.removeprefix("nvidia").isdecimal()]:
         return sum(os.access(file, os.R_OK | os.W_OK) for file in files)
-    with suppress(OSError, subprocess.SubprocessError):
-        listing = subprocess.run(["nvidia-smi", "-L"], capture_output=True, timeout=5, check=True).stdout
-        return len(re.findall(rb"^GPU \d+:", listing, re.MULTILINE))
-    return 0
+    return len(re.findall(r"^GPU \d+:", ask_nvidia_smi("-L"), re.MULTILINE))
+
+
+def mig_slices() -> list[str]:
+    """Return the MIG slices that the environment names, or else those of the GPUs that it selects."""
+    selected = [name.strip() for name in os.environ[VISIBLE].split(",")] if VISIBLE in os.environ else None
+    slices = [name for name in selected or () if name.startswith("MIG-")]
+    for number, about in re.findall(r"^GPU (\d+):(.*(?:\n .*)*)", ask_nvidia_smi("-L"), re.MULTILINE):
+        if selected is None or any(name == number or name.startswith("GPU-") and name in about for name in selected):
+            slices += re.findall(r"UUID: (MIG-[^)]+)", about)
+    return slices
 
 
 def allowed_gpus(count: int) -> list[str]:

@@ -6,7 +6,7 @@ from contextlib import suppress
 from dataclasses import replace
 
 from aldsgd.support.errors import ConfigError, amount, plain
-from aldsgd.support.visible_gpus import VISIBLE, allowed_gpus, machine_gpu_count
+from aldsgd.support.visible_gpus import VISIBLE, allowed_gpus, machine_gpu_count, mig_slices
 from aldsgd.training.signals import signals_as_exceptions
 from experiments.running.estimate import on_gpu
 from experiments.running.options import Execution, launched
@@ -39,6 +39,7 @@ def _choose_gpus(wanted: int | str) -> tuple[str, ...]:
     from aldsgd.support.gpu_build import check_gpu_build, working_gpu_count
 
     count = working_gpu_count(f"--gpus {wanted}")
+    _check_separable(wanted)
     names = allowed_gpus(count)
     if not names:
         raise ConfigError(
@@ -54,6 +55,22 @@ def _choose_gpus(wanted: int | str) -> tuple[str, ...]:
     for index, name in enumerate(names):
         check_gpu_build(f"cuda:{index if VISIBLE in os.environ else name}")
     return tuple(names)
+
+
+def _check_separable(wanted: int | str) -> None:
+    """Raise ConfigError if CUDA_VISIBLE_DEVICES cannot give each process a whole GPU of its own."""
+    import torch
+
+    if torch.version.hip and "HIP_VISIBLE_DEVICES" in os.environ:
+        raise ConfigError(
+            f"--gpus {wanted} cannot be used with HIP_VISIBLE_DEVICES, which would put every run on one GPU; unset it, "
+            f"and name the GPUs in {VISIBLE}, which ROCm reads too"
+        )
+    if wanted != 1 and (slices := mig_slices()) and (len(slices) > 1 or len(allowed_gpus(machine_gpu_count())) > 1):
+        raise ConfigError(
+            f"--gpus {wanted} cannot be used with MIG slices, which NCCL does not support; start one command per "
+            f"slice, as in {VISIBLE}={plain(slices[0])} with --gpus 1"
+        )
 
 
 def _describe_limit() -> str:

@@ -1,6 +1,7 @@
 """Which GPUs a command takes, how it shares them, and what it says about those that cannot work or stay idle."""
 
 import os
+import re
 import subprocess
 import sys
 from functools import partial
@@ -12,7 +13,7 @@ import torch
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from aldsgd import DPSGD, load, train
+from aldsgd import DPSGD, ConfigError, load, train
 from aldsgd.graphs import ring
 from aldsgd.support import visible_gpus
 from aldsgd.support.visible_gpus import VISIBLE, allowed_gpus, machine_gpu_count
@@ -193,6 +194,58 @@ def test_a_gpu_that_cannot_work_is_explained(monkeypatch, tmp_path, error, varia
     set_variables(monkeypatch, variables)
     ended = call(run, option, "--results", tmp_path)
     assert ended.refused and ended.out == "" and all(word in ended.err for word in words)
+
+
+def install_nvidia_smi(monkeypatch, folder, *, capability="8.0", driver="580.1", listing="GPU 0: A100"):
+    answers = f"*compute_cap*) echo {capability};; *driver_version*) echo {driver};; *) echo '{listing}';;"
+    install_gpus(monkeypatch, folder, 0)
+    (folder / "nvidia-smi").write_text(f'#!/bin/sh\ncase "$1" in {answers} esac')
+    (folder / "nvidia-smi").chmod(0o755)
+
+
+@pytest.mark.parametrize(
+    ("error", "capability", "driver", "builds"),
+    [
+        (TOO_OLD, "9.0", "570.133", ["cu126"]),
+        (TOO_OLD, "12.0", "570.133", ["cu128"]),
+        (RuntimeError("too old (found version 12060)"), "10.0", "560.35", []),
+        (AssertionError("Torch not compiled with CUDA enabled"), "7.0", "580.65", ["cu126"]),
+        (AssertionError("Torch not compiled with CUDA enabled"), "10.0", "570.133", ["cu128"]),
+        (AssertionError("Torch not compiled with CUDA enabled"), "12.0", "580.65", ["cu130"]),
+    ],
+)
+def test_the_advised_build_fits_the_card_and_the_driver(monkeypatch, tmp_path, error, capability, driver, builds):
+    failing_cuda(monkeypatch, error)
+    install_nvidia_smi(monkeypatch, tmp_path, capability=capability, driver=driver)
+    with pytest.raises(ConfigError) as raised:
+        with_working_gpus(Execution(gpus="all"))
+    assert re.findall(r"whl/(\w+)", str(raised.value)) == builds
+
+
+@pytest.mark.parametrize(
+    ("visible", "expected"),
+    [(None, None), ("MIG-a,MIG-b", None), ("1", None), ("GPU-y", None), ("MIG-b", ("MIG-b",)), ("0", ("0",))],
+)
+def test_several_mig_slices_are_rejected_instead_of_staying_idle(monkeypatch, tmp_path, visible, expected):
+    slices = "".join(f"\n  MIG 1g.5gb Device {k}: (UUID: MIG-{name})" for k, name in enumerate("ab"))
+    install_nvidia_smi(monkeypatch, tmp_path, listing=f"GPU 0: A100 (UUID: GPU-x)\nGPU 1: A100 (UUID: GPU-y){slices}")
+    working_cuda(monkeypatch, 1)
+    set_variables(monkeypatch, f"{VISIBLE}={visible}" if visible else "")
+    if expected:
+        assert with_working_gpus(Execution(gpus="all")).gpu_names == expected
+    else:
+        with pytest.raises(ConfigError, match="MIG"):
+            with_working_gpus(Execution(gpus="all"))
+
+
+def test_on_rocm_gpus_are_chosen_by_the_variable_that_each_process_gets(monkeypatch):
+    working_cuda(monkeypatch, 2)
+    monkeypatch.setattr(torch.version, "hip", "7.0.0")
+    monkeypatch.setenv(VISIBLE, "2,3")
+    assert with_working_gpus(Execution(gpus="all")).gpu_names == ("2", "3")
+    monkeypatch.setenv("HIP_VISIBLE_DEVICES", "2,3")
+    with pytest.raises(ConfigError, match="HIP_VISIBLE_DEVICES"):
+        with_working_gpus(Execution(gpus="all"))
 
 
 STUDY_SCRIPT = SimpleNamespace(__name__="sparsity", main=partial(run_studies, [sparsity.STUDY], ""))
