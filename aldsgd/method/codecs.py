@@ -5,17 +5,31 @@ from 0 to 2^32 - 1, of those that are random (``uniform``). A row is compressed 
 CHOCO-SGD goes tensor by tensor.
 """
 
+from __future__ import annotations
+
 import math
 from collections.abc import Iterator
 from dataclasses import dataclass, field, replace
 from functools import cache, cached_property
+from importlib import import_module
 from itertools import chain
+from typing import TYPE_CHECKING
 
 import numpy as np
-import torch
-from torch import Tensor
 
-from aldsgd.support.tf32 import full_float32
+if TYPE_CHECKING:
+    import torch
+    from torch import Tensor
+else:
+
+    class _Torch:
+        """Imports torch on first use. Tables build codecs only to count their bytes, and must start quickly."""
+
+        def __getattr__(self, name: str) -> object:
+            return getattr(import_module("torch"), name)
+
+    torch = _Torch()
+
 
 WORD = 2**32
 #: Numbers that stay in a processor's cache, and numbers of a row from which its quantiles are guessed.
@@ -187,6 +201,8 @@ class Cosines:
 
     def dct(self, rows: Tensor) -> Tensor:
         """The orthonormal DCT-II of rows (w, P), block after block."""
+        from aldsgd.support.tf32 import full_float32  # which imports torch
+
         found = []
         for part, (below, h, beside, w), _ in self.blocks.each(rows):
             down, across = (cosines(side, rows.dtype, rows.device) for side in (h, w))
@@ -196,6 +212,8 @@ class Cosines:
 
     def idct(self, rows: Tensor) -> Tensor:
         """The way back of ``dct``."""
+        from aldsgd.support.tf32 import full_float32  # which imports torch
+
         found = []
         for part, (below, h, beside, w), _ in self.blocks.each(rows):
             down, across = (cosines(side, rows.dtype, rows.device) for side in (h, w))
