@@ -1,8 +1,10 @@
 """Check a mixing schedule, and the assumptions of the convergence theory.
 
 The summary says whether the workers are connected, which edges are unused, whether the mean is preserved, and how
-fast the workers reach consensus. A table on AL-DSGD's leaders and on the convergence bound may follow; THEORY.md
-explains it.
+fast the workers reach consensus. A table on AL-DSGD's leaders and on the convergence bound may follow.
+docs/theory_checks.md explains both.
+
+The exit code is 1 if your schedule is not shown to connect the workers and to bring them to consensus.
 
 Without options, this checks the paper's setting: the 100 % graphs A and B, the authors' D-PSGD schedule and the
 coefficients from the authors' README. With --graph or --matrix, the defaults are one graph and standard D-PSGD.
@@ -11,7 +13,7 @@ Examples:
     python -m experiments.check_assumptions
     python -m experiments.check_assumptions --graph paper:100:A --base authors
     python -m experiments.check_assumptions --matrix even.csv --matrix odd.csv --graph ring
-    python -m experiments.check_assumptions --probe my_code:setup --workers 8 --strict
+    python -m experiments.check_assumptions --probe my_code:setup --workers 8
     python -m experiments.check_assumptions --graph one_peer --workers 8
     python -m experiments.check_assumptions --method my_module:MyMethod --graph ring --workers 12
     python -m experiments.check_assumptions --graph paper:100:A --model mlp --dataset digits --lr 0.1
@@ -88,7 +90,7 @@ def build_parser() -> Parser:
         "--probe",
         metavar="MODULE:SETUP",
         help="read the matrices off your own code: setup(rank, workers) runs on each rank, and returns a function "
-        "average(x, step) that uses torch.distributed, or mpi4py if you start this command with mpirun (docs/probe.md)",
+        "average(x, step) that uses torch.distributed, or mpi4py if you start this command with mpirun",
     )
     add("--timeout", type=float, metavar="S", help="seconds without progress after which a probe ends (default: 60)")
     add("--method", metavar="NAME", help="a synchronous method by name, or your own as module:Class")
@@ -192,7 +194,7 @@ def build_parser() -> Parser:
     add(
         "--strict",
         action="store_true",
-        help="exit with code 1 unless the workers are shown to be connected and to reach consensus",
+        help="apply the exit code 1 to the paper's setting too, and not only to a schedule that you choose",
     )
     return parser
 
@@ -278,7 +280,8 @@ def main(_session: Session | None = None, arguments: list[str] | None = None) ->
         _print_text(setting, checks, notes, summary_only=summary_only, with_verdict=not (options or network))
     if figure is not None:
         _draw(setting, checks, figure if isinstance(figure, Path) else None, with_leaders=with_leaders)
-    if strict and not (checks["connected"].holds and checks["base_rate"].holds):
+    is_own_schedule = bool(options.keys() & {"matrix", "method", "graph", "graphs", "base", "alpha", "workers"})
+    if (strict or is_own_schedule) and not (checks["connected"].holds and checks["base_rate"].holds):
         sys.exit(1)
 
 

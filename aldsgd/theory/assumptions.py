@@ -1,6 +1,6 @@
 """Check the assumptions of the convergence theory for one configuration of AL-DSGD.
 
-``python -m experiments.check_assumptions`` prints these checks as a table, and THEORY.md explains them.
+``python -m experiments.check_assumptions`` prints these checks as a table, and docs/theory_checks.md explains them.
 """
 
 import math
@@ -127,6 +127,11 @@ def check_assumptions(setting: Setting | None = None, *, leaders: bool = True, *
         for note in setting.notes:  # the caller has no Setting from which to read them
             warnings.warn(f"assumed: {note}", stacklevel=2)
     results, checks = _check_all(setting, leaders=leaders), {}
+    for number, part in enumerate(setting.parts, start=1):  # the worst part need not be the worst in every respect
+        for key, result in _check_gossip(part).items():
+            if results[key].holds and result.holds is False:
+                results[key] = result._replace(value=f"{result.value} in part {number}")
+                results |= _check_bound(setting, results)
     for key, (assumption, consequence) in ASSUMPTIONS.items():
         value, holds, low, high, method = results.get(key, _undefined("the rows of W do not sum to 1", None))
         value += " (estimate)" if method == "estimate" else ""

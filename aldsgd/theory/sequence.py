@@ -37,11 +37,16 @@ class ProbeResult(NamedTuple):
         fault: Why no matrices describe the code, such as "the averaging has a memory: ...". It is empty if they do.
         is_push_sum: Whether the steps move the mean model, but the workers still converge to it, as in push-sum after
             the division by its weights. None if more steps are needed to see that.
+        parts: One result for each part of the model, if the parts are mixed by different matrices. The other attributes
+            are then those of the worst part.
+        name: Which coordinates of the model this is about; empty for all of them.
     """
 
     matrices: np.ndarray
     fault: str = ""
     is_push_sum: bool | None = False
+    parts: tuple["ProbeResult", ...] = ()
+    name: str = ""
 
 
 class MixingSequence(NamedTuple):

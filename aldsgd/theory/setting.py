@@ -3,7 +3,7 @@
 import numbers
 import os
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from functools import cached_property
 from typing import Any
 
@@ -12,6 +12,7 @@ import numpy as np
 from aldsgd.graphs import Topology, as_graphs, dynamic_set, parse_set
 from aldsgd.graphs.groups import Groups
 from aldsgd.graphs.schedules import Schedule
+from aldsgd.graphs.weights import MOST_WORKERS as MOST_MATCHA_WORKERS
 from aldsgd.method.algorithm import Algorithm
 from aldsgd.support.errors import ConfigError, amount, brief, checked_choice, checked_counts, plain
 from aldsgd.theory.graph_input import (
@@ -41,7 +42,7 @@ from aldsgd.theory.written_weights import clean_weights
 
 #: This limit on the constants of the bound keeps every product within the range of floats.
 LARGEST_CONSTANT = 1e15
-#: The limit on the workers for MATCHA's optimisation, and for the checks that involve leaders.
+#: The limit on the workers for the checks that involve leaders.
 MOST_LED_WORKERS = 256
 BASES = {"dpsgd": "D-PSGD", "authors": "the authors' D-PSGD schedule", "matcha": "MATCHA"}
 #: The methods whose random matrices have a known distribution, so that no sample of their steps is needed.
@@ -119,6 +120,7 @@ class Setting:
         self._check_number("steps", 1, LARGEST_CONSTANT)
         checked_counts(self._given("steps", "graphs", "workers", "period"))
         if self.workers is not None:
+            self._check_matcha_size(self.workers)
             check_worker_count(self.workers)
         checked_choice("base algorithm", self.base_name, BASES)
         checked_choice("order", self.order, ("released", "printed"))
@@ -126,9 +128,15 @@ class Setting:
             checked_choice("force scale", self.force_scale, ("lr", "one"))
             if self.order != "printed":
                 raise ConfigError("the force scale only applies to the printed order: add --order printed")
-        if self.budget is not None and self.base_name != "matcha":
-            raise ConfigError("a budget only applies to MATCHA: add --base matcha")
         self._check_source()
+        if self.budget is not None and self.base_name != "matcha":
+            raise ConfigError(f"a budget only applies to MATCHA: {self._advice_on_budget()}")
+
+    def _advice_on_budget(self) -> str:
+        if self.method == "matcha":
+            return "beside --method-option, write it as --method-option budget=X"
+        has_base = not self._has_sequence and self.method in (None, "aldsgd")
+        return "add --base matcha" if has_base and self.base is None else "leave out --budget"
 
     def _given(self, *names: str) -> dict[str, Any]:
         return {name: getattr(self, name) for name in names if getattr(self, name) is not None}
@@ -142,7 +150,7 @@ class Setting:
         if self.method_options and not isinstance(self.method, str):
             raise ConfigError("--method-option needs a --method by name")
         if self.method not in (None, "aldsgd") and self.base is not None:
-            raise ConfigError("only AL-DSGD has a --base: leave it out, or use --method-option core=NAME")
+            raise ConfigError("only AL-DSGD has a --base: leave it out")
         if self._has_sequence and (self.alpha is not None or self.base_name != "dpsgd"):
             raise ConfigError("these matrices replace alpha and the base algorithm: leave out --alpha and --base")
         if not self._has_sequence and (self._given("period", "zero_below") or self.exact_weights):
@@ -208,11 +216,14 @@ class Setting:
             return parse_set(given[0], count)
         return dynamic_set(graphs[0], count)
 
+    def _check_matcha_size(self, workers: int) -> None:
+        if "matcha" in (self.base_name, self.method) and workers > MOST_MATCHA_WORKERS:
+            raise ConfigError(f"the check of MATCHA needs 2 to {MOST_MATCHA_WORKERS} workers, not {workers}")
+
     def _check_size(self, graphs: int, workers: int) -> None:
+        self._check_matcha_size(workers)
         if workers <= MOST_LED_WORKERS:
             return
-        if self.base_name == "matcha" or self.method == "matcha":
-            raise ConfigError(f"the check of MATCHA needs 2 to {MOST_LED_WORKERS} workers, not {workers}")
         most_graphs = most_steps(workers) // (2 if self.base_name == "authors" else 1)
         if graphs > most_graphs:
             raise ConfigError(f"the check takes up to {most_graphs} rotating graphs of {workers} workers, not {graphs}")
@@ -264,6 +275,11 @@ class Setting:
     def probed(self) -> ProbeResult | None:
         """What a probe observed, if the matrices come from one."""
         return self.matrix if isinstance(self.matrix, ProbeResult) else None
+
+    @cached_property
+    def parts(self) -> list["Setting"]:
+        """A setting for each part of a probed model, if its parts are mixed by different matrices."""
+        return [] if self.probed is None else [replace(self, matrix=part) for part in self.probed.parts]
 
     @property
     def _has_exact_weights(self) -> bool:
@@ -330,7 +346,7 @@ class Setting:
     @cached_property
     def _is_used(self) -> np.ndarray:
         """For each pair i < j, whether either of the two ever gives the other a weight."""
-        used = self.matrices.any(axis=0)
+        used = np.any([setting.matrices.any(axis=0) for setting in self.parts or [self]], axis=0)
         return np.triu(used | used.T, 1)
 
     @cached_property

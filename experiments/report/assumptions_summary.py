@@ -32,6 +32,10 @@ def summarise(setting: Setting, checks: Mapping[str, Check], *, with_leaders: bo
         return answer | dict.fromkeys(
             ("Connected", "Consensus"), "unknown, because no mixing matrix describes the code"
         )
+    parts = [summarise(part, check_assumptions(part, leaders=False)) for part in setting.parts]
+    for number, (part, found) in enumerate(zip(setting.parts, parts, strict=True), start=1):
+        verdicts = (f"{line.lower()}: {found[line]}" for line in ("Connected", "Mean preserved", "Consensus"))
+        answer[f"Part {number}"] = "; ".join([part.matrix.name, *verdicts])
     edges, gap, tau, leaders = (checks[key] for key in ("edges_used", "spectral_gap", "tau", "random_rate"))
     answer |= {
         "Connected": _connected(setting, checks),
@@ -40,6 +44,9 @@ def summarise(setting: Setting, checks: Mapping[str, Check], *, with_leaders: bo
         "Mean preserved": _mean_preserved(setting, checks),
         "Consensus": _consensus(setting, checks),
     }
+    for number, found in enumerate(parts, start=1):
+        if not found["Mean preserved"].startswith("yes"):
+            answer["Mean preserved"] = f"{found['Mean preserved']} (part {number})"
     if edges.holds is None and setting.graph is not None:  # a schedule has no other edges than its own
         del answer["Edges"]
     if gap.holds:
@@ -74,6 +81,13 @@ def _probe(result: ProbeResult) -> str:
     if result.fault:
         return result.fault
     steps, workers, _ = result.matrices.shape
+    if result.parts:
+        worst = [part.name for part in result.parts].index(result.name) + 1
+        return (
+            f"the averaging is linear and has no memory, over {amount(steps, 'step')} on {workers} ranks, but "
+            f"{len(result.parts)} parts of the model have different matrices; the verdict is that of the worst, part "
+            f"{worst}"
+        )
     if np.allclose(result.matrices, np.eye(workers), rtol=0, atol=1e-7):
         return (
             f"the averaging changes nothing in {amount(steps, 'step')}; check that it writes its result back to the "

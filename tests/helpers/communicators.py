@@ -3,9 +3,11 @@
 They send with mpi4py under mpirun, and otherwise with torch.distributed. The number of workers is a power of two.
 """
 
+import ctypes
 import os
+import shutil
 import subprocess
-import sys
+import threading
 import time
 from pathlib import Path
 
@@ -38,13 +40,35 @@ def correct(rank, workers, model):
     assert rank == RANK
     if not USES_MPI:
         dist.init_process_group("nccl")
+        dist.barrier(dist.new_group(backend="nccl"))
     torch.cuda.set_device(rank)
     model.cuda()
     print("a message of the user's code")
 
     def average(model, step):
-        for parameter in model.parameters():
-            parameter.data = (parameter.data.cuda() + swap(parameter.data, step, workers).to("cuda:0")) / 2
+        with torch.cuda.stream(torch.cuda.Stream()):
+            for parameter in model.parameters():
+                parameter.data = (parameter.data.cuda() + swap(parameter.data, step, workers).to("cuda:0")) / 2
+        torch.cuda.current_stream().synchronize()
+
+    return in_a_thread(average)
+
+
+def in_a_thread(average):
+    def start_and_wait(*arguments):
+        thread = threading.Thread(target=average, args=arguments)
+        thread.start()
+        thread.join()
+
+    return start_and_wait
+
+
+def by_layer(rank, workers, model):
+    """The bias always goes to the same peer."""
+
+    def average(model, step):
+        for parameter, dimension in ((model.weight, step), (model.bias, 0)):
+            parameter.data = (parameter.data + swap(parameter.data, dimension, workers)) / 2
 
     return average
 
@@ -100,9 +124,10 @@ def push_sum(rank, workers):
 
 
 def record_processes():
-    """Leave the numbers of this process and of a child of it in the folder that the test names."""
-    child = subprocess.Popen([sys.executable, "-c", "import time; time.sleep(600)"]) if not USES_MPI else None
-    for process in [os.getpid(), *([child.pid] if child else [])]:
+    """Leave the numbers of this process and of two servers that it starts in the folder that the test names."""
+    ways = [] if USES_MPI else [{"start_new_session": True}, {"process_group": 0, "env": {}}]
+    servers = [subprocess.Popen([shutil.which("sleep"), "600"], **way) for way in ways]
+    for process in [os.getpid(), *(server.pid for server in servers)]:
         Path(os.environ["PROCESS_FOLDER"], str(process)).touch()
 
 
@@ -120,6 +145,16 @@ def hanging(rank, workers):
 def failing(rank, workers):
     record_processes()
     return lambda x, step: (x + swap(x, step, workers)) / [2, 2, 2][step if rank == 1 else 0]
+
+
+def failing_in_a_thread(rank, workers):
+    return in_a_thread(failing(rank, workers))
+
+
+def holding_the_lock(rank, workers):
+    """Like an extension module that waits without releasing the interpreter's lock."""
+    record_processes()
+    return lambda x, step: ctypes.PyDLL(None).sleep(600) if (rank, step) == (1, 5) else swap(x, step, workers)
 
 
 def crashing(rank, workers):

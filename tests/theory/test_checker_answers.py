@@ -159,10 +159,10 @@ def test_the_verdict_on_the_paper_comes_first(capsys):
 
 
 @pytest.mark.parametrize("name", ["split", "oscillating", "one_way"])
-def test_strict_fails_unless_all_workers_reach_consensus(files, name):
-    main(arguments=["--matrix", "good.npy", "--strict"])
+def test_the_command_fails_unless_all_workers_reach_consensus(files, name):
+    main(arguments=["--matrix", "good.npy"])
     with pytest.raises(SystemExit, match="1"):
-        main(arguments=["--matrix", f"{name}.npy", "--strict", "--format", "csv"])
+        main(arguments=["--matrix", f"{name}.npy", "--format", "csv"])
 
 
 def test_the_figure_has_the_groups_side_by_side_and_each_kind_of_edge(files, tmp_path):
@@ -172,7 +172,8 @@ def test_the_figure_has_the_groups_side_by_side_and_each_kind_of_edge(files, tmp
     assert "".join(text.get_text() for text in clockwise) == "02461357"
     assert [len(lines.get_segments()) for lines in axes.collections] == [8, 8] and len(axes.patches) == 2
     (tmp_path / "w.csv").write_text(",$x^$,roof\n$x^$,1,0\nroof,0,1\n")
-    main(arguments=["--matrix", "w.csv", "--figure", "groups.svg"])
+    with pytest.raises(SystemExit, match="1"):
+        main(arguments=["--matrix", "w.csv", "--figure", "groups.svg"])
     assert "2 workers in 2 connected groups" in (tmp_path / "groups.svg").read_text(encoding="utf-8")
 
 

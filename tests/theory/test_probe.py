@@ -1,8 +1,8 @@
 """The probe: what it concludes from the results, and real ranks under gloo and under MPI."""
 
 import importlib.util
-import json
 import os
+import pickle
 import re
 import shutil
 import signal
@@ -17,8 +17,8 @@ import pytest
 from aldsgd import ConfigError
 from aldsgd.theory.assumptions import check_assumptions
 from aldsgd.theory.probe import probe
-from aldsgd.theory.probe.vectors import input_vectors, read_matrices
-from aldsgd.theory.sequence import ProbeResult
+from aldsgd.theory.probe.parts import observe
+from aldsgd.theory.probe.vectors import input_vectors
 from aldsgd.theory.setting import Setting
 from experiments.check_assumptions import main
 from experiments.report.assumptions_summary import summarise
@@ -35,7 +35,7 @@ needs_mpi = pytest.mark.skipif(
 
 def simulated(average, steps=40, workers=4):
     """Probe a function of all ranks' vectors, without processes."""
-    return read_matrices(np.array([average(input_vectors(workers, t), t) for t in range(steps)], dtype=np.float32))
+    return observe(lambda inputs: np.array([average(inputs.at(t), t) for t in range(steps)], np.float32), workers)
 
 
 def summary(result):
@@ -43,8 +43,23 @@ def summary(result):
     return summarise(setting, check_assumptions(setting, leaders=False))
 
 
+def hypercube(x, t):
+    return HYPERCUBE[t % 2] @ x
+
+
+def by_part(coordinates, matrix, rest):
+    """Mix some coordinates by a fixed matrix, and the others by the function ``rest``."""
+
+    def average(x, t):
+        result = rest(x, t)
+        result[:, coordinates] = matrix @ x[:, coordinates]
+        return result
+
+    return average
+
+
 def delayed(delay):
-    return lambda x, t: (x + np.roll(input_vectors(4, max(t - delay, 0)), 1, 0)) / 2
+    return lambda x, t: (x + np.roll(input_vectors(4, max(t - delay, 0), x.shape[1]), 1, 0)) / 2
 
 
 @pytest.mark.parametrize(
@@ -55,7 +70,12 @@ def delayed(delay):
         (lambda x, t: x + (np.roll(x, 1, 0) - x).clip(-1, 1) / 2, "not linear"),
         (lambda x, t: HYPERCUBE[0] @ x.astype(np.float16), "not linear"),
         (lambda x, t: HYPERCUBE[0] @ x + np.random.default_rng(t).normal(0, 0.01, x.shape), "not linear"),
-        (lambda x, t: np.hstack([(HYPERCUBE[0] @ x)[:, :-8], x[:, -8:]]), "not linear"),
+        (by_part(np.s_[::2], HYPERCUBE[0], lambda x, t: HYPERCUBE[1] @ x.clip(-1, 1)), "not linear"),
+        (by_part(np.s_[:3], HYPERCUBE[0], hypercube), "too small"),
+        (
+            lambda x, t: np.where(np.random.default_rng(t).random(x.shape[1]) < 0.5, hypercube(x, t), x),
+            "sparsification",
+        ),
         (lambda x, t: x + (np.nan if t == 7 else 0), "not finite"),
     ],
 )
@@ -63,6 +83,30 @@ def test_code_without_a_matrix_gets_its_cause_and_no_verdict(average, cause):
     result = simulated(average)
     assert cause in result.fault
     assert {check.holds for check in check_assumptions(Setting(matrix=result)).values()} == {None}
+
+
+@pytest.mark.parametrize("coordinates", [np.s_[1::2], np.s_[2::3], np.s_[5::16]])
+@pytest.mark.parametrize("matrix, connected", [(np.full((4, 4), 0.25), True), (HYPERCUBE[0], False)])
+def test_each_part_gets_its_matrix_and_the_worst_gives_the_verdict(coordinates, matrix, connected):
+    result = simulated(by_part(coordinates, matrix, hypercube))
+    first, second = result.parts
+    assert np.array_equal(first.matrices, np.tile(HYPERCUBE, (20, 1, 1))) and (second.matrices == matrix).all()
+    checks = check_assumptions(Setting(matrix=result))
+    assert checks["connected"].holds is checks["base_rate"].holds is connected
+
+
+@pytest.mark.parametrize("coordinates", [np.s_[:1], np.s_[-1:], np.s_[8:15]])
+def test_coordinates_that_are_left_out_form_a_part_that_never_mixes(coordinates):
+    result = simulated(by_part(coordinates, np.eye(4), hypercube))
+    assert (result.matrices == np.eye(4)).all() and summary(result)["Connected"].startswith("NO")
+
+
+def test_edges_and_the_mean_are_judged_over_all_parts():
+    biased = np.tile([0.4, 0.2, 0.2, 0.2], (4, 1))
+    setting = Setting(matrix=simulated(by_part(np.s_[::2], biased, lambda x, t: HYPERCUBE[0] @ x)), graph="complete")
+    checks = check_assumptions(setting)
+    assert (checks["connected"].holds, checks["w_columns"].holds, checks["edges_used"].holds) == (False, False, True)
+    assert summarise(setting, checks)["Mean preserved"].startswith("NO")
 
 
 def test_the_weights_are_judged_as_they_are():
@@ -139,6 +183,10 @@ def check_finding(name, result):
         assert answer["Connected"].startswith("NO, there are 2 groups: {0, 1}, {2, 3}; only the first step")
     elif name == "not_writing_back":
         assert "changes nothing" in answer["Probe"] and answer["Consensus"].startswith("NO")
+    elif name == "by_layer":
+        weight, bias = result.parts
+        assert np.array_equal(weight.matrices[:2], HYPERCUBE) and (bias.matrices == HYPERCUBE[0]).all()
+        assert answer["Connected"].startswith("NO, there are 2 groups: {0, 1}, {2, 3}")
     elif name == "push_sum":
         assert result.is_push_sum and not np.allclose(result.matrices.sum(axis=1), 1)
         assert all(answer[line].startswith("yes") for line in ("Connected", "Mean preserved", "Consensus"))
@@ -152,11 +200,11 @@ def read_first_steps(result, steps):
     return simulated(lambda x, t: result.matrices[t] @ x, steps)
 
 
-FINDINGS = ("correct", "disconnecting", "not_writing_back", "stale", "compressing", "push_sum")
+FINDINGS = ("correct", "disconnecting", "not_writing_back", "stale", "compressing", "push_sum", "by_layer")
 
 
 @pytest.mark.long
-@pytest.mark.parametrize("name", FINDINGS)
+@pytest.mark.parametrize("name", ["correct", "push_sum", "by_layer"])  # MPI starts its ranks once for all findings
 def test_findings_with_gloo(name, capfd):
     check_finding(name, probe(f"{CODE}:{name}", 4, steps=64))
     assert capfd.readouterr().out == ""
@@ -166,17 +214,17 @@ def test_findings_with_gloo(name, capfd):
 @needs_mpi
 def test_findings_with_mpi():
     program = f"""
-import json
+import pickle
 from mpi4py import MPI
 from aldsgd.theory.probe import probe
 results = [probe("{CODE}:" + name, steps=64) for name in {FINDINGS}]
 if MPI.COMM_WORLD.rank == 1:
-    print(json.dumps([(result.matrices.tolist(), *result[1:]) for result in results]))
+    print(pickle.dumps(results).hex())
 """
     done = subprocess.run([*MPIRUN, "-n", "4", sys.executable, "-c", program], cwd=ROOT, stdout=subprocess.PIPE)
     assert done.returncode == 0
-    for name, (matrices, *rest) in zip(FINDINGS, json.loads(done.stdout), strict=True):
-        check_finding(name, ProbeResult(np.array(matrices), *rest))
+    for name, result in zip(FINDINGS, pickle.loads(bytes.fromhex(done.stdout.decode())), strict=True):
+        check_finding(name, result)
 
 
 @pytest.fixture
@@ -206,25 +254,36 @@ def processes(tmp_path, monkeypatch):
     [
         ([], "hanging", "hangs at step 2"),
         ([], "failing", "rank 1 failed at step 3"),
-        ([], "crashing", "rank 1 was ended by signal 6"),
+        ([], "crashing", "rank 1 was ended by signal 6.* at step 2"),
+        ([], "holding_the_lock", "rank 1 hangs at step 5"),
+        ([], "failing_in_a_thread", "rank 1 failed at step 3"),
         pytest.param([*MPIRUN, "-n", "2"], "hanging", "hangs at step 2", marks=needs_mpi),
         pytest.param([*MPIRUN, "-n", "2"], "failing", "rank 1 failed at step 3", marks=needs_mpi),
     ],
 )
 def test_a_rank_that_fails_or_hangs_ends_the_command(launcher, name, cause, processes):
-    options = ["--probe", f"{CODE}:{name}", "--workers", "2", "--timeout", "3" if name == "hanging" else "60"]
+    options = ["--probe", f"{CODE}:{name}", "--workers", "2", "--timeout", "3" if "hangs" in cause else "60"]
     done = subprocess.run([*launcher, *CHECK, *options], cwd=ROOT, capture_output=True, text=True, timeout=120)
     (error,) = [line for line in done.stderr.splitlines() if line.startswith("error:")]
-    assert done.returncode == 2 and cause in error and done.stdout == "" and "Traceback" not in done.stderr
-    assert name == "crashing" or "communicators.py, line" in error
+    assert done.returncode == 2 and re.search(cause, error) and done.stdout == "" and "Traceback" not in done.stderr
+    assert "communicators.py, line" in error
     assert processes() == []
+
+
+@pytest.mark.long
+@needs_mpi
+@pytest.mark.parametrize("name, step", [("crashing", 2), ("holding_the_lock", 5)])
+def test_under_mpirun_a_fault_in_compiled_code_leaves_a_traceback_with_the_step(name, step, processes):
+    options = ["--probe", f"{CODE}:{name}", "--timeout", "3"]
+    done = subprocess.run([*MPIRUN, "-n", "2", *CHECK, *options], cwd=ROOT, capture_output=True, text=True, timeout=120)
+    assert done.returncode != 0 and f"rank 1 at step {step}" in done.stderr and processes() == []
 
 
 @pytest.mark.long
 @pytest.mark.parametrize("number", [signal.SIGINT, signal.SIGKILL])
 def test_no_rank_outlives_a_stopped_command(number, processes, tmp_path):
     with subprocess.Popen([*CHECK, "--probe", f"{CODE}:hanging", "--workers", "2"], cwd=ROOT) as command:
-        while len(os.listdir(tmp_path)) < 4 and command.poll() is None:
+        while len(os.listdir(tmp_path)) < 6 and command.poll() is None:
             time.sleep(0.1)
         command.send_signal(number)
     assert command.returncode in (130, -signal.SIGKILL) and processes() == []
@@ -232,8 +291,8 @@ def test_no_rank_outlives_a_stopped_command(number, processes, tmp_path):
 
 @pytest.mark.long
 @needs_mpi
-def test_the_command_under_mpirun_prints_one_verdict_and_fails_if_strict():
-    options = ["--probe", f"{CODE}:disconnecting", "--graph", "ring", "--steps", "16", "--strict"]
+def test_the_command_under_mpirun_prints_one_verdict_and_fails():
+    options = ["--probe", f"{CODE}:disconnecting", "--graph", "ring", "--steps", "16"]
     done = subprocess.run([*MPIRUN, "-n", "4", *CHECK, *options], cwd=ROOT, capture_output=True, text=True, timeout=120)
     assert done.returncode == 1 and done.stdout.count("Connected:") == 1 and "2 of 4 unused: 0-3, 1-2" in done.stdout
 
@@ -250,10 +309,11 @@ def test_code_for_mpi_without_mpirun_is_not_said_to_change_nothing(tmp_path, mon
 
 @pytest.mark.long
 def test_the_first_probe_of_the_guide_prints_what_the_guide_shows(tmp_path, monkeypatch):
-    blocks = re.findall(r"```\w+\n(.*?)```", (ROOT / "docs/probe.md").read_text(encoding="utf-8"), re.DOTALL)
+    page = (ROOT / "docs/theory_checks.md").read_text(encoding="utf-8")
+    blocks = re.findall(r"```\w+\n(.*?)```", page.partition("## Probe your code")[2], re.DOTALL)
     code, line, shown = blocks[:3]
     (tmp_path / "my_code.py").write_text(code)
     monkeypatch.setenv("PYTHONPATH", str(tmp_path))
     monkeypatch.setenv("COLUMNS", "120")
-    done = subprocess.run([sys.executable, *line.split()[1:]], cwd=ROOT, capture_output=True, text=True, check=True)
-    assert done.stdout.startswith(shown)
+    done = subprocess.run([sys.executable, *line.split()[1:]], cwd=ROOT, capture_output=True, text=True)
+    assert done.returncode == 1 and done.stdout.startswith(shown)

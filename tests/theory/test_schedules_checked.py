@@ -238,7 +238,8 @@ class Halves(Algorithm):
     def step(self, t):
         return Step(after=Exchange(Pairs([[(0, 1), (2, 3)]]), Gossip(0.5)))
 """)
-    main(arguments=[*source.split(), "--graph", "ring", "--workers", "4"])
+    with pytest.raises(SystemExit, match="1"):
+        main(arguments=[*source.split(), "--graph", "ring", "--workers", "4"])
     connected, edges = capsys.readouterr().out.splitlines()[:2]
     assert connected.endswith("NO, there are 2 groups: {0, 1}, {2, 3}") and edges.endswith("2 of 4 unused: 0-3, 1-2")
 

@@ -7,17 +7,17 @@
         result = probe("my_code:setup", workers=8)
         print(result.fault or check_assumptions(matrix=result)["connected"].value)
 
-``vectors`` explains the measurement, and docs/probe.md has examples.
+``vectors`` and ``parts`` explain the measurement, and docs/theory_checks.md has examples.
 """
 
-import numpy as np
+from functools import partial
 
 from aldsgd.network.cluster import current_task, under_torchrun
 from aldsgd.support.errors import ConfigError, brief, checked_counts
 from aldsgd.theory.probe.local_ranks import run_locally
 from aldsgd.theory.probe.mpi_ranks import count_mpi_ranks, run_with_mpi
+from aldsgd.theory.probe.parts import observe
 from aldsgd.theory.probe.supervision import Setup
-from aldsgd.theory.probe.vectors import read_matrices
 from aldsgd.theory.sequence import ProbeResult, check_worker_count, most_steps
 
 _DEFAULT_STEPS = 256
@@ -39,6 +39,7 @@ def probe(
         setup: A function ``setup(rank, workers)``, or its name as "module:function". It runs once on each rank, and
             returns ``average(x, step)``, which returns the averaged float32 vector or changes ``x`` in place. If it is
             ``setup(rank, workers, model)``, it gets a small ``nn.Module``, which ``average(model, step)`` changes.
+            If no single matrix explains the results, it runs twice more with a longer vector, to find the parts.
         workers: The number of ranks. Under ``mpirun``, it may be left out.
         steps: The number of steps to record. The default is 256, or as many as the limit on memory allows.
         timeout: The seconds without progress on any rank after which the ranks count as hanging.
@@ -53,13 +54,13 @@ def probe(
         raise ConfigError(f"give the probe's setup function as module:function, not as {brief(setup)}")
     if under_torchrun():
         raise ConfigError("the probe starts its own processes: run it with python instead of torchrun")
-    if current_task() is None:
-        if workers is None:
-            raise ConfigError("give the number of ranks to probe with --workers")
-        statuses = run_locally(setup, workers, _checked_steps(steps, workers), timeout)
-    else:
-        statuses = run_with_mpi(setup, _checked_steps(steps, count_mpi_ranks(workers)), timeout)
-    return read_matrices(np.stack([status.outputs for status in statuses if status.outputs is not None], axis=1))
+    run = run_locally
+    if current_task() is not None:
+        run, workers = run_with_mpi, count_mpi_ranks(workers)
+    elif workers is None:
+        raise ConfigError("give the number of ranks to probe with --workers")
+    steps = _checked_steps(steps, workers)
+    return observe(partial(run, setup, steps=steps, timeout=timeout), workers)
 
 
 def _checked_steps(steps: int | None, workers: int) -> int:

@@ -1,15 +1,19 @@
 """Wait for the ranks of a probe, and name the cause if one fails or they hang."""
 
-from collections.abc import Callable
+import sysconfig
+from collections.abc import Callable, Iterable
+from pathlib import Path
 from typing import Any, NamedTuple
 
 import numpy as np
 
 from aldsgd.graphs.groups import join_first
 from aldsgd.support.errors import ConfigError
+from aldsgd.support.installation import PACKAGE
 
 #: The step of a rank that is still in ``setup``.
 _SETUP = -1
+_LIBRARIES = [PACKAGE, *(Path(sysconfig.get_path(name)) for name in ("stdlib", "purelib", "platlib"))]
 
 Setup = Callable[..., Callable[[Any, int], Any]]
 
@@ -42,7 +46,7 @@ def supervise(poll: Callable[[], tuple[list[Status], float]], timeout: float) ->
         statuses, now = poll()
         if failed := [(status.step, rank) for rank, status in enumerate(statuses) if status.error]:
             rank = min(failed)[1]
-            raise ConfigError(f"rank {rank} failed {_describe_place(statuses[rank])}: {statuses[rank].error}")
+            raise ConfigError(f"rank {rank} failed {describe_place(statuses[rank])}: {statuses[rank].error}")
         if all(status.outputs is not None for status in statuses):
             return statuses
         if (steps := [status.step for status in statuses]) != last_steps:
@@ -51,7 +55,20 @@ def supervise(poll: Callable[[], tuple[list[Status], float]], timeout: float) ->
             raise ConfigError(f"{_describe_hang(statuses)}, and nothing has moved for {timeout:g} s (--timeout)")
 
 
-def _describe_place(status: Status) -> str:
+def stack_outputs(statuses: list[Status]) -> np.ndarray:
+    """Return the results of finished ranks as one array (steps, workers, length)."""
+    return np.stack([status.outputs for status in statuses if status.outputs is not None], axis=1)
+
+
+def users_line(frames: Iterable[tuple[str, object]]) -> str:
+    """Name the first of these (file, line) that belongs neither to an installed library nor to this package."""
+    for file, line in frames:
+        if file.endswith(".py") and not any(map(Path(file).is_relative_to, _LIBRARIES)):
+            return f"{file}, line {line}"
+    return ""
+
+
+def describe_place(status: Status) -> str:
     when = "in setup" if status.step == _SETUP else f"at step {status.step}"
     return f"{when} ({status.place})" if status.place else when
 
@@ -65,5 +82,5 @@ def _describe_hang(statuses: list[Status]) -> str:
     parts = []
     for status, ranks in sorted(waiting.items(), key=lambda item: (item[0].step, len(item[1])))[:3]:
         subject = f"rank {ranks[0]} hangs" if len(ranks) == 1 else f"ranks {join_first(ranks, 8)} hang"
-        parts.append(f"{subject} {_describe_place(status)}")
+        parts.append(f"{subject} {describe_place(status)}")
     return "; ".join(parts)
