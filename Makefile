@@ -75,6 +75,7 @@ lint: $(VENV)/installed
 	$(BIN)/ruff check .
 	$(BIN)/ruff format --check .
 	$(BIN)/mypy --config-file .ci/mypy.toml
+	$(BIN)/python -m experiments.tools.check --certify
 
 format: $(VENV)/installed
 	$(BIN)/ruff check --fix .

@@ -16,8 +16,32 @@ from experiments.study.catalogue import studies_of
 
 ROOT = Path(__file__).resolve().parents[1]
 FOLDERS = ("aldsgd", "baselines", "experiments", "figures")
-#: Rooms of the library, each of which may import from those before it.
-ROOMS = ("records", "data", "network", "workers", "training")
+#: The layers, lowest first. A module belongs to the longest name that it begins with, and may import only from its own
+#: layer and from those above it in this list. Three single files stay in lower folders, where the docs name them.
+LAYERS = [
+    ["aldsgd.support"],
+    ["aldsgd.records"],
+    ["aldsgd.files"],
+    ["aldsgd.data"],
+    ["aldsgd.graphs"],
+    ["aldsgd.method", "aldsgd.graphs.schedules"],
+    ["aldsgd.al_dsgd", "aldsgd.al_dsgd_variants", "aldsgd.al_dsgd_on_one_page"],
+    ["aldsgd.network"],
+    ["aldsgd.workers"],
+    ["aldsgd.training"],
+    ["aldsgd.asynchronous"],
+    ["aldsgd.training.start_run"],
+    ["aldsgd.own_loop"],
+    ["baselines", "aldsgd.baselines"],
+    ["aldsgd.theory", "aldsgd.__main__"],
+    ["experiments.running"],
+    ["experiments.shared"],
+    ["experiments.study"],
+    ["experiments.report"],
+    ["figures"],
+    ["experiments.cli", "experiments.running.script"],
+    ["experiments", "paper_tables", "theory_report"],
+]
 
 
 @cache
@@ -39,7 +63,8 @@ def imports() -> nx.DiGraph:
         elif isinstance(node, ast.Import):
             found = [alias.name for alias in node.names]
         elif isinstance(node, ast.Call) and ast.unparse(node.func).rpartition(".")[2] == "import_module":
-            found = named(node.args[0], known)
+            name = ast.unparse(node.args[0]).replace("{__package__}", module.rpartition(".")[0])
+            found = named(ast.parse(name, mode="eval").body, known)
         graph.add_edges_from((module, name) for name in found if name in known and name != module)
         for child in ast.iter_child_nodes(node):
             visit(module, child)
@@ -67,33 +92,15 @@ def test_no_circle_of_imports():
     assert [sorted(found) for found in nx.strongly_connected_components(graph) if len(found) > 1] == []
 
 
-def test_rooms_import_from_those_before_them():
-    def room(module: str) -> int | None:
-        name = module.removeprefix("aldsgd.").partition(".")[0]
-        return ROOMS.index(name) if module.startswith("aldsgd.") and name in ROOMS else None
-
-    back = [
-        (module, other)
-        for module, other in imports().edges
-        if room(module) is not None and room(other) is not None and room(module) < room(other)
-    ]
-    assert back == []
+def layer_of(module: str) -> int:
+    places = {name: place for place, names in enumerate(LAYERS) for name in names}
+    return places[max((name for name in places if f"{module}.".startswith(f"{name}.")), key=len)]
 
 
-def test_the_library_imports_no_experiment():
-    assert [
-        edge for edge in imports().edges if edge[0].startswith("aldsgd.") and not edge[1].startswith("aldsgd")
-    ] == []
-
-
-def test_the_layers_of_the_experiments_import_in_one_direction():
-    def edges(source, target):
-        return [edge for edge in imports().edges if edge[0].startswith(source) and edge[1].startswith(target)]
-
-    study, running, report, cli = (f"experiments.{name}." for name in ("study", "running", "report", "cli"))
-    assert edges(running, report) == edges(study, (report, cli)) == edges(running, f"{running}script") == []
-    assert {source for source, _ in edges(running, (study, cli))} == {f"{running}script"}
-    assert {target for _, target in edges(study, running)} == {f"{running}configuration"}
+def test_imports_go_one_way():
+    edges = [edge for edge in imports().edges if edge[1] != "aldsgd"]  # which imports nothing until it is asked
+    assert len(edges) > 1000
+    assert [(module, other) for module, other in edges if layer_of(module) < layer_of(other)] == []
 
 
 @pytest.mark.long
