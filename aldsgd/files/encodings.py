@@ -59,7 +59,7 @@ def text_of(content: bytes, path: Path) -> tuple[str, tuple[str, ...]]:
     from bs4 import UnicodeDammit  # only here: training needs torch and NumPy alone
 
     # Latin-1 decodes any bytes, so the library never comes to guess a code page.
-    decoded = UnicodeDammit(content, user_encodings=["utf-8", "cp1252", "latin-1"])
+    decoded = UnicodeDammit(content or b"\n", user_encodings=["utf-8", "cp1252", "latin-1"])
     text, encoding = decoded.unicode_markup or "", decoded.original_encoding
     if any(letter in text for letter in "\0\1\2"):
         raise ConfigError(f"{path} contains NUL bytes, so it is not a text file: name a CSV, or a text in UTF-8")

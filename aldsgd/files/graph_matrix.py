@@ -82,8 +82,8 @@ def labelled(rows: Rows) -> tuple[tuple[str, ...], list[list[str]]]:
             return tuple(labels), [[row[leading + j] for j in order] for row in body]
     if all(len(row) == n + 2 for row in rows.cells) and (_are_names(side) or _are_row_numbers(side)):
         return tuple(side), [row[1:] for row in rows.cells]
-    both, odd = {*top} & {*side[1:]}, {*top[1:]} ^ {*side[1:]}
-    if not top[0] and len(both) > 1 and odd and _are_names([*both]):
+    both, odd = {*top[1:]} & {*side[1:]}, {*top[1:]} ^ {*side[1:]}
+    if len(both) > 1 and odd and _are_names([*both]):
         raise ConfigError(f"the matrix in {rows.place} has {brief(min(odd))} only above or only beside it: remove it")
     return (), rows.cells
 

@@ -75,7 +75,7 @@ def worker_number(word: str) -> int | None:
     """The worker number that a word writes, as a float too; None for anything else."""
     if is_number(word):
         return int(word)
-    written = float(word) if re.fullmatch(r"\d+\.\d*(e[+-]?\d{1,3})?", word, re.I) else 0.5
+    written = float(word) if re.fullmatch(r"\d+(\.\d*)?(e[+-]?\d{1,3})?", word, re.I) else 0.5
     return int(written) if written < 2**53 and written.is_integer() else None
 
 

@@ -7,15 +7,14 @@ other host to itself, and on a host with two networks it may be of the wrong one
 import ipaddress
 import os
 import socket
-import struct
 from collections.abc import Sequence
 from contextlib import suppress
 from typing import NamedTuple
 
+from aldsgd.support.errors import package
+
 #: Where gloo looks for the name of an interface; what users say there counts.
 INTERFACE = "GLOO_SOCKET_IFNAME"
-#: Linux's question for the address of an interface.
-SIOCGIFADDR = 0x8915
 
 
 class Route(NamedTuple):
@@ -64,16 +63,8 @@ def outward(routes: Sequence[Route]) -> list[str]:
 
 def interface(address: str) -> str:
     """The name of the interface that has an IPv4 address; "" where none is found."""
-    with suppress(OSError, ImportError):
-        from fcntl import ioctl
-
-        with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as asked:
-            for _, name in socket.if_nameindex():
-                with suppress(OSError):  # an interface without an address
-                    found = ioctl(asked.fileno(), SIOCGIFADDR, struct.pack("256s", name.encode()[:15]))
-                    if socket.inet_ntoa(found[20:24]) == address:
-                        return name
-    return ""
+    interfaces = package("psutil", "a run on several hosts").net_if_addrs()
+    return next((name for name, addresses in interfaces.items() if address in (own.address for own in addresses)), "")
 
 
 def choose(addresses: Sequence[str], rank: int) -> None:

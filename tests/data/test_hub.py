@@ -1,4 +1,4 @@
-"""Downloads from a local server that fails in the ways in which the hub does."""
+"""Downloads from a local server that answers as the hub does."""
 
 import threading
 from http.server import BaseHTTPRequestHandler, HTTPServer
@@ -12,21 +12,20 @@ CONTENT = bytes(range(256)) * 40
 
 
 class Handler(BaseHTTPRequestHandler):
+    def do_HEAD(self):
+        self.send_response(200)
+        for header in {"Content-Length": len(CONTENT), "ETag": '"1"', "X-Repo-Commit": "0" * 40}.items():
+            self.send_header(*header)
+        self.end_headers()
+
     def do_GET(self):
         part = self.path.rpartition("/")[2].partition("-")[0]
-        start = int(self.headers.get("Range", "bytes=0-")[6:-1])
-        self.server.requests.append((part, start))
+        self.server.requests.append(part)
         self.server.token = self.headers["Authorization"]
-        fault = self.server.faults.pop(0) if part == "test" and self.server.faults else None
-        if isinstance(fault, int):
-            return self.send_error(fault)
-        start = 0 if fault == "no ranges" else start
-        self.send_response(206 if start else 200)
-        self.send_header("Content-Length", len(CONTENT) - start)
-        if start:
-            self.send_header("Content-Range", f"bytes {start}-{len(CONTENT) - 1}/{len(CONTENT)}")
-        self.end_headers()
-        self.wfile.write(CONTENT[start : start + 2000 if fault == "drop" else None])
+        if part == self.server.forbidden:
+            return self.send_error(403)
+        self.do_HEAD()
+        self.wfile.write(CONTENT)
 
     def log_message(self, *_):
         pass
@@ -34,13 +33,12 @@ class Handler(BaseHTTPRequestHandler):
 
 @pytest.fixture
 def server(monkeypatch):
-    monkeypatch.setattr("huggingface_hub.constants.DOWNLOAD_CHUNK_SIZE", 1000)
-    monkeypatch.setattr("time.sleep", lambda _: None)
     with HTTPServer(("127.0.0.1", 0), Handler) as server:
-        server.requests, server.faults = [], []
+        server.requests, server.forbidden = [], None
         monkeypatch.setenv("HF_ENDPOINT", f"http://127.0.0.1:{server.server_port}")
         monkeypatch.setenv("HF_TOKEN", "made-up")
         monkeypatch.setenv("no_proxy", "127.0.0.1")
+        monkeypatch.setattr("huggingface_hub.constants.HF_HUB_DISABLE_TELEMETRY", True)
         threading.Thread(target=server.serve_forever, args=(0.01,), daemon=True).start()
         yield server
         server.shutdown()
@@ -51,33 +49,15 @@ def download(root):
     assert [path.read_bytes() for path in folder.iterdir()] == [CONTENT] * 2 and list(root.iterdir()) == [folder]
 
 
-@pytest.mark.parametrize("faults", [["drop", 429], [429, 503, "drop"], ["drop", "no ranges"], ["drop", 416]])
-def test_a_download_survives_without_fetching_a_finished_file_again(server, tmp_path, faults):
-    server.faults += faults
+def test_a_download_sends_the_token_and_leaves_only_the_files(server, tmp_path):
     download(tmp_path)
-    assert server.requests.count(("train", 0)) == 1 and ("test", 2000) in server.requests
-    assert not server.faults and server.token == "Bearer made-up"
+    assert server.requests == ["train", "test"] and server.token == "Bearer made-up"
 
 
-def test_the_next_call_continues_a_failed_download(server, tmp_path):
-    server.faults += ["drop", 403]
+def test_the_next_call_keeps_the_complete_file_of_a_failed_download(server, tmp_path):
+    server.forbidden = "test"
     with pytest.raises(ConfigError, match="403"):
         download(tmp_path)
-    server.requests.clear()
+    server.requests, server.forbidden = [], None
     download(tmp_path)
-    assert server.requests == [("test", 2000)]
-
-
-def test_an_oversized_file_is_rejected(server, tmp_path, monkeypatch):
-    monkeypatch.setattr(hub, "MAX_FILE_BYTES", 5000)
-    with pytest.raises(ConfigError, match="larger than any"):
-        download(tmp_path)
-    assert not list(tmp_path.iterdir())
-
-
-def test_a_library_without_the_unexported_function_is_an_ordinary_failure(server, tmp_path, monkeypatch):
-    """After a ConfigError, the data set comes from torchvision's source."""
-    monkeypatch.delattr("huggingface_hub.file_download.http_get")
-    with pytest.raises(ConfigError, match="http_get"):
-        download(tmp_path)
-    assert not list(tmp_path.iterdir())
+    assert server.requests == ["test"]

@@ -120,3 +120,14 @@ def test_a_folder_of_later_images_is_read_as_one_of_training(tmp_path):
     (tmp_path / "new" / "3.heic").write_bytes(b"")
     with pytest.raises(ConfigError, match="3.heic is an image of a kind that is not read"):
         decoded(tmp_path / "new", (1, 8, 8))
+
+
+def test_copies_of_an_image_stay_on_one_side(tmp_path):
+    draws = np.random.default_rng(0)
+    for name in ("day", "night"):
+        (tmp_path / name).mkdir()
+        for i, pixels in enumerate([*draws.integers(0, 256, (5, 4, 4), dtype=np.uint8)] * 3):
+            Image.fromarray(pixels).save(tmp_path / name / f"{i}.png")
+    data = load(f"folder:{tmp_path}")
+    trained, tested = ({part.numpy().tobytes() for part in parts} for parts in (data.train_inputs, data.test_inputs))
+    assert (len(trained), len(tested), len(trained | tested), len(data.test_inputs)) == (8, 2, 10, 6)
