@@ -1,6 +1,5 @@
 """Read and write the list of an experiment's runs, which its tables and figures are made of."""
 
-import glob
 import json
 import os
 import re
@@ -74,8 +73,7 @@ def listed_names(root: Path) -> list[str]:
     for folder in (root, root / "experiments"):
         if os.path.isdir(folder) and not permitted(folder, os.R_OK | os.X_OK):
             raise Forbidden(folder)
-    matches = (LISTED.fullmatch(path.name) for path in visible_files(root / "experiments", "*.json*"))
-    return sorted({match[1] for match in matches if match})
+    return sorted(unchanged(_lists_in, root / "experiments") or ())
 
 
 def all_lists(root: Path) -> dict[tuple[str, str], Path]:
@@ -238,12 +236,21 @@ def write_list(root: Path, name: str, preset: str, runs: Sequence[Mapping]) -> P
 def _list_files(root: Path | str, name: str) -> list[Path]:
     """Return an experiment's lists. Of those with one preset, the last one counts."""
     folder = user_path(root) / "experiments"
-    paths = [path for suffix in ("jsonl", "json") for path in folder.glob(f"{glob.escape(name)}.*.{suffix}")]
-    paths = [path for path in (*paths, folder / f"{name}.json") if LISTED.fullmatch(path.name) and os.path.isfile(path)]
+    paths = (unchanged(_lists_in, folder) or {}).get(name, [])
     for path in paths:
         if not permitted(path, os.R_OK):
             raise Forbidden(path)
     return paths
+
+
+def _lists_in(folder: Path) -> dict[str, list[Path]]:
+    found: dict[str, list[Path]] = {}
+    for path in sorted(
+        visible_files(folder, "*.json*"), key=lambda path: (path.suffix == ".json", -len(path.suffixes))
+    ):
+        if (match := LISTED.fullmatch(path.name)) and (match[2] or path.suffix == ".json") and os.path.isfile(path):
+            found.setdefault(match[1], []).append(path)
+    return found
 
 
 def _path_to_write(root: Path | str, name: str, preset: str) -> Path:

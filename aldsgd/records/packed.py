@@ -25,6 +25,7 @@ from aldsgd.support.paths import user_path
 BEFORE, BEHIND = ("label", "condition", "seed"), "key"
 #: Where a line turns from what a list says of a run to its record.
 RECORD = ', "format": '
+KEY_AND_FORMAT = re.compile(r'"key": "(\w+)", "format": (\d+)')
 #: Files that were found to hold other numbers than were recorded.
 ALTERED: set[Path] = set()
 
@@ -52,7 +53,7 @@ def is_entry(entry: object) -> bool:
     """Whether a value that was read from a file names a run of a list."""
     return (
         isinstance(entry, dict)
-        and [type(entry.get(field)) for field in ("label", "seed", "key")] == [str, int, str]
+        and (type(entry.get("label")), type(entry.get("seed")), type(entry.get("key"))) == (str, int, str)
         and isinstance(entry.get("condition"), str | None)
     )
 
@@ -78,27 +79,25 @@ class Log:
     Attributes:
         path: The ``.jsonl`` file.
         rows_path: The ``.csv`` file.
-        listed: The entry on each line of ``path``; empty for a line that cannot be read.
         keys: The runs whose record is in this log.
     """
 
     def __init__(self, path: Path):
         self.path, self.rows_path = path, path.with_suffix(".csv")
-        self.listed: list[dict] = []
-        self._records: dict[str, tuple[dict, str]] = {}
+        self._lines = as_written(path).split("\n")[:-1] if path.exists() else []
         self._runs: dict[str, Run | None] = {}
+        # A command opens every log to find its runs, so a line is parsed only when it is needed.
+        self._records: dict[str, str] = {}
         self.keys = self._records.keys()
-        for line in as_written(path).split("\n")[:-1] if path.exists() else ():
-            head, record, about = line.partition(RECORD)
-            if (number := about.partition(",")[0]).isdecimal():
-                checked_format(path, int(number), FORMAT)
-            try:
-                entry = json.loads(head + "}" if record else head)
-            except (ValueError, RecursionError):
-                entry = None
-            self.listed.append(entry if is_entry(entry) else {})
-            if record and self.listed[-1]:
-                self._records.setdefault(entry["key"], (entry, about))
+        for line in self._lines:
+            if found := KEY_AND_FORMAT.search(line):
+                checked_format(path, int(found[2]), FORMAT)
+                self._records.setdefault(found[1], line)
+
+    @cached_property
+    def listed(self) -> list[dict]:
+        """The entry on each line of the ``.jsonl`` file; empty for a line that cannot be read."""
+        return [*map(_entry_of_line, self._lines)]
 
     @cached_property
     def entries(self) -> list[dict]:
@@ -123,7 +122,7 @@ class Log:
     def run(self, key: str) -> Run | None:
         """Return a complete run, or None if its line or one of its rows is damaged."""
         if key not in self._runs:
-            self._runs[key] = self._read_run(*self._records[key]) if key in self.keys else None
+            self._runs[key] = self._read_run(self._records[key]) if key in self.keys else None
         return self._runs[key]
 
     def rewritten(self, runs: Mapping[str, Run]) -> dict[Path, str]:
@@ -131,15 +130,22 @@ class Log:
         homes = {entry["key"]: self.path.with_name(f"{entry.get('record')}.jsonl") for entry in self.entries}
         return texts(self.path, self.entries, runs, homes | dict.fromkeys(self.keys, self.path))
 
-    def _read_run(self, entry: dict, about: str) -> Run | None:
+    def _read_run(self, line: str) -> Run | None:
         names, rows = self._rows
         try:
-            meta = json.loads(f'{{"format": {about}')
+            meta = json.loads(line)
+            entry = {field: meta.pop(field, None) for field in (*BEFORE, BEHIND)}
             config, columns = meta.pop("config"), meta.pop("columns", None)
             name, start, recorded = stem(config), before(entry), meta["csv_sha256"]
         except (ValueError, LookupError, TypeError, AttributeError, RecursionError):
             return None
-        if name[-12:] != entry["key"] or meta.get("complete") is not True or not names and not rows:
+        if (
+            not is_entry(entry)
+            or name[-12:] != entry["key"]
+            or meta.get("complete") is not True
+            or not names
+            and not rows
+        ):
             return None
         lines = [row[len(start) : -13] for row in rows.get(entry["key"], ()) if row.startswith(start)]
         with suppress(ValueError, LookupError, TypeError):  # then the checksum fails
@@ -164,6 +170,14 @@ class Log:
         for line in lines:
             found.setdefault(line[-12:], []).append(line)
         return head.split(",")[len(BEFORE) : -1], found
+
+
+def _entry_of_line(line: str) -> dict:
+    head, has_record, _ = line.partition(RECORD)
+    with suppress(ValueError, RecursionError):
+        if is_entry(entry := json.loads(head + "}" if has_record else head)):
+            return entry
+    return {}
 
 
 def _entry_of_row(row: str) -> dict | None:

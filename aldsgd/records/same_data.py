@@ -44,11 +44,18 @@ def _hashes(run: Run) -> Iterator[tuple[str, str | None]]:
     yield str(config.get("dataset")), run.meta.get("extra", {}).get("whole_data")
 
 
+def _cached_hashes(run: Run) -> tuple[tuple[str, str | None], ...]:
+    """A table checks each run against many others."""
+    if "data_hashes" not in vars(run):
+        vars(run)["data_hashes"] = tuple(_hashes(run))
+    return vars(run)["data_hashes"]
+
+
 def check_same_data(runs: Iterable[Run], advice: str = "keep them in separate results folders") -> None:
     """Raise DifferentData if two runs name the same samples but were trained on different ones."""
     first: dict[str, tuple[str, Run]] = {}
     for run in runs:
-        for subject, content in _hashes(run):
+        for subject, content in _cached_hashes(run):
             if content:
                 other_content, other = first.setdefault(subject, (content, run))
                 if other_content != content:
