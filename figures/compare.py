@@ -1,85 +1,125 @@
-"""Curves of any recorded runs against epochs, bytes or modelled time; drawn by ``compare``."""
+"""Curves of any logged column against epochs, bytes or modelled time; drawn by ``compare``."""
 
 from collections.abc import Sequence
 from pathlib import Path
 
 import numpy as np
+from matplotlib import colormaps
+from matplotlib.axes import Axes
+from matplotlib.colors import to_hex
+from matplotlib.ticker import EngFormatter
 
-from aldsgd.support.statistics import Interval, mean_interval
-from experiments.report.cells import Unit
-from experiments.report.comparison import (
-    AXES,
-    UNITS,
-    Selection,
-    columns_of,
-    distinct,
-    graph_letters,
-    samples_of,
-    setting,
-)
+from aldsgd.records.keys import without_folders
+from aldsgd.support.statistics import mean_interval
+from experiments.report.comparison import graph_letters, runs_of, setting
+from experiments.report.curves import EVALUATED, UNITS, Quantity, curve
+from experiments.report.headings import MODELS
+from experiments.report.selections import distinct
+from experiments.study.results import Row
 from figures import source_data, style
-from figures.common import diverged, ends, measured, tested_on
+from figures.common import diverged, ends, tested_on
+
+#: More curves than this are coloured in their order, without intervals, and the legend names only some of them.
+MOST_LOOKS = 12
+#: Values that span more than this factor get a logarithmic axis, unless they are accuracies.
+LOGARITHMIC_FROM = 20
+SOURCE_COLUMNS = {"epochs": "epoch", "bytes": "bytes_sent", "time": "modelled_seconds"}
 
 
 def draw_comparison(
-    selections: Sequence[Selection], out: Path, axis: str = "epochs", metric: str | None = None,
+    rows: Sequence[Row],
+    out: Path,
+    axis: str = "epochs",
+    metric: str | None = None,
     width: float = style.PAGE_WIDTH,
-) -> list[Path]:  # fmt: skip
-    """Draw ``compare.pdf`` and ``.png`` into ``out``; returns the files written."""
-    selections = distinct(selections)
-    columns = columns_of(selections, metric)
-    unit, names = Unit(columns[0].partition("_")[2]), [selection.name for selection in selections]
-    looks, last = style.looks(names, {selection.name: selection.first.config for selection in selections}), []
+    target: float | None = None,
+) -> list[Path]:
+    """Draw ``compare.pdf`` and ``compare.png`` into ``out``, and return the files written."""
+    rows, runs = distinct(rows), runs_of(rows)
+    quantity, looks, is_crowded = Quantity.of(runs, metric), _looks(rows), len(rows) > MOST_LOOKS
+    last_values, means = [], []
     with style.sheet(width):
-        fig, (panels,) = style.grid(1, len(columns), 3.0, 1.8, sharex="all", sharey="all")
-        for axes, column in zip(panels, columns, strict=True):
-            for place, selection in enumerate(selections):
-                x, intervals = points(selection, column, axis)
-                source_data.record(axes, source_rows(selection, column, axis, x))
-                mean, half = ends(intervals, unit.scale)
-                low, high = mean - half, mean + half
-                if unit.scale == 100:  # an interval over two seeds may be far wider than what an accuracy can be
-                    low, high = np.clip(low, 0, 100), np.clip(high, 0, 100)
-                style.curve(axes, place, selection.name, x, mean, low, high, len(selections),
-                            **looks[selection.name]._asdict())  # fmt: skip
-                last += [(selection.name, mean[-1])] if len(mean) else []
-            shown = column.partition("_")[0]
-            axes.set(title="averaged model" if shown == "averaged" else f"{shown} worker", xlabel=UNITS[axis],
-                     ylabel=measured(unit, samples_of(selections)))  # fmt: skip
+        fig, (panels,) = style.grid(1, len(quantity.columns), 3.0, 1.8, sharex="all", sharey="all")
+        for axes, (title, column) in zip(panels, quantity.columns.items(), strict=True):
+            for place, row in enumerate(rows):
+                x, by_seed = _aligned_curves(row, column, axis)
+                _record_source(axes, row, quantity, title, {SOURCE_COLUMNS[axis]: x}, by_seed)
+                mean, half = ends([mean_interval(values) for values in by_seed.T], quantity.unit.scale)
+                if is_crowded:
+                    axes.plot(x, mean, **looks[row.label]._asdict(), linewidth=0.6)
+                else:
+                    # An interval over two seeds may be far wider than what an accuracy can be.
+                    limits = (0, 100) if quantity.unit.scale == 100 else (-np.inf, np.inf)
+                    low, high = np.clip([mean - half, mean + half], *limits)
+                    style.curve(axes, place, row.label, x, mean, low, high, len(rows), **looks[row.label]._asdict())
+                last_values.append((row.label, mean[-1]))
+                means.append(mean)
+            if target is not None:
+                axes.axhline(target, color=style.INK, linewidth=0.6, linestyle=":")
+            axes.set(title=MODELS.get(title, ""), xlabel=UNITS[axis], ylabel=style.verbatim(quantity.label))
             if axis == "epochs":
                 style.epoch_axis(axes)
-        told = tested_on(run for selection in selections for run in selection.runs.values()), diverged(last)
-        several = any(len(selection.runs) > 1 for selection in selections)
-        drawn = "mean and 95\xa0% interval" if several else "one run each, no interval"
-        style.heading(fig, f"{style.verbatim(setting(selections))}: {drawn}")
-        style.legend(fig, names, note="; ".join(filter(None, told)), shown=looks.__getitem__)
+            elif axis == "bytes":
+                axes.xaxis.set_major_formatter(EngFormatter(unit="B"))
+                axes.locator_params(axis="x", nbins=3 if len(panels) > 1 else 6)
+        if quantity.unit.scale != 100:
+            _choose_scale(panels[0], np.concatenate(means))
+
+        drawn = "one run each, no interval"
+        if any(len(row.runs) > 1 for row in rows):
+            drawn = "mean over the seeds" if is_crowded else "mean and 95\xa0% interval"
+        notes = [
+            tested_on(runs) if any(map(EVALUATED.fullmatch, quantity.columns.values())) else "",
+            diverged(last_values),
+            "the dotted line is the target" * (target is not None),
+            f"the {len(rows)} curves are coloured in the order of the table" * is_crowded,
+        ]
+        named = [rows[place] for place in np.linspace(0, len(rows) - 1, 6, dtype=int)] if is_crowded else rows
+        style.heading(fig, f"{style.verbatim(setting(rows))}: {drawn}")
+        style.legend(fig, [row.label for row in named], note="; ".join(filter(None, notes)), shown=looks.__getitem__)
         source_data.letter_panels(fig)
         return style.save(fig, out / "compare")
 
 
-def points(selection: Selection, column: str, axis: str) -> tuple[np.ndarray, list[Interval]]:
-    """Where some run's curve was tested, as far as every curve goes, and the mean of all curves there; between two
-    tests of a curve on the line that joins them."""
-    curves = [(AXES[axis](run.curve), run.curve[column]) for run in selection.runs.values()]
-    x = np.unique(np.concatenate([along for along, _ in curves]))
-    x = x[x <= min(along[-1] for along, _ in curves)]
-    return x, [mean_interval([float(np.interp(at, *curve, left=np.nan)) for curve in curves]) for at in x]
+def _looks(rows: Sequence[Row]) -> dict[str, style.Look]:
+    if len(rows) <= MOST_LOOKS:
+        return style.looks([row.label for row in rows], {row.label: row.record for row in rows})
+    plain = style.look("D-PSGD")._replace(marker=".", markersize=2, linestyle="-")
+    colors = colormaps["viridis"](np.linspace(0, 0.9, len(rows)))
+    return {row.label: plain._replace(color=to_hex(color)) for row, color in zip(rows, colors, strict=True)}
 
 
-def source_rows(selection: Selection, column: str, axis: str, x: np.ndarray) -> list[dict]:
-    """Return each seed's values at the points of a curve."""
-    worker, _, metric = column.partition("_")
-    config, unit = selection.first.config, Unit(metric)
+def _aligned_curves(row: Row, column: str, axis: str) -> tuple[np.ndarray, np.ndarray]:
+    """Return the points at which some seed was evaluated, as far as all seeds go, and each seed's values there."""
+    curves = [curve(run, column, axis) for run in row.runs.values()]
+    x = np.unique(np.concatenate([costs for costs, _ in curves]))
+    start, end = max(costs[0] for costs, _ in curves), min(costs[-1] for costs, _ in curves)
+    x = x[(start <= x) & (x <= end)] if start <= end else x[:1]
+    return x, np.array([np.interp(x, costs, values, left=np.nan) for costs, values in curves])
+
+
+def _record_source(
+    axes: Axes, row: Row, quantity: Quantity, title: str, position: dict[str, np.ndarray], by_seed: np.ndarray
+) -> None:
+    ((along, x),) = position.items()
     described = {
-        "quantity": measured(unit, samples_of([selection])),
-        "dataset": config.get("dataset"),
-        "method": selection.name,
-        "graphs": graph_letters(config),
-        "worker": worker,
+        "quantity": quantity.label,
+        "dataset": without_folders(row.record).get("dataset"),
+        "method": row.label,
+        "graphs": graph_letters(row.record),
+        "worker": title if title in MODELS else "all",
     }
-    along = {"epochs": "epoch", "bytes": "bytes_sent", "time": "modelled_seconds"}[axis]
-    return [
-        described | {"seed": seed, along: at, "value": unit.scale * value}
-        for seed, run in selection.runs.items()
-        for at, value in zip(x, np.interp(x, AXES[axis](run.curve), run.curve[column], left=np.nan), strict=True)
-    ]
+    source_data.record(
+        axes,
+        (
+            described | {"seed": seed, along: at, "value": quantity.unit.scale * value}
+            for seed, values in zip(row.runs, by_seed, strict=True)
+            for at, value in zip(x, values, strict=True)
+        ),
+    )
+
+
+def _choose_scale(axes: Axes, values: np.ndarray) -> None:
+    values = values[np.isfinite(values)]
+    if len(values) and values.min() > 0 and values.max() > LOGARITHMIC_FROM * values.min():
+        axes.set(yscale="log", ylim=(values.min() / 1.5, values.max() * 1.5))

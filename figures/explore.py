@@ -13,21 +13,22 @@ from matplotlib.axes import Axes
 from matplotlib.collections import PathCollection
 from matplotlib.figure import Figure
 
-from aldsgd.records.listings import lists, names, shown
+from aldsgd.records.labels import describe_field
+from aldsgd.records.listings import all_lists, shown
 from aldsgd.records.runs import Run
 from aldsgd.records.store import RunStore
 from aldsgd.support.commands import call
 from aldsgd.support.errors import ConfigError
-from experiments.report import comparison
 from experiments.report.captions import brief
 from experiments.report.cells import Unit
 from experiments.report.paper.main_result import headline_rows
 from experiments.report.runs import experiment
+from experiments.report.selections import baseline_first, distinct, rows_of
 from experiments.running.configuration import graph_of
 from experiments.study.catalogue import load_study
 from experiments.study.fields import Record, condition_of, own_fields
 from experiments.study.listed import results_of
-from experiments.study.results import Entry, Results
+from experiments.study.results import Entry, Results, Row
 from figures import style
 from figures.common import REST, curves, diverged, ends_of, measured, strips, tested_on, told_apart
 
@@ -51,11 +52,7 @@ def stored(root: Path) -> Choice:
     runs = RunStore(root).runs()
     if not runs:
         raise ConfigError(f"{root} holds no complete run: make some with {call('quickstart', results=root)}")
-    try:
-        experiments = names(root)
-    except ConfigError:  # runs of ``experiments.run`` alone
-        experiments = []
-    listed = {shown(root, name, preset): f"{name}.{preset}" for name in experiments for preset in lists(root, name)}
+    listed = {shown(root, name, preset): f"{name}.{preset}" for name, preset in all_lists(root)}
     found = {name: experiment(root, full).conditions for name, full in listed.items()}
     if headline := headline_runs(root):
         found = {"main_result": [headline]} | found
@@ -80,12 +77,11 @@ def as_png(figure: Figure) -> bytes:
 def unlisted(runs: Iterable[Run]) -> list[Results]:
     """Runs that no experiment lists, under the label of their method and what tells it from others of that label; those
     that differ in their learning rate alone stand beside each other."""
-    alike: dict[int, list[comparison.Selection]] = {}
+    alike: dict[int, list[Row]] = {}
     known: list[Record] = []
-    for selection in comparison.gathered(runs):
-        alike.setdefault(condition_of({**selection.first.config, "lr": None}, known), []).append(selection)
-    ordered = (sorted(comparison.told_apart(found), key=comparison.otherness) for found in alike.values())
-    return [results_of((own.name, *pair) for own in found for pair in own.runs.items()) for found in ordered]
+    for row in rows_of(runs):
+        alike.setdefault(condition_of({**row.record, "lr": None}, known), []).append(row)
+    return [Results("", distinct(baseline_first(rows))) for rows in alike.values()]
 
 
 def by_condition(conditions: list[Results]) -> Choice:
@@ -97,7 +93,7 @@ def by_condition(conditions: list[Results]) -> Choice:
     fields = dict.fromkeys(name for config in configs for name in config if name not in alike)
     differing = [name for name in fields if len({str(config.get(name)) for config in configs}) > 1]
     for number, (own, config) in enumerate(zip(conditions, configs, strict=True)):
-        told = ", ".join(comparison.shown(config, name) for name in differing if name in config)
+        told = ", ".join(describe_field(config, name) for name in differing if name in config)
         name = own.rows[0].comparison or told or "all runs"
         found[f"{name} ({number + 1})" if name in found else name] = own
     return found

@@ -9,9 +9,9 @@ from matplotlib.figure import Figure
 from matplotlib.lines import Line2D
 from matplotlib.ticker import MaxNLocator
 
-from experiments.report import comparison
 from experiments.report.cells import shown_text
 from experiments.report.external_logs import external_logs
+from experiments.report.selections import baseline_first, distinct, rows_of
 from experiments.report.worker_logs import (
     WorkerLog,
     describe_logs,
@@ -97,5 +97,5 @@ def draw_logs(logs: Sequence[WorkerLog], stem: Path, width: float = style.PAGE_W
 def logs_outside_experiments(folder: Path, shown: Collection[str] = ()) -> list[WorkerLog]:
     """Return what a folder holds beside the complete runs of its experiments and those with the keys ``shown``."""
     runs = [run for run in unlisted_runs(folder) if run.key not in shown]
-    selections = comparison.distinct([*map(with_changed_options, comparison.gathered(runs))])
-    return [*map(log_of_runs, selections), *unfinished_logs(folder), *external_logs(folder)]
+    rows = distinct([*map(with_changed_options, baseline_first(rows_of(runs)))])
+    return [*map(log_of_runs, rows), *unfinished_logs(folder), *external_logs(folder)]

@@ -1,92 +1,124 @@
 """What the arguments of ``compare`` stand for, and which table and figure they get."""
 
-import os
 import sys
 from argparse import Namespace
-from collections.abc import Callable, Sequence
+from collections.abc import Sequence
 from dataclasses import replace
 from pathlib import Path
 
+from aldsgd.records.packed import instead
 from aldsgd.records.store import RunStore
 from aldsgd.support.errors import ConfigError
-from aldsgd.support.paths import user_path
-from experiments.report.comparison import Selection, compared, distinct, latest
-from experiments.report.external_logs import external_logs
+from experiments.report.cells import shown_text
+from experiments.report.comparison import compared
+from experiments.report.curves import Summary
+from experiments.report.external_logs import NEEDED_FILES, external_logs, with_distinct_names
 from experiments.report.layouts import LAYOUTS, layout
 from experiments.report.paper.main_result import headline_rows
 from experiments.report.paper.wording import method_label
+from experiments.report.selections import Query, baseline_first, distinct, latest, relabelled, rows_of
 from experiments.report.worker_logs import WorkerLog, final_table, log_of_runs, read_csv_log, unfinished_logs
 from experiments.running.options import OWN
-from experiments.study.catalogue import default_folder, load_study
+from experiments.study.catalogue import BUNDLED, default_folder, load_study
+from experiments.study.results import Row
 from figures.compare import draw_comparison
 from figures.options import OWN_FIGURES
 from figures.worker_curves import draw_logs
 
-Source = Selection | WorkerLog
+Source = Row | WorkerLog
+#: Follows the label of the project's runs where they stand beside others.
+PROJECTS = " (project's runs)"
 
 
-def find_sources(options: Namespace, select: Callable[[str], Selection]) -> list[Source]:
+def find_sources(texts: Sequence[str], results: Path | None = None, metric: str | None = None) -> list[Source]:
     """Return the complete runs and the other logs that the command line names."""
+    queries = [Query.parse(text) for text in texts]
     sources: list[Source] = []
-    for text in options.runs:
-        try:
-            sources.append(select(text))
-        except ConfigError:
-            if not (logs := named_logs(text, options.metric)):
-                raise
-            sources += logs
-    if not options.runs:
-        folder = options.results or Path(OWN)
-        sources += logs_at(folder, options.metric) or latest(folder)
-    if all(isinstance(source, WorkerLog) and source.name.endswith("(external)") for source in sources):
+    if queries:
+        folder = results or _folder_of(queries)
+        sources += [source for query in queries for source in _sources_of(query, folder, metric)]
+    else:
+        folder = results or Path(OWN)
+        sources += external_logs(folder, metric)
+        if not RunStore(folder).stored_keys():
+            sources += unfinished_logs(folder, metric)
+        if RunStore(folder).stored_keys() or not sources:
+            sources[:0] = latest(folder)
+    is_external = all(isinstance(source, WorkerLog) and source.mark.startswith("external") for source in sources)
+    if is_external and metric in (None, "accuracy", "test_accuracy", "test_loss", "train_loss"):
         study = load_study("main_result")
         rows = headline_rows(study.load(default_folder([study], "paper"), "paper"))
-        sources += [Selection(method_label(row.label, row.config), row.runs) for row in rows if row.runs]
-    return sources
+        sources += [relabelled(row, method_label(row.label, row.config)) for row in rows if row.runs]
+    if all(map(_is_projects, sources)):
+        return sources
+    return [
+        relabelled(each, f"{shown_text(each.label)}{PROJECTS}")
+        if isinstance(each, Row) and _is_projects(each)
+        else each
+        for each in sources
+    ]
 
 
-def logs_at(path: Path, metric: str | None) -> list[WorkerLog]:
-    """Return the logs in a file, or in a folder that has no complete run."""
-    if os.path.isfile(path):
-        return [] if path.with_suffix(".json").exists() else [read_csv_log(path, metric)]
-    if not os.path.isdir(path) or RunStore(path).stored_keys():
-        return []
-    return external_logs(path) or unfinished_logs(path, metric)
+def _folder_of(queries: Sequence[Query]) -> Path:
+    """Return the one folder for the selections that name none, so that two folders are mixed only if both are named."""
+    named = [query.folder for query in queries if query.folder and RunStore(query.folder).stored_keys()]
+    if named:
+        return named[0]
+    unplaced = [query for query in queries if not query.folder and not query.log]
+    return Path(OWN) if any(query.runs_in(Path(OWN)) for query in unplaced) else Path("results")
 
 
-def named_logs(text: str, metric: str | None) -> list[WorkerLog]:
-    """Return the logs at PATH or NAME@PATH. A new name keeps the mark of an external or unfinished run."""
-    if "@" not in text or os.path.exists(user_path(text)):
-        return logs_at(user_path(text), metric)
-    name, _, path = text.partition("@")
-    logs = logs_at(user_path(path), metric)
-    if len(logs) != 1:
-        return [replace(log, name=f"{name}, {log.name}") for log in logs]
-    mark = next((mark for mark in (" (external)", " (unfinished)") if logs[0].name.endswith(mark)), "")
-    return [replace(logs[0], name=name + mark)]
+def _sources_of(query: Query, default: Path, metric: str | None) -> list[Source]:
+    if query.log:
+        log = read_csv_log(query.log, metric)
+        return [replace(log, name=query.name or log.name)]
+    if query.folder is None or query.wanted:
+        if not query.folder and not query.runs_in(default) and query.runs_in(Path("results")):
+            raise ConfigError(
+                f"no complete run in {default} fits {query.wanted!r}; to mix in the runs of results, write "
+                f"results:{query.wanted}"
+            )
+        return [query.row_in(query.folder or default)]
+    rows = distinct(baseline_first(rows_of(query.runs_in(query.folder))))
+    logs = external_logs(query.folder, metric) + ([] if rows else unfinished_logs(query.folder, metric))
+    if not rows and not logs:
+        advice = f"it needs a subfolder runs or experiments, or {NEEDED_FILES}"
+        raise ConfigError(f"{query.folder} has no run that can be read: {instead(query.folder, advice)}")
+
+    def named(label: str) -> str:
+        return label if not query.name else query.name if len(rows) + len(logs) == 1 else f"{query.name}, {label}"
+
+    return [*(relabelled(row, named(row.label)) for row in rows), *(replace(log, name=named(log.name)) for log in logs)]
 
 
-def as_logs(sources: Sequence[Source], options: Namespace) -> list[WorkerLog]:
+def _is_projects(source: Source) -> bool:
+    if isinstance(source, WorkerLog):
+        return False
+    return any(run.file.resolve().is_relative_to(BUNDLED.resolve()) for run in source.runs.values())
+
+
+def _as_logs(sources: Sequence[Source], options: Namespace) -> list[WorkerLog]:
     if options.at != "epochs":
         raise ConfigError("unfinished and external runs are compared by epochs: leave out --at")
-    named = iter(distinct([source for source in sources if isinstance(source, Selection)]))
-    logs = [log_of_runs(next(named), options.metric) if isinstance(each, Selection) else each for each in sources]
-    return logs if options.until is None else [log.until(options.until) for log in logs]
+    rows = iter(distinct([source for source in sources if isinstance(source, Row)]))
+    logs = [log_of_runs(next(rows), options.metric) if isinstance(each, Row) else each for each in sources]
+    return with_distinct_names(logs if options.until is None else [log.until(options.until) for log in logs])
 
 
 def show(sources: Sequence[Source], options: Namespace) -> None:
     """Print the table and draw the figure. Only complete runs have the seeds that paired differences need."""
     formatted = LAYOUTS[options.format or layout(options.wide)]
-    selections, paths = [source for source in sources if isinstance(source, Selection)], []
-    if len(selections) < len(sources):
-        logs = as_logs(sources, options)
-        print(formatted(final_table(logs)))
+    summary = Summary(options.last, options.best, options.target)
+    rows, paths = [source for source in sources if isinstance(source, Row)], []
+    if len(rows) < len(sources):
+        logs = _as_logs(sources, options)
+        print(formatted(final_table(logs, summary)), flush=True)
         paths += draw_logs(logs, (options.out or OWN_FIGURES) / "compare", options.width)
     else:
-        print(formatted(compared(selections, options.at, options.metric, options.until)))
+        print(formatted(compared(rows, options.at, options.metric, options.until, summary)), flush=True)
         if options.out:
-            paths += draw_comparison(selections, options.out, options.at, options.metric, options.width)
-        if options.out and len(selections) == 1:
-            paths += draw_logs([log_of_runs(selections[0], options.metric)], options.out / "workers", options.width)
+            paths += draw_comparison(rows, options.out, options.at, options.metric, options.width, options.target)
+        if options.out and len(rows) == 1 and options.metric is None:
+            paths += draw_logs([log_of_runs(rows[0])], options.out / "workers", options.width)
     for path in paths:
         print(path, file=sys.stderr if options.format else sys.stdout)  # a format is asked for where a program reads

@@ -1,126 +1,169 @@
-"""Read the logs of the authors' code and of MATCHA's: one file per worker and metric, with one number per epoch."""
+"""Read the logs of the authors' code, of MATCHA's and of their forks, which have one number per worker and epoch.
 
+A run is a folder with a file per worker and metric, such as ``dsgd-lr0.4-r3-acc.log`` or ``r3-acc.log``, or with a file
+per worker, such as ``3.json``, that maps each metric to a list.
+"""
+
+import json
+import os
 import re
 import warnings
 from collections import Counter
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import replace
 from pathlib import Path
 
+import numpy as np
 import pandas as pd
 
-from aldsgd.files.encodings import content_of, text_of
-from aldsgd.graphs.groups import join_first
-from aldsgd.support.errors import ConfigError, brief
+from aldsgd.files.encodings import read_text
+from aldsgd.files.rows import read_column
+from aldsgd.records.labels import numbered
+from aldsgd.records.runs import is_stray
+from aldsgd.support.errors import ConfigError, one_line, plain
 from experiments.report.cells import Unit
-from experiments.report.worker_logs import WorkerLog
+from experiments.report.worker_logs import WorkerLog, quantity_of
 
-FILE_NAME = re.compile(r"(?P<run>[^.].*)-r(?P<worker>\d{1,4})-(?P<metric>[A-Za-z_]+)\.log")
+#: Some forks end the name of the run with two hyphens for one metric, and with one for the others.
+LOG_FILE = re.compile(r"(?:(?P<run>.*?)[-_]+)?r(?P<worker>\d{1,4})-(?P<metric>[A-Za-z][\w-]*)\.log")
+JSON_FILE = re.compile(r"(?P<worker>\d{1,4})\.json")
+NEEDED_FILES = "files such as r0-acc.log or 0.json, with a number per epoch"
+#: Our column -> its name in ``.log`` files and in ``.json`` files.
+METRICS = {
+    "test_accuracy": ("acc", "test_acc"),
+    "train_loss": ("losses", "train_loss"),
+    "test_loss": ("testloss", "test_loss"),
+}
 EXPONENT = re.compile(r"[eE][-+]\d\d")
 MOST_BYTES = 2**22
-#: The graphs in those programs have this many workers, or twice as many.
-USUAL_WORKERS = 8
-#: Metric -> worker -> its file.
+ABOUT = "Logged by another program, so the setting is not verified."
+
+#: Metric -> worker -> its file. A JSON file has all metrics, and is under the name "".
 Files = dict[str, dict[int, Path]]
 
 
-def external_logs(folder: Path) -> list[WorkerLog]:
-    """Return the runs in a folder, or else in its subfolders. The list is empty if there are no such files."""
-    runs: dict[tuple[Path, str], Files] = {}
-    for pattern in ("*.log", "*/*.log"):
-        for path in [] if runs else sorted(folder.glob(pattern)):
-            if match := FILE_NAME.fullmatch(path.name):
-                files = runs.setdefault((path.parent, match["run"]), {})
-                files.setdefault(match["metric"], {})[int(match["worker"])] = path
+def external_logs(folder: Path, metric: str | None = None) -> list[WorkerLog]:
+    """Return the runs in a folder and below it. Each run that cannot be read is named in a warning.
+
+    ``metric`` is a column of our logs, or the name that the files give a metric, such as "vacc".
+    """
+    column = next((name for name in METRICS if metric in (None, name, name.removeprefix("test_"))), metric or "")
+    runs, logs = dict(_find_runs(folder)), []
     runs_in = Counter(place for place, _ in runs)
-    logs, empty = [], []
-    for (place, run), files in runs.items():
-        name = place.resolve().name + (f", {run}" if runs_in[place] > 1 else "")
-        if log := _read_run(name, files):
-            logs.append(log)
-        else:
-            empty.append(name)
-    if empty and not logs:
-        raise ConfigError(f"{empty[0]} has no test accuracies: they belong in files whose names end like -r0-acc.log")
-    for name in empty:
-        warnings.warn(f"{name} has no test accuracies, so it is left out", stacklevel=2)
-    return logs
+    for (place, prefix), files in runs.items():
+        *folders, name = place.resolve().parts
+        name += f", {prefix or 'no prefix'}" * (runs_in[place] > 1)
+        try:
+            log = _read_run(f"{place.parent / name}", files, column)
+            logs.append(replace(log, name=name, folders=tuple(folders[1:])))
+        except ConfigError as error:
+            warnings.warn(f"{place.parent / name} is left out: {error}", stacklevel=2)
+    return with_distinct_names(logs)
 
 
-def _read_numbers(path: Path) -> pd.Series:
-    """Return a file's numbers by epoch, counted from 1."""
-    content = content_of(path, MOST_BYTES + 1)
-    if len(content) > MOST_BYTES:
-        raise ConfigError(f"{path} is larger than {MOST_BYTES // 2**20} MB, the limit for one number per epoch")
-    lines, values = text_of(content, path)[0].split("\n"), []
+def with_distinct_names(logs: Sequence[WorkerLog]) -> list[WorkerLog]:
+    """Put as many folders before each repeated name as it takes to distinguish the logs."""
+    logs = list(logs)
+    while True:
+        places: dict[str, set[tuple[str, ...]]] = {}
+        for log in logs:
+            places.setdefault(log.label, set()).add(log.folders)
+        ambiguous = [i for i, log in enumerate(logs) if log.folders and len(places[log.label]) > 1]
+        if not ambiguous:
+            break
+        for i in ambiguous:
+            logs[i] = replace(logs[i], name=f"{logs[i].folders[-1]}/{logs[i].name}", folders=logs[i].folders[:-1])
+    labels = numbered([log.label for log in logs])
+    return [replace(log, name=log.name + label[len(log.label) :]) for log, label in zip(logs, labels, strict=True)]
+
+
+def _find_runs(folder: Path) -> Iterator[tuple[tuple[Path, str], Files]]:
+    """Yield ((folder, prefix of the file names), files) for each run. Links are followed, but only once."""
+    seen = set()
+
+    def report(error: OSError) -> None:
+        if not isinstance(error, FileNotFoundError):
+            warnings.warn(f"{error.filename} is left out: {error.strerror}", stacklevel=1)
+
+    for parent, subfolders, names in os.walk(folder, onerror=report, followlinks=True):
+        if os.path.realpath(parent) in seen:
+            subfolders.clear()
+            continue
+        seen.add(os.path.realpath(parent))
+        subfolders[:] = sorted(name for name in subfolders if not is_stray(name))
+        runs: dict[str, Files] = {}
+        for name in sorted(name for name in names if not is_stray(name)):
+            if match := LOG_FILE.fullmatch(name) or JSON_FILE.fullmatch(name):
+                parts = {"run": "json", "metric": ""} | match.groupdict("")
+                by_worker = runs.setdefault(parts["run"], {}).setdefault(parts["metric"], {})
+                if by_worker.setdefault(int(parts["worker"]), Path(parent, name)).name != name:
+                    warnings.warn(f"{Path(parent, name)} is left out: its worker has another such file", stacklevel=1)
+        yield from (((Path(parent), prefix), files) for prefix, files in runs.items())
+
+
+def _read_run(place: str, files: Files, column: str) -> WorkerLog:
+    """Return the log of a run. Raises ConfigError if it has no values, or impossible ones."""
+    values, losses = (_read_metric(files, name) for name in (column, "train_loss"))
+    if not values:
+        others = sorted(files.keys() - {"", METRICS.get(column, (column,))[0]})
+        wanted = METRICS.get(column, (column, column))
+        lacking = f"its JSON files have no list {wanted[1]}" if "" in files else f"no r*-{wanted[0]}.log has a value"
+        raise ConfigError(lacking + f"; --metric takes one of {', '.join(others)}" * bool(others))
+    if column == "test_accuracy":
+        _check_percentages(values)
+
+    workers = 1 + max(worker for by_worker in files.values() for worker in by_worker)
+    if missing := sorted(set(range(workers)) - values.keys()):
+        warnings.warn(f"{place} has no values of worker {', '.join(map(str, missing[:16]))}", stacklevel=3)
+    shortest, longest = (function(values, key=lambda worker: len(values[worker])) for function in (min, max))
+    if len(values[shortest]) < len(values[longest]):
+        warnings.warn(
+            f"{place} is compared at epoch {len(values[shortest])}, the last one of worker {shortest}; worker "
+            f"{longest} has {len(values[longest])} epochs",
+            stacklevel=3,
+        )
+    frames = [
+        pd.DataFrame({"epoch": np.arange(1, len(own) + 1), "worker": worker, "seed": None, "value": own}).assign(
+            train_loss=pd.Series(losses.get(worker, ()), dtype=float)
+        )
+        for worker, own in values.items()
+    ]
+    mark = "external" + f", only {len(values)} of {workers} workers" * bool(missing)
+    unit = Unit(column.removeprefix("test_"), higher_is_better="acc" in column)
+    return WorkerLog("", pd.concat(frames, ignore_index=True), unit, quantity_of(column), ABOUT, mark=mark)
+
+
+def _read_metric(files: Files, column: str) -> dict[int, np.ndarray]:
+    """Return worker -> a metric at each epoch, for the workers that have at least one value."""
+    in_logs, in_json = METRICS.get(column, (column, column))
+    values = {worker: _read_json(path, in_json) for worker, path in files.get("", {}).items()}
+    values |= {worker: _read_log(path) for worker, path in files.get(in_logs, {}).items()}
+    return {worker: values[worker] for worker in sorted(values) if len(values[worker])}
+
+
+def _read_log(path: Path) -> np.ndarray:
+    lines = read_text(path, MOST_BYTES).split("\n")
     # A number that was cut before its exponent, such as 9.1 of 9.15e+01, would be read as another number.
     if len(lines) > 1 and EXPONENT.search(lines[-2]) and not EXPONENT.search(lines[-1]):
         lines.pop()
-    for number, line in enumerate(lines, start=1):
-        if line.strip() and not line.startswith("#"):
-            try:
-                values.append(float(line.strip(' \t",;').replace(",", ".")))
-            except ValueError:
-                raise ConfigError(f"line {number} of {path} is not one number: {brief(line)}") from None
-    return pd.Series(values, index=pd.RangeIndex(1, len(values) + 1, name="epoch"), dtype=float)
+    return read_column("\n".join(lines), plain(path.name)) if any(map(str.strip, lines)) else np.empty(0)
 
 
-def _read_run(name: str, files: Files) -> WorkerLog | None:
-    """Return the log of a run, or None if it stopped before its first evaluation."""
-    accuracies, losses = (
-        {worker: _read_numbers(path) for worker, path in sorted(files.get(metric, {}).items())}
-        for metric in ("acc", "losses")
-    )
-    epochs = max(map(len, accuracies.values()), default=0)
-    if not epochs:
-        return None
-    frames = [
-        values.to_frame("value").assign(worker=worker, seed=None, train_loss=losses.get(worker, float("nan")))
-        for worker, values in accuracies.items()
-        if len(values)
-    ]
-    rows = pd.concat(frames).reset_index()
-
-    problems = _missing_workers(files)
-    for metric, by_worker in (("acc", accuracies), ("losses", losses)):
-        for worker, values in by_worker.items():
-            if len(values) < epochs:
-                problems.append(f"{files[metric][worker].name} (worker {worker}) has {len(values)} of {epochs} epochs")
-    problems += _impossible_values(accuracies, losses)
-    if rows["value"].max() <= 1:
-        problems.append("no accuracy is above 1, but the numbers are read as percentages")
-    for problem in problems:
-        warnings.warn(f"{name}: {problem}", stacklevel=3)
-    about = "; ".join(["logged by another program, so its setting is not verified", *problems]) + "."
-    return WorkerLog(f"{name} (external)", rows, Unit("accuracy"), about, workers=_count_workers(files)[1])
+def _read_json(path: Path, name: str) -> np.ndarray:
+    text = read_text(path, MOST_BYTES)
+    try:
+        content = json.loads(text)
+    except (ValueError, RecursionError) as error:
+        raise ConfigError(f"{path.name} is not JSON ({one_line(error)})") from None
+    values = content.get(name, []) if isinstance(content, dict) else []
+    if not isinstance(values, list) or not all(type(value) in (int, float) for value in values):
+        raise ConfigError(f"{name} in {path.name} is not a list of numbers")
+    return np.array(values, dtype=float)
 
 
-def _impossible_values(accuracies: dict[int, pd.Series], losses: dict[int, pd.Series]) -> list[str]:
-    """Name the workers with an accuracy that is no percentage, or with a loss that is not finite."""
-    checks = (
-        (accuracies, lambda values: values.between(0, 100), "an accuracy is not between 0 and 100 %"),
-        (losses, lambda values: values.abs() < float("inf"), "a training loss is not finite"),
-    )
-    problems = []
-    for by_worker, is_valid, problem in checks:
-        invalid = {worker: values[~is_valid(values)] for worker, values in by_worker.items()}
-        found = [f"{worker} ({bad.iloc[0]:g} at epoch {bad.index[0]})" for worker, bad in invalid.items() if len(bad)]
-        if found:
-            problems.append(f"{problem} for worker{'s' * (len(found) > 1)} {join_first(found, 8)}")
-    return problems
-
-
-def _count_workers(files: Files) -> tuple[int, int]:
-    """Return how many workers the run had at least, and how many it probably had. The files do not say."""
-    seen = 1 + max(worker for by_worker in files.values() for worker in by_worker)
-    return seen, next((count for count in (USUAL_WORKERS, 2 * USUAL_WORKERS) if seen <= count), seen)
-
-
-def _missing_workers(files: Files) -> list[str]:
-    """Name the workers without accuracies."""
-    seen, usual = _count_workers(files)
-    problems = []
-    for workers, condition in ((range(seen), ""), (range(seen, usual), f", if the run had the usual {usual} workers")):
-        if missing := [str(worker) for worker in workers if worker not in files["acc"]]:
-            problems.append(
-                f"the accuracy of worker{'s' * (len(missing) > 1)} {join_first(missing, 16)} is missing{condition}"
-            )
-    return problems
+def _check_percentages(accuracies: Mapping[int, np.ndarray]) -> None:
+    for worker, values in accuracies.items():
+        if len(wrong := np.flatnonzero((values < 0) | (values > 100))):
+            raise ConfigError(f"worker {worker} has an accuracy of {values[wrong[0]]:g} % at epoch {wrong[0] + 1}")
+    if all((values <= 1).all() for values in accuracies.values()):
+        raise ConfigError("no accuracy is above 1, but they must be in percent")

@@ -9,7 +9,7 @@ import numpy as np
 from aldsgd.support.statistics import Interval, corrected, mean_interval, paired_by_seed, position
 from experiments.report.cells import UNKNOWN
 from experiments.report.claimed import AGAIN, CONDITIONS, MARGIN, SEARCH, SEARCHES, SEEDS, UNREAD, Claim, search_of
-from experiments.report.comparison import Selection, common_end, values_at
+from experiments.report.curves import common_end, value_at
 from experiments.report.primary_comparisons import NO_DIFFERENCE
 from experiments.study.results import Results
 
@@ -50,10 +50,8 @@ def difference(runs: Results, claim: Claim, axis: str = "epochs", share: float =
     if axis == "epochs" and share == 1:
         a, b = ({seed: float(np.nan_to_num(v)) for seed, v in own.values(tested).items()} for own in (ours, theirs))
         return paired_by_seed(a, b)
-    both = [Selection(own.row.label, own.row.runs) for own in (ours, theirs)]
-    end = share * common_end(both, axis)
-    a, b = (values_at(one, f"{tested}_{both[0].first.metrics[0]}", axis, end) for one in both)
-    return paired_by_seed(a, b)
+    end = share * common_end([run for *_, run in (*ours, *theirs)], axis)
+    return ours.row.minus(theirs.row, lambda run: value_at(run, f"{tested}_{run.metrics[0]}", axis, end))
 
 
 def word(claim: Claim, found: Interval | None, p: float | None, seeds: int = SEEDS) -> str:

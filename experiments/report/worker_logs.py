@@ -1,25 +1,33 @@
-"""The workers' curves of any run: a complete one, an unfinished one, or one that the authors' code has logged."""
+"""The workers' curves of any run: a complete one, an unfinished one, or one that another program has logged."""
 
-import io
 import re
 import warnings
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
 from pathlib import Path
 
+import numpy as np
 import pandas as pd
 
-from aldsgd.files.encodings import content_of, reading, text_of
-from aldsgd.records.listings import lists, names, read_experiment
-from aldsgd.records.runs import Run
+from aldsgd.files.encodings import read_text
+from aldsgd.files.rows import Rows, split_rows
+from aldsgd.records.keys import without_folders
+from aldsgd.records.listings import all_lists, read_experiment
+from aldsgd.records.runs import Run, visible_files
 from aldsgd.records.store import RunStore
-from aldsgd.support.errors import ConfigError, amount, plain
+from aldsgd.support.errors import ConfigError, plain
 from baselines.discovery import METHODS
 from experiments.report import comparison
 from experiments.report.cells import Cell, Table, Unit, shown_text
+from experiments.report.curves import NAMES, Quantity, Summary
+from experiments.report.selections import relabelled
+from experiments.study.results import Row
 
 #: The paper's names of the coefficients that records call as the authors' code does.
 SYMBOLS = {"c1": "w_N", "c2": "w_tau", "p1": "lambda_N", "p2": "lambda_tau"}
+MOST_BYTES = 2**28
+#: A caption describes at most this many settings, and names at most this many logs for each.
+MOST_DESCRIBED = 4
 
 
 @dataclass(frozen=True)
@@ -28,43 +36,39 @@ class WorkerLog:
 
     Attributes:
         name: What tables and figures call it.
-        rows: The columns seed, epoch, worker, train_loss and value. The value is the metric, an accuracy in percent.
-        unit: The metric.
+        rows: The columns seed, epoch, worker, train_loss and value. An accuracy is in percent.
+        unit: How a value is written, and whether higher is better.
+        quantity: What the value is, such as "test accuracy (%)".
         about: The sentences with which a caption describes it.
+        mark: What follows the name in parentheses, such as "external".
         dataset, graphs: For the source data; empty if unknown.
         curve_end: The last epoch of the curves, if a later evaluation used other test samples.
-        workers: How many workers the run had, if some of them may lack values; otherwise 0.
+        folders: The folders above the name, which distinguish it from another log with the same name.
     """
 
     name: str
     rows: pd.DataFrame
     unit: Unit
+    quantity: str
     about: str
+    mark: str = ""
     dataset: str = ""
     graphs: str = ""
     curve_end: float = float("inf")
-    workers: int = 0
+    folders: tuple[str, ...] = ()
 
     @property
     def label(self) -> str:
-        """The name, with a mark if some workers have no value at the last epoch."""
-        complete = self.final["worker"].nunique()
-        if complete >= self.workers:
-            return self.name
-        name, external = self.name.removesuffix(" (external)"), " (external)" * self.name.endswith(" (external)")
-        return f"{name}, only {amount(complete, 'complete worker')}{external}"
+        return f"{self.name} ({self.mark})" if self.mark else self.name
 
     @property
     def last_epoch(self) -> int:
-        return int(self.rows["epoch"].max())
+        """The last epoch that every worker has logged."""
+        return int(self.rows.groupby("worker")["epoch"].max().min())
 
     @property
     def final(self) -> pd.DataFrame:
         return self.rows[self.rows["epoch"] == self.last_epoch]
-
-    @property
-    def quantity(self) -> str:
-        return f"{self.unit.on} {self.unit.metric}" + " (%)" * (self.unit.scale == 100)
 
     def until(self, epoch: float) -> "WorkerLog":
         rows = self.rows[self.rows["epoch"] <= epoch]
@@ -73,67 +77,113 @@ class WorkerLog:
         return replace(self, rows=rows)
 
 
-def _tidy(workers: pd.DataFrame, unit: Unit, seed: int | None) -> pd.DataFrame:
-    values = unit.scale * workers[f"test_{unit.metric}"]
-    return (
-        workers[["epoch", "worker", "train_loss"]].astype({"epoch": int, "worker": int}).assign(seed=seed, value=values)
+def quantity_of(column: str, samples: str = "test") -> str:
+    """Return what a reader calls a column of the workers' rows."""
+    name = NAMES.get(column) or re.sub("^test_", f"{samples} ", column)
+    return name + " (%)" * column.endswith("accuracy")
+
+
+def _worker_column(metric: str | None, metrics: Sequence[str], place: object) -> str:
+    """Return the column of the workers' rows that ``--metric`` names."""
+    columns = [*(f"test_{name}" for name in metrics), "test_loss", "train_loss"]
+    column = next((name for name in columns if metric in (None, name, name.removeprefix("test_"))), None)
+    if column is None:
+        raise ConfigError(f"the workers of {place} have no metric {metric!r}; they have: {', '.join(columns)}")
+    return column
+
+
+def _tidy(workers: pd.DataFrame, column: str, unit: Unit, seed: int | None) -> pd.DataFrame:
+    rows = workers[["epoch", "worker", "train_loss"]].astype({"epoch": int, "worker": int})
+    return rows.assign(seed=seed, value=unit.scale * workers[column])
+
+
+def log_of_runs(row: Row, metric: str | None = None) -> WorkerLog:
+    """Return the log of complete runs that differ only in their seed."""
+    first = next(iter(row.runs.values()))
+    column = _worker_column(metric, first.metrics, row.label)
+    unit = Quantity.of(row.runs.values(), column).unit
+    rows = pd.concat([_tidy(run.workers, column, unit, seed) for seed, run in row.runs.items()])
+    about, curve_end = f"{comparison.setting([row])}.", float("inf")
+    if len(first.curve) < len(first.network) and column != "train_loss":
+        about += f" The curves use {first.config['interim_images']:,} test samples, and the last epoch uses all."
+        curve_end = first.curve["epoch"].max()
+    return WorkerLog(
+        row.label,
+        rows,
+        unit,
+        quantity_of(column, unit.on),
+        about,
+        dataset=without_folders(first.config)["dataset"],
+        graphs=comparison.graph_letters(first.config),
+        curve_end=curve_end,
     )
 
 
-def log_of_runs(selection: comparison.Selection, metric: str | None = None) -> WorkerLog:
-    """Return the log of complete runs that differ only in their seed."""
-    first = selection.first
-    metric = comparison.columns_of([selection], metric)[0].partition("_")[2]
-    unit = Unit(metric, first.higher_is_better(metric), on=comparison.samples_of([selection]))
-    rows = pd.concat([_tidy(run.workers, unit, seed) for seed, run in selection.runs.items()])
-    about = f"{comparison.setting([selection])}."
-    if len(first.curve) < len(first.network):
-        about += f" The curves use {first.config['interim_images']:,} test samples, and the last epoch uses all."
-    graphs = comparison.graph_letters(first.config)
-    return WorkerLog(selection.name, rows, unit, about, first.config["dataset"], graphs, first.curve["epoch"].max())
-
-
-def with_changed_options(selection: comparison.Selection) -> comparison.Selection:
-    """Add to a name the method's numeric options that differ from their defaults."""
-    config = selection.first.config
+def with_changed_options(row: Row) -> Row:
+    """Add to a label the method's numeric options that differ from their defaults."""
+    config = row.record
     method = METHODS.get(config.get("method", ""))
     changed = [
         f"{SYMBOLS.get(name, name)} {config[name]:g}"
         for name, default in (method.defaults if method else {}).items()
         if isinstance(config.get(name), int | float) and config[name] != default
     ]
-    return replace(selection, name=", ".join([selection.name, *changed]))
+    return relabelled(row, ", ".join([row.label, *changed]))
 
 
 def read_csv_log(path: Path, metric: str | None = None) -> WorkerLog:
     """Read the CSV of one run without its configuration, up to its last complete evaluation."""
-    text = text_of(content_of(path), path)[0]
-    unfinished = path.suffix == ".part"
-    with reading(path):
-        # The last line of a running job may be half written.
-        rows = pd.read_csv(io.StringIO(text[: text.rfind("\n") + 1] if unfinished else text))
-        metrics = [name.removeprefix("test_") for name in rows if name.startswith("test_") and name != "test_loss"]
-        if not metrics or not {"epoch", "worker", "train_loss"} <= set(rows) or metric not in (None, *metrics):
-            raise ConfigError(f"{path} needs the columns epoch, worker, train_loss and test_{metric or 'accuracy'}")
-        summaries = rows[rows["worker"].isna()]  # each is written after the workers of its epoch
-        workers = rows[rows["worker"].notna() & rows["epoch"].isin(summaries["epoch"])]
-        workers = workers[workers.groupby("worker")["train_loss"].transform("count") > 0]  # not a central model
-        if workers.empty:
-            raise ConfigError(f"{path} holds no complete evaluation yet")
-        if workers.duplicated(["epoch", "worker"]).any():
-            raise ConfigError(f"{path} holds several runs: name one by its key")
-        metric = metric or metrics[0]
-        unit = Unit(metric, not (summaries[f"worst_{metric}"] > summaries[f"best_{metric}"]).any())
-        tidy = _tidy(workers.apply(pd.to_numeric, errors="coerce"), unit, None)
-    name = re.sub(r"(\.[0-9a-f]{12})?\.csv(\.part)?$", "", path.name).replace("-", " ")
-    about = f"the log ends at epoch {tidy['epoch'].max()}."
-    return WorkerLog(f"{name} (unfinished)" if unfinished else name, tidy, unit, about)
+    text, is_unfinished = read_text(path, MOST_BYTES), path.suffix == ".part"
+    # The last line of a running job may be half written.
+    table = split_rows(text[: text.rfind("\n") + 1] if is_unfinished else text, plain(str(path)))
+    metrics = [name.removeprefix("test_") for name in table.header if name.startswith("test_") and name != "test_loss"]
+    if not metrics or not {"epoch", "worker", "train_loss"} <= set(table.header):
+        raise ConfigError(f"{path} needs the columns epoch, worker, train_loss and test_accuracy, or another metric")
+    column = _worker_column(metric and metric.lower(), metrics, path)
+    workers = _worker_rows(table, column, is_unfinished=is_unfinished)
+
+    tested = column.removeprefix("test_")
+    is_higher_better = tested in metrics
+    if is_higher_better and {f"worst_{tested}", f"best_{tested}"} <= set(table.header):
+        is_higher_better = not (table.column(f"worst_{tested}") > table.column(f"best_{tested}")).any()
+    unit = Unit(tested, is_higher_better)
+    if unit.scale == 100 and (workers[column] > 1).any():
+        raise ConfigError(f"{path} has a {column} above 1: write accuracies from 0 to 1, or with a percent sign")
+    return WorkerLog(
+        re.sub(r"(\.[0-9a-f]{12})?\.csv(\.part)?$", "", path.name).replace("-", " "),
+        _tidy(workers, column, unit, None),
+        unit,
+        quantity_of(column),
+        "Read from a log without its configuration.",
+        mark="unfinished" * is_unfinished,
+        folders=path.resolve().parent.parts[1:],
+    )
+
+
+def _worker_rows(table: Rows, column: str, *, is_unfinished: bool) -> pd.DataFrame:
+    """Return the rows of the workers at the complete evaluations. Raises ConfigError if a value is missing."""
+    names = dict.fromkeys(("epoch", "worker", "train_loss", column))
+    rows = pd.DataFrame({name: table.column(name) for name in names}).assign(line=table.lines[1:])
+    is_blank = {name: np.array([not cells[table.header.index(name)] for cells in table.cells[1:]]) for name in names}
+    rows = rows.assign(trains=~is_blank["train_loss"].astype(bool), is_blank=is_blank["epoch"] | is_blank[column])
+    workers = rows[rows["worker"].notna()]
+    if is_unfinished:  # the summary row of an epoch is written after those of its workers
+        workers = workers[workers["epoch"].isin(rows.loc[rows["worker"].isna(), "epoch"])]
+    workers = workers[workers.groupby("worker")["trains"].transform("any")]  # a central model does not train
+    if workers.empty:
+        raise ConfigError(f"{table.place} holds no complete evaluation yet")
+    if workers["is_blank"].any():
+        line = workers.loc[workers["is_blank"], "line"].iloc[0]
+        raise ConfigError(f"line {line} of {table.place} lacks its epoch or its {column}")
+    if workers.duplicated(["epoch", "worker"]).any():
+        raise ConfigError(f"{table.place} holds several runs: name one by its key")
+    return workers
 
 
 def unfinished_logs(folder: Path, metric: str | None = None) -> list[WorkerLog]:
     """Return the logs of a results folder's unfinished runs. One without an evaluation gives a warning."""
     logs, store = [], RunStore(folder)
-    for path in sorted(store.folder.glob("*.csv.part")):
+    for path in visible_files(store.folder, "*.csv.part"):
         key = re.search(r"-([0-9a-f]{12})\.", path.name)
         if key is None or store.find(key[1]) is None:
             try:
@@ -145,40 +195,62 @@ def unfinished_logs(folder: Path, metric: str | None = None) -> list[WorkerLog]:
 
 def unlisted_runs(folder: Path) -> list[Run]:
     """Return the complete runs that no experiment lists: those of ``experiments.run``, or with changed settings."""
-    try:
-        experiments = [f"{name}.{preset}" for name in names(folder) for preset in lists(folder, name)]
-    except ConfigError:
-        experiments = []
-    listed = {entry["key"] for name in experiments for entry in read_experiment(folder, name)["runs"]}
-    store = RunStore(folder)
+    listings = (read_experiment(folder, f"{name}.{preset}") for name, preset in all_lists(folder))
+    listed, store = {entry["key"] for listing in listings for entry in listing["runs"]}, RunStore(folder)
     return sorted(store.found(store.stored_keys() - listed).values(), key=lambda run: run.stem)
 
 
 def describe_logs(logs: Sequence[WorkerLog]) -> str:
-    """Return a sentence for each log, or one for several that have the same setting."""
+    """Return a few sentences on the settings of the logs. LaTeX cannot set a caption of any length."""
     by_setting: dict[str, list[str]] = {}
     for log in logs:
-        partial = " Final values include only the workers that have the last epoch." * (log.label != log.name)
-        by_setting.setdefault(log.about + partial, []).append(plain(shown_text(log.label)))
-    return " ".join(f"{'; '.join(labels)}: {about}" for about, labels in by_setting.items())
+        by_setting.setdefault(log.about, []).append(plain(shown_text(log.label)))
+    if len(by_setting) == 1:
+        return logs[0].about
+    sentences = []
+    for about, labels in list(by_setting.items())[:MOST_DESCRIBED]:
+        more = f" and {len(labels) - MOST_DESCRIBED} more" * (len(labels) > MOST_DESCRIBED)
+        sentences.append(f"{'; '.join(label[:80] for label in labels[:MOST_DESCRIBED])}{more}: {about}")
+    return " ".join(sentences) + " The other runs have other settings." * (len(by_setting) > MOST_DESCRIBED)
 
 
-def final_table(logs: Sequence[WorkerLog], *, title: str = "") -> Table:
-    """Return each worker's result at the last epoch of each log."""
+def final_table(logs: Sequence[WorkerLog], summary: Summary | None = None, *, title: str = "") -> Table:
+    """Return the result of each worker of each log: at the last epoch, or as ``summary`` says."""
     if len({log.quantity for log in logs}) > 1:
         raise ConfigError(f"these runs measure different things: {', '.join(sorted({log.quantity for log in logs}))}")
-    workers = sorted({worker for log in logs for worker in log.rows["worker"]})
-    text = ("{:.1f}" if logs[0].unit.scale == 100 else "{:.4g}").format
+    summary = summary or Summary()
+    titles = ["mean", "worst", *map(str, sorted({worker for log in logs for worker in log.rows["worker"].unique()}))]
+    form = "{:.4g}" if summary.target is not None or logs[0].unit.scale != 100 else "{:.1f}"
     lines = []
     for log in logs:
-        by_seed = log.final.pivot(index="seed", columns="worker", values="value")
-        worst = by_seed.agg("min" if log.unit.higher_is_better else "max", axis=1, skipna=False)
-        values = {"mean": by_seed.to_numpy().mean(), "worst": worst.mean(skipna=False), **by_seed.mean(skipna=False)}
         cells = {
-            str(key): Cell(float(values[key]), text) if key in values else "" for key in ("mean", "worst", *workers)
+            name: Cell(None if summary.target is not None and np.isnan(value) else value, form.format, "not reached")
+            for name, value in _summarise(log, summary).items()
         }
-        lines.append({"runs": log.label, "epoch": Cell(log.last_epoch), **cells})
-    subject = f"The {logs[0].quantity} of the mean worker, the worst worker and each worker."
-    if any(log.rows["seed"].nunique() > 1 for log in logs):
-        subject += " Values are means over the seeds."
-    return Table.of(f"{subject} {describe_logs(logs)}", lines, concise=True, title=title)
+        lines.append(
+            {"runs": log.label, "epoch": Cell(log.last_epoch), **{name: cells.get(name, "") for name in titles}}
+        )
+    subject = f"{logs[0].quantity} of the mean worker, the worst worker and each worker"
+    if summary.target is not None:
+        subject = f"first epoch at which the {subject} reaches {summary.target:g}"
+    averaged = "Values are means over the seeds." * any(log.rows["seed"].nunique() > 1 for log in logs)
+    caption = " ".join(filter(None, [f"The {subject}.", summary.description, averaged, describe_logs(logs)]))
+    shown = {name: name + summary.mark for name in ("mean", "worst")} if summary.mark else {}
+    return Table.of(caption, lines, shown=shown, concise=True, title=title)
+
+
+def _summarise(log: WorkerLog, summary: Summary) -> dict[str, float]:
+    """Return the summary of the curves of the mean worker, the worst worker and each worker, averaged over seeds."""
+    end = log.last_epoch if summary.is_endpoint else min(log.last_epoch, log.curve_end)
+    by_seed = []
+    for _, rows in log.rows[log.rows["epoch"] <= end].groupby("seed", dropna=False):
+        table = rows.pivot(index="epoch", columns="worker", values="value")
+        values = table.to_numpy(dtype=float)
+        worst = values.min(axis=1) if log.unit.higher_is_better else values.max(axis=1)
+        curves = {"mean": values.mean(axis=1), "worst": worst, **dict(zip(map(str, table), values.T, strict=True))}
+        if summary.target is None:
+            by_seed.append({name: summary.of(curve, log.unit) for name, curve in curves.items()})
+        else:
+            reached = {name: summary.first_reached(curve, log.unit) for name, curve in curves.items()}
+            by_seed.append({name: np.nan if at is None else table.index[at] for name, at in reached.items()})
+    return {name: float(np.mean([values[name] for values in by_seed])) for name in by_seed[0]}

@@ -2,29 +2,26 @@
 
     python -m experiments.tools.compare
     python -m experiments.tools.compare method=dpsgd,dataset=digits method=aldsgd,dataset=digits,graphs=1
+    python -m experiments.tools.compare --metric consensus_distance --at bytes --out my_figures
 
 Without arguments, this compares the last run of ``experiments.run`` with similar runs. Otherwise
 each argument selects runs, and the first selection is the baseline. A selection is one of:
 - a run's file, or the key at the end of its name, which also selects the run's other seeds;
 - values of configuration fields, such as method=dpsgd,dataset=digits;
 - a method's label in the tables, such as "AL-DSGD, three graphs", optionally followed by fields;
-- a results folder, alone or with one of the above, such as FOLDER:method=dpsgd;
-- the .csv.part file of an unfinished run, or a folder of logs of the authors' code or of MATCHA's.
+- a results folder, for all its runs, or with one of the above, such as FOLDER:method=dpsgd;
+- the .csv.part file of an unfinished run, or a folder with logs of the authors' code or its forks.
   The output then shows every worker. Such a folder by itself is compared with our main result.
 
-Put NAME@ before a selection to label it. Runs are looked up in results, and then in my_results.
+Put NAME@ before a selection to label it. Selections without a folder are all looked up in one:
+--results, else the first folder that is named, else my_results if any of them fits there, else results.
 """
 
-import contextlib
-import warnings
-from functools import partial
 from pathlib import Path
 
 from aldsgd.support.choices import AXES, FORMATS
-from aldsgd.support.errors import ConfigError
-from experiments.report.comparison import fitting, select
 from experiments.running.command import Session, command
-from experiments.running.options import OWN, Parser, add_wide
+from experiments.running.options import Parser, add_wide
 from figures.options import add_style_options
 
 
@@ -38,8 +35,21 @@ def main(session: Session) -> None:
         help="budget at which runs are compared, and x-axis of the figure (default: epochs)",
     )
     p.add_argument("--until", type=float, help="size of that budget (default: the largest that every run reached)")
-    p.add_argument("--metric", help="metric to compare (default: the first that the runs have)")
-    p.add_argument("--results", type=Path, help="folder of the runs (default: results, then my_results)")
+    p.add_argument(
+        "--metric",
+        help="a metric of the task, or any column of the log, such as train_loss, test_loss or consensus_distance "
+        "(default: the first metric)",
+    )
+    summary = p.add_mutually_exclusive_group()
+    summary.add_argument("--last", type=int, metavar="N", help="report the mean of the last N evaluations")
+    summary.add_argument("--best", action="store_true", help="report the best evaluation, which is optimistic")
+    summary.add_argument(
+        "--target",
+        type=float,
+        metavar="VALUE",
+        help="report the epochs and bytes until the metric first reaches VALUE; an accuracy is in percent",
+    )
+    p.add_argument("--results", type=Path, help="folder of the selections that name none")
     p.add_argument("--format", choices=FORMATS, help="how to print the table (default: markdown)")
     add_wide(p)
     p.add_argument(
@@ -55,25 +65,7 @@ def main(session: Session) -> None:
     if options.out is not None:
         style.check_out(options.out)
     with sheets.requested(options.figure_width, options.figure_style) as options.width:
-        show(find_sources(options, partial(named, options.results)), options)
-
-
-def named(folder: Path | None, text: str):
-    """What a text selects in a folder, or, without one, in the committed runs or else in those of one's own."""
-    if folder is None and not Path(OWN).is_dir():
-        folder = Path("results")
-    if folder is not None:
-        return select(folder, text)
-    try:
-        found = select(Path("results"), text)
-    except ConfigError:
-        return select(Path(OWN), text)
-    with contextlib.suppress(ConfigError):
-        _, query, _, own = fitting(Path(OWN), text)
-        if {run.key for run in own} - {run.key for run in found.runs.values()}:
-            told = f"{query!r} fits runs in results, which are taken, and in {OWN}: for those write {OWN}:{query}"
-            warnings.warn(told, stacklevel=2)
-    return found
+        show(find_sources(options.runs, options.results, options.metric), options)
 
 
 if __name__ == "__main__":

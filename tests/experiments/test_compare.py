@@ -1,7 +1,9 @@
 """Recorded runs side by side: what a selection names, values between tests, paired differences by hand."""
 
+import cProfile
 from io import StringIO
 from pathlib import Path
+from types import SimpleNamespace
 
 import numpy as np
 import pandas as pd
@@ -10,8 +12,11 @@ from scipy import stats
 
 from aldsgd.records.store import RunStore
 from aldsgd.support.errors import ConfigError
-from experiments.report.comparison import AXES, columns_of, common_end, compared, latest, parsed, select, value_at
+from experiments.cli import comparing
+from experiments.report.comparison import compared, runs_of
+from experiments.report.curves import Quantity, Summary, common_end, spent, value_at
 from experiments.report.links import first_reached, mean_at
+from experiments.report.selections import latest, parse_fields, select
 from experiments.running.run_options import configuration, run_parser
 from experiments.tools import compare
 from figures import style
@@ -62,7 +67,7 @@ def test_differences_at_equal_cost_are_those_by_hand(store, axis):
             "time": lambda f: f["modelled_compute_s"] + f["modelled_communication_s"]}[axis]  # fmt: skip
     frames = [frame(store, method="dpsgd", graph="ring"), frame(store, method="my.module:Mine")]
     end = min(cost(f).max() for f in frames)
-    assert common_end([plain, mine], axis) == end
+    assert common_end(runs_of([plain, mine]), axis) == end
     values = []
     for f in frames:
         values.append([np.interp(end, cost(own), own["worst_accuracy"]) for _, own in f.groupby("seed")])
@@ -75,16 +80,17 @@ def test_differences_at_equal_cost_are_those_by_hand(store, axis):
 def test_runs_in_virtual_time_end_together(tmp_path):
     seconds, computing = 0.84, 0.28875
     rows = pd.DataFrame({"modelled_compute_s": [computing], "modelled_communication_s": [seconds - computing]})
-    assert AXES["time"](rows) != seconds == AXES["time"](rows.assign(virtual_s=seconds))
+    assert spent(SimpleNamespace(network=rows, config={}), "time") != seconds
+    assert spent(SimpleNamespace(network=rows.assign(virtual_s=seconds), config={}), "time") == seconds
     for method, real in (("dpsgd", None), ("adpsgd", True)):
         write(tmp_path, method, range(2), real=real)
     selections = [select(tmp_path, f"method={method}") for method in ("dpsgd", "adpsgd")]
-    with pytest.raises(ConfigError, match="AD-PSGD ran in real time, so it has no modelled time"):
+    with pytest.raises(ConfigError, match="ran in real time, so it has no modelled time"):
         compared(selections, "time")
 
 
 def test_a_value_lies_on_the_line_between_two_tests(store):
-    run = select(store, "method=dpsgd,graph=ring").first
+    run = select(store, "method=dpsgd,graph=ring").runs[0]
     rows = run.network["mean_accuracy"]
     assert value_at(run, "mean_accuracy", "epochs", 2.5) == pytest.approx((rows[1] + rows[2]) / 2)
     assert np.isnan(value_at(run, "mean_accuracy", "epochs", 0.5))
@@ -95,19 +101,19 @@ def test_nothing_is_read_between_tests_on_different_samples(tmp_path):
     for method, changes in (("dpsgd", {}), ("single", {"test_images": 500}), ("whole", {"test_images": 200})):
         write(tmp_path, method, range(2), interim_images=200, **changes)
     for method in ("dpsgd", "single"):
-        run = select(tmp_path, f"method={method}").first
+        run = select(tmp_path, f"method={method}").runs[0]
         mean = run.network["mean_accuracy"]
         assert list(run.curve["epoch"]) == [1, 2]
         assert value_at(run, "mean_accuracy", "epochs", 2.5) == mean[1]
         assert value_at(run, "mean_accuracy", "epochs", 3) == mean[2]
         assert mean_at(run, run.network["epoch"].to_numpy(), 2.5) == mean[1]
         assert first_reached(run, max(mean[:2])) is not None and first_reached(run, max(mean[:2]) + 1e-9) is None
-    assert len(select(tmp_path, "method=whole").first.curve) == 3  # the part is all
+    assert len(select(tmp_path, "method=whole").runs[0].curve) == 3  # the part is all
     ends = [select(tmp_path, f"method={method}") for method in ("dpsgd", "single")]
-    assert common_end(ends, "epochs") == 3
+    assert common_end(runs_of(ends), "epochs") == 3
     write(tmp_path, "late", range(2), slope=0.5)
-    assert common_end([ends[0], select(tmp_path, "method=late")], "bytes") == 1500
-    assert common_end([ends[0], select(tmp_path, "method=whole")], "bytes") == 3000
+    assert common_end(runs_of([ends[0], select(tmp_path, "method=late")]), "bytes") == 1500
+    assert common_end(runs_of([ends[0], select(tmp_path, "method=whole")]), "bytes") == 3000
 
 
 def test_no_curve_joins_tests_on_different_samples(tmp_path, monkeypatch):
@@ -119,7 +125,7 @@ def test_no_curve_joins_tests_on_different_samples(tmp_path, monkeypatch):
     draw_comparison(selections[1:], tmp_path)
     for axes, column in zip(figures[0].axes, ("worst", "mean", "averaged"), strict=True):
         for selection, tested in zip(selections, ([1, 2], [1, 2, 3]), strict=True):
-            (line,) = [line for line in axes.lines if line.get_color() == style.look(selection.name).color]
+            (line,) = [line for line in axes.lines if line.get_color() == style.look(selection.label).color]
             rows = np.array([run.network[f"{column}_accuracy"] for run in selection.runs.values()])
             assert list(line.get_xdata()) == tested
             assert line.get_ydata() == pytest.approx(100 * rows.mean(axis=0)[: len(tested)])
@@ -133,24 +139,24 @@ def test_a_single_test_is_its_own_curve(tmp_path):
     for method, epochs in (("dpsgd", 1), ("single", 3)):
         write(tmp_path, method, range(2), interim_images=200, epochs=epochs, tested=range(1, epochs + 1))
     once, often = (select(tmp_path, f"method={method}") for method in ("dpsgd", "single"))
-    assert list(once.first.curve["epoch"]) == [1] and list(often.first.curve["epoch"]) == [1, 2]
-    assert common_end([once, often], "epochs") == 1
+    assert list(once.runs[0].curve["epoch"]) == [1] and list(often.runs[0].curve["epoch"]) == [1, 2]
+    assert common_end(runs_of([once, often]), "epochs") == 1
     assert len(draw_comparison([once, often], tmp_path)) == 2
 
 
 def test_what_a_selection_names(store, tmp_path):
     by_fields = select(store, "method=dpsgd,graph=ring")
-    assert list(by_fields.runs) == [0, 1, 2, 3, 4] and by_fields.name == "D-PSGD"
+    assert list(by_fields.runs) == [0, 1, 2, 3, 4] and by_fields.label == "D-PSGD"
     by_key = select(store, by_fields.runs[3].key)
     assert {seed: run.key for seed, run in by_key.runs.items()} == {s: r.key for s, r in by_fields.runs.items()}
     assert select(store, str(by_fields.runs[3].csv)).runs.keys() == by_key.runs.keys()  # as experiments.run prints it
     named = select(tmp_path, f"plain@{store}:method=dpsgd,graph=paper:100")
-    assert named.name == "plain" and list(named.runs) == [0, 1]
+    assert named.label == "plain" and list(named.runs) == [0, 1]
     assert select(store, "D-PSGD,graph=ring").runs.keys() == by_key.runs.keys()  # as tables call it
     assert select(tmp_path, f"{store}:D-PSGD, graph=paper:100").runs.keys() == named.runs.keys()
     write(tmp_path / "alone", "dpsgd", range(2))
     assert len(select(store, str(tmp_path / "alone")).runs) == 2
-    assert parsed("lr=[0.1, 0.2],augment=true,core=none,graph=paper:53.8") == {
+    assert parse_fields("lr=[0.1, 0.2],augment=true,core=none,graph=paper:53.8") == {
         "lr": [0.1, 0.2], "augment": True, "core": None, "graph": "paper:53.8",
     }  # fmt: skip
 
@@ -158,7 +164,7 @@ def test_what_a_selection_names(store, tmp_path):
 def test_the_path_of_a_folder_may_hold_the_mark_of_a_name(tmp_path):
     write(tmp_path / "me@work", "dpsgd", range(2))
     for text, name in ((f"{tmp_path}/me@work:method=dpsgd", "D-PSGD"), (f"ours@{tmp_path}/me@work", "ours")):
-        assert select(tmp_path, text).name == name
+        assert select(tmp_path, text).label == name
 
 
 def test_what_was_not_tested_yet_is_not_compared(tmp_path):
@@ -190,7 +196,7 @@ def test_a_difference_over_fewer_seeds_says_so(store):
 ])  # fmt: skip
 def test_a_name_drops_no_difference(tmp_path, changes, name):
     write(tmp_path, **{"method": "aldsgd", "seeds": [0], **changes})
-    assert select(tmp_path, "graph=ring").name == name
+    assert select(tmp_path, "graph=ring").label == name
 
 
 def test_any_metric_can_be_compared(tmp_path):
@@ -198,7 +204,7 @@ def test_any_metric_can_be_compared(tmp_path):
     for method, more in (("dpsgd", 0.0), ("single", 9.0)):
         write(tmp_path, method, range(5), metrics=("r2", "rmse"), more=more, extra=said)
     selections = [select(tmp_path, f"method={method}") for method in ("dpsgd", "single")]
-    assert columns_of(selections, None)[0] == "worst_r2"
+    assert Quantity.of(runs_of(selections)).columns["worst"] == "worst_r2"
     for metric, word in (("r2", "better"), ("rmse", "worse")):
         head, *rows = compared(selections, metric=metric).text
         assert rows[1][head.index("worst worker, minus D-PSGD")].endswith(word)
@@ -210,14 +216,14 @@ def test_a_run_says_which_way_its_metric_points_even_where_workers_are_alike(tmp
     """Runs of before tasks said so are told by their worst and their best worker."""
     for method, extra in (("dpsgd", {"more_is_better": {"rmse": False}}), ("single", None)):
         write(tmp_path, method, [0], metrics=("rmse",), extra=extra)
-    recorded, older = (select(tmp_path, f"method={method}").first for method in ("dpsgd", "single"))
+    recorded, older = (select(tmp_path, f"method={method}").runs[0] for method in ("dpsgd", "single"))
     assert recorded.final["worst_rmse"] < recorded.final["best_rmse"]
     assert not recorded.higher_is_better("rmse") and older.higher_is_better("rmse")
 
 
 def test_a_run_that_ends_in_nan_shows_no_earlier_value(tmp_path):
     write(tmp_path, "dpsgd", [0])
-    run = select(tmp_path, "method=dpsgd").first
+    run = select(tmp_path, "method=dpsgd").runs[0]
     run.network.loc[run.network.index[-1], "mean_accuracy"] = np.nan
     assert np.isnan(value_at(run, "mean_accuracy", "epochs", 3))
 
@@ -267,16 +273,16 @@ def test_without_a_name_the_newest_run_is_compared_with_what_is_like_it(tmp_path
     write("my_results", "single", range(2))
     assert "| no exchange " in call(compare).out
     write("my_results", "single", range(2), lr=0.5)
-    names = [selection.name for selection in latest(Path("my_results"))]
+    names = [selection.label for selection in latest(Path("my_results"))]
     assert names == ["no exchange, lr 0.1", "no exchange, lr 0.5"]
     write("my_results", "dpsgd", range(2))
-    names = [selection.name for selection in latest(Path("my_results"))]
+    names = [selection.label for selection in latest(Path("my_results"))]
     assert names == ["D-PSGD", "no exchange, lr 0.1", "no exchange, lr 0.5"]  # each method may have a rate of its own
     for method in ("single", "dpsgd"):
         write("my_results", method, range(2), batch=4)
     ended = call(compare)
     assert ended.code == 0 and "minus D-PSGD" in ended.out and "lr 0.5" not in ended.out
-    assert "warning: 3 configurations under other conditions are left out" in ended.err
+    assert "left out: 3 configurations" in ended.err
 
 
 def test_a_row_says_what_else_differs(tmp_path):
@@ -299,7 +305,7 @@ def test_what_changes_no_number_of_a_model_names_no_run_that_another_field_tells
     write(tmp_path, "dpsgd", range(2), lr=0.2, model="mlp", batchnorm="augmented")
     table = compared([select(tmp_path, "lr=0.1"), select(tmp_path, "lr=0.2")])
     assert list(table.rows["runs"]) == ["D-PSGD, lr 0.1", "D-PSGD, lr 0.2"]
-    assert [one.name for one in latest(tmp_path)] == ["D-PSGD, lr 0.1", "D-PSGD, lr 0.2"]  # one condition
+    assert [one.label for one in latest(tmp_path)] == ["D-PSGD, lr 0.1", "D-PSGD, lr 0.2"]  # one condition
     table = compared([select(tmp_path, "recorded@lr=0.1"), select(tmp_path, "changed@lr=0.2")])
     assert list(table.rows["runs"]) == ["recorded (lr 0.1)", "changed (lr 0.2)"]
 
@@ -321,7 +327,7 @@ def test_a_figure_tells_curves_apart_and_names_what_it_cannot_draw(tmp_path, mon
 def test_a_method_without_a_graph_stands_beside_gossip(tmp_path):
     for method, graph in (("dpsgd", "ring"), ("async_server", None)):
         write(tmp_path, method, range(2), graph=graph)
-    assert [selection.name for selection in latest(tmp_path)] == ["D-PSGD", "asynchronous server"]
+    assert [selection.label for selection in latest(tmp_path)] == ["D-PSGD", "asynchronous server"]
 
 
 def test_runs_are_compared_where_they_are_asked_to_be(store):
@@ -334,29 +340,113 @@ def test_runs_are_compared_where_they_are_asked_to_be(store):
     assert "--until 4 must be from 1 to 3 epochs" in call(compare, *words, "--until", "4").err
 
 
-def test_versions_of_a_file_are_compared_and_told_apart(tmp_path, monkeypatch):
+def test_versions_of_code_are_told_apart_without_importing_it(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     monkeypatch.syspath_prepend(tmp_path)
-    text = "from aldsgd import DPSGD\nclass Edited(DPSGD):\n    def __init__(self, graphs, k=2):\n        ..."
-    (tmp_path / "edited.py").write_text(text)
+    (tmp_path / "sent.py").write_text("open('imported', 'w').close()")
     write("my_results", "dpsgd_cwa", range(2))
+    write("my_results", "dpsgd", range(2), edits=["aldsgd/method/step.py:abcdef0123"])
     write("my_results", "dpsgd", range(2))
-    write("my_results", "edited:Edited", range(2), method_source="0123456789abcdef", dropped=3, k=2)
-    write("my_results", "edited:Edited", range(2), method_source="fedcba9876543210", k=2)
-    assert [selection.name for selection in latest(Path("my_results"))] == [
-        "D-PSGD", "D-PSGD, combine while adapting", "Edited, dropped 3, method version 012345",
-        "Edited, method version fedcba",
-    ]  # fmt: skip
+    for version in ("0123456789abcdef", "fedcba9876543210"):
+        write("my_results", "sent:Theirs", range(2), method_source=version)
+    labels = [row.label for row in latest(Path("my_results"))]
+    assert labels[:3] == ["D-PSGD", "D-PSGD, edited step.py (abcdef)", "D-PSGD, combine while adapting"]
+    assert set(labels[3:]) == {"Theirs, method version 012345", "Theirs, method version fedcba"}
+    assert call(compare, "my_results").code == 0 and not Path("imported").exists()
 
 
-def test_committed_runs_are_named_before_ones_own(tmp_path, monkeypatch):
+def table_of(*arguments):
+    ended = call(compare, *arguments, "--format", "csv")
+    assert ended.code == 0, ended.err
+    return pd.read_csv(StringIO(ended.out), comment="#")
+
+
+def test_two_folders_are_mixed_only_if_both_are_named(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
-    write("results", "dpsgd", range(2))
-    write("my_results", "dpsgd", range(3))
-    write("my_results", "single", range(3))
-    ended = call(compare, "method=dpsgd", "method=single", "--format", "csv")
-    assert [line.split(",")[1] for line in ended.out.splitlines()[2:]] == ["2", "3"]
-    assert ended.err.count("\n") == 1 and "for those write my_results:method=dpsgd" in ended.err
+    monkeypatch.setattr(comparing, "BUNDLED", tmp_path / "results")
+    for method in ("dpsgd", "matcha", "allreduce"):
+        write("results", method, range(2))
+    for method in ("dpsgd", "single"):
+        write("my_results", method, range(3))
+    assert table_of("method=dpsgd", "method=single")["seeds"].tolist() == [3, 3]
+    assert table_of("method=allreduce", "method=matcha")["seeds"].tolist() == [2, 2]
+    assert table_of("method=dpsgd", "results:method=matcha")["seeds"].tolist() == [2, 2]
+    for mixed in ("method=dpsgd", "my_results:method=single"):
+        ended = call(compare, mixed, "method=matcha")
+        assert ended.refused and "results:method=matcha" in ended.err
+    table = table_of("results:method=dpsgd", "my_results:method=single")
+    assert table["seeds"].tolist() == [2, 3] and ["project" in name for name in table["runs"]] == [True, False]
+
+
+@pytest.fixture(scope="module")
+def curves(tmp_path_factory):
+    """Two methods with two seeds and two workers. The second is one epoch ahead, and sends half the bytes."""
+    root = tmp_path_factory.mktemp("curves")
+    for method, means, size in (("dpsgd", [0.3, 0.57, 0.9, 0.8], 2e6), ("matcha", [0.57, 0.9, 0.8, 0.7], 1e6)):
+        for seed in range(2):
+            with RunStore(root).writer(
+                BASE | {"method": method, "seed": seed, "epochs": 4, "workers": 2}, {}
+            ) as writer:
+                for epoch, mean in enumerate(np.array(means) + seed / 50, start=1):
+                    row = {f"{model}_accuracy": mean for model in ("worst", "mean", "best", "averaged")}
+                    row |= {"train_loss": 1 - mean, "consensus_distance": 100.0**-epoch, "averaged_loss": 1 - mean}
+                    workers = [{"epoch": epoch, "worker": i, "test_loss": 1 - mean + i} for i in range(2)]
+                    writer.append([*workers, row | {"epoch": epoch, "logical_bytes": int(size * epoch)}])
+                writer.finish()
+    return root
+
+
+@pytest.mark.parametrize(
+    ("options", "column", "expected"),
+    [
+        ("", "mean", [81, 71]),
+        ("--last 2", "mean", [86, 76]),
+        ("--last 2 --at bytes", "mean", [44.5, 76]),
+        ("--best", "mean", [91, 91]),
+        ("--best --until 2", "mean", [58, 91]),
+        ("--metric train_loss", "train_loss", [0.19, 0.29]),
+        ("--metric train_loss --best", "train_loss", [0.09, 0.09]),
+        ("--metric consensus_distance --at bytes", "consensus_distance", [1e-4, 1e-8]),
+        ("--metric test_loss", "worst", [1.19, 1.29]),
+        ("--metric test_loss", "mean", [0.69, 0.79]),
+        ("--metric best_accuracy", "best_accuracy", [81, 71]),
+        ("--target 57", "epochs to target", [2, 1]),
+        ("--target 85", "MB to target", [6, 2]),
+        ("--metric train_loss --target 0.15", "epochs to target", [3, 2]),
+    ],
+)
+def test_any_column_is_summarised_as_by_hand(curves, options, column, expected):
+    table = table_of("method=dpsgd", "method=matcha", "--results", curves, *options.split())
+    assert table[f"{column}, mean"].tolist() == pytest.approx(expected, rel=1e-4)
+    assert table[f"{column}, less D-PSGD's, mean"][1] == pytest.approx(expected[1] - expected[0], rel=1e-4, abs=1e-9)
+
+
+def test_a_target_that_a_seed_misses_has_no_mean_and_the_best_is_marked(curves):
+    rows = [select(curves, f"method={method}") for method in ("dpsgd", "matcha")]
+    _, first, second = compared(rows, summary=Summary(target=91)).text
+    assert first[2] == "not reached by 1 of 2" and second[-1] == ""
+    assert "optimistic" in compared(rows, summary=Summary(best=True)).text[0][2]
+    for options in ("--target 0.9", "--target nan", "--last 5", "--last 0", "--last 2 --best"):
+        assert call(compare, curves, *options.split()).refused
+
+
+def test_a_column_is_drawn_against_bytes(curves, tmp_path):
+    assert call(compare, curves, "--metric", "consensus_distance", "--at", "bytes", "--out", tmp_path).code == 0
+    drawn = pd.read_csv(tmp_path / "compare.source.csv").query("method == 'MATCHA' and seed == 0")
+    assert drawn["bytes_sent"].tolist() == [1e6, 2e6, 3e6, 4e6]
+    assert drawn["value"].tolist() == pytest.approx([1e-2, 1e-4, 1e-6, 1e-8], rel=1e-9)
+
+
+def test_the_work_grows_linearly_with_the_configurations(tmp_path, monkeypatch):
+    monkeypatch.setattr("os.fsync", lambda file: None)
+    calls = []
+    for count in (2, 10, 40):  # the first call imports modules
+        for number in range(count):
+            write(tmp_path / str(count), "dpsgd", [0], lr=(number + 1) / 100)
+        with cProfile.Profile() as profile:
+            assert len(compared(latest(tmp_path / str(count))).rows) == count
+        calls.append(sum(entry.callcount for entry in profile.getstats()))
+    assert calls[2] < 4.4 * calls[1]
 
 
 def test_a_runs_file_is_read_where_it_lies(tmp_path):

@@ -10,8 +10,8 @@ import pytest
 from aldsgd.support.errors import ConfigError
 from experiments.report import gains, verdicts
 from experiments.report.claimed import BUDGET, claims_of, search_of
-from experiments.report.comparison import at_any_rate
 from experiments.report.runs import Experiment
+from experiments.report.selections import is_comparable
 from experiments.studies.other_methods import referee
 from experiments.tools.pack import pack
 from tests.helpers.calling import call
@@ -49,7 +49,7 @@ def check(folder: Path) -> None:
                 for _, config, _ in referee.searches({(baseline, condition): None}, "cpu", seed)]  # fmt: skip
         ours, theirs = (runs.under(search_of(label, condition)) for label in (method, baseline))
         assert {one.run.key for one in theirs} == {config.key for config in rule}
-        assert all(at_any_rate(one.run.config, theirs[0].run.config) for one in ours), "another condition"
+        assert all(is_comparable(one.run.config, theirs[0].run.config) for one in ours), "another condition"
 
 
 @pytest.mark.long

@@ -29,7 +29,7 @@ from aldsgd.workers.precision import PRECISIONS
 from baselines.discovery import METHODS
 from experiments import all as all_experiments
 from experiments import quickstart, run
-from experiments.report.comparison import AXES
+from experiments.report.curves import UNITS
 from experiments.running.configuration import RunConfig, from_record
 from experiments.running.options import OWN, Execution, execution
 from experiments.running.run_options import configuration, run_parser
@@ -414,7 +414,7 @@ def test_help_shows_what_people_need_or_the_options_of_a_method():
 def test_names_to_choose_from_are_those_of_what_there_is():
     homes = {
         "OPTIMIZERS": optimizer.OPTIMIZERS, "PRECISIONS": PRECISIONS, "ENGINES": ENGINES, "MODELS": models.NAMES,
-        "FAULTS": FAULTS, "DEFENCES": DEFENCES, "DATASETS": DATASETS, "AXES": AXES, "FORMATS": paper_tables.FORMATS,
+        "FAULTS": FAULTS, "DEFENCES": DEFENCES, "DATASETS": DATASETS, "AXES": UNITS, "FORMATS": paper_tables.FORMATS,
         "OF_TABLES": [task.name for task in (CLASSIFICATION, REGRESSION)],
     }  # fmt: skip
     assert {name: tuple(home) for name, home in homes.items()} == {name: getattr(choices, name) for name in homes}

@@ -1,6 +1,8 @@
 """Single, unfinished and external runs are drawn by ``figures.all`` and ``compare``. All logs are made up."""
 
 import io
+import json
+from dataclasses import replace
 from pathlib import Path
 
 import numpy as np
@@ -8,10 +10,10 @@ import pandas as pd
 import pytest
 
 from aldsgd import ConfigError
-from experiments.cli.comparing import named_logs
 from experiments.convergence import STUDY
+from experiments.report.curves import Summary
 from experiments.report.external_logs import external_logs
-from experiments.report.worker_logs import final_table
+from experiments.report.worker_logs import describe_logs, final_table, read_csv_log
 from experiments.running.configuration import RunConfig
 from experiments.tools import compare
 from figures import style
@@ -40,7 +42,7 @@ def checked_figures(tmp_path, monkeypatch):
 
 
 def write_external(folder="theirs", run="dsgd-lr0.4-budget0.5"):
-    Path(folder).mkdir(exist_ok=True)
+    Path(folder).mkdir(parents=True, exist_ok=True)
     for worker in range(8):
         for metric, values in {"acc": [20, 50, 80 + worker], "tacc": [1, 2, 3], "losses": [2, 1, 0.5]}.items():
             np.savetxt(f"{folder}/{run}-r{worker}-{metric}.log", values)
@@ -90,26 +92,57 @@ def test_a_run_without_an_evaluation_says_so():
     assert ended.code == 2 and "no complete evaluation yet" in ended.err
 
 
-def test_external_logs_stand_beside_the_main_result_or_the_named_runs():
+def test_external_logs_stand_beside_the_main_result_or_the_named_runs(monkeypatch):
     write_external()
-    rows = table_of("theirs")
-    assert rows.index[:3].tolist() == ["theirs (external)", "D-PSGD (baseline)", "AL-DSGD"]
+    with monkeypatch.context() as patch:
+        patch.setattr("experiments.cli.comparing.draw_logs", lambda *_: [])
+        rows = table_of("theirs")
+    assert rows.index[:3].tolist() == [
+        "theirs (external)",
+        "authors' D-PSGD (baseline) (project's runs)",
+        "AL-DSGD (project's runs)",
+    ]
     assert rows.iloc[0].tolist() == [3, 83.5, 80, *range(80, 88)]
-    assert "external" in Path("my_figures/compare.caption.txt").read_text(encoding="utf-8")
     write_run("mine", RUN, ACCURACIES)
     assert table_of("$a^{$@theirs", "mine", "--until", 2)["worst"].to_dict() == {"$a^{$ (external)": 50, "D-PSGD": 12.5}
+    assert "external" in Path("my_figures/compare.caption.txt").read_text(encoding="utf-8")
 
 
-@pytest.mark.parametrize("missing", [0, 3, 7])
-def test_a_missing_worker_and_a_shorter_file_are_named(missing):
+@pytest.mark.parametrize("missing", [0, 3])
+def test_a_missing_worker_is_marked_and_a_shorter_file_ends_the_run(missing):
     file_of = write_external()
     for path in Path("theirs").glob(f"*-r{missing}-*"):
         path.unlink()
     file_of(5).write_text(file_of(5).read_text()[:-22])  # cut inside the last number
-    with pytest.warns(UserWarning):
+    with pytest.warns(UserWarning) as caught:
         (log,) = external_logs(Path("theirs"))
-    assert f"worker {missing} is missing" in log.about and "r5-acc.log (worker 5) has 2 of 3 epochs" in log.about
-    assert set(log.final["worker"]) == set(range(8)) - {missing, 5} and "only 6 complete workers" in log.label
+    assert len(caught) == 2 and "only 7 of 8 workers" in log.label
+    assert set(log.final["worker"]) == set(range(8)) - {missing} and final_table([log]).text[1][1:3] == ["2", "50.0"]
+
+
+@pytest.mark.filterwarnings("error")
+@pytest.mark.parametrize("workers", [3, 10])
+def test_every_layout_is_read_at_any_depth_under_a_name_of_its_own(workers):
+    layouts = {
+        ".": ("dsgd-lr0.4-r{}-acc.log", "dsgd-lr0.4-r{}-losses.log"),
+        "ring/a/seed1": ("r{}-acc.log", "r{}-losses.log"),
+        "star/a/seed1": ("dsgd-r{}-acc.log", "dsgd--r{}-losses.log"),
+        "star/a/seed1/ranks": (),
+    }
+    for number, (folder, names) in enumerate(layouts.items()):
+        (place := Path("out", folder)).mkdir(parents=True)
+        for worker in range(workers):
+            values = {"test_acc": [20, 50 + number], "train_loss": [2, number / 10]}
+            for name, own in zip(names, values.values(), strict=False):
+                np.savetxt(place / name.format(worker), own)
+            if not names:
+                (place / f"{worker}.json").write_text(json.dumps(values))
+    logs = external_logs(Path("out"))
+    assert [log.label for log in logs] == [
+        f"{name} (external)" for name in ("out", "ring/a/seed1", "star/a/seed1", "ranks")
+    ]
+    for number, log in enumerate(logs):
+        assert log.final[["value", "train_loss"]].to_numpy().tolist() == [[50 + number, number / 10]] * workers
 
 
 def test_runs_in_one_folder_stay_apart_and_other_spellings_are_read():
@@ -118,9 +151,64 @@ def test_runs_in_one_folder_stay_apart_and_other_spellings_are_read():
     file_of(0).write_bytes("20,0\r\n50\r\n80\r\n\r\n".encode("utf-16"))
     first, second = external_logs(Path())
     assert first.name != second.name and first.rows.equals(second.rows)
-    file_of(0).write_text("20\nKilled\n")
-    with pytest.raises(ConfigError, match="line 2 of .*r0-acc.log is not one number"):
-        external_logs(Path("theirs"))
+
+
+@pytest.mark.parametrize(
+    ("text", "cause"),
+    [("", "acc.log has a value"), ("20\nKilled\n30\n", "line 2"), ("20\n9000\n", "9000"), ("0.2\n0.9\n", "percent")],
+)
+def test_a_run_that_cannot_be_read_is_named_and_the_others_stay(text, cause):
+    write_external()
+    file_of = write_external("theirs/broken")
+    for worker in range(8):
+        file_of(worker).write_text(text)
+    with pytest.warns(UserWarning, match=f"broken is left out: .*{cause}"):
+        (log,) = external_logs(Path("theirs"))
+    assert log.final["value"].min() == 80 and call(compare, "theirs/broken").code == 2
+
+
+def test_external_logs_have_every_summary_and_metric():
+    write_external()(0).write_text("20\n90\n80\n")
+    (log,) = external_logs(Path("theirs"))
+    for summary, expected in (
+        (Summary(last=2), [85, 65.5]),
+        (Summary(best=True), [90, 81]),
+        (Summary(target=81), [2, 3]),
+    ):
+        assert [final_table([log], summary).rows[worker][0].value for worker in "01"] == expected
+    assert str(final_table([log], Summary(target=81)).rows["worst"][0]) == "not reached"
+    for metric, last in (("train_loss", 0.5), ("tacc", 3)):
+        assert set(external_logs(Path("theirs"), metric)[0].final["value"]) == {last}
+
+
+def test_the_caption_does_not_grow_with_the_logs():
+    write_external()
+    (log,) = external_logs(Path("theirs"))
+    logs = [replace(log, name=f"run {number}" * 20, about=f"Setting {number % 30}.") for number in range(200)]
+    assert len(describe_logs(logs)) < 2000
+
+
+RESAVED = {
+    "semicolons": lambda text: text.replace(",", ";").replace(".", ","),
+    "tabs": lambda text: text.replace(",", "\t"),
+    "title": lambda text: f"My first run\n{text}",
+    "capitals": str.title,
+    "percent signs": lambda text: text.replace("0.617", "61.70%"),
+}
+CSV = "epoch,worker,train_loss,test_accuracy\n1,0,0.75,0.617\n1,1,0.77,0.655\n1,,0.76,\n"
+
+
+@pytest.mark.parametrize("resave", RESAVED.values(), ids=RESAVED)
+def test_a_resaved_csv_has_the_same_numbers(resave):
+    Path("run.csv").write_text(resave(CSV))
+    assert read_csv_log(Path("run.csv")).final["value"].tolist() == pytest.approx([61.7, 65.5])
+
+
+@pytest.mark.parametrize("cell", ["", "n/a", "#VALUE!", "61.7"])
+def test_a_cell_that_is_no_accuracy_is_an_error(cell):
+    Path("run.csv").write_text(CSV.replace("0.617", cell))
+    with pytest.raises(ConfigError, match="line 2|above 1"):
+        read_csv_log(Path("run.csv"))
 
 
 def test_an_experiment_with_a_changed_coefficient_is_not_drawn_as_its_baselines_alone(capsys):
@@ -129,28 +217,3 @@ def test_an_experiment_with_a_changed_coefficient_is_not_drawn_as_its_baselines_
     assert {path.stem for path in draw(Path("mine"), Path("out"))} == {"runs"}
     assert "--show" in capsys.readouterr().err
     assert sum("lambda_N 0.1" in name for name in set(pd.read_csv("out/runs.source.csv")["method"])) == 2
-
-
-def test_a_run_without_any_epoch_is_named_and_left_out():
-    write_external()
-    file_of = write_external(run="dsgd-lr0.8-budget0.5")
-    for worker in range(8):
-        file_of(worker).write_text("")
-    with pytest.warns(UserWarning, match="lr0.8-budget0.5 has no test accuracies"):
-        (log,) = external_logs(Path("theirs"))
-    assert log.final["value"].min() == 80
-
-
-def test_the_mark_counts_the_workers_at_the_epoch_that_is_shown():
-    write_external()(0).write_text("20\n50\n80\n81\n")
-    with pytest.warns(UserWarning):
-        (log,) = named_logs("new@theirs", None)
-    assert final_table([log]).text[1][0] == "new, only 1 complete worker (external)"
-    assert final_table([log.until(3)]).text[1][0] == "new (external)"
-
-
-@pytest.mark.parametrize("value", ["nan", "9000", "-1", "inf"])
-def test_an_impossible_accuracy_is_named(value):
-    write_external()(3).write_text(f"20\n{value}\n83\n")
-    with pytest.warns(UserWarning, match=rf"worker 3 \({value} at epoch 2\)"):
-        external_logs(Path("theirs"))

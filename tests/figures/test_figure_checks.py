@@ -13,7 +13,7 @@ from matplotlib.text import Annotation
 
 from aldsgd.records.listings import write_experiment
 from baselines.discovery import VARIANTS
-from experiments.report.comparison import select
+from experiments.report.selections import select
 from figures import compare, style
 from figures.all import SEARCHES, draw, figure_of, selected, usual
 from figures.looks import look

@@ -13,7 +13,8 @@ from aldsgd.records.listings import check_experiment, lists, load_experiment, na
 from aldsgd.records.store import RunStore
 from aldsgd.records.writer import Busy
 from aldsgd.support.errors import ConfigError
-from experiments.report.comparison import compared, gathered
+from experiments.report.comparison import compared
+from experiments.report.selections import rows_of
 from experiments.study.listed import results_of
 from experiments.tools.pack import add, pack
 from tests.helpers.permissions import as_ordinary_user
@@ -120,7 +121,7 @@ def test_runs_on_different_data_are_neither_paired_nor_averaged(tmp_path):
         lambda: one.less(other, "mean"),
         lambda: one.minus(other, "mean"),
         lambda: results_of(("both", seed, run) for seed, run in enumerate(runs)).interval("mean"),
-        lambda: compared(gathered(runs)),
+        lambda: compared(rows_of(runs)),
     ):
         with pytest.raises(ConfigError, match="trained on different data"):
             combine()

@@ -14,7 +14,7 @@ from aldsgd.support.cache import cache_dir
 from aldsgd.support.errors import ConfigError
 from aldsgd.training.checkpoint import Checkpoints
 from baselines.dpsgd import DPSGD
-from experiments.report.comparison import select
+from experiments.report.selections import select
 from experiments.running.configuration import RunConfig
 from experiments.running.options import Execution, Parser
 from tests.records.test_records import CONFIG, record
@@ -45,7 +45,7 @@ def test_results_checkpoints_and_cache(home, monkeypatch):
     write_experiment("~/runs", "quickstart", "cpu", [("D-PSGD", 0, CONFIG)])
     assert names("~/runs") == ["quickstart"] and len(load_experiment("~/runs", "quickstart")) == 1
     assert len(RunStore(home / "runs").runs()) == 1
-    assert select("nowhere", "mine@~/runs").name == "mine"
+    assert select("nowhere", "mine@~/runs").label == "mine"
     assert Checkpoints("~/kept").folder == home / "kept"
     assert Execution(results="~/runs").results == f"{home}/runs"
     monkeypatch.setenv("ALDSGD_CACHE", "~/cache")

@@ -240,12 +240,12 @@ def entrant(options: Namespace) -> list[Claim]:
 def varied(defaults: Mapping[str, Any], name: str, *values: str) -> dict[str, list]:
     """The option of a method and its values. Raises ConfigError where it is none of the ``defaults``, for a value that
     is unlike its default, and for one that comes twice."""
-    from experiments.report.comparison import parsed
+    from experiments.report.selections import parse_fields
 
     if name not in defaults:
         known = ", ".join(sorted(defaults)) or "none"
         raise ConfigError(f"--vary {name}: it is not an option of the method, which has: {known}")
-    found = [parsed(f"{name}={value}")[name] for value in values]
+    found = [parse_fields(f"{name}={value}")[name] for value in values]
     default = defaults[name]
     if len(set(found)) < len(found):
         raise ConfigError(

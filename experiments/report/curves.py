@@ -1,0 +1,158 @@
+"""Read any logged column of a run as a curve over epochs, bytes or modelled time, and reduce a curve to a number."""
+
+import re
+from collections.abc import Collection
+from dataclasses import dataclass
+
+import numpy as np
+
+from aldsgd.records.runs import Run
+from aldsgd.support.errors import ConfigError, amount
+from experiments.report.cells import Unit
+from experiments.report.headings import MODELS
+
+#: Axis -> its unit.
+UNITS = {"epochs": "epochs", "bytes": "logical bytes", "time": "modelled seconds"}
+#: Column -> what a reader calls it, if that is not the column's name.
+NAMES = {"train_loss": "training loss", "consensus_distance": "consensus distance"}
+#: A column that is measured on the test samples: BatchNorm policy, model and metric.
+EVALUATED = re.compile(r"(?:(own|fresh)_)?(worst|mean|best|averaged)_(\w+)")
+
+
+@dataclass(frozen=True)
+class Quantity:
+    """What is compared.
+
+    Attributes:
+        name: What a reader calls it, such as "test accuracy".
+        unit: How its values are written, and whether higher is better.
+        columns: The title of each part of a table or figure -> its column of the log.
+    """
+
+    name: str
+    unit: Unit
+    columns: dict[str, str]
+
+    @classmethod
+    def of(cls, runs: Collection[Run], metric: str | None = None) -> "Quantity":
+        """Return a metric of the task, "test_loss", or any one column. Raises ConfigError unless all runs have it."""
+        metric = metric or next(iter(runs)).metrics[0]
+        metrics = set.intersection(*({*run.metrics, "loss"} for run in runs))
+        logged = set.intersection(*({*run.final} for run in runs)) - {"epoch", "worker"}
+        columns = {name for name in logged if not re.match(r"(own_|fresh_)?test_", name)}
+        samples = "validation" if all(run.config.get("validation") for run in runs) else "test"
+        if (tested := metric.removeprefix("test_")) in metrics:
+            parts, name = {model: f"{model}_{tested}" for model in MODELS}, f"{samples} {tested}"
+        elif metric in columns:
+            match = EVALUATED.fullmatch(metric)
+            parts, name, tested = {metric: metric}, NAMES.get(metric, metric), match[3] if match else metric
+        else:
+            others = sorted(name for name in columns if not EVALUATED.fullmatch(name))
+            known = ", ".join([*sorted(metrics - {"loss"}), "test_loss", *others])
+            raise ConfigError(f"not every run has the metric {metric!r}; all have: {known}")
+        is_higher_better = tested in metrics - {"loss"} and all(run.higher_is_better(tested) for run in runs)
+        return cls(name, Unit(tested, is_higher_better, on=samples), parts)
+
+    @property
+    def label(self) -> str:
+        return self.name + " (%)" * (self.unit.scale == 100)
+
+
+@dataclass(frozen=True)
+class Summary:
+    """How a curve is reduced to one number. By default, that is its value at the end of the budget.
+
+    Attributes:
+        last: Take the mean of this many last evaluations.
+        best: Take the best evaluation.
+        target: Take the cost of the first evaluation that reaches this value, in the unit that tables show.
+    """
+
+    last: int | None = None
+    best: bool = False
+    target: float | None = None
+
+    def __post_init__(self) -> None:
+        if self.last is not None and self.last < 1:
+            raise ConfigError(f"--last {self.last} must be at least 1")
+        if self.target is not None and not np.isfinite(self.target):
+            raise ConfigError(f"--target {self.target} must be finite")
+
+    @property
+    def is_endpoint(self) -> bool:
+        return self == Summary()
+
+    def of(self, values: np.ndarray, unit: Unit) -> float:
+        """Return the last value, the mean of the last ones, or the best one. A NaN among them is not skipped."""
+        if len(values) < (self.last or 1):
+            raise ConfigError(f"--last {self.last} is more than the {amount(len(values), 'evaluation')} of a run")
+        if self.best:
+            return float(values.max() if unit.higher_is_better else values.min())
+        return float(values[-(self.last or 1) :].mean())
+
+    def first_reached(self, values: np.ndarray, unit: Unit) -> int | None:
+        """Return the index of the first value that reaches the target, if there is one."""
+        assert self.target is not None
+        if unit.scale == 100 and not 1 < self.target <= 100:
+            raise ConfigError(f"--target {self.target:g} must be an accuracy in percent, above 1 and at most 100")
+        reached = values >= self.target if unit.higher_is_better else values <= self.target
+        reached |= np.isclose(values, self.target, rtol=1e-7, atol=0)  # 100 * 0.57 is less than 57
+        return int(reached.argmax()) if reached.any() else None
+
+    @property
+    def description(self) -> str:
+        """The sentence for a caption."""
+        if self.best:
+            return "Each value is the best of a run's evaluations, chosen on the same samples, so it is optimistic."
+        return f"Each value is the mean of a run's last {amount(self.last, 'evaluation')}." if self.last else ""
+
+    @property
+    def mark(self) -> str:
+        """The words for the heading of a column."""
+        return " (best epoch, optimistic)" if self.best else f" (last {self.last})" if self.last else ""
+
+
+def spent(run: Run, axis: str) -> np.ndarray:
+    """Return the epochs, bytes or modelled seconds that a run had spent at each evaluation."""
+    rows = run.network
+    if axis != "time":
+        return rows["epoch" if axis == "epochs" else "logical_bytes"].to_numpy(dtype=float)
+    if run.config.get("real"):
+        raise ConfigError(f"{run.stem} ran in real time, so it has no modelled time: choose another --at")
+    # Runs in virtual time end together, which a rounded sum would hide.
+    seconds = (
+        rows["virtual_s"] if "virtual_s" in rows else rows["modelled_compute_s"] + rows["modelled_communication_s"]
+    )
+    return seconds.to_numpy(dtype=float)
+
+
+def column_of(run: Run, column: str) -> np.ndarray:
+    """Return a column at each evaluation. The worst and the mean test loss are computed from the workers' rows."""
+    if column not in ("worst_loss", "mean_loss"):
+        return run.network[column].to_numpy(dtype=float)
+    losses = run.workers.pivot(index="epoch", columns="worker", values="test_loss").to_numpy(dtype=float)
+    return losses.max(axis=1) if column == "worst_loss" else losses.mean(axis=1)
+
+
+def curve(run: Run, column: str, axis: str) -> tuple[np.ndarray, np.ndarray]:
+    """Return a column against an axis, without a last evaluation that used other test samples than the earlier ones."""
+    length = len(run.curve if EVALUATED.fullmatch(column) else run.network)
+    return spent(run, axis)[:length], column_of(run, column)[:length]
+
+
+def value_at(run: Run, column: str, axis: str, budget: float) -> float:
+    """Return a column at a budget, interpolated between two evaluations; NaN before the first."""
+    if budget == spent(run, axis)[-1]:
+        return float(column_of(run, column)[-1])
+    return float(np.interp(budget, *curve(run, column, axis), left=np.nan))
+
+
+def common_start(runs: Collection[Run], axis: str) -> float:
+    """Return the smallest budget by which every run was evaluated."""
+    return max(float(spent(run, axis)[0]) for run in runs)
+
+
+def common_end(runs: Collection[Run], axis: str) -> float:
+    """Return the budget at which all runs end, or else the largest one that all their curves reach."""
+    ends = {float(spent(run, axis)[-1]) for run in runs}
+    return ends.pop() if len(ends) == 1 else min(float(spent(run, axis)[len(run.curve) - 1]) for run in runs)

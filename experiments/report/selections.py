@@ -1,0 +1,202 @@
+"""Find the runs that an argument of ``compare`` selects, as rows with one configuration each and distinct labels."""
+
+import json
+import os
+import re
+import warnings
+from collections.abc import Iterable, Sequence
+from dataclasses import dataclass, replace
+from pathlib import Path
+from typing import Any
+
+from aldsgd.records.labels import (
+    by_configuration,
+    describe_field,
+    distinct_labels,
+    idle_fields,
+    numbered,
+    varying_fields,
+    with_edits,
+)
+from aldsgd.records.packed import instead
+from aldsgd.records.runs import Run
+from aldsgd.records.store import RunStore
+from aldsgd.support.cache import cache_dir
+from aldsgd.support.commands import call
+from aldsgd.support.errors import ConfigError, amount
+from aldsgd.support.paths import expand_home
+from aldsgd.support.statistics import by_seed
+from baselines.discovery import label_of
+from experiments.report.runs import REFERENCE
+from experiments.running.configuration import DEFAULTS
+from experiments.study.fields import Record, agree, own_fields
+from experiments.study.results import ListedTrial, Row
+
+#: The comma between two fields of a selection. A value may contain other commas.
+BETWEEN_FIELDS = r",(?=\s*\w+=)"
+#: A key, alone or at the end of the name of a run's file.
+KEY = re.compile(r"(?:[^=]*-)?([0-9a-f]{12})(?:\.csv|\.json)?")
+#: The defaults as a record holds them, with lists in place of tuples.
+STORED_DEFAULTS = json.loads(json.dumps(DEFAULTS))
+
+
+@dataclass(frozen=True)
+class Query:
+    """An argument of ``compare``, split into its parts: NAME@FOLDER:WANTED.
+
+    Attributes:
+        name: The label that the user chose, if any.
+        folder: The folder that it names, if any.
+        wanted: A key, or a method's label and fields. Empty for a whole folder.
+        log: The CSV file that it names, if that has no record beside it.
+    """
+
+    name: str = ""
+    folder: Path | None = None
+    wanted: str = ""
+    log: Path | None = None
+
+    @classmethod
+    def parse(cls, text: str) -> "Query":
+        parts = text.split("@")  # a path may contain this sign too
+        parts[:2] = map(expand_home, parts[:2])
+        splits = [("@".join(parts[:i]), "@".join(parts[i:])) for i in range(len(parts))]
+        name, rest = next((split for split in splits if os.path.exists(split[1].partition(":")[0])), splits[-1])
+        path, (folder, _, wanted) = Path(rest), rest.partition(":")
+        if os.path.isdir(rest):
+            return cls(name, path)
+        if os.path.isfile(rest):
+            if not (KEY.fullmatch(path.name) and path.with_suffix(".json").exists()):
+                return cls(name, log=path)
+            home = path.resolve().parent.parent
+            return cls(name, None if home == cache_dir().resolve() else home, path.name)  # see Run.csv
+        return cls(name, Path(folder), wanted) if os.path.isdir(folder) else cls(name, None, rest)
+
+    def runs_in(self, folder: Path) -> list[Run]:
+        """Return the complete runs of a folder that fit. A key also selects the other seeds of its run."""
+        store = RunStore(folder)
+        if match := KEY.fullmatch(self.wanted):
+            if (found := store.find(match[1])) is None:
+                return []
+            return [run for run in store.runs() if run.config | {"seed": 0} == found.config | {"seed": 0}]
+        runs, fields = store.runs(), self.wanted
+        label, *others = re.split(BETWEEN_FIELDS, fields, maxsplit=1)
+        if label and not re.match(r"\s*\w+\s*=", label):
+            runs, fields = [run for run in runs if label_of(run) == label.strip()], "".join(others)
+        wanted = parse_fields(fields).items()
+        return [
+            run
+            for run in runs
+            if all(run.config.get(name, STORED_DEFAULTS.get(name)) == value for name, value in wanted)
+        ]
+
+    def row_in(self, folder: Path) -> Row:
+        """Return the runs that fit. Raises ConfigError if there are none, or if they have several configurations."""
+        rows = rows_of(self.runs_in(folder))
+        if not rows:
+            advice = "name a key, fields such as method=dpsgd, a method as tables call it, such as D-PSGD, or a folder"
+            raise ConfigError(f"no complete run in {folder} fits {self.wanted!r}; {instead(folder, advice)}")
+        if len(rows) > 1:
+            names = sorted(varying_fields(row.record for row in rows[:2]))
+            example = ",".join(f"{name}={json.dumps(rows[0].record.get(name))}" for name in names[:3])
+            raise ConfigError(
+                f"{self.wanted!r} fits runs that differ in {', '.join(names[:6])}; add fields, such as {example}"
+            )
+        return relabelled(rows[0], self.name or rows[0].label)
+
+
+def select(folder: Path, text: str) -> Row:
+    """Return the runs that a text selects, in the folder that it names or else in ``folder``."""
+    query = Query.parse(text)
+    return query.row_in(query.folder or Path(folder))
+
+
+def parse_fields(text: str) -> dict[str, Any]:
+    """Convert "method=dpsgd,graphs=3" to {"method": "dpsgd", "graphs": 3}. Raises ConfigError for any other form."""
+    fields: dict[str, Any] = {}
+    for part in re.split(BETWEEN_FIELDS, text) if text else ():
+        name, equals, value = (piece.strip() for piece in part.partition("="))
+        if not equals or not name:
+            raise ConfigError(f"{part!r} is not of the form field=value; write, for example, method=dpsgd,graphs=3")
+        try:
+            fields[name] = None if value == "none" else json.loads(value)
+        except ValueError:
+            fields[name] = value
+    return fields
+
+
+def rows_of(runs: Iterable[Run]) -> list[Row]:
+    """Return a row for each configuration, labelled with its method."""
+    rows = []
+    for group in by_configuration(runs):
+        by_seeds = by_seed((run.config.get("seed", 0), run) for run in group)
+        label = with_edits(label_of(group[0]), group[0].config)
+        rows.append(Row(ListedTrial(label, "", group[0].config), list(by_seeds), by_seeds))
+    return rows
+
+
+def relabelled(row: Row, label: str) -> Row:
+    return replace(row, trial=ListedTrial(label, row.comparison, row.record))
+
+
+def distinct(rows: Sequence[Row]) -> list[Row]:
+    """Return the rows with labels that all differ."""
+    labels = distinct_labels([row.label for row in rows], [row.record for row in rows])
+    return [relabelled(row, label) for row, label in zip(rows, numbered(labels), strict=True)]
+
+
+def baseline_first(rows: Iterable[Row]) -> list[Row]:
+    """Sort rows: D-PSGD, its variants, and the other methods. Within a method, smaller settings come first."""
+
+    def place(row: Row) -> tuple:
+        numbers = [(name, value) for name, value in sorted(row.record.items()) if isinstance(value, int | float)]
+        is_other = row.variant.partition(",")[0] != REFERENCE
+        return is_other, row.variant != REFERENCE, row.variant, "edits" in row.record, numbers
+
+    return sorted(rows, key=place)
+
+
+def latest(folder: Path) -> list[Row]:
+    """Return the configurations that are comparable with the newest run, or else all on its dataset."""
+    runs = sorted(RunStore(folder).runs(), key=lambda run: run.file.stat().st_mtime_ns)
+    if not runs:
+        train = f"train more first, such as {call('run', '--method', 'dpsgd', results=folder)}"
+        raise ConfigError(f"{folder} has no complete run: {instead(folder, train)}")
+    newest, rows = runs[-1].config, rows_of(runs)
+    similar = [row for row in rows if is_comparable(row.record, newest)]
+    if len(similar) == 1:
+        similar = [row for row in rows if row.record.get("dataset") == newest.get("dataset")]
+    if left_out := len(rows) - len(similar):
+        warnings.warn(
+            f"left out: {amount(left_out, 'configuration')} with other settings; name the folder to compare all",
+            stacklevel=2,
+        )
+    return distinct(baseline_first(similar))
+
+
+def is_comparable(one: Record, other: Record) -> bool:
+    """Return whether two configurations differ only in their methods, learning rates and seeds."""
+    return agree(_condition(one) | {"lr": None}, _condition(other) | {"lr": None})
+
+
+def other_differences(rows: Sequence[Row]) -> list[str]:
+    """Return for each row the settings in which it differs from others, unless its label or its method says so."""
+    settings = []
+    for row in rows:
+        config, ignored = _condition(row.record), own_fields(row.record) | {"seed"}
+        ignored |= set() if config.get("graph") else {name for name in config if name.startswith("graph")}
+        settings.append({name: value for name, value in config.items() if name not in ignored})
+    values: dict[str, set[str]] = {}
+    for config in settings:
+        for name, value in config.items():
+            values.setdefault(name, set()).add(repr(value))
+    descriptions = []
+    for row, config in zip(rows, settings, strict=True):
+        texts = [describe_field(config, name) for name in row.record if name in config and len(values[name]) > 1]
+        descriptions.append("; ".join(text for text in texts if text not in row.label))
+    return descriptions
+
+
+def _condition(record: Record) -> dict[str, Any]:
+    """Return a configuration with the defaults that its record leaves out, and without fields that have no effect."""
+    return STORED_DEFAULTS | dict(record) | dict.fromkeys(idle_fields(record))
