@@ -15,7 +15,6 @@ table has the name of its script; `python -m aldsgd` lists the scripts.
 """
 
 import contextlib
-import gc
 import os
 import re
 import shutil
@@ -30,7 +29,9 @@ from experiments.report.layouts import FORMATS, join_tables, layout
 from experiments.report.named import Numbers, table
 from experiments.running.command import plain_warnings
 from experiments.running.options import Parser, add_wide
+from experiments.shared.forked import run_all, run_as_command
 from experiments.study.catalogue import BUNDLED, folder_for, recorded_studies, studies_of
+from experiments.study.definition import loading_once
 
 #: Option -> those that it leaves nothing to do.
 WITHOUT = {
@@ -91,7 +92,10 @@ def point_to_paper_table(name: str) -> None:
 
 
 def render_tables(found: list[str], root: Path | str, layout: str, page_width: float) -> str:
-    return join_tables({name: table(name, root) for name in found}, layout, page_width)
+    import pandas  # noqa: F401  # once, and not in each forked process
+
+    tables = run_all([partial(table, name, root) for name in found])
+    return join_tables(dict(zip(found, tables, strict=True)), layout, page_width)
 
 
 def number(numbers: Numbers, name: str, shown: str) -> str:
@@ -144,6 +148,7 @@ def check_out(out: Path) -> None:
     out.with_name(f".{out.name}.probe").unlink()
 
 
+@loading_once()
 def main(arguments: list[str] | None = None) -> int:
     parser = Parser(description=__doc__)
     parser.add_argument("--results", type=Path, help="folder of the runs (default: results)")
@@ -243,5 +248,4 @@ def write_like(old: Path, text: str, path: Path) -> None:
 
 
 if __name__ == "__main__":
-    gc.disable()  # runs stay until the end, and looking through all of them time and again takes a tenth of it
-    sys.exit(main())
+    run_as_command(main)

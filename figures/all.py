@@ -9,6 +9,7 @@ python -m figures.all --only sparsity.cpu                 from preset cpu instea
 
 import sys
 from collections.abc import Collection
+from functools import partial
 from importlib import import_module
 from pathlib import Path
 
@@ -22,6 +23,7 @@ from aldsgd.support.paths import user_path
 from aldsgd.theory import records
 from experiments.report.paper.full_size_curves import load_levels
 from experiments.report.worker_logs import unlisted_runs
+from experiments.shared.forked import run_all, run_as_command
 from experiments.study.catalogue import recorded_studies, studies_of, study_named
 from experiments.study.definition import Study
 from figures import style
@@ -146,13 +148,13 @@ def wanted_figures(results: Path, only: Collection[str] | None, *, paper: bool) 
     if only:
         return [function for request in only for function in selected(results, request)]
     wanted = [study.output for study in recorded_studies(results, paper_only=True)] if paper else usual(results)
-    if not paper and (partial := [name for name in wanted if shares_only_some_runs(results, name)]):
+    if not paper and (incomplete := [name for name in wanted if shares_only_some_runs(results, name)]):
         print(
-            f"left out, because methods are missing or have changed settings: {', '.join(partial)}. To draw one, "
+            f"left out, because methods are missing or have changed settings: {', '.join(incomplete)}. To draw one, "
             "repeat its training command with --show, or use --page.",
             file=sys.stderr,
         )
-        wanted = [name for name in wanted if name not in partial]
+        wanted = [name for name in wanted if name not in incomplete]
     return [function for name in wanted for function in default_figures(results, name)]
 
 
@@ -166,6 +168,13 @@ def _studies_on_page(results: Path) -> list[Study]:
         return []
     names = [name for name in names if name not in ON_REQUEST] or names
     return [study_named(name) for name in names if not shares_only_some_runs(results, name)]
+
+
+def _draw_if_recorded(function: Draw, results: Path, out: Path, width: float) -> list[Path] | MissingRuns:
+    try:
+        return function(results, out, width)
+    except MissingRuns as error:
+        return error
 
 
 def draw(
@@ -196,11 +205,11 @@ def draw(
             raise
         functions = []
     written, missing = draw_logs(logs, Path(out, "runs"), width), []
-    for function in functions:
-        try:
-            written += function(results, out, width)
-        except MissingRuns as error:
-            missing.append(error)
+    for outcome in run_all([partial(_draw_if_recorded, function, results, out, width) for function in functions]):
+        if isinstance(outcome, MissingRuns):
+            missing.append(outcome)
+        else:
+            written += outcome
     if not written:
         raise missing[0] if missing else ConfigError(f"the runs in {results} have no rows of single workers")
     for reason in missing:
@@ -209,4 +218,4 @@ def draw(
 
 
 if __name__ == "__main__":
-    sys.exit(script("all", draw))
+    run_as_command(partial(script, "all", draw))

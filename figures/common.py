@@ -20,6 +20,7 @@ from experiments.report.cells import Unit
 from experiments.report.runs import Experiment
 from experiments.running.command import plain_warnings
 from experiments.study.catalogue import BUNDLED, folder_for
+from experiments.study.definition import loading_once
 from experiments.study.results import Results
 from figures import style
 from figures.options import GENERATED, OWN_FIGURES, parser
@@ -226,6 +227,7 @@ def holds_committed_runs(results: Path) -> bool:
     return results.resolve() == Path(BUNDLED).resolve()
 
 
+@loading_once()
 def script(name: str, draw: Callable[[Path, Path, float], list[Path]], arguments: list[str] | None = None) -> int:
     """The command line of a figure; an error is one line and exit code 2."""
     plain_warnings()

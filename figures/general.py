@@ -81,7 +81,7 @@ def _by_condition(column: Panel, results: Results) -> list[Panel]:
             for label, own in pieces.items()
             if label in column.points
         }
-        title = spoken(", ".join(shared) or part.rows[0].comparison).replace(" = ", "\xa0=\xa0")
+        title = spoken(max(", ".join(shared), part.rows[0].comparison, key=len)).replace(" = ", "\xa0=\xa0")
         panels.append(Panel(title, axis, points, column.is_difference))
     names = {name for panel in panels for name in panel.points}
     is_whole = sum(len(panel.points) for panel in panels) == len(column.points)
@@ -126,7 +126,7 @@ def plot(table: Table, results: Results) -> Figure:
     if not conditions:  # keep the order of the table, also of rows that the first panel lacks
         names = list(dict.fromkeys([*(name for name in table.row_names if name in names), *names]))
     labels = row_names(names, 1.5 if style.narrow() else 2.8)
-    looks = {row.label: style.look_of(row.record) for row in results.recorded_rows}
+    looks = {row.label: style.look(row.variant) for row in results.recorded_rows}
 
     down = math.ceil(len(panels) / ((2 if conditions else 1) if style.narrow() else MOST_ACROSS))
     across = math.ceil(len(panels) / down)
@@ -145,7 +145,7 @@ def plot(table: Table, results: Results) -> Figure:
         axes.set_ylim(len(names) - 0.4, -0.6)
     for axes in grid.flat[len(panels) :]:
         axes.remove()
-    note = f"the values are those of the table {style.verbatim(results.name)}"
+    note = style.verbatim(f"{table.title}\nthe values are those of the table {results.name}")
     is_compressed = any(axes.get_xscale() == "asinh" for axes in figure.axes)
     return finish(figure, results, note=note + "; large differences are on a logarithmic scale" * is_compressed)
 

@@ -3,6 +3,7 @@
 import re
 from collections.abc import Callable, Iterable
 
+from aldsgd.support.commands import find
 from aldsgd.support.statistics import WHEN
 from experiments.report.cells import PERCENT, Unit
 from experiments.report.runs import REFERENCE
@@ -163,6 +164,14 @@ def setting(runs: Results) -> str:
         f"{shared('epochs')} epochs, "
         f"{len(seeds)} {'seed' if len(seeds) == 1 else 'seeds'} ({', '.join(map(str, seeds))}). "
         + (DIGITS if digits else PRESETS.get(runs.preset, "This preset is not the paper's setting."))
+    )
+
+
+def title_of(results: Results) -> str:
+    """Return the title of an extended study, whose name is easily mistaken for the paper's table. Others have none."""
+    script = find(results.name.partition(".")[0])
+    return (
+        f"Extended study of {script.name}; the main table is {script.tables[0]}" if script and script.extended else ""
     )
 
 

@@ -4,6 +4,7 @@ import math
 import re
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
+from functools import partial
 from typing import TYPE_CHECKING, Any, NamedTuple
 
 from aldsgd.support.errors import ConfigError
@@ -159,6 +160,14 @@ class Cell:
 
     def __str__(self) -> str:
         return self.missing if self.value is None else self.form(self.value)
+
+    def __getstate__(self) -> dict[str, Any]:
+        """Replace the form, which is often a lambda, by its text, so that another process can send a table."""
+        return vars(self) | {"form": partial(_written, str(self))}
+
+
+def _written(text: str, value: object) -> str:
+    return text
 
 
 @dataclass(frozen=True)

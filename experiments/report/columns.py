@@ -12,7 +12,7 @@ from dataclasses import KW_ONLY, dataclass, replace
 from typing import Any, NamedTuple
 
 from baselines.discovery import variant_of
-from experiments.report.captions import caption, legend, setting, words
+from experiments.report.captions import caption, legend, setting, title_of, words
 from experiments.report.cells import PERCENT, Cell, Table, Unit, mean_only
 from experiments.report.runs import REFERENCE, RELEASED, rate_of, require_runs
 from experiments.study.measures import Measure
@@ -168,7 +168,7 @@ def filled(results: Results, columns: Iterable[Column], text: str, head: str = "
             cells[column.title] = own
             titles |= {column.name: column.title} if column.name else {}
     rows = [dict(zip(cells, line, strict=True)) for line in zip(*cells.values(), strict=True)]
-    return Table.of(text, rows, titles, **options)
+    return Table.of(text, rows, titles, title=title_of(results), **options)
 
 
 def by_label(

@@ -1,7 +1,9 @@
 """The declaration of an experiment: its runs, its seeds, its table and its figures."""
 
 import warnings
-from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
+from contextlib import contextmanager
+from contextvars import ContextVar
 from dataclasses import dataclass, replace
 from functools import partial
 from inspect import signature
@@ -30,6 +32,19 @@ NO_OVERRIDES = Overrides()
 
 #: Returns the labelled runs for a preset and a seed.
 Configurations = Callable[[str, int], list[Entry]]
+
+
+_LOADED: ContextVar[dict[tuple, Results] | None] = ContextVar("loaded", default=None)
+
+
+@contextmanager
+def loading_once() -> Iterator[None]:
+    """Let ``Study.load`` remember its results within a block that stores no run."""
+    token = _LOADED.set({})
+    try:
+        yield
+    finally:
+        _LOADED.reset(token)
 
 
 class PlannedRun(NamedTuple):
@@ -192,6 +207,22 @@ class Study:
         Raises:
             ConfigError: the runs are damaged, or do not fit the study's table.
         """
+        loaded = _LOADED.get()
+        if loaded is None or also or further_seeds or selection:
+            return self._load(folder, preset, also, further_seeds, selection)
+        key = self.output, None if self.by_label else self.trials, str(folder), preset
+        if key not in loaded:
+            loaded[key] = self._load(folder, preset, also, further_seeds, selection)
+        return loaded[key]
+
+    def _load(
+        self,
+        folder: Path | str,
+        preset: str | None,
+        also: Sequence[Path | str],
+        further_seeds: Sequence[int],
+        selection: Mapping[str, Any],
+    ) -> Results:
         name = f"{self.output}.{preset}" if preset else self.output
         if self.by_label:
             # Studies share runs, so a lookup by key would find parts of studies that nobody has trained.
@@ -229,6 +260,8 @@ class Study:
 
     def output_names(self, folder: Path | str) -> list[str]:
         """Return the names of the tables and figures to show: NAME for the default preset, NAME.PRESET for another."""
+        if self.by_label:
+            return [self.output]
         default = self.load(folder).preset
         presets = self.presets_shown_with(folder, default)
         return [self.output if preset == default else f"{self.output}.{preset}" for preset in presets]

@@ -16,7 +16,7 @@ from aldsgd.records.runs import Run
 from aldsgd.records.same_data import check_same_data
 from aldsgd.support.errors import ConfigError
 from aldsgd.support.statistics import Interval, by_seed, over_seeds, paired_by_seed
-from baselines.discovery import VARIANTS, variant_of
+from baselines.discovery import VARIANTS, label_of, variant_of
 from experiments.running.configuration import RunConfig, from_record
 from experiments.shared.trials import Trial
 from experiments.study.fields import ROW_FIELDS, STANDARD_FIELDS, Record, check_field, condition_of
@@ -27,6 +27,11 @@ if TYPE_CHECKING:
 
 worst_worker, mean_worker = VALUES["worst"], VALUES["mean"]
 MEASURES: dict[str, Measure] = {"mean": mean_worker, "worst": worst_worker}
+
+
+def _family_of(run: Run) -> str:
+    label_of(run)  # registers the label that a custom method has in its record
+    return variant_of(run.config | {"graphs": 1})
 
 
 class Entry(NamedTuple):
@@ -88,12 +93,12 @@ class Row:
     @cached_property
     def variant(self) -> str:
         """The name of the method, such as "AL-DSGD, three graphs", whatever the row is labelled."""
-        return variant_of(self.record)
+        return next(map(label_of, self.runs.values()), "")
 
     @cached_property
     def family(self) -> str:
         """The name that the method would have on one graph."""
-        return variant_of({**self.record, "graphs": 1})
+        return next(map(_family_of, self.runs.values()), "")
 
     @property
     def missing_seeds(self) -> list[int]:
@@ -358,8 +363,8 @@ def frame_of(entries: Iterable[tuple[str, int, Run]]) -> "pd.DataFrame":
             "label": label,
             "seed": seed,
             "key": run.key,
-            "variant": variant_of(run.config),
-            "family": variant_of(run.config | {"graphs": 1}),
+            "variant": label_of(run),
+            "family": _family_of(run),
             **{name: read(run) for name, read in VALUES.items()},
             "run": run,
         }

@@ -2,6 +2,8 @@
 
 import re
 from collections.abc import Sequence
+from dataclasses import replace
+from functools import partial
 from pathlib import Path
 
 import jinja2
@@ -15,6 +17,7 @@ from experiments.report.paper import answers
 from experiments.report.paper.full_size import FullSizeRuns
 from experiments.report.paper.main_result import ANNOUNCED
 from experiments.report.terminal import is_heading
+from experiments.shared.forked import run_all
 from experiments.study.changed import changed_experiments
 from experiments.study.definition import Study
 from figures import style
@@ -53,6 +56,12 @@ def _render(results: Path, sections: Sequence[Section], *, is_ours: bool) -> str
     )
 
 
+def _write_study(template: Writer, study: Study) -> tuple[Section | None, Writer]:
+    """Return a study's section, and a writer that has written only that. This may run in another process."""
+    writer = replace(template, written=[], shown_keys=set())
+    return writer.study_section(study), writer
+
+
 def write_page(results: Path, out: Path, width: float, studies: Sequence[Study]) -> list[Path]:
     """Draw and tabulate some studies of a results folder. Return the figures, the tables and, last, the page.
 
@@ -63,7 +72,11 @@ def write_page(results: Path, out: Path, width: float, studies: Sequence[Study])
     """
     is_ours = holds_committed_runs(results)
     writer = Writer(results, out, width, with_answers=is_ours)
-    sections = [section for study in studies if (section := writer.study_section(study))]
+    sections = []
+    for section, own in run_all([partial(_write_study, writer, study) for study in studies]):
+        sections += [section] if section else []
+        writer.written += own.written
+        writer.shown_keys |= own.shown_keys
     sections += filter(None, map(writer.changed_section, changed_experiments(results)))
     logs = [] if is_ours else logs_outside_experiments(results, writer.shown_keys)
     if logs := sorted((log for log in logs if len(log.rows)), key=lambda log: log.name):

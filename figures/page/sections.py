@@ -113,7 +113,7 @@ class Writer:
         """Draw a figure in the layout of one column, whose text can be read on a narrow screen."""
         with restyled({}), paper_sheet(results, style.COLUMN_WIDTH):
             figure = import_module(study.figures[0]).FIGURE.plot(results)
-            style.tidy(figure)
+            style.lay_out(figure, _PHONE_DPI)
             figure.savefig(png := io.BytesIO(), format="png", dpi=_PHONE_DPI, metadata={"Software": None})
         path = f"{_ASSETS}/{results.name}.phone.png"
         style.write_file(self.out / path, png.getvalue())

@@ -81,6 +81,7 @@ table = by_label(
     "target, and averaged over seeds. A dash means that some seed does not reach it. The modelled computation "
     "takes 10 ms per step.",
     plotted=("megabytes", "models", TIMES[0].title),
-    shown={"reach it": "seeds that reach it"} | {time.title: f"seconds{time.title[1:]} latency" for time in TIMES},
+    shown={"reach it": "seeds that reach it", "MB": "MB to the target"}
+    | {time.title: f"seconds{time.title[1:]} latency" for time in TIMES},
     explain_unit=False,
 )

@@ -5,7 +5,7 @@ from pathlib import Path
 from aldsgd.support.commands import call
 from aldsgd.support.installation import folder
 from aldsgd.support.statistics import MIN_PAIRS, Interval, position
-from experiments.report.captions import caption, words
+from experiments.report.captions import caption, title_of, words
 from experiments.report.cells import Cell, Table, Unit, mean_only, points
 from experiments.shared.scales import CIFAR10, IN_TURN, MID_SEEDS, SCHEDULED, Entry, method
 from experiments.shared.setups.paper import LONG_SEEDS, MARGIN, islands
@@ -123,7 +123,7 @@ def table(results: Results) -> Table:
         "MB sent: 10⁶ bytes sent by all workers together."
     )
     conclusion = long_verdicts(results) if results.preset == "long" else verdict(results)
-    return Table.of(caption(results, note, words(unit), conclusion), rows)
+    return Table.of(caption(results, note, words(unit), conclusion), rows, title=title_of(results))
 
 
 def reported(root: Path) -> Table:

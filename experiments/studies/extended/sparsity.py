@@ -6,7 +6,7 @@ This tests claim C5. Preset mid uses the small CNN at two levels, with tuned lea
 from itertools import product
 
 from aldsgd.support.errors import amount
-from experiments.report.captions import caption, words
+from experiments.report.captions import caption, title_of, words
 from experiments.report.cells import UNKNOWN, Cell, Table, Unit, mean_only
 from experiments.report.runs import LED, REFERENCE, require_runs
 from experiments.shared.rates import own_rate
@@ -63,4 +63,6 @@ def table(results: Results) -> Table:
         "alone: D-PSGD minus D-PSGD on one graph. Both: AL-DSGD minus D-PSGD on one graph."
     )
     titles = {"gain of leaders": "leaders, on D-PSGD", "gain of rotation": "rotation alone"}
-    return Table.of(caption(results, note, words(unit)), rows, titles, plotted=(REFERENCE, *titles))
+    return Table.of(
+        caption(results, note, words(unit)), rows, titles, title=title_of(results), plotted=(REFERENCE, *titles)
+    )

@@ -34,7 +34,7 @@ import numpy as np
 from aldsgd.graphs import parse
 from aldsgd.support.statistics import Interval, over_seeds, paired_by_seed, position
 from baselines.discovery import variant_of
-from experiments.report.cells import PERCENT, Cell
+from experiments.report.cells import PERCENT, Cell, Estimate, plus_minus, scaled
 from experiments.report.columns import Column, Line, by_label
 from experiments.report.runs import LED, REFERENCE
 from experiments.running.configuration import RunConfig
@@ -156,6 +156,10 @@ def verdict_of(extra: Interval | None) -> str:
     return {"above": "confirmed", "below": "refuted", "near": "refuted"}.get(position(extra, near=0.01), "open")
 
 
+def lost_cell(line: Line) -> Cell:
+    return Estimate(scaled(over_seeds(lost(line.results, line.row)), 100), plus_minus, "", "points", is_difference=True)
+
+
 def share_led(line: Line) -> Cell:
     shares = [run.meta["extra"].get("faults", {}).get("led_near") for run in line.row.runs.values()]
     return Cell(None if None in shares else 100 * sum(shares) / len(shares), "{:.0f}".format)
@@ -180,7 +184,7 @@ table = by_label(
     [
         Column("worst honest", lambda line: line.unit.show(line.row.interval(honest(line.row, combine=np.min)))),
         Column("mean honest", lambda line: line.unit.show(line.row.interval(honest(line.row)))),
-        Column("mean lost", lambda line: line.unit.show(over_seeds(lost(line.results, line.row))), name="lost"),
+        Column("mean lost", lost_cell, name="lost"),
         Column("lost more than by D-PSGD", lambda line: line.unit.show(extra_loss(line.results, line.row))),
         Column("liar leads (%)", share_led, name="led"),
     ],
