@@ -61,8 +61,8 @@ GONE = re.compile(
     r"(gain|Holm's p) under momentum|rotation at |(rates|noise): |loss (under|where) |rare class, |bias kept, |F[1-5]|"
     r"time of |leaders at |hours of |C\d\b|.* in equal time|.* two searches confirm|does AL-DSGD beat|"
     r"late gain over MATCHA|(main_accuracy|dataset_gains|search_pairs|claims) \||why the paper saw|gains by how much|"
-    r"baselines that gain|(confirmed|other) gains that|accuracies of these|"
-    r"(found|findings|claims|from_tables|main_accuracy|dataset_gains|search_pairs)$"
+    r"baselines that gain|(confirmed|other) gains that|accuracies of these|[^|]* against [^|]*\)$|"
+    r"(found|findings|claims|from_tables|leader_effects|main_accuracy|dataset_gains|search_pairs)$"
 )
 CLAIMS_PAGE = Path(__file__).with_name("CLAIMS.md")
 

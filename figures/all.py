@@ -53,8 +53,8 @@ def recorded(results: Path) -> list[str]:
             raise
         listed = []
     # These are computed from the runs of other experiments.
-    derived = {"tuning_debt": "referee" in listed, "primary": "mid" in lists(results, "final_accuracy")}
-    derived["leader_effects"] = derived["group_size"] = derived["primary"]
+    derived = {"tuning_debt": "referee" in listed}
+    derived["leader_effects"] = derived["group_size"] = "mid" in lists(results, "final_accuracy")
     derived["full_size_curves"] = bool(load_levels(results))
     return [*listed, *unlisted, *(name for name, possible in derived.items() if possible)]
 

@@ -35,4 +35,6 @@ def source_table(figure: Figure) -> pd.DataFrame:
     rows = [
         {"panel": panel_letter(index), **row} for index, axes in enumerate(figure.axes) for row in _VALUES.get(axes, ())
     ]
-    return pd.DataFrame(rows, columns=list(dict.fromkeys([*COLUMNS, *(name for row in rows for name in row)])))
+    columns = dict.fromkeys([*COLUMNS, *(name for row in rows for name in row)])
+    # Programs may read the other columns by their position.
+    return pd.DataFrame(rows, columns=sorted(columns, key=lambda name: name == "shown_name"))

@@ -1,6 +1,5 @@
 """What became of published gains: the tables and numbers of ``referee``."""
 
-import re
 from collections.abc import Callable, Iterable, Sequence
 from pathlib import Path
 
@@ -37,8 +36,6 @@ from experiments.report.verdicts import (
 )  # fmt: skip
 from experiments.study.results import Results
 
-#: The name of a comparison: "MATCHA against D-PSGD (slow links)".
-COMPARED = re.compile(r"(.+) against (.+) \((.+)\)")
 #: Columns that only published claims have.
 OF_PAPERS = (
     "each search (points)", "on CIFAR-10 (points)", "verdict there", "notes", "claimed at equal", "what was claimed",
@@ -264,12 +261,6 @@ def at_edges(root: Path) -> str:
         for name, value in main_parameter(runs, *place).items()
     ]
     return f"{sum(found)} of {len(found)}"
-
-
-def gap(root: Path, name: str) -> str:
-    """What a method gained over another in the first search, by the name of a claim."""
-    claim = Claim(*COMPARED.fullmatch(name).groups())  # type: ignore[arg-type]
-    return str(points(difference(looks(root, "referee")[0], claim)))
 
 
 #: Further tables by name.

@@ -2,7 +2,7 @@
 
 import math
 from collections.abc import Collection, Mapping, Sequence
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 import numpy as np
 from matplotlib.axes import Axes
@@ -12,8 +12,10 @@ from matplotlib.lines import Line2D
 from matplotlib.patches import Wedge
 
 from aldsgd.support.errors import amount, plain
-from aldsgd.theory.setting import Setting
 from figures import style
+
+if TYPE_CHECKING:  # the main result's figure does not need the checker
+    from aldsgd.theory.setting import Setting
 
 MARKED: dict[str, Any] = {"color": style.ALERT, "markeredgecolor": style.ALERT, "markeredgewidth": 0.8}
 OTHERS: dict[str, Any] = {"color": "0.1", "markerfacecolor": "white", "markeredgecolor": "0.1", "markeredgewidth": 0.8}
@@ -63,7 +65,7 @@ def outside_largest_group(groups: Sequence[Sequence[int]]) -> set[int]:
     return {worker for group in groups if len(group) < max(map(len, groups)) for worker in group}
 
 
-def draw_schedule(axes: Axes, setting: Setting) -> None:
+def draw_schedule(axes: Axes, setting: "Setting") -> None:
     """Draw the used and the unused edges between eight workers, who are placed and marked as in the main figure."""
     draw_edges(axes, POSITIONS, setting.unused_edges, UNUSED_EDGE)
     draw_edges(axes, POSITIONS, setting.used_edges, USED_EDGE)
@@ -89,7 +91,7 @@ def _shade_groups(axes: Axes, groups: Sequence[Sequence[int]], angles: Mapping[i
         axes.add_patch(Wedge((0, 0), 1.1, last - margin, first + margin, width=0.2, color="0.9", linewidth=0, zorder=0))
 
 
-def _draw_arrowheads(axes: Axes, positions: Positions, setting: Setting) -> None:
+def _draw_arrowheads(axes: Axes, positions: Positions, setting: "Setting") -> None:
     """Point from the sender to the receiver on the edges that are used in one direction only."""
     receives = np.count_nonzero(setting.matrices, axis=0) > 0
     one_way = [(j, i) if receives[i, j] else (i, j) for i, j in setting.used_edges if receives[i, j] != receives[j, i]]
@@ -98,7 +100,7 @@ def _draw_arrowheads(axes: Axes, positions: Positions, setting: Setting) -> None
         axes.annotate("", positions[receiver], positions[sender], arrowprops=arrow, zorder=1.5)
 
 
-def plot_groups(setting: Setting) -> Figure:
+def plot_groups(setting: "Setting") -> Figure:
     """Draw the workers of a schedule by group. As in the main figure, those in smaller groups are marked."""
     groups = setting.groups.members
     angles = _angles(groups)

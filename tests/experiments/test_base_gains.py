@@ -11,6 +11,7 @@ import paper_tables
 from aldsgd.graphs.paper import PAPER, matchings_from_text
 from aldsgd.support.statistics import holm
 from experiments import final_accuracy
+from experiments.report.paper.leader_effects import find_effects
 from experiments.report.paper.summary import sparsity_gains_table
 
 RESULTS = Path(__file__).parents[2] / "results"
@@ -92,10 +93,9 @@ def test_the_significant_gains_on_matcha_in_the_short_runs_are_reported():
     assert all(gains[setting].mean() > 0 for setting in significant)
     corrected = holm(p_values, tests=len(settings))
     assert corrected["2 graphs, 69.2 %"] < 0.05 < corrected["2 graphs, 53.8 %"]
-    effects = paper_tables.table("leader_effects", RESULTS).rows
-    short = effects[effects["setting"].str.endswith(" 8 epochs") & effects["comparison"].str.startswith("MATCHA")]
-    better = {name for name, cell in zip(short["comparison"], short["gain"], strict=True) if cell.value.low > 0}
-    assert {name.split(", ")[1] for name in better} >= {"69.2 % AB", "53.8 % AB"}
+    short = [effect for effect in find_effects(RESULTS) if (effect.config.epochs, effect.config.core) == (8, "matcha")]
+    better = {(effect.config.graph, effect.config.graphs) for effect in short if effect.interval.low > 0}
+    assert better >= {("paper:69.2", 2), ("paper:53.8", 2)}
 
 
 def test_in_the_short_runs_the_leaders_are_faster_on_the_sparsest_graphs_before_holms_correction():

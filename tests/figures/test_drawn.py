@@ -163,7 +163,7 @@ def test_pngs_are_committed_for_the_figures_that_pages_show():
 @pytest.mark.parametrize(
     ("name", "module"),
     [
-        *((name, f"report.{name}") for name in ("primary", "group_size", "leader_effects", "full_size_curves")),
+        *((name, f"report.{name}") for name in ("group_size", "leader_effects", "full_size_curves")),
         ("theory_leader_map", "theory.leader_map"),
     ],
 )

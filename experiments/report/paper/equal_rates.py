@@ -1,12 +1,15 @@
 """The table `equal_rates`: whether leaders save epochs or bytes when the graphs and the learning rate are the same."""
 
+import math
 from collections.abc import Iterator
+from functools import partial
 from pathlib import Path
 
-from aldsgd.support.statistics import Interval, paired_by_seed
+from aldsgd.support.statistics import Interval, over_seeds
 from experiments.report.cells import Cell, Table
-from experiments.report.links import first_reached, target_of
+from experiments.report.links import target_of
 from experiments.report.paper import wording
+from experiments.report.paper.communication import bytes_to_reach
 from experiments.report.primary_comparisons import THREE
 from experiments.report.runs import experiment
 from experiments.shared.rates import SHARED
@@ -18,7 +21,7 @@ from experiments.study.results import Results
 RECOMMENDED = "as in the authors' README"
 
 
-def pairs(root: Path) -> Iterator[tuple[str, Results, Results]]:
+def _pairs(root: Path) -> Iterator[tuple[str, Results, Results]]:
     """Yield the name of the leaders' setting, its runs, and the D-PSGD runs with the same graphs and learning rate."""
     shared = experiment(root, "final_accuracy.mid").under(SHARED)
     doubts = experiment(root, "doubts.mid")
@@ -34,24 +37,12 @@ def pairs(root: Path) -> Iterator[tuple[str, Results, Results]]:
         yield f"{name}, fresh seeds", replication.of(f"AL-DSGD, {name} ({group})"), dpsgd
 
 
-def bytes_per_seed(runs: Results, target: float) -> dict[int, float] | None:
-    """Return the bytes that each seed sends until it reaches the target, or None if some seed never does."""
-    bytes_by_seed = {}
-    for seed, run in runs.row.runs.items():
-        row = first_reached(run, target)
-        if row is None:
-            return None
-        bytes_by_seed[seed] = float(run.network["logical_bytes"].iloc[row])
-    return bytes_by_seed
-
-
 def extra_bytes(al_dsgd: Results, dpsgd: Results, target: float) -> Interval | None:
-    """Return the fraction by which AL-DSGD's bytes to the target exceed D-PSGD's, paired by seed."""
-    al_dsgd_bytes, dpsgd_bytes = bytes_per_seed(al_dsgd, target), bytes_per_seed(dpsgd, target)
-    if al_dsgd_bytes is None or dpsgd_bytes is None:
+    """Return the fraction by which AL-DSGD's bytes to the target exceed D-PSGD's, or None if a seed misses it."""
+    ours, theirs = (runs.values(partial(bytes_to_reach, target=target)) for runs in (al_dsgd, dpsgd))
+    if any(map(math.isnan, [*ours.values(), *theirs.values()])):
         return None
-    ratios = {seed: al_dsgd_bytes[seed] / dpsgd_bytes[seed] for seed in al_dsgd_bytes if seed in dpsgd_bytes}
-    return paired_by_seed(ratios, dict.fromkeys(ratios, 1.0))
+    return over_seeds({seed: ours[seed] / theirs[seed] - 1 for seed in ours.keys() & theirs.keys()})
 
 
 def equal_rates_table(root: Path) -> Table:
@@ -59,7 +50,7 @@ def equal_rates_table(root: Path) -> Table:
     communication = experiment(root, "communication.mid")
     target = target_of(communication, communication.of(THREE).row) if communication.of(THREE) else float("nan")
     lines: list[wording.Line] = []
-    for name, al_dsgd, dpsgd in pairs(root):
+    for name, al_dsgd, dpsgd in _pairs(root):
         if speed := al_dsgd.less(dpsgd, "area"):
             lines.append(
                 {

@@ -10,7 +10,6 @@ from pathlib import Path
 
 from aldsgd.records.store import RunStore
 from aldsgd.support.statistics import Interval, mean_interval, verdict
-from experiments.report.cells import Cell, Table
 from experiments.report.paper import wording
 from experiments.running.configuration import RunConfig, from_record
 
@@ -114,17 +113,3 @@ def count_verdicts(root: Path) -> str:
     """Return in how many comparisons at equal learning rates the leaders are significantly better and worse."""
     words = [verdict(effect.interval) for effect in find_effects(root) if effect.same_learning_rate]
     return f"better in {words.count('better')} and worse in {words.count('worse')} of {len(words)}"
-
-
-def leader_effects_table(root: Path) -> Table:
-    lines: list[wording.Line] = [
-        {
-            "setting": effect.setting,
-            "comparison": effect.label,
-            "seeds": Cell(len(effect.gains)),
-            "gain": wording.difference(effect.interval),
-        }
-        for effect in find_effects(root)
-    ]
-    caption = "The worst worker's test accuracy with leaders minus that without, in points, with 95 % intervals."
-    return Table.of(caption, lines, concise=True)

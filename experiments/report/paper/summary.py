@@ -12,7 +12,7 @@ from experiments.report.paper.engine_accuracy import engine_accuracy_table
 from experiments.report.paper.equal_rates import equal_rates_table
 from experiments.report.paper.full_size import SETTING, FullSizeRuns, accuracy_by_group_size
 from experiments.report.paper.full_size_curves import curves_table
-from experiments.report.paper.leader_effects import count_verdicts, leader_effects_table
+from experiments.report.paper.leader_effects import count_verdicts
 from experiments.report.paper.main_result import AL_DSGD, ANNOUNCED, BASELINE, CONTROL, headline_table
 from experiments.report.paper.rules import PREDICTED
 from experiments.shared.setups.paper import islands
@@ -140,6 +140,5 @@ TABLES = {
     "full_size_curves": curves_table,
     "sparsity_gains": sparsity_gains_table,
     "equal_rates": equal_rates_table,
-    "leader_effects": leader_effects_table,
     "engine_accuracy": engine_accuracy_table,
 }

@@ -194,14 +194,6 @@ def comparison_notes(results: Results) -> list[str]:
     return [*notes, ADDED_METHOD] if has_added_method and EQUAL_TERMS_MEANS in notes else notes
 
 
-def repeated_note(results: Results) -> str:
-    """Return the sentence that explains why AL-DSGD on MATCHA has the same numbers in two blocks, if it does."""
-    keys = [row.config.key for row in results.rows if row.label == "AL-DSGD on MATCHA" and row.runs]
-    if len(set(keys)) == len(keys):
-        return ""
-    return "AL-DSGD on MATCHA with rotating graphs is the same run in both comparisons; only its baseline differs."
-
-
 def caption(results: Results, subject: str, *notes: str) -> str:
     """Return a caption that can be read without the text around it."""
     general = (setting(results), statistics(results), *(BRIEFLY.get(note, note) for note in comparison_notes(results)))
