@@ -5,7 +5,7 @@ example:
 
 The script prints the final metrics of the worst, mean and best worker and of the averaged model, with 95 % confidence
 intervals over the seeds. Runs are stored in my_results/, separately from the recorded runs in results/. After Ctrl-C,
-run the same command again to resume.
+run the same command again to resume. To continue finished runs for 10 more epochs, add --extend 10.
 
 To use your own code from the working directory, give --method my.module:Class, --model my.module:build or
 --data my.module:data.
@@ -22,6 +22,7 @@ from aldsgd.support.commands import call
 from experiments.cli.heading import describe_runs
 from experiments.running.command import Session, command
 from experiments.running.configuration import linked
+from experiments.running.extending import extended
 from experiments.running.gpus import with_working_gpus
 from experiments.running.options import OWN, execution
 from experiments.running.run_options import configuration, run_parser
@@ -34,7 +35,7 @@ def main(session: Session) -> None:
     from aldsgd.support.statistics import mean_interval
     from experiments.running.runner import as_present, train_missing
 
-    configs = [linked(config, options.link).but(seed=seed) for seed in options.seeds]
+    configs = [extended(linked(config, options.link), how.extend).but(seed=seed) for seed in options.seeds]
     print(f"Setting: {describe_runs(configs)}", flush=True)
     entries = as_present([(config.method, each.seed, each) for each in configs], how)
     if edited := entries[0][2].edited_files:

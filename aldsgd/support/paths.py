@@ -1,36 +1,21 @@
 """Expand ``~`` in the paths that users give. A shell does not expand it in ``--results=~/runs`` or in quotes."""
 
 import os
-import warnings
 from pathlib import Path
 
 #: Prefixes of option values that name a file, as in ``table:~/prices.csv``.
 PATH_PREFIXES = ("text:", "folder:", "table:", "file:", "trace:")
 
 
-def expand_home(path: str) -> str:
-    """Replace a leading ``~`` or ``~user`` by the home folder.
-
-    Earlier versions wrote into a folder that was literally named ``~``. Such a path stays in use, with a warning, as
-    long as the path in the home folder does not exist.
-    """
-    expanded = os.path.expanduser(path)
-    if expanded != path and os.path.exists(path) and not os.path.exists(expanded):
-        literal = os.path.abspath(path)
-        warnings.warn(f"using {literal}, because {expanded} does not exist; consider moving it there", stacklevel=2)
-        return literal
-    return expanded
-
-
 def user_path(path: str | os.PathLike[str]) -> Path:
     """Convert a path argument to a ``Path``, with ``~`` expanded."""
-    return Path(expand_home(os.fspath(path)))
+    return Path(os.path.expanduser(path))
 
 
 def expand_value(value: str) -> str:
     """Expand ``~`` in an option value that is a path, or a path after a prefix such as ``table:``."""
     prefix = next((prefix for prefix in PATH_PREFIXES if value.startswith(prefix)), "")
-    return prefix + expand_home(value.removeprefix(prefix))
+    return prefix + os.path.expanduser(value.removeprefix(prefix))
 
 
 def expand_arguments(arguments: list[str]) -> list[str]:

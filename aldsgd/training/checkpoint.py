@@ -33,7 +33,7 @@ import torch
 from torch import Tensor
 
 from aldsgd.support.as_python import digest
-from aldsgd.support.errors import ConfigError, checked_format, difference, writing
+from aldsgd.support.errors import ConfigError, checked_format, difference, one_line, writing
 from aldsgd.support.opened_files import INPUTS_FILE
 from aldsgd.support.paths import user_path
 
@@ -224,6 +224,20 @@ class Checkpoints:
                 )
             raise ConfigError(f"{self.folder} holds a checkpoint of another run ({difference(there, here)}); {advice}")
         return None
+
+    def copy_newest(self, target: Path, changes: Mapping[str, Any]) -> None:
+        """Make the newest checkpoint one of another run, whose identity differs by ``changes``.
+
+        Raises ConfigError if it is damaged.
+        """
+        try:
+            snapshot = Snapshot(self._paths()[0])
+            copy = Checkpoints(target, {**snapshot.identity, **changes})
+        except ConfigError:
+            raise
+        except DAMAGED as error:
+            raise ConfigError(f"{self.folder} is damaged ({one_line(error)}); restore it, or remove it") from None
+        copy.save(snapshot.state["epoch"], snapshot.state, ((i, snapshot.worker(i)) for i in snapshot.tensors))
 
     def drop_first_format(self) -> None:
         """Drop those of format 1, whose wrong labels, if they had any, were others for the same seed."""

@@ -3,10 +3,12 @@
 from collections.abc import Callable
 from dataclasses import dataclass
 from pathlib import Path
+from typing import Any
 
 from torch import Tensor, nn
 
 from aldsgd.support.errors import ConfigError, amount
+from aldsgd.training.final_state import FinalState
 from aldsgd.training.watching import metric_of, size
 from aldsgd.workers.saved_models import AVERAGED, in_units, save_models
 from aldsgd.workers.virtual_workers import Workers, initial_model
@@ -33,6 +35,8 @@ class Result:
         build: The function that built each model.
         average: The ``state_dict`` of the averaged model. It is None on ranks other than 0.
         about: A description of the data and the model (``aldsgd.workers.saved_models.describe``).
+        trainer: The ``Trainer`` that has finished. It is not pickled.
+        state: What ``aldsgd.extend`` continues from. It is not pickled either.
     """
 
     rows: list[dict]
@@ -40,6 +44,15 @@ class Result:
     build: Callable[[], nn.Module]
     average: dict[str, Tensor] | None
     about: dict
+    trainer: Any = None
+    state: FinalState | None = None
+
+    def __post_init__(self) -> None:
+        if self.trainer is not None and self.state is None:
+            self.state = FinalState.of(self.trainer, self.rows)
+
+    def __getstate__(self) -> dict[str, Any]:
+        return vars(self) | {"trainer": None, "state": None}
 
     def __repr__(self) -> str:
         if not self.rows:

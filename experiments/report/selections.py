@@ -6,6 +6,7 @@ import re
 import warnings
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, replace
+from os.path import expanduser
 from pathlib import Path
 from typing import Any
 
@@ -24,7 +25,6 @@ from aldsgd.records.store import RunStore
 from aldsgd.support.cache import cache_dir
 from aldsgd.support.commands import call
 from aldsgd.support.errors import ConfigError, amount
-from aldsgd.support.paths import expand_home
 from aldsgd.support.statistics import by_seed
 from baselines.discovery import label_of
 from experiments.report.runs import REFERENCE
@@ -59,7 +59,7 @@ class Query:
     @classmethod
     def parse(cls, text: str) -> "Query":
         parts = text.split("@")  # a path may contain this sign too
-        parts[:2] = map(expand_home, parts[:2])
+        parts[:2] = map(expanduser, parts[:2])
         splits = [("@".join(parts[:i]), "@".join(parts[i:])) for i in range(len(parts))]
         name, rest = next((split for split in splits if os.path.exists(split[1].partition(":")[0])), splits[-1])
         path, (folder, _, wanted) = Path(rest), rest.partition(":")

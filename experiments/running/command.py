@@ -84,17 +84,16 @@ def _wait_for_speaker() -> None:
 
 
 def plain_warnings() -> None:
-    """Print warnings on stderr without their place in the source. Runs with the same groups share one warning."""
+    """Print each warning once, however many runs it concerns, and without its place in the source."""
     shown: set[str] = set()
 
     def show(message: Warning | str, *_args: object, **_kwargs: object) -> None:
         text = f"warning: {message}"
-        if isinstance(message, DisconnectedWarning):
-            if text in shown:
-                return
-            shown.add(text)
-            if sys.stderr.isatty():  # it comes during training, so it must start below the progress bar
-                text = f"\n{wrapped(text)}"
+        if text in shown:
+            return
+        shown.add(text)
+        if isinstance(message, DisconnectedWarning) and sys.stderr.isatty():
+            text = f"\n{wrapped(text)}"  # it comes during training, so it must start below the progress bar
         print(text, file=sys.stderr, flush=True)
 
     warnings.showwarning = show

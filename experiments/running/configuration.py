@@ -342,7 +342,7 @@ class RunConfig(TrainingOptions):
         """What the trainer needs of it. Raises ConfigError for a value that makes no sense."""
         from aldsgd.training.settings import Settings
 
-        own = {f.name for f in fields(Settings)} & set(NAMES)
+        own = {f.name for f in fields(Settings)} & set(NAMES) - set(self.unused)
         values = {name: getattr(self, name) for name in own}
         clock = None
         if self.in_virtual_time:

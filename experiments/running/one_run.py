@@ -40,6 +40,7 @@ from aldsgd.workers.saved_models import file_of
 from aldsgd.workers.virtual_workers import drawing
 from baselines import discovery as registry
 from experiments.running.configuration import RunConfig
+from experiments.running.extending import KEEP_AFTER_SECONDS, keep_state
 from experiments.running.forecast import Pace, Stopwatch
 from experiments.running.interrupted import Layout, checkpointed_layout
 from experiments.running.model_builders import gets_data_by_position
@@ -190,6 +191,9 @@ def train_run(
             writer.environment["clean"] = False  # other code has trained a part of this run
         run = None if writer is None else writer.finish(told(trainer, execution, faults) | extra)
         attempt.record_progress()
+        keeps = seconds > KEEP_AFTER_SECONDS if execution.keep_state is None else execution.keep_state
+        if world.first(lambda: "keep" if keeps else ""):  # the clock of rank 0 decides
+            world.together(lambda: keep_state(store, config, trainer, result.rows, required=bool(execution.keep_state)))
         if execution.save_models:
             result.about["model"] = None if ":" in config.model else config.model
             save(result, Path(execution.save_models) / store.stem(record), world, run)
@@ -220,7 +224,7 @@ def told(trainer: Trainer, execution: Execution, faults: dict | None) -> dict:
 
 
 def save(result: Result, folder: Path, world: World, run: Run | None) -> None:
-    """Keep the models of a run that is recorded, which it stays where they cannot be written."""
+    """Keep the models of a run that is recorded, which it stays if they cannot be written. Raises ConfigError then."""
     try:
         world.together(lambda: result.save(folder))
         places = world.everyone([socket.gethostname(), os.path.abspath(folder), list(result.workers.hosted)])
@@ -228,7 +232,8 @@ def save(result: Result, folder: Path, world: World, run: Run | None) -> None:
             _report_saved(folder, places)
     except ConfigError as error:
         where = f"; to get them, remove {run.csv} and run the command again" if run else ""
-        warnings.warn(f"the run is recorded, but not its models: {error}{where}", stacklevel=2)
+        error.args = (f"the run is recorded, but not its models: {error}{where}",)
+        raise
 
 
 def _report_saved(folder: Path, places: list[list]) -> None:

@@ -66,9 +66,17 @@ class Execution:
         "write a checkpoint and stop after this many seconds, with exit code 3 (0 under torchrun); run the same "
         "command again to continue",
     )
-    save_models: str | None = option(None, "save the final models of newly trained runs in this folder")
+    save_models: str | None = option(None, "save the final models in this folder, one subfolder per run")
     tensorboard: str | None = option(
-        None, "write TensorBoard logs to this folder, one subfolder per run; needs the tensorboard package"
+        None, "write TensorBoard logs to this folder, also of complete runs; needs the tensorboard package"
+    )
+    extend: int | None = option(
+        None, "continue the finished runs for this many more epochs, as new runs; the learning rate drops stay put"
+    )
+    keep_state: bool | None = option(
+        None,
+        "keep the final state of each run in RESULTS/states, for --extend; --no-keep-state keeps none (default: "
+        "runs that take over a minute keep it)",
     )
     engine: str = option(
         "auto",
@@ -124,6 +132,10 @@ class Execution:
         for name in ("threads", "jobs"):
             if getattr(self, name) is not None and not 1 <= getattr(self, name) <= 4096:
                 raise ConfigError(f"--{name} {getattr(self, name)} must be 1 or more, and at most 4096")
+        if self.data and os.path.isfile(self.data):
+            raise ConfigError(f"--data {self.data} is a file, not a folder; name a table as --data table:{self.data}")
+        if self.extend is not None and not (self.extend >= 1 and self.checkpoint_every):
+            raise ConfigError("--extend needs 1 or more epochs, and checkpoints must be enabled")
         if self.time_limit is not None and not (0 < self.time_limit < float("inf") and self.checkpoint_every):
             raise ConfigError("--time-limit needs a positive number of seconds, and checkpoints must be enabled")
         if not 0 <= self.checkpoint_minutes < float("inf"):
@@ -228,13 +240,13 @@ class Parser(argparse.ArgumentParser):
 
 
 def parser(
-    doc: str, seeds: Sequence[int] | None, preset: str | None = "cpu", jobs: bool = False, folder: str = "results",
-    presets: Collection[str] = tuple(SCALES), **settings: Any,
+    doc: str, seeds: Sequence[int] | None, preset: str | None = "cpu", jobs: bool = False, folder: str = OWN,
+    presets: Collection[str] = tuple(SCALES), extend: bool = False, **settings: Any,
 ) -> Parser:  # fmt: skip
     """The options that every experiment script understands; its text is the head of the script.
 
     preset: the default one of ``presets``, None for a script without. folder: where runs are kept by default
-    (``execution``). Other arguments are those of ``Parser``.
+    (``execution``). extend: whether the script applies ``--extend``. Other arguments are those of ``Parser``.
     """
     p = Parser(description=doc.strip(), **settings)
     if preset:
@@ -249,7 +261,7 @@ def parser(
                         "experiment sets another)")  # fmt: skip
     where = f"{folder}; for preset smoke a cache folder" if preset else folder
     p.add_argument("--results", metavar="DIR", help=f"folder in which runs are stored (default: {where})")
-    add_fields(p, Execution, skip=("results",) if jobs else ("results", "jobs"))
+    add_fields(p, Execution, skip=["results", *([] if jobs else ["jobs"]), *([] if extend else ["extend"])])
     return p
 
 
@@ -283,7 +295,7 @@ def execution(options: argparse.Namespace, folder: str | None = None) -> Executi
         )
         options.seeds = list(dict.fromkeys(options.seeds))
     if folder is None:  # smoke runs would take the place of real ones in the lists of the experiments
-        folder = str(cache_dir() / "smoke") if options.preset == "smoke" else "results"
+        folder = str(cache_dir() / "smoke") if options.preset == "smoke" else OWN
     return found if found.results else replace(found, results=folder)
 
 

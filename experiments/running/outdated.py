@@ -4,18 +4,23 @@ Records before version 0.5.0 name no version of this package, and a commit only 
 those kinds are known by what the record itself holds.
 """
 
-import sys
 import warnings
 from collections.abc import Iterable
+from functools import partial
+from typing import TYPE_CHECKING
 
 from aldsgd.graphs.links import Link
 from aldsgd.method.algorithm import set_same_start
 from aldsgd.method.step import Meter
 from aldsgd.records.runs import Run
 from aldsgd.support.errors import ConfigError
-from experiments.running.configuration import from_record, named_code
+from baselines import discovery
+from experiments.running.configuration import RunConfig, from_record, named_code
 from experiments.running.first_exchange import has_outer_step_from_one_model, overcharged
 from experiments.running.model_builders import gets_data_by_position
+
+if TYPE_CHECKING:
+    from experiments.running.options import Execution
 
 #: Methods with an outer step -> those inside them that ended their step only after it.
 ENDED_LATE = {
@@ -26,8 +31,6 @@ ENDED_LATE = {
 FEWER_BYTES = "did not count the bytes of lost messages that were sent again"
 #: What ``experiments.tools.recount`` corrects.
 OVERCHARGED = "charged the first outer step for averaging starting models that are equal"
-#: This changed the model only if the builder uses its argument, which a record does not show.
-_WITHOUT_DATA = "passed None instead of the dataset to the function of --model"
 
 
 def outdated(run: Run) -> str | None:
@@ -36,17 +39,31 @@ def outdated(run: Run) -> str | None:
     how = None if version else outdated_without_version(run)
     if how is None and version in (None, "0.5.0"):
         how = outdated_up_to_0_5(run, version)
-    if version == "0.7.0" and _was_built_without_data(run):
-        how = _WITHOUT_DATA
     # Whatever the version: a later one may have resumed the run from an old checkpoint.
     return how or (OVERCHARGED if overcharged(run) else None)
 
 
-def _was_built_without_data(run: Run) -> bool:
-    """Only a module that the command has loaded is inspected, so that reading a record runs no code."""
-    module, _, name = run.config["model"].rpartition(":")
-    builder = getattr(sys.modules.get(module), name, None)
-    return callable(builder) and gets_data_by_position(builder)
+def check_builder(run: Run, config: RunConfig, execution: "Execution") -> None:
+    """Raise ConfigError if version 0.7.0, which passed None instead of the dataset to it, built another model."""
+    if run.meta.get("environment", {}).get("versions", {}).get("aldsgd") != "0.7.0" or ":" not in config.model:
+        return
+    import torch
+
+    from aldsgd.workers.virtual_workers import initial_model
+    from experiments.running.samples import samples_of
+
+    builder = discovery.imported(config.model)
+    if not gets_data_by_position(builder):
+        return
+    data = samples_of(config, execution)
+    with discovery.of_the_user(f"--model {config.model} fails"):
+        then, now = (initial_model(partial(builder, given), config.seed, 0) for given in (None, data))
+    tensors = zip(then.state_dict().values(), now.state_dict().values(), strict=False)
+    if repr(then) != repr(now) or not all(torch.equal(*pair) for pair in tensors):
+        raise ConfigError(
+            f"{run.file} was trained by a version that passed None instead of the dataset to {config.model}; name "
+            f"another folder with --results, or {run.again} to train the run again"
+        )
 
 
 def outdated_up_to_0_5(run: Run, version: str | None) -> str | None:
@@ -99,8 +116,7 @@ def sent_plainly(run: Run) -> bool:
 
 
 def check_current(runs: Iterable[Run], refuse: bool = False) -> None:
-    """Warn of outdated runs, once for each kind. refuse: raise ConfigError instead, unless they only lack the bytes of
-    lost messages or may be unaffected."""
+    """Warn of outdated runs, once for each kind. refuse: raise ConfigError instead."""
     found: dict[str, list[Run]] = {}
     for run in runs:
         if how := outdated(run):
@@ -111,6 +127,6 @@ def check_current(runs: Iterable[Run], refuse: bool = False) -> None:
         if how == OVERCHARGED:
             remedy = "python -m experiments.tools.recount --results DIR corrects the bytes and times without training"
         said = f"{which} trained by a version that {how}; {remedy}"
-        if refuse and how not in (FEWER_BYTES, _WITHOUT_DATA):
+        if refuse:
             raise ConfigError(said)
         warnings.warn(said, stacklevel=2)

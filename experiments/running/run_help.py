@@ -14,7 +14,7 @@ from experiments.running.options import Parser
 USUAL = {
     "method, model and data": ("method", "graph", "graphs", "workers", "dataset", "data", "model"),
     "training": ("epochs", "lr", "batch", "momentum", "schedule", "augment", "split", "dirichlet-alpha"),
-    "execution": ("seeds", "results", "jobs", "gpus", "device", "save-models"),
+    "execution": ("seeds", "results", "jobs", "gpus", "device", "save-models", "extend", "keep-state"),
 }
 
 

@@ -3,26 +3,37 @@
 import argparse
 import sys
 import warnings
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from dataclasses import Field, fields
 from pathlib import Path
 from typing import Any, get_type_hints
 
 from aldsgd.method.catalogue import Method
-from aldsgd.support.choices import OF_BATCHNORM, UNNORMALISED
+from aldsgd.support.choices import DATASETS, OF_BATCHNORM, UNNORMALISED
 from aldsgd.support.errors import ConfigError
+from aldsgd.training.options import OPTIMIZER_DEFAULTS
 from baselines import discovery as registry
 from experiments.running.configuration import DEFAULTS, RunConfig, option_names
-from experiments.running.options import OWN, Parser, add_fields, add_option, parser, read_fields, shared
+from experiments.running.options import Parser, add_fields, add_option, parser, read_fields, shared
 from experiments.running.run_help import Help
 
-#: Second names for the options that torchrun rejects as ambiguous abbreviations of its own, such as --start-method.
-ALIASES = {"--start": "--initial-models", "--nu": "--outer-lr"}
+ALIASES = {
+    # The paper's names of AL-DSGD's coefficients.
+    "--c1": "--w-n",
+    "--c2": "--w-tau",
+    "--p1": "--lambda-n",
+    "--p2": "--lambda-tau",
+    # torchrun rejects these as ambiguous abbreviations of its own options, such as --start-method.
+    "--start": "--initial-models",
+    "--nu": "--outer-lr",
+}
+#: A schedule may go on after the last epoch, since --extend may get there.
+_SCHEDULE = ("lr_drops", "warmup")
 
 
 def run_parser(doc: str, argv: Sequence[str] | None = None) -> Parser:
     """``parser`` with an option for each field of a run, and for each of every method's, a user's own included."""
-    p = parser(doc, (0,), preset=None, jobs=True, folder=OWN, add_help=False)
+    p = parser(doc, (0,), preset=None, jobs=True, extend=True, add_help=False)
     p.add_argument("-h", "--help", action=Help)
     group = p.add_argument_group("configuration of the run")
     add_fields(group, RunConfig, skip=("seed",))
@@ -48,8 +59,6 @@ def run_parser(doc: str, argv: Sequence[str] | None = None) -> Parser:
         if alias not in known:  # a custom method may use the name
             known[alias] = known[name]
             known[name].option_strings = [name, alias]
-    if "preset" not in named:
-        p.add_argument("--preset", help=argparse.SUPPRESS)  # understood once, and without effect then too
     return p
 
 
@@ -57,7 +66,7 @@ def named_data(options: argparse.Namespace) -> str | None:
     """The data set that ``--data`` names, which then names no folder; None where it is one. Raises ConfigError where
     ``--dataset`` names another."""
     own = options.data
-    if not own or ":" not in own or Path(own).exists():
+    if not own or Path(own).exists() or not (":" in own or own in DATASETS):
         return None
     if options.dataset:
         raise ConfigError(f"--data {own} is a data set; leave out --dataset {options.dataset}")
@@ -66,53 +75,55 @@ def named_data(options: argparse.Namespace) -> str | None:
 
 
 def configuration(options: argparse.Namespace) -> RunConfig:
-    """The configuration that the options describe. An option that has no effect on it, as in a loop over methods, is
-    left out with a warning."""
-    found = read_fields(options, RunConfig)
+    """Return the configuration that the options describe. Raises ConfigError for an option that has no effect on it."""
+    given = read_fields(options, RunConfig)
     if own := named_data(options):
-        found["dataset"] = own
-    if options.link and {"latency", "bandwidth"} & set(found):
+        given["dataset"] = own
+    if options.data and "dataset" not in given and not Path(options.data).is_file():
+        raise ConfigError(
+            f"--data {options.data} names a folder, but no data set; add --dataset NAME, such as cifar10, or give "
+            "--data folder:PATH for your own images"
+        )
+    if options.link and {"latency", "bandwidth"} & set(given):
         raise ConfigError(
             "--link stands for a latency and a bandwidth; give either --link, or --latency and --bandwidth"
         )
-    config = RunConfig(**found)
+    config = RunConfig(**OPTIMIZER_DEFAULTS[given.get("optimizer", DEFAULTS["optimizer"])] | given)
     depth = 0
     while depth < len(config.parts):  # what a method wraps is known once its own options are
         config = config.but(**read_fields(options, config.parts[depth][0].options))
         depth += 1
-    if (
-        "graph" not in found
-        and config.uses_graph
-        and 1 < config.workers <= 4096
-        and config.workers != DEFAULTS["workers"]
-    ):
+    needs_other_graph = 1 < config.workers <= 4096 and config.workers != DEFAULTS["workers"]
+    if "graph" not in given and config.uses_graph and needs_other_graph:
         config = config.but(graph="ring" if config.workers > 2 else "line")
         warnings.warn(f"--graph is {config.graph}, since the default graph has 8 workers", stacklevel=2)
-    used: dict[str, Any] = {}
-    having: dict[str, bool] = {}
-    idle: dict[str, str] = {}
-    if getattr(options, "preset", None) and "preset" not in option_names(config.method):
-        idle["preset"] = "has no effect: this script has no presets"
-    for entry, chosen in config.parts:
-        used = used | chosen.used()
-        having |= {name: getattr(chosen, name) == default for name, default in entry.defaults.items()}
-    for name in option_names(config.method):
-        if getattr(options, name, None) is not None and used.get(name) is None and not having.get(name):
-            idle[name] = (
-                "has no effect with the other options"
-                if name in having
-                else f"is not an option of method {config.method}; it has: {', '.join(sorted(having)) or 'none'}"
-            )
-    for name, needs in config.unused.items():
-        if found.get(name, DEFAULTS[name]) != DEFAULTS[name]:
-            idle[name], config = f"has no effect without {needs}", config.but(**{name: DEFAULTS[name]})
-    if config.model in UNNORMALISED:
-        without = OF_BATCHNORM & set(found)
-        idle |= dict.fromkeys(sorted(without), f"has no effect on model {config.model}, which has no BatchNorm")
-    if config.optimizer != "sgd" and "lr" not in found:
-        idle["lr"] = f"is {config.lr:g}, which suits sgd; for {config.optimizer} it is usually 0.001 to 0.01"
-    for name, epoch in config.unreached.items():
-        idle.setdefault(name, f"names epoch {epoch:g}, which a run of {config.epochs} does not reach")
-    for name, why in idle.items():
-        warnings.warn(f"--{name.replace('_', '-')} {why}", stacklevel=2)
+    for name, why in _without_effect(config, options, given):
+        message = f"--{name.replace('_', '-')} {why}"
+        if not (name in _SCHEDULE and name not in config.unused):
+            raise ConfigError(message)
+        if not (options.extend or options.keep_state):
+            warnings.warn(message, stacklevel=2)
     return config
+
+
+def _without_effect(config: RunConfig, options: argparse.Namespace, given: dict) -> Iterator[tuple[str, str]]:
+    """Yield each option that was given and changes nothing in the run, with the reason."""
+    used: dict[str, Any] = {}
+    is_default: dict[str, bool] = {}
+    for entry, chosen in config.parts:
+        used |= chosen.used()
+        is_default |= {name: getattr(chosen, name) == default for name, default in entry.defaults.items()}
+    for name in sorted(option_names(config.method)):
+        if getattr(options, name, None) is None or used.get(name) is not None or is_default.get(name):
+            continue
+        if name in is_default:
+            yield name, "has no effect with the other options"
+        else:
+            yield name, f"is not an option of method {config.method}; it has: {', '.join(sorted(is_default)) or 'none'}"
+    for name, needs in config.unused.items():
+        if given.get(name, DEFAULTS[name]) != DEFAULTS[name]:
+            yield name, f"has no effect without {needs}"
+    for name in sorted(OF_BATCHNORM & set(given)) if config.model in UNNORMALISED else ():
+        yield name, f"has no effect on model {config.model}, which has no BatchNorm"
+    for name, epoch in config.unreached.items():
+        yield name, f"names epoch {epoch:g}, which a run of {config.epochs} does not reach"

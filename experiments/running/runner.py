@@ -6,7 +6,7 @@ Importing this module does not load torch, so that a script can say what it is g
 import hashlib
 import json
 import sys
-import warnings
+import tempfile
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace
 from functools import partial
@@ -39,6 +39,8 @@ from experiments.running.dispatch import (
     training_seconds,
 )
 from experiments.running.estimate import cores
+from experiments.running.exports import check_kept, export_curves
+from experiments.running.extending import start_from_kept_states
 from experiments.running.forecast import Forecast, Planned, announce
 from experiments.running.gpus import with_working_gpus
 from experiments.running.options import Execution, launched
@@ -107,7 +109,15 @@ def train_missing(
     def lacking() -> str:
         for each in listed:
             check_experiment(execution.results, *each)
-        return json.dumps(absent(store, entries, execution))
+        todo = absent(store, entries, execution)
+        complete = [config for i, (_, _, config) in enumerate(entries) if i not in todo]
+        check_kept(store, complete, execution)
+        if execution.tensorboard:
+            export_curves(filter(None, (store.load(config.record()) for config in complete)), execution.tensorboard)
+        if execution.extend:
+            longer = [entries[i][2] for i in sorted(todo)]
+            start_from_kept_states(store, longer, execution.extend, or_from_start=bool(execution.keep_state))
+        return json.dumps(sorted(todo))
 
     with signals_as_exceptions():
         from aldsgd.network.world import join
@@ -133,7 +143,7 @@ def train_missing(
             # An isolated run reports its own error, so one check per dataset is enough.
             checked = {entry[2].dataset: entry for entry in missing}.values() if isolate else missing
             world.together(lambda: [check(config, execution) for _, _, config in checked])
-            describe_work(store, missing, [entry for i, entry in enumerate(entries) if i not in todo], execution)
+            describe_work(missing, execution)
             jobs = inspect_runs([config for _, _, config in missing], execution, world)
             placement = place(jobs, execution)
             forecast.revise(jobs, placement)
@@ -159,16 +169,13 @@ def as_present(entries: list[Planned], execution: Execution) -> list[Planned]:
     return [(label, seed, config) for (label, seed, _), config in zip(entries, configs, strict=True)]
 
 
-def describe_work(store: RunStore, missing: list[Planned], complete: list[Planned], execution: Execution) -> None:
-    """Print the data and graphs that the missing runs will use, and what the complete runs will not get."""
+def describe_work(missing: list[Planned], execution: Execution) -> None:
+    """Print the data and graphs that the missing runs will use."""
     from aldsgd.data.shards import by_column
     from experiments.running.samples import samples_of
 
     if not missing:
         print(NOTHING_TO_TRAIN)
-    for what, folder in (("saved models", execution.save_models), ("TensorBoard curves", execution.tensorboard)):
-        if folder and (without := sum(not Path(folder, store.stem(c.record())).exists() for *_, c in complete)):
-            print(f"{without} of the complete runs have no {what}; use --results DIR to retrain them in a new folder")
     for config in {config.dataset: config for _, _, config in reversed(missing)}.values():
         print(wrapped(str(samples_of(config, execution))))
     graphs = dict.fromkeys((config.graph, config.workers) for _, _, config in missing if config.uses_graph)
@@ -249,17 +256,17 @@ def digest(entries: list[Planned]) -> dict:
     return {"runs": len(entries)} | {k: hashlib.sha256(v.encode()).hexdigest()[:16] for k, v in records.items()}
 
 
-def absent(store: RunStore, entries: list[Planned], execution: Execution) -> list[int]:
+def absent(store: RunStore, entries: list[Planned], execution: Execution) -> set[int]:
     """Which entries the store lacks, each of which keeps its key; what is left of checkpoints of the others is dropped.
 
     Raises ConfigError where a complete run was trained on other data than there is now, as far as both are known,
     or by a version that computed other models.
     """
     from experiments.running.one_run import checkpoints_of
-    from experiments.running.outdated import check_current
+    from experiments.running.outdated import check_builder, check_current
     from experiments.running.samples import content, in_other_order
 
-    todo, runs = [], []
+    todo, runs = set(), []
     for _, _, config in entries:
         config.hold()
         runs.append(store.load(config.record()))
@@ -268,21 +275,21 @@ def absent(store: RunStore, entries: list[Planned], execution: Execution) -> lis
         if run is None:
             if config.label_noise and config.noisy_workers:
                 checkpoints_of(store, config).drop_first_format()
-            todo.append(i)
+            todo.add(i)
             continue
         known = run.meta.get("extra", {}).get("content", {}).get("data")
         now = known and content(config, execution)
         if now and now != known and own_data(config.dataset):  # its files are the same, by the key of the run
-            warnings.warn(
+            raise ConfigError(
                 f"{run.file} was recorded by a version that read {config.dataset} differently; use --results DIR to "
-                "retrain it in another folder",
-                stacklevel=2,
+                "retrain it in another folder"
             )
-        elif now and now != known and not in_other_order(config, execution, known):
+        if now and now != known and not in_other_order(config, execution, known):
             raise ConfigError(
                 f"{run.file} was trained on other data than {config.dataset} is now (content {known}, now {now}); name "
                 "another folder with --results, or the data of that run with --data"
             )
+        check_builder(run, config, execution)
         checkpoints_of(store, config).remove()
     if todo:
         store.check_writable()
@@ -300,6 +307,10 @@ def prepare_process(execution: Execution, world: "World") -> None:
 
     from aldsgd.workers.precision import prepare_device
 
+    try:
+        tempfile.gettempdir()  # torch's optimizers ask for it
+    except OSError:
+        raise ConfigError("PyTorch needs a temporary folder, but none is writable; name one in TMPDIR") from None
     try:
         torch.zeros(1, device=world.device).item()
     except (RuntimeError, AssertionError) as error:

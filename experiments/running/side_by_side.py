@@ -7,6 +7,7 @@ import sys
 import threading
 import time
 import traceback
+import warnings
 from collections import Counter
 from collections.abc import Callable, Iterator
 from contextlib import closing, suppress
@@ -17,14 +18,13 @@ from typing import Any
 from aldsgd.files.data_names import own_data
 from aldsgd.records.store import RunStore
 from aldsgd.records.writer import Busy
-from aldsgd.support.errors import ConfigError
+from aldsgd.support.errors import ConfigError, DisconnectedWarning
 from aldsgd.support.pool import KILLED, Pool, avoid_tqdm_semaphore
 from aldsgd.support.source_digests import require_inherited_source
 from aldsgd.support.terminal import survive_closed_terminal
 from aldsgd.support.visible_gpus import VISIBLE
 from aldsgd.training.signals import Stopped, TimeUp, has_hung_up, raise_stop, signals_as_exceptions
 from aldsgd.training.watching import WIDTH, duration
-from experiments.running.command import plain_warnings
 from experiments.running.configuration import RunConfig
 from experiments.running.dispatch import (
     SKIPPED,
@@ -138,8 +138,10 @@ def pooled(
     stop: Stopped | TimeUp | None = None
     refusals: Counter[str] = Counter()
 
-    def on_note(task: tuple, note: Pace | str) -> None:
-        if isinstance(note, str):
+    def on_note(task: tuple, note: Pace | Warning | str) -> None:
+        if isinstance(note, Warning):
+            warnings.showwarning(note, type(note), "", 0)
+        elif isinstance(note, str):
             forecast.say(f"{named(task)}: {note}")
         else:
             forecast.measured(task[2], note)
@@ -198,7 +200,6 @@ def work(
 
     signal.signal(signal.SIGINT, signal.SIG_IGN)  # Ctrl-C reaches the whole group; the runner stops its workers
     survive_closed_terminal(has_hung_up)
-    plain_warnings()
     avoid_tqdm_semaphore()
     alone = execution.all_cores and execution.jobs == 1
     torch.set_num_threads(min(torch.get_num_threads(), cores()) if alone else execution.threads or 1)
@@ -209,6 +210,12 @@ def work(
     def report(message: object) -> None:
         with sending, suppress(ConnectionError):  # the runner is gone, which the next step will notice
             connection.send(message)
+
+    def pass_on(message: Warning | str, *_args: object, **_kwargs: object) -> None:
+        """Let the runner print a warning, so that it appears once for all processes."""
+        report(message if isinstance(message, DisconnectedWarning) else UserWarning(str(message)))
+
+    warnings.showwarning = pass_on
 
     def give_up(error: Exception) -> None:
         report((0.0, _describe(error)))

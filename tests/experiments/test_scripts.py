@@ -31,7 +31,7 @@ from experiments import all as all_experiments
 from experiments import quickstart, run
 from experiments.report.curves import UNITS
 from experiments.running.configuration import RunConfig, from_record
-from experiments.running.options import OWN, Execution, execution
+from experiments.running.options import OWN, Execution, execution, parser
 from experiments.running.run_options import configuration, run_parser
 from experiments.shared import rates
 from experiments.shared.scales import resized
@@ -318,11 +318,8 @@ def test_a_reader_that_has_enough_ends_the_script_quietly():
     assert done.stdout.count("\n") == 1 and "Preset cpu" in done.stdout and done.stderr == ""
 
 
-def test_a_run_has_no_presets(monkeypatch, tmp_path):
-    monkeypatch.chdir(tmp_path)
-    ended = call(run, *SHORT, "--preset", "smoke")
-    assert ended.code == 0 and "warning: --preset has no effect" in ended.err
-    assert "--preset" not in run_parser("").format_help()
+def test_the_default_results_folder_is_not_the_committed_one():
+    assert execution(parser("", [0]).parse_args([])).results == "my_results"
     assert execution(run_parser("").parse_args([]), OWN).results == "my_results"
 
 

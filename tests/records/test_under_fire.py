@@ -89,7 +89,10 @@ def test_a_run_whose_disk_fails_anywhere_is_one_line_and_loses_nothing(tmp_path)
         assert ended.refused or ended.code == 0, (k, ended)
         after = files(results / "runs")
         assert {name: after[name] for name in before} == before, k
-        assert (len(RunStore(results).runs()) == 2) == (ended.code == 0), (k, ended)
+        assert (len(RunStore(results).runs()) == 2) == (ended.code == 0 or "the run is recorded" in ended.err), (
+            k,
+            ended,
+        )
 
     assert everywhere(tmp_path, work, check, ready) > 20
     assert len(RunStore(results).runs()) == 2

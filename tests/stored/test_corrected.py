@@ -28,10 +28,10 @@ from tests.helpers.calling import call
 
 RELEASED = Path(__file__).parents[1] / "released"
 LINE = (
-    "--graph ring --workers 4 --model logistic --train-images 128 --test-images 32 --batch 8 --lr 0.05 --epochs 4 "
+    "--workers 4 --model logistic --train-images 128 --test-images 32 --batch 8 --lr 0.05 --epochs 4 "
     "--checkpoint-every 2 --seeds 0 --threads 1 --quiet --method"
 ).split()
-LOSSY = "dpsgd --virtual --message-loss 0.3".split()
+LOSSY = "dpsgd --graph ring --virtual --message-loss 0.3".split()
 
 
 def stored(commit, folder, part):
@@ -43,7 +43,7 @@ def stored(commit, folder, part):
     "commit, method, complete, cut_off",
     [
         ("c09ce9dd", "sparseloco --tau 10", "not of each block", "'the largest of the model' there"),
-        ("3b9a5476", "diloco --tau 3 --inner qg", "took the outer step before", "outer step 'before the method"),
+        ("3b9a5476", "diloco --tau 3 --inner qg --graph ring", "took the outer step before", "outer step 'before the method"),
     ],
 )
 def test_a_run_with_other_models_is_neither_counted_nor_gone_on_from(tmp_path, commit, method, complete, cut_off):
@@ -62,7 +62,7 @@ def test_a_run_with_other_models_is_neither_counted_nor_gone_on_from(tmp_path, c
 
 def test_bytes_of_lost_messages_are_named_in_a_complete_run_and_added_to_one_that_goes_on(tmp_path):
     ended = call(run, *LINE, *LOSSY, "--results", stored("c09ce9dd", tmp_path / "complete", "runs"))
-    assert ended.code == 0 and FEWER_BYTES in ended.err
+    assert ended.refused and FEWER_BYTES in ended.err
     assert call(run, *LINE, *LOSSY, "--results", stored("c09ce9dd", tmp_path, "checkpoints")).code == 0
     [new] = RunStore(tmp_path).runs()
     old, right = (RunStore(RELEASED / commit / "corrected").find(new.key) for commit in ("c09ce9dd", "3b9a5476"))

@@ -209,16 +209,18 @@ def test_a_subclass_of_a_related_method_resumes_from_its_checkpoint(tmp_path):
     same(pd.DataFrame(rows), pd.DataFrame(json.loads((kept / "rows.json").read_text())))
 
 
-def test_a_run_whose_builder_got_no_dataset_is_reused_with_a_warning(tmp_path, monkeypatch):
+def test_a_run_whose_builder_got_no_dataset_is_reused_only_if_that_made_no_difference(tmp_path, monkeypatch):
     released = RELEASED / "fb9e31a8"
     monkeypatch.syspath_prepend(released)
     command = [*import_module("own_code").COMMAND.split(), "--quiet", "--results"]
     old = call(run, *command, shutil.copytree(released / "own_code" / "results", tmp_path / "old"))
-    assert old.code == 0 and "passed None instead of the dataset" in old.err
+    assert old.code == 0 and "1 already complete" in old.out
     assert len(RunStore(tmp_path / "old").runs()) == 1
-    for _ in range(2):  # trained, and then reused
-        new = call(run, *command, tmp_path / "new")
-        assert new.code == 0 and "passed None" not in new.err
+    module = import_module("own_code")
+    build = module.build
+    monkeypatch.setattr(module, "build", lambda info=None: build().append(module.nn.Tanh()) if info else build())
+    other = call(run, *command, tmp_path / "old")
+    assert other.refused and "passed None instead of the dataset" in other.err
 
 
 def test_a_study_with_further_runs_prints_the_same_tables_from_its_archive(tmp_path, monkeypatch, capsys):

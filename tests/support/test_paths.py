@@ -79,9 +79,3 @@ def test_saved_models(home):
     result = aldsgd.train(DPSGD(parse("ring", 4)), "mlp", data, epochs=1, batch=10)
     assert result.save("~/models") == home / "models"
     assert len(aldsgd.load_model("~/models").predict(data.test_inputs)) == 10
-
-
-def test_results_in_a_folder_named_tilde_stay_in_use(home):
-    record(RunStore(home.parent / "work" / "~" / "runs"))
-    with pytest.warns(UserWarning, match="consider moving it"):
-        assert len(RunStore("~/runs").runs()) == 1

@@ -143,15 +143,18 @@ def test_tensorboard_holds_the_rows_of_the_network(tmp_path):
     assert found == [(row["step"], pytest.approx(row["worst_accuracy"], rel=1e-6)) for row in network]
 
 
-def test_complete_runs_get_no_curves_or_models_later_and_it_is_said(tmp_path):
+def test_a_complete_run_gets_the_curves_that_it_would_have_written(tmp_path):
     pytest.importorskip("tensorboard")
-    options = *SHORT, "--results", tmp_path / "runs"
-    asked = *options, "--seeds", 0, 1, "--tensorboard", tmp_path / "curves", "--save-models", tmp_path / "models"
-    assert call(run, *options).code == 0
-    for _ in range(2):
-        said = call(run, *asked).out
-        for what in ("saved models", "TensorBoard curves"):
-            assert f"1 of the complete runs have no {what}; use --results" in said
+    from tensorboard.backend.event_processing.event_accumulator import EventAccumulator
+
+    def curves(name):
+        assert call(run, *SHORT, "--epochs", 2, "--results", tmp_path, "--tensorboard", tmp_path / name).code == 0
+        [file] = (tmp_path / name).glob("*/*")
+        events = EventAccumulator(str(file)).Reload()
+        return {tag: [(each.step, each.value) for each in events.Scalars(tag)] for tag in events.Tags()["scalars"]}
+
+    trained = curves("trained")
+    assert len(trained["mean_accuracy"]) == 2 and curves("exported") == curves("exported") == trained
 
 
 def test_a_second_momentum_is_said():

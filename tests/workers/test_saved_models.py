@@ -104,7 +104,7 @@ def test_a_run_is_recorded_although_its_models_cannot_be_saved(tmp_path, monkeyp
     monkeypatch.setattr(Result, "save", full)
     ended = call(run, *SHORT, "--results", tmp_path, "--save-models", tmp_path / "models")
     (recorded,) = RunStore(tmp_path).runs()
-    assert ended.code == 0 and "not its models" in ended.err and f"remove {recorded.csv}" in ended.err
+    assert ended.refused and "not its models" in ended.err and f"remove {recorded.csv}" in ended.err
 
 
 @pytest.mark.long
