@@ -29,7 +29,7 @@ from experiments.report.layouts import FORMATS, join_tables, layout
 from experiments.report.named import Numbers, table
 from experiments.running.command import plain_warnings
 from experiments.running.options import Parser, add_wide
-from experiments.shared.forked import run_all, run_as_command
+from experiments.shared.forked import reporting, run_all
 from experiments.study.catalogue import BUNDLED, folder_for, recorded_studies, studies_of
 from experiments.study.definition import loading_once
 
@@ -148,6 +148,7 @@ def check_out(out: Path) -> None:
     out.with_name(f".{out.name}.probe").unlink()
 
 
+@reporting()
 @loading_once()
 def main(arguments: list[str] | None = None) -> int:
     parser = Parser(description=__doc__)
@@ -248,4 +249,4 @@ def write_like(old: Path, text: str, path: Path) -> None:
 
 
 if __name__ == "__main__":
-    run_as_command(main)
+    sys.exit(main())

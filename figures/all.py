@@ -23,7 +23,7 @@ from aldsgd.support.paths import user_path
 from aldsgd.theory import records
 from experiments.report.paper.full_size_curves import load_levels
 from experiments.report.worker_logs import unlisted_runs
-from experiments.shared.forked import run_all, run_as_command
+from experiments.shared.forked import run_all
 from experiments.study.catalogue import recorded_studies, studies_of, study_named
 from experiments.study.definition import Study
 from figures import style
@@ -218,4 +218,4 @@ def draw(
 
 
 if __name__ == "__main__":
-    run_as_command(partial(script, "all", draw))
+    sys.exit(script("all", draw))

@@ -19,6 +19,7 @@ from experiments.report.captions import brief, spoken
 from experiments.report.cells import Unit
 from experiments.report.runs import Experiment
 from experiments.running.command import plain_warnings
+from experiments.shared.forked import reporting
 from experiments.study.catalogue import BUNDLED, folder_for
 from experiments.study.definition import loading_once
 from experiments.study.results import Results
@@ -227,6 +228,7 @@ def holds_committed_runs(results: Path) -> bool:
     return results.resolve() == Path(BUNDLED).resolve()
 
 
+@reporting()
 @loading_once()
 def script(name: str, draw: Callable[[Path, Path, float], list[Path]], arguments: list[str] | None = None) -> int:
     """The command line of a figure; an error is one line and exit code 2."""

@@ -7,6 +7,7 @@ import io
 import re
 import textwrap
 from collections.abc import Callable, Sequence
+from functools import partial
 from pathlib import Path
 from weakref import WeakKeyDictionary
 
@@ -24,6 +25,7 @@ from aldsgd.records.store import check_folder
 from aldsgd.support.cache import replace_file
 from aldsgd.support.errors import ConfigError
 from experiments.report.escaping import escape_formula, printable
+from experiments.shared.forked import run_all
 from figures import source_data
 from figures.looks import Look, look, look_of, looks  # noqa: F401
 from figures.options import COLUMN_WIDTH, PAGE_WIDTH, WIDTHS  # noqa: F401
@@ -32,6 +34,8 @@ from figures.sheets import SMALLEST, figure_size, magnification, magnify_marks, 
 FEW = 8  # a curve of more points has its interval shaded
 BESIDE = 12  # points over which curves of few points stand beside one another
 MOST_PIECES = 5  # lines into which one word is broken
+#: The formats of a figure, with the metadata that would make two files of the same figure differ.
+_LEFT_OUT = {".pdf": ("CreationDate", "Creator", "Producer"), ".png": ("Software",)}
 # Colours of no method: of what is not one, and of what went wrong or was claimed.
 INK, ALERT = "0.25", "#C00000"
 #: What is beside the point of a figure: its curves, and their names.
@@ -287,6 +291,12 @@ def lay_out(fig: Figure, dpi: float | None = None) -> None:
         fig.set_layout_engine(None)
 
 
+def _render(fig: Figure, suffix: str) -> bytes:
+    made = io.BytesIO()  # matplotlib does not survive a full disk in the middle of a PDF
+    fig.savefig(made, format=suffix[1:], metadata=dict.fromkeys(_LEFT_OUT[suffix]))
+    return made.getvalue()
+
+
 def save(fig: Figure, stem: Path) -> list[Path]:
     """Write ``<stem>.pdf`` and ``<stem>.png`` and return their paths. Also write the caption and the source data.
 
@@ -294,11 +304,8 @@ def save(fig: Figure, stem: Path) -> list[Path]:
     """
     lay_out(fig)
     warn_if_too_high(fig, Path(stem).name)
-    written = []
-    for suffix, unsaid in ((".pdf", ("CreationDate", "Creator", "Producer")), (".png", ("Software",))):
-        made = io.BytesIO()  # matplotlib does not survive a full disk in the middle of a PDF
-        fig.savefig(made, format=suffix[1:], metadata=dict.fromkeys(unsaid))
-        written.append(write_file(Path(f"{stem}{suffix}"), made.getvalue()))
+    contents = dict(zip(_LEFT_OUT, run_all([partial(_render, fig, suffix) for suffix in _LEFT_OUT]), strict=True))
+    written = [write_file(Path(f"{stem}{suffix}"), content) for suffix, content in contents.items()]
     if text := caption_of(fig):
         write_file(Path(f"{stem}.caption.txt"), f"{text}\n".encode())
     if len(values := source_data.source_table(fig)):

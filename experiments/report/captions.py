@@ -3,6 +3,7 @@
 import re
 from collections.abc import Callable, Iterable
 
+from aldsgd.records.keys import file_name_only
 from aldsgd.support.commands import find
 from aldsgd.support.statistics import WHEN
 from experiments.report.cells import PERCENT, Unit
@@ -97,14 +98,16 @@ def spoken(name: str) -> str:
     def part(text: str) -> str:
         number = re.search(r"[\d.]+$", text)
         known = CONDITIONS.get(re.sub(r"[\d.]+$", "N", text))
-        return known.replace("N", number[0] if number else "") if known else SPOKEN.get(text, text)
+        return known.replace("N", number[0] if number else "") if known else SPOKEN.get(text, file_name_only(text))
 
     return ", ".join(map(part, name.split(", ")))
 
 
 def trained_on(runs: Results) -> str:
     """ "CIFAR-10, small ResNet, 8 workers"."""
-    data, models = ([SPOKEN.get(value, value) for value in runs.field(name)] for name in ("dataset", "model"))
+    data, models = (
+        [SPOKEN.get(value, file_name_only(str(value))) for value in runs.field(name)] for name in ("dataset", "model")
+    )
     limits = runs.field("train_images")
     counts = [f"{number:,}" for number in sorted(filter(None, limits))] + ["all"] * (None in limits)
     size = f" ({listed(counts)} {samples(runs)})" if any(limits) else ""
@@ -137,7 +140,7 @@ def plain_name(name: str) -> str:
     module, _, own = name.partition(":")
     if module.endswith(".four_texts"):
         return "Pythia-14M" if own == "Pretrained" else f"four texts as {own.partition('_')[0]}"
-    return SPOKEN.get(name, name)
+    return SPOKEN.get(name, file_name_only(name))
 
 
 def graph_name(graph: str) -> str:
@@ -146,7 +149,7 @@ def graph_name(graph: str) -> str:
         return f"the paper's {level[1]} % graph"
     if number := re.fullmatch(r"matcha:(\d)", graph):
         return f"MATCHA's graph {number[1]}"
-    return f"graph {graph}"
+    return f"graph {file_name_only(graph)}"
 
 
 def setting(runs: Results) -> str:

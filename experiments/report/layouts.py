@@ -2,21 +2,23 @@
 
 import csv
 import math
+import re
 import sys
 from collections.abc import Callable, Mapping
 from typing import Any
 
 from aldsgd.support.statistics import Interval
-from experiments.report.cells import Cell, Estimate, Table, escaped
+from experiments.report.cells import UNKNOWN, Cell, Estimate, Table, escaped
 from experiments.report.escaping import escape_comment, escape_formula, escape_markdown, escape_paragraph, printable
 from experiments.report.latex_tables import PAGE_WIDTH, to_latex
 from experiments.report.latex_tables import latex as latex
 from experiments.report.terminal import is_heading, to_terminal
 
 
-def holds_sentences(cells: list[str]) -> bool:
-    """Return whether every cell of a column that is not blank ends with a full stop."""
-    return any(cells) and all(cell.endswith(".") for cell in cells if cell)
+def holds_text(cells: list[str]) -> bool:
+    """Return whether most cells of a column that are not blank begin with a word, or are sentences."""
+    filled = [cell for cell in cells if cell not in ("", "-", "nan", UNKNOWN)]
+    return 2 * sum(bool(re.match(r"[^\d+-]|.*\.$", cell)) for cell in filled) > len(filled)
 
 
 def _markdown_cells(line: list[str]) -> list[str]:
@@ -33,8 +35,8 @@ def to_markdown(table: Table, title: str = "") -> str:
     """Return a table below its title and its caption. ``title`` replaces the table's own."""
     lines = list(map(escaped if table.is_markdown else _markdown_cells, table.text))
     width = [max(map(len, column)) for column in zip(*lines, strict=True)]
-    # Labels and sentences to the left, everything else to the right, as numbers are read.
-    left = [index == 0 or holds_sentences(cells) for index, (_, *cells) in enumerate(zip(*lines, strict=True))]
+    # Text is aligned to the left, and numbers to the right.
+    left = [index == 0 or holds_text(cells) for index, (_, *cells) in enumerate(zip(*lines, strict=True))]
     rule = ["-" * w if to_left else "-" * (w - 1) + ":" for w, to_left in zip(width, left, strict=True)]
     padded = [
         [cell.ljust(w) if to_left else cell.rjust(w) for cell, w, to_left in zip(line, width, left, strict=True)]

@@ -1,38 +1,45 @@
 """Make tables or figures side by side in forked processes, which inherit the imports and the runs read so far."""
 
+import atexit
 import gc
-import multiprocessing
 import signal
 import sys
-from collections.abc import Callable, Sequence
-from concurrent.futures import ProcessPoolExecutor
-from typing import Any, NoReturn, TypeVar
-
-from aldsgd.support.machine import available_cores
+import threading
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import contextmanager
+from typing import Any, TypeVar
 
 T = TypeVar("T")
 #: Each process reads the logs that it needs, so more of them mostly repeat that work.
 MOST_PROCESSES = 6
 _tasks: Sequence[Callable[[], Any]] = ()
-_may_fork = False
+_is_reporting = False
 
 
-def run_as_command(main: Callable[[], int]) -> NoReturn:
-    """Run the ``main`` of a command that only reads results, and exit. ``run_all`` may fork within it.
+@contextmanager
+def reporting() -> Iterator[None]:
+    """Mark the part of a command that only makes tables and figures. ``run_all`` may fork within it."""
+    global _is_reporting
+    before = _is_reporting, gc.get_threshold()
+    _is_reporting = True
+    gc.set_threshold(1_000_000)  # modules and runs stay until the end, and searching them for garbage is slow
+    atexit.register(gc.freeze)  # the same at the exit
+    try:
+        yield
+    finally:
+        _is_reporting = before[0]
+        gc.set_threshold(*before[1])
 
-    Elsewhere it never does, because forking is unsafe once other threads are at work, as in a notebook.
-    """
-    global _may_fork
-    _may_fork = sys.platform == "linux"
-    gc.set_threshold(500_000)  # the runs stay until the end, and searching them for garbage takes a tenth of the time
-    code = main()
-    gc.freeze()  # the same at the exit
-    sys.exit(code)
+
+def _may_fork() -> bool:
+    """Forking is unsafe beside other threads, such as torch's, and output that Python redirects would be lost."""
+    is_alone = threading.active_count() == 1 and "torch" not in sys.modules
+    return _is_reporting and sys.platform == "linux" and is_alone and sys.stderr is sys.__stderr__
 
 
 def _start_process(tasks: Sequence[Callable[[], Any]]) -> None:
-    global _tasks, _may_fork
-    _tasks, _may_fork = tasks, False
+    global _tasks, _is_reporting
+    _tasks, _is_reporting = tasks, False
     signal.signal(signal.SIGINT, signal.SIG_DFL)  # the parent alone reports Ctrl-C
 
 
@@ -42,8 +49,14 @@ def _run_task(index: int) -> Any:
 
 def run_all(tasks: Sequence[Callable[[], T]]) -> list[T]:
     """Return what each task returns, which must be picklable, or raise the error of the first one that fails."""
-    if not _may_fork or (count := min(len(tasks), available_cores(), MOST_PROCESSES)) < 2:
-        return [task() for task in tasks]
-    sys.stdout.flush()
-    with ProcessPoolExecutor(count, multiprocessing.get_context("fork"), _start_process, (tasks,)) as pool:
-        return list(pool.map(_run_task, range(len(tasks))))
+    if len(tasks) > 1 and _may_fork():
+        from concurrent.futures import ProcessPoolExecutor
+        from multiprocessing import get_context
+
+        from aldsgd.support.machine import available_cores
+
+        if (count := min(len(tasks), available_cores(), MOST_PROCESSES)) > 1:
+            sys.stdout.flush()
+            with ProcessPoolExecutor(count, get_context("fork"), _start_process, (tasks,)) as pool:
+                return list(pool.map(_run_task, range(len(tasks))))
+    return [task() for task in tasks]

@@ -150,9 +150,11 @@ def record_gain(axes: Axes, row: Row, baseline: Row, measure: Measure | str, **c
 def record_curve(axes: Axes, row: Row, curve: Curve, epochs: Sequence[int], *, scale: float, **columns: Any) -> None:
     for seed, run in row.runs.items():
         values, sent = curve(run), dict(zip(run.network["epoch"], run.network["logical_bytes"], strict=True))
-        for epoch in epochs:
-            point = {"epoch": epoch, "gigabytes_sent": sent[epoch] / 1e9}
-            source_data.record(axes, source_rows(row, {seed: values[epoch]}, scale=scale, **point, **columns))
+        (shared,) = source_rows(row, {seed: 0.0}, scale=scale, gigabytes_sent=0.0, **columns)
+        points = (
+            {"epoch": epoch, "gigabytes_sent": sent[epoch] / 1e9, "value": scale * values[epoch]} for epoch in epochs
+        )
+        source_data.record(axes, (shared | point for point in points))
 
 
 def plot_curves(

@@ -57,7 +57,8 @@ def disconnected_workers(graph: str) -> list[int]:
 
 def worker_curve(worker: int) -> Curve:
     def accuracies(run: Run) -> dict[int, float]:
-        rows = run.workers[run.workers["worker"] == worker]
+        workers = run.workers  # each access builds a frame
+        rows = workers[workers["worker"] == worker]
         return dict(zip(rows["epoch"].tolist(), rows["test_accuracy"].tolist(), strict=True))
 
     return accuracies
