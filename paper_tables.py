@@ -62,7 +62,7 @@ GONE = re.compile(
     r"time of |leaders at |hours of |C\d\b|.* in equal time|.* two searches confirm|does AL-DSGD beat|"
     r"late gain over MATCHA|(main_accuracy|dataset_gains|search_pairs|claims) \||why the paper saw|gains by how much|"
     r"baselines that gain|(confirmed|other) gains that|accuracies of these|[^|]* against [^|]*\)$|"
-    r"(found|findings|claims|from_tables|leader_effects|main_accuracy|dataset_gains|search_pairs)$"
+    r"(cost|found|findings|claims|from_tables|leader_effects|main_accuracy|dataset_gains|search_pairs)$"
 )
 CLAIMS_PAGE = Path(__file__).with_name("CLAIMS.md")
 

@@ -84,19 +84,6 @@ def default_figures(results: Path, name: str) -> list[Draw]:
     return figures_of_study(results, study_named(name)) if studies_of(name) else figures_named(name)
 
 
-def figures_of(name: str) -> list[Draw]:
-    """Return the functions that draw all studies of a script."""
-    return [function for study in studies_of(name) for function in draw_functions(study)] or figures_named(name)
-
-
-def figure_of(name: str) -> Draw:
-    """Return one function that draws all figures of a script."""
-    functions = figures_of(name)
-    if len(functions) == 1:
-        return functions[0]
-    return lambda *arguments, **options: [path for function in functions for path in function(*arguments, **options)]
-
-
 def _figure_name(module: str) -> str:
     """Return the name by which ``--only`` selects the figure that a module draws."""
     package, _, name = module.rpartition(".")
@@ -109,19 +96,14 @@ def _registered_figures() -> dict[str, tuple[str, str]]:
     return {_figure_name(module): (module, script.listed_as) for script in scripts for module in script.figures}
 
 
-def script_drawn_by(module_name: str) -> str | None:
-    """Return the name of the results that the figure with this name draws, if it is registered."""
-    _, results = _registered_figures().get(module_name, (None, None))
-    return results
-
-
 def selected(results: Path, request: str) -> list[Draw]:
     """Return the functions that draw NAME or NAME.PRESET. Raises ConfigError if that is not recorded."""
     name, _, preset = request.partition(".")
     studies = [study for study in studies_of(name) or [study_named(name)] if study.load(results).has_runs]
     if not studies:  # theory scripts, benchmarks and derived figures have no runs of their own
         available = recorded(results)
-        if name not in available and script_drawn_by(name) not in available:
+        _, source = _registered_figures().get(name, (None, None))
+        if name not in available and source not in available:
             raise ConfigError(f"there is no experiment {name} in {results}; choose one of: {', '.join(available)}")
     if not preset:
         functions = [function for study in studies for function in figures_of_study(results, study)]

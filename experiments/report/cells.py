@@ -1,8 +1,7 @@
 """What a table is made of: cells that hold numbers and know how they are written."""
 
 import math
-import re
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
 from functools import partial
 from typing import TYPE_CHECKING, Any, NamedTuple
@@ -176,17 +175,6 @@ class Estimate(Cell):
 
     unit: str = field(default="", compare=False)
     is_difference: bool = field(default=False, compare=False)
-
-
-def escaped(line: Iterable[str]) -> list[str]:
-    """Cells as Markdown wants them, in which a bar ends one, and what looks like a tag of HTML is not shown."""
-    return [re.sub(r"(`[^`]*`)|<(?=[a-zA-Z/])", lambda m: m[1] or r"\<", cell).replace("|", r"\|") for cell in line]
-
-
-def markdown(lines: Iterable[Sequence[str]]) -> list[str]:
-    """The lines of a Markdown table of text, the head first."""
-    head, *rows = map(escaped, lines)
-    return ["| " + " | ".join(line) + " |" for line in (head, ["---"] * len(head), *rows)]
 
 
 def number(value: float) -> str:

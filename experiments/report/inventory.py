@@ -8,11 +8,9 @@ from pathlib import Path
 from typing import Any
 from unittest.mock import patch
 
-import numpy as np
-
 import aldsgd
 from aldsgd.method.catalogue import GIVEN
-from aldsgd.records.listings import lists, names, read_experiment
+from aldsgd.records.listings import lists, read_experiment
 from aldsgd.records.runs import Run
 from aldsgd.records.store import RunStore
 from aldsgd.support.commands import call, registry, topics
@@ -20,8 +18,7 @@ from aldsgd.support.errors import ConfigError
 from aldsgd.theory import records
 from aldsgd.training.watching import duration
 from baselines.discovery import METHODS, module_of
-from experiments.report.cells import Cell, Table
-from experiments.report.runs import experiment
+from experiments.report.cells import Table
 from experiments.running.configuration import RunConfig
 
 
@@ -127,39 +124,5 @@ def seconds_of(run: Run) -> float:
     return float(run.meta["extra"]["seconds_total"])
 
 
-def cost(root: Path) -> Table:
-    """One row an experiment, in the order of their names; runs that several share count in the first."""
-    rows, counted = [], set()
-    for name in names(root):
-        if not (runs := experiment(root, name)):
-            continue
-        own = {entry.run.key: seconds_of(entry.run) for entry in runs}
-        new = [taken for key, taken in own.items() if key not in counted]
-        counted |= set(own)
-        rows.append(
-            {
-                "experiment": f"`{name}`",
-                "preset": runs.preset,
-                "runs": f"{len(runs)} of {len(runs) + runs.num_missing}" if runs.num_missing else str(len(runs)),
-                "not in a row above": Cell(len(new)),
-                "hours of those": Cell(sum(new) / 3600, "{:.2f}".format),
-                "seconds a run, least": Cell(min(own.values()), "{:.1f}".format),
-                "median": Cell(float(np.median(list(own.values()))), "{:.1f}".format),
-            }
-        )
-    caption = (
-        "Wall-clock time of the recorded runs. Each run had one thread, and two or more ran at once on two cores, "
-        "so the shortest time is closest to that on an idle core. A run that several experiments share counts in "
-        "the first of them."
-    )
-    shown = {
-        "not in a row above": "runs not counted above",
-        "hours of those": "their hours",
-        "seconds a run, least": "shortest run (s)",
-        "median": "median run (s)",
-    }
-    return Table.of(caption, rows, shown=shown, is_markdown=True)
-
-
 #: Further tables by name.
-TABLES = {"methods": catalogue, "commands": commands, "cost": cost}
+TABLES = {"methods": catalogue, "commands": commands}

@@ -8,10 +8,9 @@ from collections.abc import Callable, Mapping
 from typing import Any
 
 from aldsgd.support.statistics import Interval
-from experiments.report.cells import UNKNOWN, Cell, Estimate, Table, escaped
+from experiments.report.cells import UNKNOWN, Cell, Estimate, Table
 from experiments.report.escaping import escape_comment, escape_formula, escape_markdown, escape_paragraph, printable
 from experiments.report.latex_tables import PAGE_WIDTH, to_latex
-from experiments.report.latex_tables import latex as latex
 from experiments.report.terminal import is_heading, to_terminal
 
 
@@ -19,6 +18,11 @@ def holds_text(cells: list[str]) -> bool:
     """Return whether most cells of a column that are not blank begin with a word, or are sentences."""
     filled = [cell for cell in cells if cell not in ("", "-", "nan", UNKNOWN)]
     return 2 * sum(bool(re.match(r"[^\d+-]|.*\.$", cell)) for cell in filled) > len(filled)
+
+
+def _marked_up_cells(line: list[str]) -> list[str]:
+    """Escape only the bars, which end a cell, and what looks like an HTML tag, which would not be shown."""
+    return [re.sub(r"(`[^`]*`)|<(?=[a-zA-Z/])", lambda m: m[1] or r"\<", cell).replace("|", r"\|") for cell in line]
 
 
 def _markdown_cells(line: list[str]) -> list[str]:
@@ -33,7 +37,7 @@ def numbered_title(table: Table, number: int, name: str) -> str:
 
 def to_markdown(table: Table, title: str = "") -> str:
     """Return a table below its title and its caption. ``title`` replaces the table's own."""
-    lines = list(map(escaped if table.is_markdown else _markdown_cells, table.text))
+    lines = list(map(_marked_up_cells if table.is_markdown else _markdown_cells, table.text))
     width = [max(map(len, column)) for column in zip(*lines, strict=True)]
     # Text is aligned to the left, and numbers to the right.
     left = [index == 0 or holds_text(cells) for index, (_, *cells) in enumerate(zip(*lines, strict=True))]

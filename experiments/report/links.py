@@ -11,9 +11,6 @@ from aldsgd.support.errors import ConfigError
 from experiments.report.runs import REFERENCE
 from experiments.study.results import Results, Row
 
-#: Gigabits per second, and seconds per message.
-BANDWIDTHS = (1, 10, 100)
-LATENCIES = (5e-6, 50e-6, 500e-6)
 _BYTES = {"float64": 8}
 
 

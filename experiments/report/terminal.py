@@ -14,6 +14,7 @@ SUMMARY = (r"seeds", r"worst( \w+)?( \(.*\))?", r"mean( \w+)?( \(.*\))?", r".*\b
 #: Columns are not narrowed below this; it holds a difference, its interval and its verdict.
 NARROWEST = 24
 GAP = "  "
+LINK = re.compile(r"\[([^]]+)\]\([^)\s]+\)")
 NOTE = "± marks the 95 % interval; --wide prints and explains every column"
 
 
@@ -24,6 +25,8 @@ def to_terminal(table: Table, width: int | None = None) -> str:
     """
     width = width or shutil.get_terminal_size().columns
     columns = [list(column) for column in zip(table.rows.columns, *table.text[1:], strict=True)]
+    if table.is_markdown:  # a link's address is of no use here, and is longer than a column
+        columns = [[LINK.sub(r"\1", cell) for cell in column] for column in columns]
     caption, notes = fill(printable(table.caption), min(width, 120), break_on_hyphens=False), []
     if not table.concise:
         columns, notes = summary(columns), [fill(NOTE, width)]
@@ -71,7 +74,7 @@ def panel(rows: Sequence[Sequence[str]], widths: Sequence[int], width: int) -> s
         if is_heading(row):
             lines.append(fill(f"[{row[0][2:-2]}]", width))
             continue
-        cells = [wrap(cell, max(1, column_width)) for cell, column_width in zip(row, widths, strict=True)]
+        cells = [wrap(cell, max(1, size), break_on_hyphens=False) for cell, size in zip(row, widths, strict=True)]
         for label, *values in zip_longest(*cells, fillvalue=""):
             lines.append(GAP.join([label.ljust(widths[0]), *map(str.rjust, values, widths[1:])]).rstrip())
         if number == 0:

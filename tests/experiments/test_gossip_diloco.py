@@ -22,7 +22,7 @@ from experiments.shared import four_texts
 from experiments.shared.setups import gossip_diloco as gossip_diloco_setup
 from experiments.shared.step_times import waiting_clock
 from experiments.studies.other_methods import gossip_diloco as study
-from figures.all import figure_of
+from figures.all import draw
 
 RESULTS = Path(__file__).parents[2] / "results"
 MODELS = ("from scratch", "fine-tuned")
@@ -103,4 +103,4 @@ def test_preset_smoke_trains_is_drawn_and_decides_nothing(tmp_path):
     write_experiment(tmp_path, "gossip_diloco", "smoke", listed, {label: model for label, _, model in entries})
     table = paper_tables.table("gossip_diloco", tmp_path)
     assert "no conclusion" in table.caption and table.rows["verdict"].tolist() == ["too few seeds"] * 6
-    assert {path.suffix for path in figure_of("gossip_diloco")(tmp_path, tmp_path)} == {".pdf", ".png"}
+    assert {path.suffix for path in draw(tmp_path, tmp_path, only=["gossip_diloco"])} == {".pdf", ".png"}

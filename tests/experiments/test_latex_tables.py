@@ -74,3 +74,13 @@ def test_a_label_that_recurs_in_another_block_makes_no_column_of_values_repeat()
     table = paper_tables.table("paper_sparsity", Path(__file__).parents[2] / "results")
     text = to_latex(table, page_width=3.5)
     assert text.count("begin{tabular}") > 1 and text.count("5.24") == 1
+
+
+@pytest.mark.parametrize("sentence", ["Run {} has no values of worker 7.", "W" * 30 + "{}", "数据{}。 ±"])
+def test_what_a_caption_cannot_hold_follows_the_table(tmp_path, sentence):
+    text = to_latex(Table.of(" ".join(map(sentence.format, range(1000, 1300))), [{"method": "D-PSGD"}]), "mine")
+    assert re.findall(r"1[0-2]\d\d", text) == list(map(str, range(1000, 1300))) and "Notes on Table" in text
+    if shutil.which("pdflatex"):
+        preamble = r"\documentclass[12pt]{article}\usepackage{booktabs}\begin{document}"
+        (tmp_path / "one.tex").write_text(preamble + text + r"\end{document}", encoding="utf-8")
+        subprocess.run(["pdflatex", "-draftmode", "-halt-on-error", "one.tex"], cwd=tmp_path, check=True)

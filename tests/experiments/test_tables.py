@@ -19,9 +19,10 @@ from aldsgd.records.store import RunStore
 from aldsgd.support.errors import ConfigError
 from aldsgd.support.statistics import Interval, verdict
 from baselines.discovery import VARIANTS
-from experiments.report.cells import Estimate, Table, Unit, markdown, number, plus_minus
+from experiments.report.cells import Estimate, Table, Unit, number, plus_minus
 from experiments.report.columns import Column, Line, base_algorithm, by_label, itself, versus
-from experiments.report.layouts import latex, to_csv, to_markdown
+from experiments.report.latex_tables import latex
+from experiments.report.layouts import to_csv, to_markdown
 from experiments.report.runs import Experiment
 from figures import all as all_figures
 from figures import quickstart
@@ -216,8 +217,8 @@ def test_markdown(small):
 
 
 def test_a_bar_in_a_cell_ends_none():
-    assert markdown([["method", "x"], ["a|b", "1"]]) == ["| method | x |", "| --- | --- |", r"| a\|b | 1 |"]
-    assert markdown([["<ours>, 1 < 2", "`<a>`"]])[0] == r"| \<ours>, 1 < 2 | `<a>` |"  # no tag, which would not show
+    marked_up = to_markdown(Table.of("", [{"method": "a|b", "x": "<ours>, 1 < 2", "y": "`<a>`"}], is_markdown=True))
+    assert marked_up.endswith(r"| a\|b   | \<ours>, 1 < 2 | `<a>` |")  # no tag, which would not show
     found = Table.of("caption", [{"method": "a|b", "x": "1"}])
     assert r"| a\|b " in to_markdown(found)
 

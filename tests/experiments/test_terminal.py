@@ -8,7 +8,7 @@ import pytest
 import paper_tables
 from experiments.report.cells import Table
 from experiments.report.named import table as named
-from experiments.report.terminal import to_terminal
+from experiments.report.terminal import LINK, to_terminal
 from experiments.tools import compare
 from tests.helpers.calling import call
 
@@ -30,12 +30,14 @@ def terminal(monkeypatch):
 def test_tables_fit(name):
     whole = named(name, RESULTS)
     for width in (80, 100, 120):
-        caption, blank, *lines = to_terminal(whole, width).split("\n")
+        caption, blank, *lines = to_terminal(whole, width).removeprefix(whole.title).lstrip().split("\n")
         assert max(map(len, (caption, *lines))) <= width and blank == ""
         assert whole.caption.startswith(caption.removesuffix(" ..."))
         rule = next(i for i, line in enumerate(lines) if set(line) == {"-", " "})
         words = " ".join(line for line in lines[rule + 1 : -2] if set(line) != {"-", " "}).split()
-        assert len(lines[rule].split()) > 2 and set(words) <= set(" ".join(sum(whole.text, [])).split())
+        assert len(lines[rule].split()) > 2 and set(words) <= set(
+            LINK.sub(r"\1", " ".join(sum(whole.text, []))).split()
+        )
 
 
 def test_a_comparison_shows_its_main_columns():

@@ -15,11 +15,10 @@ from aldsgd.records.listings import write_experiment
 from baselines.discovery import VARIANTS
 from experiments.report.selections import select
 from figures import compare, style
-from figures.all import SEARCHES, draw, figure_of, selected, usual
+from figures.all import SEARCHES, draw, wanted_figures
 from figures.looks import look
 from figures.theory import common as theory_common
 from tests.experiments.test_tables import network_row, record
-from tests.helpers.studies import PAPER_OUTPUTS
 
 pytestmark = pytest.mark.long
 
@@ -51,11 +50,8 @@ def drawn() -> dict:
         patch.setattr(style, "save", kept)
         pair = [select(RESULTS, f"method={method},dataset=digits,graphs=1") for method in ("dpsgd", "matcha")]
         for width in style.WIDTHS:
-            for name in usual(RESULTS):
-                figure_of(name)(RESULTS, Path(), width)
-            for name in PAPER_OUTPUTS:
-                if "." in name:
-                    selected(RESULTS, name)[0](RESULTS, Path(), width)
+            for function in wanted_figures(RESULTS, None, paper=False):
+                function(RESULTS, Path(), width)
             compare.draw_comparison(pair, Path(), width=width)
     assert len(found) >= 2 * 26
     return found

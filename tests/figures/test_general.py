@@ -1,0 +1,67 @@
+"""The general figure shows the values of a study's table, and long names stay inside a figure."""
+
+from pathlib import Path
+
+import pytest
+
+from experiments.study.catalogue import study_named
+from figures import general, style
+
+RESULTS = Path(__file__).resolve().parents[2] / "results"
+
+
+def plotted(name):
+    """Return a study's table, and panel title -> row name -> (mean, low, high) as its figure draws them."""
+    study = study_named(name)
+    table, results = general.table_to_plot(study, study.load(RESULTS))
+    with style.sheet():
+        figure = general.plot(table, results)
+    panels = {}
+    for axes in figure.axes:
+        names = [label.get_text() for label in axes.get_yticklabels()]
+        points = {}
+        for marker, _, (bars,) in (container for container in axes.containers if container.has_xerr):
+            (mean,), (place,) = marker.get_data()
+            points[names[place]] = mean, *bars.get_segments()[0][:, 0]
+        panels[axes.get_title(loc="left")] = points
+    return table, panels
+
+
+def interval_of(cell):
+    return cell.value.mean, cell.value.low, cell.value.high
+
+
+def test_each_column_gets_a_panel():
+    table, panels = plotted("compression")
+    for title in ("mean worker", "averaged model"):
+        assert list(panels[title]) == table.row_names
+        for name, drawn in panels[title].items():
+            assert drawn == pytest.approx(interval_of(table.cell(name, title)))
+
+
+def test_each_condition_gets_a_panel():
+    table, panels = plotted("non_iid")
+    assert list(panels) == ["alpha 10", "alpha 1", "alpha 0.1"]
+    for condition, points in panels.items():
+        assert len(points) == len(table.rows) / 3 - 1  # D-PSGD is the baseline
+        for method, drawn in points.items():
+            assert drawn == pytest.approx(interval_of(table.cell(f"{method}, {condition}", "worst gain")))
+
+
+def test_levels_and_differences_never_share_an_axis():
+    table, panels = plotted("published")
+    assert list(panels["worst worker"]) == table.row_names[4:8]
+
+
+@pytest.mark.parametrize("name", ["run-dpsgd_baseline_ring-200epochs", "x" * 500, "$a_{" * 20, "a/b/" * 30 + "end"])
+def test_a_name_without_spaces_stays_above_its_panel(name):
+    with style.sheet():
+        figure, (panels,) = style.grid(1, 4, 2.5)
+        for axes in panels:
+            axes.set_title(style.verbatim(name))
+        style.lay_out(figure)
+        boxes = [axes._left_title.get_window_extent() for axes in panels]
+    assert all(one.x1 < other.x0 for one, other in zip(boxes, boxes[1:], strict=False))
+    assert boxes[-1].x1 <= figure.bbox.x1 and boxes[0].y1 <= figure.bbox.y1
+    shown = panels[0].get_title(loc="left").replace("\n", "").replace(" ", "").replace(r"\$", "$")
+    assert shown == name or (shown[:9], shown[-9:]) == (name[:9], name[-9:])
