@@ -18,6 +18,7 @@ import sys
 from argparse import Namespace
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace
+from functools import partial
 from pathlib import Path
 
 if not __package__:  # started by its path instead of with python -m
@@ -27,13 +28,14 @@ from aldsgd.records.store import RunStore
 from aldsgd.support.commands import registry
 from aldsgd.support.errors import ConfigError
 from experiments.cli import training
-from experiments.cli.heading import print_heading
+from experiments.cli.heading import print_edits, print_heading
 from experiments.running.command import Session, command
 from experiments.running.configuration import RunConfig
 from experiments.running.estimate import roughly
 from experiments.running.forecast import Forecast, missing_runs
 from experiments.running.gpus import with_working_gpus
-from experiments.running.options import OWN, execution, launched, parser
+from experiments.running.options import execution, launched, parser
+from experiments.running.present import present
 from experiments.running.recorded_times import Clock
 from experiments.shared.rates import NoRate
 from experiments.study.catalogue import default_folder, paper_studies, studies_of
@@ -69,8 +71,9 @@ def plan_commands(
         if not (studies := [study for study in studies if options.preset in study.seeds]):
             notes.append(f"{name} is left out: it has no preset {options.preset}")
             continue
+        selection = {"seeds": options.seeds, "link": options.link, "adapt": partial(present, folder=folder)}
         try:
-            plans[name] = training.plan_command(studies, options.preset, folder, seeds=options.seeds, link=options.link)
+            plans[name] = training.plan_command(studies, options.preset, folder, **selection)
         except NoRate as error:
             notes.append(f"{name} is left out: {error}")
     return plans, notes
@@ -106,7 +109,7 @@ def summary(
 
 
 def main(session: Session) -> None:
-    arguments = parser(__doc__, None, jobs=True, folder=OWN)
+    arguments = parser(__doc__, None, jobs=True)
     arguments.add_argument(
         "--paper", action="store_true", help="train only the runs of the paper's six tables; --preset gives their size"
     )
@@ -119,7 +122,7 @@ def main(session: Session) -> None:
         raise ConfigError(
             "under a launcher, every process would train all runs: start this command without one, and use --jobs"
         )
-    how = execution(options, training.own_folder(options.preset))
+    how = execution(options)
     how = how if options.list else with_working_gpus(how)
     if not how.all_cores:
         how = replace(how, threads=how.threads or 1)  # its runs are in a pool even with --jobs 1
@@ -130,6 +133,7 @@ def main(session: Session) -> None:
     run_lists = sorted((each for own in plans.values() for each in own), key=lambda each: each.name not in paper)
     configs = [config for _, _, config in labelled({each.name: each.runs for each in run_lists})]
     print_heading(options.preset, configs, plans)
+    print_edits(sorted({file for each in run_lists for file in each.edited_files}))
 
     totals = {each.name: len(training.distinct(each.runs)) for each in run_lists}
     folders = [str(how.results)]

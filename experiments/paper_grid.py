@@ -29,17 +29,18 @@ from aldsgd.records.store import RunStore
 from aldsgd.support.errors import ConfigError
 from experiments.cli import training
 from experiments.cli.grid import comparison, listing
-from experiments.cli.heading import print_heading
+from experiments.cli.heading import print_edits, print_heading
 from experiments.cli.paper_plan import PRESETS, SCRIPT_STAGES, SCRIPTS, STAGES, Line, grid, prepare_weights
 from experiments.running.command import Session, command
 from experiments.running.gpus import with_working_gpus
-from experiments.running.options import OWN, Execution, Parser, execution, parser
+from experiments.running.options import Execution, Parser, execution, parser
+from experiments.running.present import present
 from experiments.study.catalogue import default_folder
 from experiments.study.lookup import Planned, as_stored
 
 
 def make_parser() -> Parser:
-    arguments = parser(__doc__, None, preset="paper", jobs=True, folder=OWN, presets=PRESETS)
+    arguments = parser(__doc__, None, preset="paper", jobs=True, presets=PRESETS)
     arguments.add_argument("--stages", type=int, nargs="+", metavar="STAGE", help="only these stages; see --list")
     arguments.add_argument(
         "--precision",
@@ -68,13 +69,18 @@ def prepare(lines: list[Line], how: Execution) -> None:
     print(prepare_weights(lines))
 
 
+def of_present_code(lines: list[Line], folder: str) -> list[Line]:
+    configs = present([config for _, _, config in lines], folder)
+    return [(stage, label, config) for (stage, label, _), config in zip(lines, configs, strict=True)]
+
+
 def grid_runs(lines: list[Line], folder: str) -> list[Planned]:
     return as_stored([(label, config.seed, config) for _, label, config in lines], folder)
 
 
 def grid_list(options: argparse.Namespace, folder: str) -> training.RunList:
     """Return the list from which the table `paper_grid` is made, and by which ``pack`` finds these runs."""
-    runs = grid_runs(grid(options.preset, link=options.link), folder)
+    runs = grid_runs(of_present_code(grid(options.preset, link=options.link), folder), folder)
     return training.RunList("paper_grid", options.preset, runs, only_complete=True)
 
 
@@ -89,7 +95,7 @@ def train(
 
 def main(session: Session) -> None:
     options = make_parser().parse_args()
-    how = execution(options, training.own_folder(options.preset))
+    how = execution(options)
     if not {*(options.stages or ())} <= {*SCRIPT_STAGES, *(stage.number for stage in STAGES)}:
         raise ConfigError(f"--stages are numbers from 1 to {max(SCRIPT_STAGES)}")
     lines = grid(options.preset, options.compare or options.precision, options.stages, options.link)
@@ -97,6 +103,7 @@ def main(session: Session) -> None:
         lines = [line for line in lines if line[2].seed in options.seeds]
     if not lines:
         raise ConfigError("no run of the grid has these stages and seeds; see --list")
+    lines = of_present_code(lines, str(how.results))
     if options.prepare:
         return prepare(lines, how)
     if options.compare:  # runs from another machine would differ in more than their precision
@@ -104,6 +111,7 @@ def main(session: Session) -> None:
     recorded = [default_folder()] if training.reuses_recorded_runs(options, how) else []
     how = how if options.list else with_working_gpus(how)
     print_heading(options.preset, [config for _, _, config in lines], SCRIPTS)
+    print_edits(sorted({file for _, _, config in lines for file in config.edited_files}))
     if not options.list:
         train(session, lines, options, how, recorded)
     print(listing(lines, [str(how.results), *recorded], options))

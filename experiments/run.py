@@ -1,7 +1,8 @@
 """Train one configuration of your choice, with one or several seeds.
 
-example:
+examples:
   python -m experiments.run --method aldsgd --graph ring --workers 12 --epochs 20 --seeds 0 1 2
+  python -m experiments.run --lambda-n 0 0.1 0.4 --seeds 0 1 2    a sweep: each value minus the default
 
 The script prints the final metrics of the worst, mean and best worker and of the averaged model, with 95 % confidence
 intervals over the seeds. Runs are stored in my_results/, separately from the recorded runs in results/. After Ctrl-C,
@@ -19,29 +20,44 @@ if not __package__:  # started by its path instead of with python -m
 
 from aldsgd.records.store import Run, RunStore
 from aldsgd.support.commands import call
-from experiments.cli.heading import describe_runs
+from aldsgd.support.statistics import mean_interval
+from experiments.cli.heading import print_edits
+from experiments.cli.run_sweep import accept_sweeps, read_sweep
+from experiments.cli.training import distinct
+from experiments.report.setting import describe_runs
 from experiments.running.command import Session, command
 from experiments.running.configuration import linked
 from experiments.running.extending import extended
 from experiments.running.gpus import with_working_gpus
 from experiments.running.options import OWN, execution
-from experiments.running.run_options import configuration, run_parser
+from experiments.running.run_options import run_parser
 
 
 def main(session: Session) -> None:
-    options = run_parser(__doc__).parse_args()
-    config = configuration(options)
+    parser = run_parser(__doc__)
+    accept_sweeps(parser, sys.argv[1:])
+    options = parser.parse_args()
+    sweep = read_sweep(options)
     how = with_working_gpus(execution(options, OWN))
-    from aldsgd.support.statistics import mean_interval
     from experiments.running.runner import as_present, train_missing
 
-    configs = [extended(linked(config, options.link), how.extend).but(seed=seed) for seed in options.seeds]
+    configs = [extended(linked(config, options.link), how.extend) for config in sweep.configs]
     print(f"Setting: {describe_runs(configs)}", flush=True)
-    entries = as_present([(config.method, each.seed, each) for each in configs], how)
-    if edited := entries[0][2].edited_files:
-        print(f"Edited code: {', '.join(edited)}. Its runs are stored beside those of the unedited code.", flush=True)
-    store = train_missing(session, "run", entries, how)
-    runs = [store.load(each.record()) for _, _, each in entries]
+    planned = [(sweep.label(config), seed, config.but(seed=seed)) for seed in options.seeds for config in configs]
+    entries = as_present(planned, how)
+    sweep = sweep.with_configs([config for _, _, config in entries[: len(configs)]])
+    edited_files = sweep.points[0].edited_files
+    print_edits(edited_files)
+    store = train_missing(session, "run", distinct(entries) if sweep.names else entries, how)
+    if not sweep.names:
+        print_final_metrics(store, [store.load(config.record()) for _, _, config in entries], how.results)
+    if sweep.names or edited_files:
+        from experiments.cli.run_effects import show_run_effect
+
+        show_run_effect(sweep, options.seeds, how.results, figures=options.results)
+
+
+def print_final_metrics(store: RunStore, runs: list[Run], folder: str) -> None:
     for run in runs:
         print(run.csv)
     shown = [f"{which}_{metric}" for metric in runs[0].metrics for which in ("worst", "mean", "best", "averaged")]
@@ -50,7 +66,7 @@ def main(session: Session) -> None:
         interval = mean_interval([run.final[column] for run in runs])
         spread = f" ± {interval.half_width:.4g} (95 %, {len(runs)} seeds)" if len(runs) > 1 else " (one seed)"
         print(f"{column:{max(map(len, shown))}s} {interval.mean:.4g}{spread}")
-    print(next_step(store, runs[0], how.results))
+    print(next_step(store, runs[0], folder))
 
 
 def next_step(store: RunStore, own: Run, folder: str) -> str:

@@ -53,9 +53,11 @@ def checkout(tmp_path_factory):
     """A copy of the checkout whose ``.venv`` leads to the running Python."""
     folder = tmp_path_factory.mktemp("pages") / "checkout"
     for name in ("aldsgd", "baselines", "experiments", "figures", "results"):
-        shutil.copytree(ROOT / name, folder / name)
+        shutil.copytree(ROOT / name, folder / name, ignore=shutil.ignore_patterns("__pycache__"))
     for path in filter(Path.is_file, ROOT.iterdir()):
-        shutil.copy2(path, folder)
+        if path.name != ".git":  # a file in a worktree
+            shutil.copy2(path, folder)
+    subprocess.run("git init -q && git -c core.compression=0 add -Af", shell=True, cwd=folder, check=True)
     (programs := folder / ".venv" / "bin").mkdir(parents=True)
     for name, arguments in {"python": "", "python3": "", "aldsgd": "-m aldsgd"}.items():
         (programs / name).write_text(f'#!/bin/sh\nexec {shlex.quote(sys.executable)} {arguments} "$@"\n')
@@ -139,11 +141,8 @@ def check_recorded_table(command):
     presets = re.findall(r"--preset (\w+)", command) or ["paper", "mid"]
     assert re.match("".join(f"Preset {preset}: {SETTINGS[preset]}\n" for preset in presets), output)
     assert "to train on" not in output and "README" not in output
-    if "--methods" in command:
-        assert len(set(re.findall(r"(?m)^\| (.*?(?:SGD|MATCHA)) +\|", output))) == 4 and "on MATCHA" not in output
-    else:
-        assert table_rows(output) == recorded_rows(*(f"{table}.{preset}" for preset in presets))
-        assert all(Path(f"my_figures/{table}_{preset}.pdf").exists() for preset in presets)
+    assert table_rows(output) == recorded_rows(*(f"{table}.{preset}" for preset in presets))
+    assert all(Path(f"my_figures/{table}_{preset}.pdf").exists() for preset in presets)
 
 
 def check_plan(command):
@@ -170,11 +169,15 @@ def check_smoke_run(command):
     assert "use --preset paper or mid" in output.splitlines()[1] and table_rows(output) and "Not recorded" not in output
 
 
-def check_change_on_digits(command):
-    output = shell(command)
-    count = re.search(r"trains (\d+) short runs on the digits", GUIDE)[1]
-    assert "MLP on digits" in output.splitlines()[0] and f"{count} runs to train" in output
-    assert "Effect of the change" in output
+def check_sweep_on_digits(command):
+    output = shell(f"{command} --epochs 1 --seeds 0")
+    assert "MLP on digits" in output.splitlines()[0] and "minus default" in output and "Not recorded" not in output
+    script = re.search(r"experiments\.(\w+)", command)[1]
+    assert list(Path("my_figures").glob(f"*{script}*_effect.pdf"))
+
+
+def check_run_on_digits(command):
+    assert "MLP on digits" in shell(command).splitlines()[0]
 
 
 def check_preregistered_runs(command):
@@ -186,24 +189,13 @@ def check_preregistered_runs(command):
         assert configuration(run_parser("", words).parse_args(words)).key == key
 
 
-def check_verification(command):
-    """It needs CIFAR-10, so it only runs up to loading that. tests/experiments/test_verify_models.py has the rest."""
-    assert "--download" in shell(f"{command} --help")
-    done = subprocess.run(command.replace(" --download", ""), shell=True, capture_output=True, text=True)
-    assert done.returncode == 2 and "no cifar10 data" in done.stderr
+def check_make_experiments(command):
+    assert re.search(r"(?s)experiments.all .*--results my_results", shell(f"{command} --dry-run"))
 
 
 def check_assumptions(command):
     output = shell(command)
     assert "paper:100:A" in output and "Bound:" in output
-
-
-def check_tables(command):
-    assert table_rows(shell(command)) == recorded_rows(*PAPER_OUTPUTS)
-
-
-def check_csv(command):
-    assert shell(command) == paper_tables.render(command.split()[3], ROOT / "results", "csv") + "\n"
 
 
 #: The first entry that a command contains selects its check.
@@ -214,14 +206,15 @@ CHECKS = {
     "source ": check_activation,
     "pip install": check_installation,
     "--show": check_recorded_table,
-    "experiments.run ": check_preregistered_runs,
-    "verify_models": check_verification,
+    "experiments.run OPTIONS": check_preregistered_runs,
+    "--validation": check_sweep_on_digits,
+    "experiments.run ": check_run_on_digits,
+    "--dataset digits": check_run_on_digits,
+    "make experiments": check_make_experiments,
     "--data DIR": check_plan,
     "--preset smoke": check_smoke_run,
-    "--lambda-n": check_change_on_digits,
+    "--lambda-n": check_sweep_on_digits,
     "check_assumptions": check_assumptions,
-    "paper_tables.py --paper": check_tables,
-    "--format csv": check_csv,
 }
 
 
@@ -230,3 +223,4 @@ def test_a_command_does_what_its_page_says(command, in_checkout):
     checks = [check for text, check in CHECKS.items() if text in command]
     assert checks, "add a check for this command"
     checks[0](command)
+    assert shell("git diff --name-only && git ls-files --others --exclude-standard") == ""

@@ -15,8 +15,8 @@ DEFAULT_PRESET = "the largest one that has results; with --data, mid; to train w
 def make_parser(studies: Sequence[Study], description: str, given: Sequence[str] = ()) -> Parser:
     """Return the parser of a command that consists of these studies, with the options of the methods ``given``."""
     study, *extended = studies
-    arguments = parser(description, None, preset=RECORDED, jobs=True, folder=OWN, presets=study.seeds)
-    arguments.set_defaults(details=False, workers=None)
+    arguments = parser(description, None, preset=RECORDED, jobs=True, extend=not study.by_label, presets=study.seeds)
+    arguments.set_defaults(details=False, workers=None, extend=None)
     preset = arguments._option_string_actions["--preset"]
     preset.help = str(preset.help).replace(RECORDED, DEFAULT_PRESET)
     if not study.by_label:

@@ -9,7 +9,7 @@ from aldsgd.support.errors import ConfigError
 from experiments.cli.override_options import read_overrides
 from experiments.cli.sweep_options import Axes, at_default, at_each_point, take_axes
 from experiments.study.definition import NO_OVERRIDES, Study
-from experiments.study.overrides import Overrides, flag_of
+from experiments.study.overrides import Overrides, flag_of, shareable
 
 #: The learning rate of the MLP on the digits, as in quickstart.
 DIGITS_LR = 0.1
@@ -68,9 +68,11 @@ class Changes:
         """Whether the default is trained too. A sweep needs it, and on the digits it takes seconds."""
         return bool(self.axes) or (self.asks_question and self.points[0].dataset == "digits")
 
-    def flags(self) -> list[str]:
+    def flags(self, *, without_folders: bool = False) -> list[str]:
         """Return the command-line arguments that give these changes."""
-        return self.points[0].flags(**{name: tuple(values) for name, values in self.axes.items()})
+        first = self.points[0]
+        values = first.values() | {name: tuple(values) for name, values in self.axes.items()}
+        return first.flags(**shareable(values) if without_folders else values)
 
     def typed_flags(self) -> list[str]:
         """Return the names of the options that change the preset's setting."""

@@ -1,64 +1,108 @@
-"""Show the runs of changed settings beside those of the default, and remember them for the folder's page."""
+"""Show the runs of changed settings or edited code beside the original ones, and remember them for the page."""
 
+import shlex
 from collections.abc import Sequence
 from dataclasses import replace
 from pathlib import Path
 
+from aldsgd.support.errors import amount
 from experiments.cli import output
 from experiments.cli.decision import Action
 from experiments.cli.request import Request
+from experiments.cli.training import reuses_recorded_runs
+from experiments.report.captions import listed
+from experiments.running.wrapping import wrapped
+from experiments.study.catalogue import default_folder
 from experiments.study.changed import changed_experiments, remember
-from experiments.study.definition import Study
+from experiments.study.lookup import load_rows
 from experiments.study.overrides import Overrides
 from experiments.study.results import Results
-from experiments.study.sweep import Sweep, make_sweep
+from experiments.study.sweep import CODE, Sweep, edits_digest, make_sweep
 
 
-def _further_seeds(request: Request, study: Study) -> Sequence[int]:
+def _arguments(request: Request) -> list[str]:
+    return [*request.changes.flags(without_folders=True), *request.other_flags()]
+
+
+def _further_seeds(request: Request) -> Sequence[int]:
     """Return the seeds for which the same command was run before. ``--seeds`` selects only its own."""
     if request.options.seeds:
         return ()
-    command = study.name, request.preset, _arguments(request)
+    command = request.study.name, request.preset, _arguments(request)
     experiments = changed_experiments(Path(request.own_folder))
     return [seed for each in experiments if (each.script, each.preset, each.changes) == command for seed in each.seeds]
 
 
-def _arguments(request: Request) -> list[str]:
-    return [*request.changes.flags(), *(["--link", request.options.link] if request.options.link else [])]
+def _described(request: Request, results: Results) -> Results:
+    """Return results with the sentences that say what is changed, and with the words for their file names."""
+    words, notes = [*request.changes.flags(), *request.other_flags()], [request.changes.note()]
+    if epochs := request.execution.extend:
+        notes.append(f"The runs were extended by {amount(epochs, 'epoch')} at their last learning rate.")
+    if request.edited_files:
+        words += ["edited", edits_digest(edit for row in results.rows for edit in row.config.record().get("edits", ()))]
+        notes.append(f"Edited code: {listed(request.edited_files)}.")
+    return replace(results, changes=shlex.join(words), change_note=" ".join(filter(None, notes)))
 
 
-def _closest_comparison(
-    request: Request, points: Sequence[Results], seeds: Sequence[int]
-) -> tuple[Overrides, Sweep] | None:
-    """Return the closest default that has runs, or else the closest default, and the comparison with it."""
-    names = list(request.changes.axes)
+def _compare_settings(request: Request, points: Sequence[Results], seeds: Sequence[int]) -> tuple[Sweep | None, str]:
+    """Return the comparison with the closest default that has runs, and advice if that default lacks any."""
+    changes, names = request.changes, list(request.changes.axes)
     if names and not request.defaults:
-        return request.changes.points[0], replace(make_sweep(points[0], points, names), reference="first value")
-    pairs = [(each, make_sweep(request.load(request.study, each, seeds), points, names)) for each in request.defaults]
-    return next((pair for pair in pairs if pair[1].series), pairs[0] if pairs else None)
+        return replace(make_sweep(points[0], points, names), reference="first value"), ""
+    pairs = [(default, make_sweep(request.load(default, seeds), points, names)) for default in request.defaults]
+    if not pairs:
+        return None, ""
+    default, sweep = next((pair for pair in pairs if pair[1].series), pairs[0])
+    if names or not (sweep.series or changes.asks_question) or not _lacks_default_runs(sweep):
+        return sweep, ""
+    command = request.training_command(default.flags())
+    return sweep, f"To compare with the default setting, train it and repeat this command: {command}"
 
 
-def _print_default_command(request: Request, default: Overrides, sweep: Sweep) -> None:
-    """Say how to train the runs with the default setting, if the comparison lacks any."""
+def _lacks_default_runs(sweep: Sweep) -> bool:
     changed = {row.config.key for row in sweep.points[0].results.rows}
-    if any(row.missing_seeds and row.config.key not in changed for row in sweep.default.results.rows):
-        command = request.training_command(default.flags())
-        print(f"\nTo compare with the default setting, train it and repeat this command: {command}")
+    return any(row.missing_seeds and row.config.key not in changed for row in sweep.default.results.rows)
 
 
-def show_changes(request: Request, study: Study, destination: output.Destination) -> None:
-    """Print the study's table, unless the command is a sweep, and then the comparison with the default."""
-    changes, seeds = request.changes, _further_seeds(request, study)
-    points = [request.load(study, overrides, seeds) for overrides in changes.points]
+def _original(request: Request, overrides: Overrides, seeds: Sequence[int]) -> Results:
+    """Return the runs of a request that nobody has asked to train, from wherever the command may take runs."""
+    study, folders = request.study, [request.own_folder]
+    folders += [default_folder([study], request.preset)] * reuses_recorded_runs(request.options, request.execution)
+    return Results(
+        request.preset, load_rows(study.plan(request.preset, **request.selection(overrides)), folders, seeds)
+    )
+
+
+def _compare_code(request: Request, seeds: Sequence[int]) -> Sweep:
+    """Return the edited code beside the unedited code. Of a sweep, that is at the default of its settings."""
+    overrides = (request.defaults if request.changes.axes and request.defaults else request.changes.points)[0]
+    edited = _described(request, request.load(overrides, seeds))
+    return make_sweep(_original(replace(request, with_edits=False), overrides, seeds), [edited], [CODE])
+
+
+def show_changes(request: Request, destination: output.Destination) -> None:
+    """Print the study's table, unless the command is a sweep, and then the effect of each kind of change."""
+    study, changes, seeds = request.study, request.changes, _further_seeds(request)
+    points = [_described(request, request.load(overrides, seeds)) for overrides in changes.points]
+    of_settings, advice = _compare_settings(request, points, seeds)
+    if request.execution.extend and not changes.axes and not (of_settings and of_settings.series):
+        shorter = replace(request, execution=replace(request.execution, extend=None))
+        of_settings = replace(make_sweep(_original(shorter, changes.points[0], seeds), points), reference="shorter run")
+    sweeps = [of_settings] if of_settings else []
+    of_edit = _compare_code(request, seeds) if request.edited_files else None
+    if of_edit and not changes.axes:
+        sweeps.append(of_edit)
+        advice = advice if of_edit.series else wrapped(output.NO_UNEDITED_RUNS)
+
     name = output.file_stem(study.output, points[0])
-    default, sweep = _closest_comparison(request, points, seeds) or (changes.typed, None)
-    is_own = request.folders[study.output][0] == request.own_folder
-    if request.action is Action.TRAIN and is_own and changes.adds_runs(study, request.preset):
-        sweeps = [sweep] if sweep else []
+    has_own_runs = request.folders[study.output][0] == request.own_folder
+    is_new = request.edited_files or request.other_flags() or changes.adds_runs(study, request.preset)
+    if request.action is Action.TRAIN and has_own_runs and is_new:
         remember(request.own_folder, name, script=study.name, changes=_arguments(request), points=points, sweeps=sweeps)
-    if not changes.axes and points[0].has_runs:
+    if not changes.axes and not study.by_label and points[0].has_runs:
         output.show(study, points[0], destination)
-    if sweep and sweep.series:
-        output.show_effect(sweep, name, destination)
-    if sweep and not changes.axes and points[0].has_runs and (sweep.series or changes.asks_question):
-        _print_default_command(request, default, sweep)
+    for sweep in (of_settings, of_edit):
+        if sweep and sweep.series:
+            output.show_effect(sweep, name, destination)
+    if advice and points[0].has_runs:
+        print(f"\n{advice}")

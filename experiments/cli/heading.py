@@ -26,3 +26,9 @@ def print_heading(
         without = f" without {listed(changed)}" if changed else ""
         print(wrapped(f"For the README's setting of {listed(scripts)}, use --preset {presets}{without}."))
     sys.stdout.flush()
+
+
+def print_edits(files: Sequence[str]) -> None:
+    """Say that a command's runs are those of edited code, if any file is edited."""
+    if files:
+        print(wrapped(f"Runs of your edited code ({listed(files)}). Those of the unedited code are kept."), flush=True)

@@ -26,6 +26,10 @@ if TYPE_CHECKING:
 
 MAX_SUFFIX = 90
 WITHOUT_DATA = "To try it without any download, use --preset cpu --dataset digits"
+NO_UNEDITED_RUNS = (
+    "The unedited code has no runs with these settings and seeds. To compare with it, undo the edit (git stash), run "
+    "this command, restore the edit (git stash pop), and run it again."
+)
 
 
 @dataclass(frozen=True, kw_only=True)

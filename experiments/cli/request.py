@@ -1,25 +1,35 @@
 """Turn the options of a study's script into a request in which every default is decided."""
 
-import shlex
 from argparse import Namespace
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
-from functools import cached_property
+from functools import cached_property, partial
 from pathlib import Path
+from typing import Any
 
-from aldsgd.records.listings import shown
 from aldsgd.records.store import RunStore
+from aldsgd.support.certified import edits
 from aldsgd.support.commands import call
 from aldsgd.support.errors import ConfigError
 from aldsgd.support.paths import user_path
 from experiments.cli.changes import Changes, read_changes
 from experiments.cli.decision import Action, action_of, names_data, preset_to_train
-from experiments.cli.training import RunList, distinct, lacking_runs, own_folder, plan_command, reuses_recorded_runs
+from experiments.cli.training import (
+    RunList,
+    asks_for_more_than_logs,
+    distinct,
+    lacking_runs,
+    plan_command,
+    reuses_recorded_runs,
+)
+from experiments.running.configuration import RunConfig
+from experiments.running.extending import extended
 from experiments.running.interrupted import checkpointed_epochs
 from experiments.running.options import OWN, Execution, execution
+from experiments.running.present import present
 from experiments.study.catalogue import default_folder
 from experiments.study.definition import Study
-from experiments.study.lookup import Planned
+from experiments.study.lookup import Planned, load_rows
 from experiments.study.overrides import Overrides
 from experiments.study.results import Results
 
@@ -34,6 +44,7 @@ class Request:
     Attributes:
         declared: The studies of the script. The first is its own, and any other is its extended study.
         seeds: The seeds that replace the preset's, if any.
+        with_edits: Whether it is about the code as it is now, and not about the unedited code.
     """
 
     declared: Sequence[Study]
@@ -43,6 +54,7 @@ class Request:
     seeds: Sequence[int] | None
     execution: Execution
     action: Action
+    with_edits: bool = True
 
     @property
     def study(self) -> Study:
@@ -55,18 +67,37 @@ class Request:
 
     @property
     def studies(self) -> list[Study]:
-        """The studies to train. Changed settings leave out the extended study."""
-        return [study for study in self.declared[: 1 if self.changes else None] if self.preset in study.seeds]
+        """The studies to train. Changed settings leave out the extended study, and so does an edit by default."""
+        leaves_out = self.changes or self.execution.extend or (self.with_edits and edits() and not self._shows_extended)
+        return [study for study in self.declared[: 1 if leaves_out else None] if self.preset in study.seeds]
+
+    @property
+    def _shows_extended(self) -> bool:
+        # The pre-registered rules of preset long are in the table of the extended study.
+        return self.options.details or self.preset == "long"
 
     @property
     def shown(self) -> list[Study]:
-        """The studies to print. The pre-registered rules of preset long are in the table of the extended study."""
-        return self.studies if self.options.details or self.preset == "long" else [self.study]
+        return self.studies if self._shows_extended else [self.study]
+
+    @cached_property
+    def edited_files(self) -> list[str]:
+        return sorted({file for run_list in self.run_lists for file in run_list.edited_files})
+
+    @property
+    def is_changed(self) -> bool:
+        """Whether the runs differ from those that the script declares."""
+        return bool(self.changes or self.execution.extend or self.edited_files)
+
+    def selection(self, overrides: Overrides) -> dict[str, Any]:
+        """Return the keyword arguments for ``Study.planned_runs``."""
+        adapt = partial(_adapt, folder=self.own_folder, with_edits=self.with_edits, extend=self.execution.extend)
+        return {"overrides": overrides, "seeds": self.seeds, "link": self.options.link, "adapt": adapt}
 
     @property
     def shown_presets(self) -> Sequence[str]:
         """The presets whose tables are printed. Only ``preset`` is listed or trained."""
-        if self.options.preset or self.changes or self.seeds or self.options.link or self.action is Action.LIST:
+        if self.options.preset or self.is_changed or self.seeds or self.options.link or self.action is Action.LIST:
             return [self.preset]
         return self.study.presets_shown_with(self.folders[self.study.output][-1], self.preset)
 
@@ -79,10 +110,7 @@ class Request:
     def run_lists(self) -> list[RunList]:
         """The runs of each study. Those of the first include every value of a sweep, and the default if it is due."""
         variants = [*self.changes.points, *(self.defaults[:1] if self.changes.trains_default else [])]
-        selection = {"seeds": self.seeds, "link": self.options.link}
-        plans = [
-            plan_command(self.studies, self.preset, self.own_folder, overrides=each, **selection) for each in variants
-        ]
+        plans = [plan_command(self.studies, self.preset, self.own_folder, **self.selection(each)) for each in variants]
         if len(plans) == 1:
             return plans[0]
         # Seed by seed, so that an interrupted sweep already shows every value.
@@ -117,24 +145,33 @@ class Request:
     def missing_runs(self, run_list: RunList) -> list[Planned]:
         return distinct(lacking_runs(run_list.runs, self.folders[run_list.name]))
 
-    def load(self, study: Study, overrides: Overrides, further_seeds: Sequence[int] = ()) -> Results:
-        """Return the rows of a study's table, with the description of the changed settings."""
+    def load(self, overrides: Overrides, further_seeds: Sequence[int] = ()) -> Results:
+        """Return the planned rows of the first study."""
+        study, selection = self.study, self.selection(overrides)
         folder, *also = self.folders[study.output]
-        selection = {"overrides": overrides, "seeds": self.seeds, "link": self.options.link}
-        results = study.load(folder, self.preset, also=also, further_seeds=further_seeds, **selection)
         if study.by_label:
-            return replace(results, name=shown(folder, study.output, self.preset))
-        changes = shlex.join(self.changes.flags())
-        return replace(results, changes=changes, change_note=self.changes.note(), chosen_seeds=self.seeds or ())
+            return Results(self.preset, load_rows(study.plan(self.preset, **selection), [folder, *also]))
+        results = study.load(folder, self.preset, also=also, further_seeds=further_seeds, **selection)
+        return replace(results, chosen_seeds=self.seeds or ())
 
     def training_command(self, flags: Sequence[str]) -> str:
         """Return the command that trains this request with these changed settings."""
-        words = ["--preset", self.preset, *flags]
+        words = ["--preset", self.preset, *flags, *self.other_flags()]
         words += ["--seeds", *map(str, self.seeds)] if self.seeds else []
-        words += ["--link", self.options.link] if self.options.link else []
         words += ["--data", "DIR"] if any(config.dataset != "digits" for *_, config in self.run_lists[0].runs) else []
         words += ["--results", self.options.results] if self.options.results else []
         return call(self.study.name, *words)
+
+    def other_flags(self) -> list[str]:
+        """Return the options that select other runs, but are no settings of a study."""
+        values = {"--link": self.options.link, "--extend": self.execution.extend}
+        return [word for flag, value in values.items() if value for word in (flag, str(value))]
+
+
+def _adapt(configs: list[RunConfig], *, folder: str, with_edits: bool, extend: int | None = None) -> list[RunConfig]:
+    """Return the configurations under which a results folder has these runs, given the user's code and files."""
+    configs = present([extended(config, extend) for config in configs], folder)
+    return configs if with_edits or not edits() else [replace(config, edits=()) for config in configs]
 
 
 def usual_preset(study: Study) -> str:
@@ -158,13 +195,15 @@ def _recorded_preset(studies: Sequence[Study], options: Namespace, changes: Chan
     """Return the largest preset that has runs of the requested seeds, or None if there is something to train first."""
     study = studies[-1] if options.details and not options.results else studies[0]
     folder = options.results or default_folder([study])
-    results = study.load(folder, overrides=changes.points[0], seeds=options.seeds)
+    adapt = partial(_adapt, folder=folder, with_edits=False)
+    results = study.load(folder, overrides=changes.points[0], seeds=options.seeds, adapt=adapt)
     seeds = {seed for row in results.rows for seed in row.runs}
     if not seeds or not seeds.issuperset(options.seeds or ()) or results.preset not in study.seeds:
         return None
     if study.by_label:  # its script may have been edited since the list was stored
         stored = {run.key for row in results.rows for run in row.runs.values()}
-        if any(run.config.key not in stored for run in study.planned_runs(results.preset, seeds=[min(seeds)])):
+        planned = study.planned_runs(results.preset, seeds=[min(seeds)], adapt=adapt)
+        if any(run.config.key not in stored for run in planned):
             return None
     if options.results and results.preset == "cpu" and _was_interrupted(studies, folder, options.seeds):
         return None
@@ -178,6 +217,10 @@ def check_options(studies: Sequence[Study], options: Namespace, changes: Changes
         raise ConfigError("--out is empty; name a folder, or leave it out")
     if options.show and options.results and not user_path(options.results).is_dir():
         raise ConfigError(f"there is no results folder {options.results}; name another, or leave out --show to train")
+    if options.extend and (options.workers or options.details):
+        raise ConfigError(
+            "--extend is for the paper's tables and for experiments.run; leave out --workers and --details"
+        )
     if not (options.workers or options.details):
         return
     purpose = f"{'--workers' if options.workers else '--details'} is for the extended study"
@@ -187,8 +230,21 @@ def check_options(studies: Sequence[Study], options: Namespace, changes: Changes
         raise ConfigError(f"{purpose}, which has no preset {options.preset}; use --preset cpu")
 
 
+def _take_dataset_from_data_option(study: Study, options: Namespace) -> None:
+    """Treat ``--data table:sales.csv`` as ``--dataset``, as ``experiments.run`` does."""
+    from experiments.running.run_options import named_data
+
+    options.dataset = getattr(options, "dataset", None)
+    if dataset := named_data(options):
+        if study.by_label:
+            raise ConfigError(f"the dataset of {study.name} is fixed, so --data must name a folder")
+        options.dataset = dataset
+
+
 def read_request(studies: Sequence[Study], options: Namespace) -> Request:
     """Return what the options ask of a command that consists of these studies."""
+    if options.data:
+        _take_dataset_from_data_option(studies[0], options)
     changes = Changes() if studies[0].by_label else read_changes(options)
     check_options(studies, options, changes)
     if options.workers:
@@ -197,14 +253,20 @@ def read_request(studies: Sequence[Study], options: Namespace) -> Request:
 
     adds_runs = not options.preset and changes.adds_runs(study, usual)
     changes = replace(changes, on_digits=adds_runs and not (changes.typed.dataset or names_data(options)))
-    needs_new_runs = bool(adds_runs or options.link or options.save_models or options.tensorboard or options.workers)
+    needs_new_runs = bool(adds_runs or options.link or options.workers or asks_for_more_than_logs(options))
     recorded = None if options.preset or needs_new_runs else _recorded_preset(studies, options, changes)
     trained = preset_to_train(options, usual=usual, needs_new_runs=needs_new_runs, is_recorded=bool(recorded))
     preset = trained or recorded
     if preset is None or preset not in study.seeds:
         raise ConfigError(f"choose what to train: --preset {' or '.join(study.seeds)}")
 
-    folder = f"{OWN}/workers_{options.workers}" if options.workers else own_folder(preset)
+    folder = f"{OWN}/workers_{options.workers}" if options.workers else None
     how = execution(Namespace(**vars(options) | {"preset": preset}), folder)
     seeds = options.seeds or (list(study.seeds[preset][:DIGITS_SEEDS]) if changes.on_digits else None)
-    return Request(studies, options, changes, preset, seeds, how, action_of(options, trained))
+    action = action_of(options, preset if options.extend else trained)
+    request = Request(studies, options, changes, preset, seeds, how, action)
+    if action is Action.SHOW and request.edited_files:
+        edited = [run for run in request.run_lists[0].runs if run[2].edited_files]
+        if len(lacking_runs(edited, [request.own_folder])) == len(edited):
+            return replace(request, with_edits=False)
+    return request

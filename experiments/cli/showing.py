@@ -1,8 +1,10 @@
 """Print what a study's command has found: its verdicts, its tables, and the effect of what the user changed."""
 
+from argparse import Namespace
 from dataclasses import replace
 from pathlib import Path
 
+from aldsgd.records.listings import lists, shown
 from experiments.cli import output
 from experiments.cli.arguments import FIGURE_FOLDER
 from experiments.cli.decision import Action
@@ -24,32 +26,38 @@ def show_request(request: Request, *, only_tables: bool = False) -> None:
         if index:
             print()
         run_list = next(run_list for run_list in each.run_lists if run_list.name == study.output)
-        destination = _destination(each, study)
-        _show_study(each, study, run_list, replace(destination, folder=None) if only_tables else destination)
+        _show_study(each, study, run_list, _destination(request.options, writes=not only_tables))
         if not only_tables:
             _print_missing_runs(each, study, run_list)
 
 
-def _destination(request: Request, study: Study) -> output.Destination:
-    """Return where the files go. Those of a side study are written only on request."""
-    options = request.options
-    folder = options.out or (None if study.by_label else options.results or FIGURE_FOLDER)
-    return output.Destination(
-        folder=folder and Path(folder), strict=bool(options.out), wide=options.wide, width=options.figure_width
-    )
+def _destination(options: Namespace, *, writes: bool) -> output.Destination:
+    folder = Path(options.out or options.results or FIGURE_FOLDER) if writes else None
+    return output.Destination(folder=folder, strict=bool(options.out), wide=options.wide, width=options.figure_width)
 
 
 def _show_study(request: Request, study: Study, run_list: RunList, destination: output.Destination) -> None:
-    if request.changes:
+    if study.by_label:
+        _show_stored_list(request, study, run_list, destination)
+    if request.is_changed and study is request.study:
         from experiments.cli.effects import show_changes
 
-        return show_changes(request, study, destination)
-    results = request.load(study, request.changes.typed)
-    if study.by_label and request.preset == "long" and request.options.results and not results.listed:
-        run_list.write(request.own_folder)  # such runs are usually trained one by one, with experiments.run
-        results = request.load(study, request.changes.typed)
-    if results.has_runs:
+        show_changes(request, destination)
+    elif not study.by_label and (results := request.load(request.changes.typed)).has_runs:
         output.show(study, results, destination)
+
+
+def _show_stored_list(request: Request, study: Study, run_list: RunList, destination: output.Destination) -> None:
+    folder, name = request.folders[study.output][0], run_list.stored_name
+    if request.preset == "long" and request.options.results and request.preset not in lists(folder, name):
+        run_list.write(folder)  # such runs are usually trained one by one, with experiments.run
+    if name != study.output:  # the study's own figure would draw the runs of the unedited code
+        study = replace(study, output=name, figures=())
+    if not request.options.out:  # the files of a side study are written only on request
+        destination = replace(destination, folder=None)
+    results = study.load(folder, request.preset)
+    if results.has_runs:
+        output.show(study, replace(results, name=shown(folder, name, request.preset)), destination)
 
 
 def _print_missing_runs(request: Request, study: Study, run_list: RunList) -> None:
@@ -63,7 +71,7 @@ def _print_missing_runs(request: Request, study: Study, run_list: RunList) -> No
 
 def print_verdicts(request: Request) -> None:
     study, preset = request.study, request.study.verdict_preset
-    if not study.verdicts or request.changes or preset not in study.seeds:
+    if not study.verdicts or request.is_changed or preset not in study.seeds:
         return
     judged = study.load(request.options.results or default_folder([study], preset), preset)
     if preset in request.shown_presets:

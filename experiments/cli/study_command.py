@@ -13,12 +13,15 @@ from experiments.cli import output
 from experiments.cli.absent_data import check_data_folder, is_absent_data
 from experiments.cli.arguments import make_parser
 from experiments.cli.decision import Action
-from experiments.cli.heading import print_heading
+from experiments.cli.heading import print_edits, print_heading
 from experiments.cli.request import Request, read_request
 from experiments.cli.showing import show_request
-from experiments.cli.training import RunList, complete_runs, distinct, lacking_runs, train
+from experiments.cli.training import RunList, asks_for_more_than_logs, complete_runs, distinct, lacking_runs, train
+from experiments.report.captions import listed
 from experiments.running.command import Session, command
+from experiments.running.configuration import named_code
 from experiments.running.options import launched
+from experiments.running.wrapping import wrapped
 from experiments.study.catalogue import extended_studies
 from experiments.study.definition import Study
 from experiments.study.lookup import Planned
@@ -80,9 +83,14 @@ def announce(request: Request) -> None:
         if preset == request.preset:
             print_heading(preset, [config for *_, config in request.run_lists[0].runs], [study.name], changed=changed)
         elif request.action is Action.SHOW:
-            recorded = replace(request, preset=preset).load(study, request.changes.typed).without_missing_rows()
+            recorded = replace(request, preset=preset).load(request.changes.typed).without_missing_rows()
             print_heading(preset, [row.config for row in recorded.rows], [])
-    if study.by_label and request.action is Action.SHOW and not (options.preset or options.results):
+    print_edits(request.edited_files)
+    if not request.with_edits:
+        files = listed(replace(request, with_edits=True).edited_files)
+        print(wrapped(f"Runs of the unedited code. Your edit of {files} has none yet; to train it, run:"))
+        print(f"  {request.training_command(request.changes.flags())}")
+    elif study.by_label and request.action is Action.SHOW and not (options.preset or options.results):
         print(f"These are recorded results. To retrain, use --results DIR --preset {request.preset}.")
 
 
@@ -97,7 +105,7 @@ def print_plan(request: Request) -> None:
             overrides.warn_if_unusual()  # in training, AL-DSGD itself warns
             values = overrides.values()
             point = "".join(f", {name} = {values.get(name, 'default')}" for name in changes.axes)
-            blocks = output.sections_of(request.load(study, overrides))
+            blocks = output.sections_of(request.load(overrides))
             sections |= {f"{heading}{point}": runs for heading, runs in blocks.items()}
     title = f"Preset {request.preset}" + (f" with {shlex.join(changes.flags())}" if changes else "")
     extended = [run for run_list in others for run in run_list.runs]
@@ -120,16 +128,18 @@ def runs_to_store(request: Request) -> list[Planned]:
 
 
 def _lists_to_store(request: Request) -> list[RunList]:
-    """Return the list by which tables and figures find the runs. Changed settings store none."""
-    return [] if request.changes else _own_lists(request)[-1:]
+    """Return the list by which tables and figures find the runs. Changed runs of the paper's tables need none."""
+    return [] if request.is_changed and not request.shown[-1].by_label else _own_lists(request)[-1:]
 
 
 def _needs_runner(request: Request) -> bool:
     """Return whether there is a run to train, a list to store, or anything else that the runner must report."""
     options, runs = request.options, runs_to_store(request)
     # Under a launcher, the processes may see different folders, so none of them can decide this alone.
-    if _lists_to_store(request) or options.save_models or options.tensorboard or launched() > 1:
+    if _lists_to_store(request) or asks_for_more_than_logs(options) or launched() > 1:
         return True
+    if any("data" in named_code(vars(config)) for *_, config in runs):
+        return True  # the runner checks that the user's function still returns the same samples
     return len(complete_runs(runs, request.own_folder)) < len(runs)
 
 

@@ -32,9 +32,19 @@ class RunList:
     conditions: Mapping[str, str] = field(default_factory=dict)
     only_complete: bool = False
 
+    @property
+    def edited_files(self) -> list[str]:
+        """The files of this project that the user has edited, and that matter for these runs."""
+        return sorted({file for _, _, config in self.runs if config.edits for file in config.edited_files})
+
+    @property
+    def stored_name(self) -> str:
+        """The name of the stored list. That of edited code never replaces that of the unedited code."""
+        return f"{self.name}_edited" if self.edited_files else self.name
+
     def is_stored_in(self, folder: str) -> bool:
         """Return whether a folder lists these runs under their labels, and has all of them."""
-        listed = {(entry["label"], entry["key"]) for entry in list_entries(folder, [self.name], self.preset)}
+        listed = {(entry["label"], entry["key"]) for entry in list_entries(folder, [self.stored_name], self.preset)}
         if not listed:
             return False
         planned = {(label, config.key) for label, _, config in self.runs}
@@ -46,7 +56,7 @@ class RunList:
         if complete := complete_runs(self.runs, folder):
             runs = complete if self.only_complete else self.runs
             records = [(label, seed, config.record()) for label, seed, config in runs]
-            write_experiment(folder, self.name, self.preset, records, self.conditions)
+            write_experiment(folder, self.stored_name, self.preset, records, self.conditions)
 
 
 def plan_command(studies: Sequence[Study], preset: str, folder: str, **selection: Any) -> list[RunList]:
@@ -67,15 +77,14 @@ def plan_command(studies: Sequence[Study], preset: str, folder: str, **selection
     return run_lists
 
 
-def own_folder(preset: str) -> str | None:
-    """Return the default folder of new runs for ``execution``, which keeps those of preset smoke in the cache."""
-    return None if preset == "smoke" else OWN
+def asks_for_more_than_logs(options: Namespace) -> bool:
+    """Return whether a command needs the runner even for runs that are recorded."""
+    return bool(options.save_models or options.tensorboard or options.keep_state)
 
 
 def reuses_recorded_runs(options: Namespace, execution: Execution) -> bool:
     """Return whether a command takes runs from the project's results. One that names a folder uses only that."""
-    needs_training = execution.save_models or execution.tensorboard
-    return not options.results and execution.results == OWN and not needs_training
+    return not options.results and execution.results == OWN and not asks_for_more_than_logs(options)
 
 
 def distinct(entries: Iterable[Planned]) -> list[Planned]:
@@ -137,7 +146,7 @@ def train(
             name,
             distinct(runs),
             execution,
-            listed=[(run_list.name, run_list.preset) for run_list in lists],
+            listed=[(run_list.stored_name, run_list.preset) for run_list in lists],
             select=without_absent_datasets if skip_absent_data else None,
             isolate=isolate,
             prior=prior,

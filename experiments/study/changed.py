@@ -21,7 +21,7 @@ from experiments.study.lookup import load_rows
 from experiments.study.migrations import migrate_changed_settings
 from experiments.study.results import Results
 from experiments.study.stored_trials import StoredTrial, read_trial, store_sweep, store_trials
-from experiments.study.sweep import Point, Sweep
+from experiments.study.sweep import Point, Sweep, edits_digest
 
 _FOLDER = "changed_settings"
 _FORMAT = 2
@@ -60,7 +60,9 @@ class ChangedExperiment:
 
     @property
     def title(self) -> str:
-        return f"{self.script} with {shlex.join(self.changes)}"
+        edits = [edit for trial in self.points[0] for edit in trial.config.edits]
+        changes = [shlex.join(self.changes), f"edited code ({edits_digest(edits)})" if edits else ""]
+        return f"{self.script} with {' and '.join(filter(None, changes))}"
 
     def arguments(self) -> list[str]:
         """Return the command-line arguments that select its runs."""

@@ -147,8 +147,12 @@ class Study:
         overrides: Overrides = NO_OVERRIDES,
         seeds: Sequence[int] | None = None,
         link: str | None = None,
+        adapt: Callable[[list[RunConfig]], list[RunConfig]] | None = None,
     ) -> list[PlannedRun]:
-        """Return the runs of a preset, seed by seed. Raises ConfigError if the study has no such preset."""
+        """Return the runs of a preset, seed by seed. Raises ConfigError if the study has no such preset.
+
+        They are runs of the unedited code. A command passes ``adapt`` to get those of the code as it is now.
+        """
         if preset not in self.seeds:
             raise ConfigError(f"{self.name} has no preset {preset!r}; it has: {', '.join(self.seeds)}")
         runs = []
@@ -156,7 +160,10 @@ class Study:
             for trial in overrides.apply(self.trials_of_seed(preset, seed)):
                 if seeds or seed in self.seeds[preset][: trial.max_seeds]:
                     runs.append(PlannedRun(replace(trial, config=linked(trial.config, link)), seed))
-        return runs
+        if adapt is None:
+            return runs
+        adapted = zip(runs, adapt([run.config for run in runs]), strict=True)
+        return [PlannedRun(replace(run.trial, config=config), run.seed) for run, config in adapted]
 
     def plan(self, preset: str, **selection: Any) -> list[tuple[Trial, Sequence[int]]]:
         """Return each row of the table with its seeds. The keyword arguments are those of ``planned_runs``."""

@@ -13,7 +13,7 @@ from experiments.study.catalogue import default_folder, studies_of
 from experiments.study.definition import Study
 from experiments.study.fields import Record, agree
 from experiments.study.lookup import load_rows
-from experiments.study.overrides import Overrides, with_options
+from experiments.study.overrides import Overrides, shareable, with_options
 from experiments.study.results import Results
 from experiments.study.stored_trials import RecordedConfig, store_sweep, store_trials
 from experiments.study.sweep import make_sweep
@@ -89,7 +89,11 @@ def migrate_changed_settings(fields: Mapping[str, Any], folder: Path) -> dict[st
         sweeps += [sweep if is_known else replace(sweep, reference="other value")] if sweep.series else []
     return {
         **fields,
-        "changes": [*overrides.flags(), *(["--link", fields["link"]] if fields["link"] else [])],
+        "changes": [
+            *overrides.flags(**shareable(overrides.values())),
+            *(["--link", fields["link"]] if fields["link"] else []),
+        ],
+        "change_note": overrides.describe(),
         "seeds": seeds,
         "points": [store_trials(changed)],
         "comparisons": [*map(store_sweep, sweeps[:1])],

@@ -1,5 +1,6 @@
 """Settings of the paper's scripts that can be changed on the command line."""
 
+import os
 import warnings
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
@@ -7,6 +8,7 @@ from typing import Any
 
 from aldsgd.graphs import parse
 from aldsgd.graphs.schedules import KINDS as SCHEDULES
+from aldsgd.records.keys import without_folders
 from aldsgd.support.errors import ConfigError
 from baselines import discovery
 from experiments.running.configuration import RunConfig
@@ -64,7 +66,7 @@ class Overrides:
         defaults = discovery.METHODS["aldsgd"].defaults
         values = {"dataset": self.dataset, "model": self.model, "epochs": self.epochs, "learning rate": self.lr}
         values |= {**self.settings, **self.method_options}
-        changes = [f"{name} = {value}" for name, value in values.items() if value is not None]
+        changes = [f"{name} = {value}" for name, value in shareable(values).items() if value is not None]
         for name, value in self.coefficients.items():
             changes.append(f"{symbol(name)} = {value:g} (default {defaults[name]:g})")
         return f"Changed: {', '.join(changes)}." if changes else ""
@@ -140,6 +142,12 @@ class Overrides:
             active = {name: value for name, value in self.coefficients.items() if config.options.get(name) != 0}
             config = config.but(**active)
         return config
+
+
+def shareable(values: Mapping[str, Any]) -> dict[str, Any]:
+    """Return settings with only a file's name in place of each absolute path, for captions and stored commands."""
+    paths = {name: value for name, value in values.items() if isinstance(value, str) and os.path.isabs(value)}
+    return without_folders(values) | {name: os.path.basename(path) for name, path in paths.items()}
 
 
 def flag_of(name: str) -> str:

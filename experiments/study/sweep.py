@@ -1,11 +1,12 @@
 """A sweep: the same rows at several values of one or two settings, each paired by seed with the default."""
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from functools import cached_property
 from typing import Any, NamedTuple
 
 from aldsgd.records.runs import Run
+from aldsgd.support.as_python import digest
 from aldsgd.support.statistics import Interval
 from experiments.running.configuration import NAMES, RunConfig
 from experiments.study.overrides import options_of
@@ -107,6 +108,7 @@ def _align(default: Point, points: Sequence[Point]) -> list[Series]:
 
 def _settings_of(config: RunConfig) -> dict[str, Any]:
     settings = {name: getattr(config, name) for name in NAMES} | options_of(config) | dict(config.options)
+    settings |= config.paths_as_names() | {CODE: "edited" if config.record().get("edits") else "unedited"}
     return {name: value for name, value in settings.items() if name not in _DERIVED}
 
 
@@ -126,6 +128,11 @@ def make_sweep(default: Results, changed: Sequence[Results], names: Sequence[str
     default_values = {name: default_values[name] for name in names or default_values if name in default_values}
     points = [Point(default_values | values, results) for values, results in zip(changed_values, changed, strict=True)]
     return Sweep(Point(default_values, default), points)
+
+
+def edits_digest(edits: Iterable[str]) -> str:
+    """Return a short name for a state of the code."""
+    return digest(repr(sorted(set(edits))))[:8]
 
 
 def has_diverged(run: Run) -> bool:

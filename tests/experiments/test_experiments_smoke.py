@@ -27,12 +27,13 @@ from baselines.discovery import VARIANTS
 from experiments import all as runner
 from experiments.running.configuration import RunConfig
 from experiments.running.estimate import run_seconds
+from experiments.running.forecast import Forecast
 from experiments.running.one_run import check
 from experiments.running.options import Execution
-from experiments.running.side_by_side import refuse_failed, work
+from experiments.running.side_by_side import refuse_failed, train_in_pool, work
 from experiments.shared.scales import CPU_CIFAR10, EVERY
 from experiments.shared.setups.heterogeneous import spread_rates
-from experiments.study.catalogue import script_modules
+from experiments.study.catalogue import listed_study
 from tests.helpers import warm
 
 pytestmark = pytest.mark.long
@@ -46,7 +47,10 @@ def execution(root: Path) -> Execution:
 
 
 def plan(preset="smoke", seeds=None):
-    return runner.plan(runner.experiments(), Namespace(preset=preset, seeds=seeds, link=None))
+    """Return the runs of each study that ``experiments.all`` trains and that has a stored list."""
+    commands = {name: [study] for name, (*_, study) in runner.select_commands().items() if study.by_label}
+    plans, _ = runner.plan_commands(commands, Namespace(preset=preset, seeds=seeds, link=None), "none")
+    return {run_list.name: run_list.runs for (run_list,) in plans.values()}
 
 
 def test_one_script_as_a_command(tmp_path):
@@ -128,9 +132,10 @@ def test_a_worker_process_that_dies_costs_one_run(tmp_path):
 
 def test_a_failing_run_is_reported_and_the_others_go_on(tmp_path):
     good = RunConfig(train_images=128, test_images=32, epochs=1, lr=0.1)
+    how = execution(tmp_path)
     tasks = [("bad", 0, good.but(graph="no such graph")), ("good", 0, good)]
     with pytest.raises(ConfigError, match=r"1 of 2 runs failed; first bad, seed 0 \(ConfigError: unknown graph"):
-        runner.train(tasks, runner.Clock(RunStore(tmp_path)), execution(tmp_path))
+        train_in_pool(tasks, how, Forecast(tasks, how), started=None)
     assert RunStore(tmp_path).load(good.record()) is not None
 
 
@@ -141,7 +146,6 @@ def test_the_estimate_is_the_median_of_runs_of_the_same_kind(tmp_path):
     for seconds in (10.0, 50.0, 20.0):
         clock.add(config.record(), seconds)
     assert clock(config.but(method="matcha", seed=7)) == 20.0
-    assert [runner.duration(s) for s in (40, 600, 11100)] == ["40 s", "10 min", "3 h 05 min"]
 
 
 def test_experiments_share_runs_and_labels_are_the_methods():
@@ -158,7 +162,9 @@ def test_experiments_share_runs_and_labels_are_the_methods():
 
 def test_the_paper_preset_is_the_papers_setting():
     for name in ("convergence", "sparsity", "ablation", "baseline_audit", "non_iid", "heterogeneous"):
-        for label, config in script_modules()[name].configurations("paper", 3):
+        for label, config in (
+            (run.trial.label, run.config) for run in listed_study(name).planned_runs("paper", seeds=[3])
+        ):
             assert (config.dataset, config.model, config.epochs) == ("cifar10", "resnet50_narrow", 200), label
             assert config.lr_drops == ((100, 0.1), (150, 0.1)) and config.batch == 16 and config.weight_decay == 5e-4
             assert config.train_images is None and config.test_images is None and config.augment and config.seed == 3

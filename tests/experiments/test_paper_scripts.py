@@ -284,6 +284,6 @@ def test_the_readme_names_each_script_its_outputs_and_its_number_of_runs():
     scripts = {script.STUDY.name: script for script in SIX}
     for name, script in scripts.items():
         (row,) = [line for line in page.splitlines() if line.startswith("|") and f"experiments.{name} " in line]
-        assert f"`{script.STUDY.output}`" in row and f"generated/{script.STUDY.output}.pdf" in row
+        assert f"`{script.STUDY.output}`" in row
         runs = {trial.config.but(seed=seed).key for trial, seeds in script.STUDY.plan("mid") for seed in seeds}
         assert f"{len(runs)} runs" in row

@@ -9,14 +9,16 @@ import pytest
 from scipy import stats
 
 from aldsgd.records.store import RunStore
-from experiments import final_accuracy, main_result
+from experiments import final_accuracy, main_result, run
 from experiments.cli import output
 from experiments.cli.arguments import make_parser
 from experiments.cli.request import read_request
+from experiments.cli.run_sweep import accept_sweeps, read_sweep
+from experiments.running.run_options import run_parser
 from experiments.study.changed import changed_experiments
 from experiments.study.overrides import Overrides
 from figures import source_data, style
-from tests.helpers.calling import files
+from tests.helpers.calling import SHORT, call, files
 from tests.helpers.made_up_runs import write_run
 from tests.helpers.studies import run_study
 
@@ -209,3 +211,33 @@ def test_a_method_keeps_its_own_width_and_may_need_the_changed_setting(tmp_path,
     ended = run_study(final_accuracy, *options.split())
     assert ended.code == 0 and "RingOnly" in ended.out, ended.err
     assert {run.config.get("width") for run in RunStore("mine").runs()} == {None, 100}
+
+
+def test_a_sweep_of_experiments_run_equals_separate_commands_and_is_trained_once(figures):
+    options = *SHORT, "--seeds", 0, 1
+    assert call(run, *options, "--lambda-n", 0, 0.4, "--results", "swept").code == 0
+    assert "to train" not in call(run, *options, "--lambda-n", 0, 0.4, "--results", "swept").out
+    means = []
+    for value in (0.2, 0, 0.4):
+        assert call(run, *options, "--p1", value, "--results", value).code == 0
+        means.append(100 * np.mean([each.final["mean_accuracy"] for each in RunStore(str(value)).runs()]))
+    rows = written_table(figures)
+    assert rows["mean, mean"].tolist() == pytest.approx(means) and len(RunStore("swept").runs()) == 6
+    assert rows["mean, effect, mean"][1:].tolist() == pytest.approx([mean - means[0] for mean in means[1:]])
+
+
+@pytest.mark.parametrize(
+    ("options", "num_points", "has_default"),
+    [
+        ("--lr 0.1 0.2", 2, True),
+        ("--lr 0.1 0.2 --workers 2 --graph line", 1, False),
+        ("--dirichlet-alpha 1 10 --batch 4 8 16", 6, True),
+        ("--method matcha --budget 0.25 0.250 1", 2, True),
+        ("--virtual --stragglers 1 2 --slowdown 4", 2, False),
+    ],
+)
+def test_the_points_of_experiments_run(options, num_points, has_default):
+    parser = run_parser("", options.split())
+    accept_sweeps(parser, options.split())
+    sweep = read_sweep(parser.parse_args(options.split()))
+    assert (len(sweep.points), sweep.default is not None) == (num_points, has_default)

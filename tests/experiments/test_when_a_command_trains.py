@@ -126,7 +126,7 @@ def test_new_runs_go_to_my_results_and_the_recorded_ones_beside_them_are_marked(
     assert ended.code == 0 and files(Path("results")) == recorded, ended.err
     assert [run.config["p1"] for run in RunStore("my_results").runs()] == [0.1, 0.1]
     request = request_of(" ".join(map(str, ["main_result", *options, "--lambda-n 0.1 --seeds 0 --show"])))
-    rows = request.load(request.study, request.changes.points[0]).rows
+    rows = request.load(request.changes.points[0]).rows
     assert [row.borrowed for row in rows] == [row.config.method != "aldsgd" for row in rows]
     assert "0.2 (default, project's runs)" in ended.out
 
@@ -135,9 +135,9 @@ def test_a_named_folder_is_never_mixed_with_the_recorded_runs():
     trial, _ = convergence.STUDY.plan("mid")[0]
     write_run(Path("my_results"), trial.config, [0.5] * 8)
     named = request_of("convergence --preset mid --results my_results --show")
-    assert len(named.load(named.study, named.changes.typed)) == 1
+    assert len(named.load(named.changes.typed)) == 1
     unnamed = request_of("convergence --preset mid --show")
-    results = unnamed.load(unnamed.study, unnamed.changes.typed)
+    results = unnamed.load(unnamed.changes.typed)
     assert not results.missing() and all("my_results" not in str(run.file) for *_, run in results)
 
 

@@ -1,0 +1,83 @@
+"""Sweeps of ``experiments.run``: one configuration at several values of one or two settings."""
+
+import sys
+from argparse import ArgumentParser, Namespace
+from collections.abc import Sequence
+from contextlib import suppress
+from dataclasses import dataclass, replace
+from typing import Any, get_type_hints
+
+from aldsgd.support.errors import ConfigError
+from baselines import discovery
+from experiments.cli.sweep_options import accept_several, at_default, at_each_point, is_numeric, take_axes
+from experiments.running.configuration import DEFAULTS, RunConfig, option_names
+from experiments.running.run_options import configuration
+
+
+@dataclass(frozen=True)
+class RunSweep:
+    """The configurations of a command line. Without ``names``, it is no sweep and has one point.
+
+    Attributes:
+        typed: The options of the configuration as they were typed.
+        default: None if the swept settings cannot be left out, as when another option depends on them.
+    """
+
+    typed: dict[str, Any]
+    points: Sequence[RunConfig]
+    names: Sequence[str] = ()
+    default: RunConfig | None = None
+
+    @property
+    def configs(self) -> list[RunConfig]:
+        """The points, and then the default."""
+        return [*self.points, *([self.default] if self.default else [])]
+
+    def with_configs(self, configs: Sequence[RunConfig]) -> "RunSweep":
+        """Return the sweep with a replacement for each of its ``configs``."""
+        return replace(self, points=configs[: len(self.points)], default=self.default and configs[-1])
+
+    def label(self, config: RunConfig) -> str:
+        """Return what the progress messages call a run."""
+        values = vars(config) | dict(config.options)
+        return ", ".join([config.method, *(f"{name} {values.get(name, 'default')}" for name in self.names)])
+
+
+def accept_sweeps(parser: ArgumentParser, arguments: Sequence[str]) -> None:
+    """Let every numeric option of a run and of its method take several values."""
+    scanner = ArgumentParser(add_help=False, allow_abbrev=False)
+    scanner.add_argument("--method", nargs="?", default="")
+    method = scanner.parse_known_args(arguments)[0].method or ""
+    entries = [*discovery.METHODS.values(), *([discovery.method(method)] if ":" in method else [])]
+    hints = [get_type_hints(described) for described in (RunConfig, *(entry.options for entry in entries))]
+    accept_several(parser, {name for own in hints for name, hint in own.items() if is_numeric(hint)})
+
+
+def read_sweep(options: Namespace) -> RunSweep:
+    """Return the configurations that a command line describes. Raises ConfigError if one is invalid."""
+    axes = take_axes(options)
+    rates = options.lr or ()
+    if len(rates) > 1 and str(len(rates)) == str(options.workers or DEFAULTS["workers"]):
+        print("note: one learning rate for each worker gives a single run, and no sweep", file=sys.stderr)
+    elif len(rates) > 1:
+        axes["lr"], options.lr = [[rate] for rate in rates], None
+    if options.split is None and (options.dirichlet_alpha or "dirichlet_alpha" in axes):
+        options.split = "dirichlet"
+
+    variants = [*at_each_point(options, axes)]
+    default_options = at_default(options, axes)
+    points = [*map(configuration, variants)]
+    options.data = variants[0].data  # it is unset if it names a dataset
+    typed = {name: getattr(options, name, None) for name in (*DEFAULTS, *sorted(option_names(points[0].method)))}
+    typed |= axes | ({"lr": rates} if rates else {}) | {"link": options.link, "extend": options.extend}
+    typed |= {"dataset": points[0].dataset} if points[0].dataset != DEFAULTS["dataset"] else {}
+    typed = {name: tuple(value) if isinstance(value, list) else value for name, value in typed.items()}
+    sweep = RunSweep({name: value for name, value in typed.items() if value is not None}, points, list(axes))
+    if not axes:
+        return sweep
+    sweep = replace(sweep, points=list({config.key: config for config in points}.values()))
+    for config in sweep.points:
+        config.settings()  # an invalid value is rejected before any other is trained
+    with suppress(ConfigError):
+        return replace(sweep, default=configuration(default_options))
+    return sweep
