@@ -93,9 +93,9 @@ class TimedStepper(Stepper):
             self.clock.now = moment
             self.taken += 1
 
-    def warn_of_unused(self) -> None:
+    def check_optimizer_is_used(self) -> None:
         if self.taken:  # else nobody knows yet
-            super().warn_of_unused()
+            super().check_optimizer_is_used()
 
     def rate_steps(self) -> int:
         """How many steps of its schedule the learning rate has behind it."""

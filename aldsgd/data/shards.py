@@ -2,7 +2,6 @@
 
 import math
 import re
-import warnings
 from collections.abc import Callable, Sequence
 from typing import NamedTuple
 
@@ -148,10 +147,9 @@ def by_column(data, n: int, name: str, names: Sequence[str] = ()) -> dict[str, n
             f"{brief(', '.join(values), 100)}: write them alike, or number the workers of the graph"
         )
     elif all(re.match(r"[^\W\d]|\d+$", value) for value in values) and values != sorted(values, key=_counted):
-        warnings.warn(
-            f"workers 0, 1, ... have the rows of {brief(', '.join(values), 100)}, in alphabetical order: if the graph "
-            "assumes another order, name its workers, or pad numbers with zeros (S02, S10)",
-            stacklevel=2,
+        raise ConfigError(
+            f"workers 0, 1, ... would have the rows of {brief(', '.join(values), 100)}, in alphabetical order and not "
+            "by number: pad the numbers with zeros (S02, S10), or name the workers of the graph"
         )
     return {values[code]: np.flatnonzero(codes == code).astype(np.int64) for code in order}
 

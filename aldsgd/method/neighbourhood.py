@@ -1,6 +1,7 @@
 """Who hears whom at one step, as flat tables on which a method writes its row coefficients."""
 
 from collections.abc import Callable, Sequence
+from functools import cached_property
 
 import numpy as np
 import torch
@@ -55,6 +56,8 @@ class Neighbourhood:
         self.itself = torch.as_tensor(heard_by[mine] == col, device=device)
         self.degree = torch.as_tensor(degree[col], dtype=torch.float64, device=device)
         self._kept: dict = {}
+        self._last_gossip: tuple[float | None, Tensor] = None, self.degree
+        self._longest_row = int(degree.max()) + 1
         self.pointer = torch.as_tensor(np.searchsorted(row, np.arange(len(workers) + 1)), device=device)
 
     def kept(self, rule, entries: Callable[["Neighbourhood"], Sequence[float]]) -> Tensor:
@@ -70,9 +73,11 @@ class Neighbourhood:
 
     def gossip(self, weight: float | Tensor) -> Tensor:
         """Row coefficients (E,) of W: ``weight`` (scalar or (E,)) on each neighbour, the rest of one on the worker."""
-        # A number becomes a tensor by a fill on the device: nothing here is copied from the host (a GPU would wait).
         if not isinstance(weight, Tensor):
-            weight = torch.full_like(self.degree, weight)
+            # A recorded step on a GPU would go on reading a tensor that has been replaced.
+            if self._last_gossip[0] != weight or self.degree.is_cuda:
+                self._last_gossip = weight, self.gossip(torch.full_like(self.degree, weight))
+            return self._last_gossip[1].clone()
         entries = weight.to(self.degree).expand_as(self.degree).masked_fill(self.itself, 0.0)
         return torch.where(self.itself, 1.0 - self.sums(entries), entries)
 
@@ -106,16 +111,20 @@ class Neighbourhood:
 
         These are the workers without a finite loss and, if ``candidates`` is "neighbours", the worker itself.
         """
-        barred = ~losses.isfinite()
+        barred = (losses - losses).isnan()  # as ~isfinite, in fewer operations
         if candidates == "neighbours":
             barred = barred | self.itself
         return score.masked_fill(barred, torch.inf)
 
     def first_smallest(self, score: Tensor) -> Tensor:
         """Position (w,) of the smallest ``score`` (E,) in each row; ties go to the earliest; no NaN."""
-        position = torch.arange(len(score), device=score.device)
-        position = position.masked_fill(score != self.extreme(score, "amin"), len(score))
-        return self.extreme(position, "amin")[self.pointer[:-1]]
+        return score.take(self._by_row).argmin(dim=1).add_(self._by_row[:, 0])
+
+    @cached_property
+    def _by_row(self) -> Tensor:
+        """The entries of each row, (w, longest row); a shorter row repeats its last entry."""
+        steps = torch.arange(self._longest_row, device=self.row.device)
+        return torch.minimum(self.pointer[:-1, None] + steps, self.pointer[1:, None] - 1)
 
     def entries_of(self, matrix: Sequence[Sequence[float]]) -> Tensor:
         """Row coefficients (E,) of a matrix (n, n). Raises ConfigError where it has weight on workers that are not

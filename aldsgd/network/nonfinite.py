@@ -4,6 +4,7 @@ Who would hear such a row takes its own in its place, so that coefficients keep 
 a whole, and its worker is named. Where everything is finite nothing changes, bit for bit. Not in the paper.
 """
 
+import math
 import warnings
 
 import torch
@@ -25,6 +26,11 @@ def finite_rows(models: Tensor) -> Tensor:
     if not sound.all():
         sound[~sound] = models[~sound].isfinite().all(dim=1)
     return sound
+
+
+def surely_finite(models: Tensor) -> bool:
+    """Whether one cheap pass on the host shows that all numbers are finite. A sum that overflows shows nothing."""
+    return not waits(models) and math.isfinite(models.sum().item())
 
 
 def all_finite(row: Tensor) -> bool:

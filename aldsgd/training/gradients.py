@@ -51,6 +51,7 @@ class Passes:
     def begin(self, epoch: int, position: int = 0) -> None:
         """Begin to sum losses anew, at one of the steps of an epoch."""
         self.workers.check_trained()
+        self.workers.path.begin_epoch()
         for count in (self.total, self.taken, self.sound):
             count.zero_()
         if self.carried:
@@ -101,7 +102,7 @@ class Passes:
             self.total[acting] += self.losses[acting].double()
             self.taken[acting] += 1
         workers.decay(decay)
-        self.bounded.logical_and_((self.losses < self.samples.bound).all())
+        self.bounded.logical_and_(self.losses.max() < self.samples.bound)
         self.sound.add_(self.bounded)
         self.position.add_(1)
 
@@ -144,9 +145,10 @@ def batch_of(
 ) -> tuple[Tensor, Tensor]:
     """Inputs (w, b, ...) and targets (w, b, ...) at these places (w, b) of the training set, as the draws (w, b) of an
     ``EpochPlan`` augment them."""
-    images = data.train_inputs.index_select(0, index.reshape(-1))  # 16 times as fast on a CPU as by [index]
+    places = index.reshape(-1)
+    images = data.train_inputs.index_select(0, places)  # 16 times as fast on a CPU as by [index]
     if flip is not None:
         images = augment(images, dy.reshape(-1), dx.reshape(-1), flip.reshape(-1))
     images = normalise(images, data.mean, data.std, dtype)
-    targets = real(data.train_targets[index], dtype)
-    return images.view(*index.shape, *images.shape[1:]), targets
+    targets = real(data.train_targets.index_select(0, places), dtype)
+    return images.view(*index.shape, *images.shape[1:]), targets.view(*index.shape, *targets.shape[1:])

@@ -1,6 +1,7 @@
 """The library's one call, and how the steps of a run are taken: together, in virtual time, or each process alone."""
 
 import json
+import sys
 import threading
 import warnings
 from collections.abc import Callable, Iterator, Mapping
@@ -21,6 +22,7 @@ from aldsgd.network.one_process import LocalNetwork
 from aldsgd.network.processes import ProcessNetwork
 from aldsgd.network.world import join, processes
 from aldsgd.support.errors import ConfigError
+from aldsgd.training.engine_choice import describe_engine
 from aldsgd.training.result import Result
 from aldsgd.training.settings import Settings, several
 from aldsgd.training.stepper import Stepper
@@ -87,6 +89,10 @@ def watched(trainer: Trainer, given: Mapping[str, Any], on_record: Watcher | Non
     first = trainer.network.rank == 0
     for said in passed_over(trainer, given) if first else ():
         warnings.warn(said, stacklevel=3)
+    default = trainer.workers.engine
+    trainer.choose_engine()
+    if first and (progress or trainer.workers.engine != default):
+        print(describe_engine(trainer.workers, trainer.network), file=sys.stderr)
     result = trainer.run(on_record, progress)
     for said in undone(trainer, result) if first else ():
         warnings.warn(said, stacklevel=3)

@@ -28,6 +28,7 @@ from aldsgd.method.iteration import State, advance, send_ahead, started
 from aldsgd.method.step import FORWARD, Meter, Step
 from aldsgd.network.faulty_network import FaultyNetwork, distrusted
 from aldsgd.network.one_process import LocalNetwork
+from aldsgd.support.errors import ConfigError
 from aldsgd.support.tf32 import full_float32
 from aldsgd.training.checkpoint import layout
 from aldsgd.training.gradients import Passes
@@ -122,7 +123,7 @@ class Steps:
         reason = f"the {self.workers.engine} engine failed its self-check: {problem}"
         warnings.warn(f"{reason}; this run continues with the plain loop, which is slower", stacklevel=2)
         self.captured, self.replayed_pass = False, None
-        self.workers.use_loop(reason)
+        self.workers.use_engine("loop", reason)
 
     def finish(self, first: int, steps: int) -> Tensor:
         """End an epoch of so many steps, from step ``first`` on: each worker's mean loss over its own. The host waits
@@ -155,8 +156,8 @@ class Steps:
             "modelled_communication_s": self.meter.modelled,
         }
 
-    def warn_of_unused(self) -> None:
-        """Warn where what was asked of the local rule has no effect, since the method moves workers without it."""
+    def check_optimizer_is_used(self) -> None:
+        """Raise ConfigError if an optimizer was asked for, and the method moves the workers without it."""
 
     def account(self) -> dict:
         """What the record of the run says further of it at its end (JSON-able)."""
@@ -228,8 +229,8 @@ class Stepper(Steps):
         self.updates: dict = {}
         self.update_calls: Counter[Replay] = Counter()
         self.timer = EventClock() if device.type == "cuda" else None
-        #: Gradients of a step as its time counts them, 0 once it was said that they are too few.
-        self.counted = 1
+        #: The further gradients that the present step declares and has not taken yet.
+        self.declared = 0
 
     def train(self, epoch: int, on_step: OnStep) -> Tensor:
         self.begin(epoch, self.resume_at)
@@ -281,27 +282,31 @@ class Stepper(Steps):
 
     def again(self) -> Tensor:
         """Gradients of the mini-batches of this step at the models as they are now (``Passes.again``)."""
-        if self.counted == 1:
-            self.counted = 0
-            warnings.warn(
-                f"{type(self.algorithm).__name__} takes a second gradient in a step, which the modelled time lacks; "
-                "let its step be of a class with gradients = 2, as in baselines/related/dfedsam.py",
-                stacklevel=4,
+        if self.declared:
+            self.declared -= 1
+        elif self.settings.clock is None:
+            self.meter.passes += 1 / FORWARD
+            self.capture_update = False  # a replay would not count
+        else:
+            raise ConfigError(
+                f"{type(self.algorithm).__name__} takes a further gradient in a step, which virtual time must know "
+                "beforehand; let its step be of a class with gradients = 2, as in baselines/related/dfedsam.py"
             )
         return self.passes.again(self.network.step)
 
-    def warn_of_unused(self) -> None:
-        asked = self.settings.momentum or self.settings.optimizer != "sgd"
-        if asked and self.workers.hosted and not any(own.stepped for own in self.local.own):
-            warnings.warn(
+    def check_optimizer_is_used(self) -> None:
+        if not self.settings.momentum and self.settings.optimizer == "sgd":
+            return
+        stepped = float(any(own.stepped for own in self.local.own))
+        if not self.network.gather(torch.full((len(self.workers.hosted),), stepped)).any():
+            raise ConfigError(
                 f"{type(self.algorithm).__name__} updates the workers without the local optimizer, so the optimizer "
-                "and its momentum have no effect; call local(direction) in update to use them",
-                stacklevel=3,
+                "and its momentum have no effect; leave them out, or call local(direction) in update"
             )
 
     def update(self, step: Step, acting: list[int] | None = None) -> None:
         """Choose leaders, move and mix."""
-        self.counted = self.counted and step.gradients
+        self.declared = step.gradients - 1
         self.local.acting = acting
         gradients = self.workers.gradients
         if self.distrust is not None:
@@ -320,7 +325,7 @@ class Stepper(Steps):
         tensors += [self.workers.gradients, self.network.unsound]
         for own in self.local.own:
             tensors += [v for state in own.optimizer.state.values() for v in state.values() if isinstance(v, Tensor)]
-        if step.gradients > 1 or not self.counted:  # the update runs further passes, which move BatchNorm's statistics
+        if step.gradients > 1:  # the update runs further passes, which move BatchNorm's statistics
             tensors += model_buffers(self.workers)
         problem = check_update(
             partial(replay, t),

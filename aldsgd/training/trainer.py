@@ -21,11 +21,13 @@ from aldsgd.method.algorithm import Algorithm, checked, warn_of_two_momenta
 from aldsgd.network.cluster import independence_hint
 from aldsgd.network.nonfinite import name_unsound
 from aldsgd.network.one_process import LocalNetwork
+from aldsgd.support.choices import ENGINES
+from aldsgd.support.errors import ConfigError
 from aldsgd.support.source_digests import project_digest, source_digests
 from aldsgd.training.checkpoint import Checkpoints, Snapshot
 from aldsgd.training.checkpointer import Checkpointer, CheckpointPolicy
+from aldsgd.training.engine_choice import estimate_seconds, fastest_engine, switch_engine
 from aldsgd.training.file_order import data_for_checkpoint
-from aldsgd.training.fused_check import check_or_fall_back
 from aldsgd.training.gradients import Passes, batch_of
 from aldsgd.training.identity import beginning, common_of, identity_of
 from aldsgd.training.mid_epoch import MidEpoch
@@ -39,7 +41,9 @@ from aldsgd.training.signals import deferred_signals
 from aldsgd.training.stepper import OnStep, Stepper, Steps
 from aldsgd.training.stopping import Abandoned, StopControl
 from aldsgd.training.watching import bar, metric_of, summary
+from aldsgd.workers import long_runs
 from aldsgd.workers.evaluation import Evaluator, mean_statistics
+from aldsgd.workers.precision import check_rounding, keep_freed_memory
 from aldsgd.workers.saved_models import describe, in_units, out_of_units
 from aldsgd.workers.virtual_workers import Workers, forked
 
@@ -62,7 +66,6 @@ class Trainer:
         network: None keeps all workers in this process. A ``ProcessNetwork`` on the device of ``settings`` spreads them
             over processes.
         stepper: The class that takes the steps. ``aldsgd.training.start_run.trainer_for`` chooses the right one.
-        hosting: The deprecated name of ``network``.
 
     Attributes:
         state: The method's tensors. ``state.x`` holds the models of this process's workers and centres, one per row.
@@ -84,13 +87,12 @@ class Trainer:
         loss: Loss | None = None,
         network: LocalNetwork | None = None,
         stepper: type[Steps] = Stepper,
-        hosting: LocalNetwork | None = None,
     ):
         self.algorithm, self.settings, self.build = checked(algorithm), settings, build
         warn_of_two_momenta(self.algorithm, settings.momentum if settings.optimizer == "sgd" else 0.0)
         self._given = data, loss, stepper
         self._load_samples(data)
-        self.network = network or hosting or LocalNetwork(algorithm.n, settings.device, algorithm.centres)
+        self.network = network or LocalNetwork(algorithm.n, settings.device, algorithm.centres)
         self.workers = Workers(
             build,
             self.network.workers,
@@ -99,10 +101,14 @@ class Trainer:
             settings.start,
             self.task.loss,
             settings.device,
-            settings.precision,
+            None if settings.precision == "float32" and "precision" not in settings.given else settings.precision,
             settings.engine,
             centres=len(self.network.hosted) - len(self.network.workers),
         )
+        if self.workers.arithmetic.precision != settings.precision:
+            self.settings = replace(settings, precision=self.workers.arithmetic.precision)
+        for name, values in (("input", data.train_inputs), ("target", data.train_targets)):
+            check_rounding(name, values, self.workers.dtype)
         self._prepare_steps()
         self.seconds_compute = self.seconds_evaluation = 0.0
         self.unsound: dict[int, int] = {}
@@ -111,8 +117,12 @@ class Trainer:
         self.unfinished: MidEpoch | None = None
         #: Steps that were done when ``run`` was called, and the same in words; empty if it began at the first.
         self.begun_steps, self.resumed = 0, ""
-        #: Whether ``run`` continues with plain PyTorch if the fused engine fails its check, instead of raising.
+        #: Whether the engine in ``settings`` is a command's choice, and so is checked and replaced like one of "auto".
         self.may_fall_back = False
+        #: The number of threads that torch has; an engine may divide them among the workers during an epoch.
+        self.threads = torch.get_num_threads()
+        self._engine_is_chosen = False
+        self._checkpoint_engine: str | None = None
         #: A hash of this project's source for each earlier part of a resumed run; "unknown" if it was not noted.
         self.earlier_sources: list[str] = []
         self._control: StopControl | None = None
@@ -153,6 +163,30 @@ class Trainer:
         self.workers.probe(inputs[0], targets[0], partial(self.task.check, numbers=self.data.outputs))
         return beginning(self.workers, inputs[0], targets[0])
 
+    def choose_engine(self) -> None:
+        """Take the fastest engine on a CPU, unless one was named. Every process must call this; the first epoch does.
+
+        A resumed run keeps the engine of its checkpoint, and so its rounding.
+        """
+        workers, settings = self.workers, self.settings
+        if self._engine_is_chosen or workers.device.type != "cpu":
+            return
+        self._engine_is_chosen = True
+        batch = inputs, _ = self._first_batch()
+        seconds = estimate_seconds(workers, inputs[0], settings.epochs * self.steps * self.algorithm.n)
+        if seconds >= long_runs.SHORT_SECONDS:
+            keep_freed_memory()
+        if settings.engine != "auto" and not self.may_fall_back:
+            return
+        if self.may_fall_back:
+            choice = workers.engine, workers.engine_reason
+        elif self._checkpoint_engine is not None:
+            choice = self._checkpoint_engine, "the engine of its checkpoint"
+        else:
+            # The processes of a launcher must all choose alike, also on machines with different numbers of cores.
+            choice = fastest_engine(workers, inputs[0], seconds, threads=self.threads if self.network.size == 1 else 1)
+        switch_engine(workers, self.network, choice, batch)
+
     @property
     def batches(self) -> Batches:
         """The mini-batches of each worker, which may be given anew before a run."""
@@ -171,6 +205,7 @@ class Trainer:
         """Train one epoch (counted from 0) and return the mean training loss of each worker in this process, in
         float64.
         """
+        self.choose_engine()
         unfinished, self.unfinished = self.unfinished, None
         if unfinished is not None and unfinished.train_loss is not None:
             if self.stepper.apart:  # the models are evaluated where the gradients are taken
@@ -180,7 +215,8 @@ class Trainer:
             unfinished.restore(self.passes, self.network)
         self.stepper.resume_at = 0 if unfinished is None else unfinished.position
         self._timed_since = time.perf_counter(), self.network.seconds
-        losses = self.stepper.train(epoch, on_step)
+        with self.workers.path.threads():
+            losses = self.stepper.train(epoch, on_step)
         if epoch + 1 == self.settings.epochs:
             self.stepper.contact.examine(self.algorithm)
         vars(self.network).update(self.stepper.meter.state())  # where the first version counted
@@ -207,7 +243,7 @@ class Trainer:
         """
         started = time.perf_counter()
         workers, network, n = self.workers, self.network, self.algorithm.n
-        stats = mean_statistics(workers.modules, network)
+        stats = [] if workers.path.stateless else mean_statistics(workers.modules, network)
         mean = network.mean_row(workers.parameters)
         train_loss = network.gather(train_loss)
         distance = network.consensus_distance(workers.parameters, mean)
@@ -219,8 +255,9 @@ class Trainer:
             rows[i]["train_loss"] = loss if there[i] else None
         rows[-1]["train_loss"] = train_loss[there].mean().item() if there.any() else None
         tests = self.evaluators if epoch == self.settings.epochs else {"": self.interim}
-        for prefix, evaluator in tests.items():
-            self._test(evaluator, prefix, rows, stats, mean, centres)
+        with workers.path.threads():
+            for prefix, evaluator in tests.items():
+                self._test(evaluator, prefix, rows, stats, mean, centres)
         if network.rank > 0:
             return []
         self.seconds_evaluation += time.perf_counter() - started
@@ -307,8 +344,7 @@ class Trainer:
             checkpoints, epochs=checkpoint_every, seconds=checkpoint_seconds, deadline=deadline
         )
         store, rows = self._start_or_resume(policy)
-        if self.may_fall_back and self.workers.engine == "fused":
-            check_or_fall_back(self.workers, self.network, *self._first_batch())
+        self.choose_engine()
         if rows:
             on_record(rows)
         with (
@@ -336,17 +372,19 @@ class Trainer:
         self.workers.join()  # undoes ``_finish``, in case this trainer has run before
         for module in self.workers.modules:
             out_of_units(module)
-        if store is not None and self.workers.forgotten:
-            warnings.warn(
-                f"checkpoints do not hold {', '.join(self.workers.forgotten)}, which the model or the loss changes "
-                "by itself, so it is reset when this run resumes; register it as a buffer of the model to keep it",
-                stacklevel=3,
-            )
         self.begun, rows = (0, []) if store is None else self.resume(store)
+        if store is not None and self.workers.forgotten:
+            warnings.warn(f"this run cannot be resumed: {self._describe_forgotten()}", stacklevel=3)
         position = 0 if self.unfinished is None else min(self.unfinished.position, self.steps)
         self.begun_steps = self.begun * self.steps + position
         self.resumed = self.describe_position(self.begun, self.unfinished) if self.begun_steps else ""
         return store, rows
+
+    def _describe_forgotten(self) -> str:
+        return (
+            f"checkpoints do not hold {', '.join(self.workers.forgotten)}, which the model or the loss changes by "
+            "itself; register it as a buffer of the model"
+        )
 
     def _check_processes_agree(self, policy: CheckpointPolicy) -> None:
         """Raise ConfigError unless all processes have the same source, data, settings and model."""
@@ -391,9 +429,10 @@ class Trainer:
         checkpointer.before_epoch(epoch, has_steps=has_steps)
         self.workers.reseed("method", self.network.rank, epoch)
         train_loss = self.train_epoch(epoch, on_step)
-        if epoch == self.begun and has_steps and self.network.rank == 0:
-            checkpointer.warn_of_unsaved_state()
-            self.stepper.warn_of_unused()
+        if epoch == self.begun and has_steps:
+            self.stepper.check_optimizer_is_used()
+            if self.network.rank == 0:
+                checkpointer.warn_of_unsaved_state()
         return train_loss
 
     def _evaluate_if_due(self, epoch: int, train_loss: Tensor, checkpointer: Checkpointer) -> list[dict]:
@@ -452,7 +491,7 @@ class Trainer:
             "diverged": self.diverged,
             "unsound": self.unsound,
             "cpu_engine": self.workers.engine if self.workers.device.type == "cpu" else None,
-            "cpu_layout": [self.network.size, torch.get_num_threads()] if self.workers.device.type == "cpu" else None,
+            "cpu_layout": [self.network.size, self.threads] if self.workers.device.type == "cpu" else None,
             "sources": sorted({*self.earlier_sources, project_digest()}),
             **self.stepper.progress(),
         }
@@ -471,8 +510,13 @@ class Trainer:
         self.unfinished = MidEpoch.from_rank_0(progress.get("mid_epoch"), self.network)
         if epoch == 0 and self.unfinished is None:
             return 0, []
+        if self.workers.forgotten:
+            raise ConfigError(f"cannot resume from {checkpoints.folder}: {self._describe_forgotten()}, and start anew")
         if snapshot:
             restore_counters(self, progress)
+            # Up to version 0.6, checkpoints name no engine. Those runs had the one that every run begins with.
+            engine = progress.get("cpu_engine", self.workers.engine)
+            self._checkpoint_engine = engine if engine in ENGINES[1:] else None
         optimizers = restore_tensors(self, snapshot)
         step = epoch * self.steps + (0 if self.unfinished is None else self.unfinished.position)
         self.stepper.restore_rules(progress | {"step": step}, optimizers)

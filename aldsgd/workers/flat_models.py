@@ -105,6 +105,13 @@ def asleep(module: nn.Module) -> str | None:
     return None
 
 
+def hooked(module: nn.Module) -> bool:
+    """Whether more than its class's ``forward`` runs when the module is called, or differentiated."""
+    hooks = (module._forward_hooks, module._forward_pre_hooks, module._backward_hooks, module._backward_pre_hooks)
+    on_gradients = (p._backward_hooks or p._post_accumulate_grad_hooks for p in module.parameters(recurse=False))
+    return any(hooks) or any(on_gradients) or "forward" in vars(module)
+
+
 def structure(module: nn.Module) -> list:
     """What must be equal among the models of one run: layers, their options, and the shapes of all that they hold."""
     layers = [

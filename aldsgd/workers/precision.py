@@ -21,6 +21,8 @@ from aldsgd.support.tf32 import tf32_switches as tf32_switches
 
 #: Options of glibc's mallopt(3).
 M_TRIM_THRESHOLD, M_MMAP_THRESHOLD = -1, -3
+#: Rounding errors of this share of a standard deviation count as wiping a value out.
+WIPED_OUT = 0.05
 #: The dtype of parameters under each name.
 PRECISIONS = {"float32": torch.float32, "float64": torch.float64, "tf32": torch.float32, "bf16": torch.float32}
 
@@ -87,15 +89,36 @@ class Arithmetic:
         return torch.autocast(self.device.type, torch.bfloat16, cache_enabled=False)
 
 
+def check_rounding(name: str, values: torch.Tensor, dtype: torch.dtype) -> None:
+    """Raise ConfigError if ``dtype`` wipes out the differences between the samples (N, ...) in one of their numbers."""
+    if values.dtype != torch.float64 or dtype == torch.float64 or len(values) < 2:
+        return
+    columns = values.reshape(len(values), -1)
+    spread, mean = torch.std_mean(columns, dim=0)
+    # A constant that was computed in float64 varies in its last digits, and loses nothing.
+    varies = spread > 1e-13 * mean.abs()
+    for column in torch.nonzero(varies & (torch.finfo(dtype).eps * mean.abs() > WIPED_OUT * spread)).flatten():
+        exact = columns[:, column]
+        if (exact.to(dtype) - exact).std() > WIPED_OUT * spread[column]:
+            raise ConfigError(
+                f"{name} {int(column)} is {mean[column]:.6g} with a standard deviation of {spread[column]:.2g}, which "
+                "float32 cannot resolve; subtract its mean, or use precision float64"
+            )
+
+
+def keep_freed_memory() -> None:
+    """Let glibc keep up to 512 MB that a step frees. Taking the pages anew can cost a tenth of a step."""
+    if sys.platform == "linux" and (mallopt := getattr(ctypes.CDLL(None), "mallopt", None)):
+        for option, size in ((M_TRIM_THRESHOLD, 2**29), (M_MMAP_THRESHOLD, 2**25)):
+            mallopt(option, size)
+
+
 def prepare_device(device: str, deterministic: bool) -> None:
     """Set torch up for a run: on a GPU either the fastest kernels, or with ``deterministic`` the same bits each time.
 
-    An operation that has no deterministic form is named in a warning. On Linux the process keeps the memory that a step
-    frees: taking its pages anew costs each step of small networks about a tenth of its time.
+    An operation that has no deterministic form is named in a warning.
     """
-    if sys.platform == "linux" and (mallopt := getattr(ctypes.CDLL(None), "mallopt", None)):
-        for option, size in ((M_TRIM_THRESHOLD, 2**31 - 1), (M_MMAP_THRESHOLD, 2**25)):
-            mallopt(option, size)
+    keep_freed_memory()
     if not str(device).startswith("cuda"):
         return
     select_gpu(device)

@@ -14,7 +14,7 @@ import torch
 import torch.nn.functional as F
 from torch import Tensor, nn
 
-from aldsgd.workers.flat_models import trainable
+from aldsgd.workers.flat_models import hooked, trainable
 from aldsgd.workers.models import BasicBlock, Bottleneck, WideBlock
 
 # Act on each element alone and have no parameters: they run on any layout, as they are.
@@ -52,33 +52,27 @@ def obstacle(model: nn.Module) -> str | None:
     return None
 
 
-def hooked(module: nn.Module) -> bool:
-    """Whether more than its class's ``forward`` runs when the module is called, or differentiated."""
-    hooks = (module._forward_hooks, module._forward_pre_hooks, module._backward_hooks, module._backward_pre_hooks)
-    on_gradients = (p._backward_hooks or p._post_accumulate_grad_hooks for p in module.parameters(recurse=False))
-    return any(hooks) or any(on_gradients) or "forward" in vars(module)
-
-
 class Stack:
     """The models of ``modules`` (no ``obstacle``) as one network, called with the parameters (n, P) of all.
 
     Activations are (n, channels, samples, height, width), worker first and samples inside channels. Then a 1x1
     convolution and a linear layer are one batched matrix product, and BatchNorm is one over n x channels contiguous
     rows. The modules' BatchNorm buffers become views of stacked ones, with the values they had.
+    ``networks``: modules with the same layers that run in their place.
 
     Attributes:
         weights: (n, ...) of each parameter, during a call. places: ``id`` of a parameter of the first module -> where
         it stands there. normalised: ``num_batches_tracked`` (n,) of each BatchNorm that has seen this training batch.
     """
 
-    def __init__(self, modules: Sequence[nn.Module]):
+    def __init__(self, modules: Sequence[nn.Module], networks: Sequence[nn.Module] = ()):
         own = trainable(modules[0])
         self.n = len(modules)
         self.shapes, self.sizes = [p.shape for p in own], [p.numel() for p in own]
         self.weights: list[Tensor] = []
         self.normalised: list[Tensor] = []
         self.places = {id(p): place for place, p in enumerate(own)}
-        self.network = self._build(modules, {})
+        self.network = self._build(networks or modules, {})
 
     def _build(self, modules: Sequence[nn.Module], known: dict[int, nn.Module]) -> nn.Module:
         """The stacked form of modules that stand at one place of each model, and may be ``known`` from another."""

@@ -34,7 +34,7 @@ from aldsgd.workers.flat_models import (
     untrained,
 )
 from aldsgd.workers.losses import Losses, copied, same
-from aldsgd.workers.precision import Arithmetic, select_gpu
+from aldsgd.workers.precision import Arithmetic, device_of, select_gpu
 from aldsgd.workers.saved_models import out_of_units
 
 
@@ -51,8 +51,8 @@ class Workers:
         start: "different" random models (released code), "same" (that of worker 0 for all), or "mean" of the n random
             models (MATCHA's code). seed: of the initial models and of dropout.
         loss: (outputs, targets) -> scalar mean loss. device: of parameters and inputs. precision: a name of
-            ``aldsgd.workers.precision``. engine: a name of ``aldsgd.workers.engines``, or "auto". centres: rows without
-            data to host, which start as worker 0's initial model.
+            ``aldsgd.workers.precision``, or None for that of the model. engine: a name of ``aldsgd.workers.engines``,
+            or "auto". centres: rows without data to host, which start as worker 0's initial model.
 
     Attributes:
         rows: (w + centres, P). parameters: (w, P), those with data. gradients: (w, P). modules: one per hosted worker.
@@ -68,6 +68,9 @@ class Workers:
             unknown option; a model that the engine cannot run.
     """
 
+    #: Whether ``probe`` has shown that the model draws no random numbers.
+    deterministic = False
+
     def __init__(
         self,
         build: Callable[[], nn.Module],
@@ -77,15 +80,14 @@ class Workers:
         start: str = "different",
         loss: Loss = F.cross_entropy,
         device="cpu",
-        precision: str = "float32",
+        precision: str | None = None,
         engine: str = "auto",
         centres: int = 0,
     ):
         checked_choice("start", start, STARTS)
         self.build, self.hosted, self.n, self.seed, self.loss = build, tuple(hosted), n, seed, loss
         self.losses = Losses(loss, len(self.hosted))
-        self.device, self.arithmetic = torch.device(device), Arithmetic(precision, device)
-        self.dtype = self.arithmetic.dtype
+        self.device = device_of(device)
         select_gpu(self.device)
         self.modules = [initial_model(build, seed, 0 if start == "same" else worker, loss) for worker in self.hosted]
         first = self.modules[0] if self.hosted[0] == 0 else initial_model(build, seed, 0)
@@ -96,10 +98,13 @@ class Workers:
                     assign(own, shared)
         # Of worker 0's initial model, which every process makes for itself.
         self.fingerprint = fingerprint(first) if len(self.hosted) < n else 0
-        if trainable(first)[0].dtype == torch.float64 != self.dtype:
-            warnings.warn(
-                "the model is in double precision, and trains in single; to leave it so give precision='float64'",
-                stacklevel=5,
+        is_double = trainable(first)[0].dtype == torch.float64
+        self.arithmetic = Arithmetic(precision or ("float64" if is_double else "float32"), device)
+        self.dtype = self.arithmetic.dtype
+        if is_double and self.dtype != torch.float64:
+            raise ConfigError(
+                f"the model is in float64, and the precision is {precision}; use precision float64, or convert the "
+                "model with .float()"
             )
         if first is self.modules[0] and (part := asleep(first)) is not None:
             warnings.warn(
@@ -176,9 +181,10 @@ class Workers:
                 p.data = row[start : start + p.numel()].view_as(p).copy_(p.detach())
             start += p.numel()
 
-    def use_loop(self, reason: str) -> None:
-        """Run all further passes with the plain loop; ``reason`` goes into the record of the run."""
-        self.engine, self.engine_reason, self.path = "loop", reason, Loop(self)
+    def use_engine(self, name: str, reason: str) -> None:
+        """Run all further passes with another engine; ``reason`` goes into the record of the run."""
+        self.engine, self.engine_reason = name, reason
+        self.path = path_of(self)
 
     def part(self) -> None:
         """Give each model tensors of its own again, as its user made them, and no gradients."""
@@ -244,15 +250,20 @@ class Workers:
             lent(self.modules[0], self.parameters[0].clone()) as model,
         ):
             before = [(vars(part), copied(vars(part))) for part in model.modules()]
+            generator = torch.get_rng_state()
             try:
                 with self.arithmetic.forward():
+                    # Grey images fit both layouts, and torch takes the slower one unless it is told otherwise.
+                    if grey := is_large_and_grey(inputs) and any(isinstance(m, nn.Conv2d) for m in model.modules()):
+                        self.layout = torch.channels_last
                     try:
-                        outputs = model(inputs)
+                        outputs = model(inputs.to(memory_format=self.layout))
                     except RuntimeError:
-                        if inputs.is_contiguous():
+                        if inputs.is_contiguous() and not grey:
                             raise
                         self.layout = torch.contiguous_format  # by which a model may view what a DataLoader gives
                         outputs = model(inputs.contiguous())
+                self.deterministic = undrawn() and torch.equal(generator, torch.get_rng_state())
                 if not isinstance(outputs, Tensor):
                     way = ", by a module around it whose forward gives model(x).logits" * hasattr(outputs, "logits")
                     kind = type(outputs).__name__
@@ -285,10 +296,9 @@ class Workers:
             with suppress(Exception):  # it may need outputs that follow from a model
                 alone = self.loss(outputs.detach().to(self.dtype), targets).requires_grad
             if alone:
-                warnings.warn(
-                    "the loss has parameters of its own, which are not trained; make them part of the model, or detach "
-                    "them",
-                    stacklevel=5,
+                raise ConfigError(
+                    "the loss has parameters of its own, which would not be trained; make them part of the model, or "
+                    "detach them"
                 )
             self.draws = not undrawn()
             counted = {
@@ -304,10 +314,9 @@ class Workers:
             }
         self.forgotten = sorted(map(str, counted.union(*(names for _, names in self.losses.changing))))
         if not self._alike(inputs):
-            warnings.warn(
+            raise ConfigError(
                 "the workers' models differ by more than parameters and buffers, so they cannot be averaged: store "
-                "random values from build with register_buffer, and layers in nn.ModuleList",
-                stacklevel=5,
+                "random values from build with register_buffer, and layers in nn.ModuleList"
             )
 
     def _alike(self, inputs: Tensor) -> bool:
@@ -345,7 +354,7 @@ class Workers:
             random.seed(torch_seed(purpose, self.seed, *numbers))
             np.random.seed(torch_seed(purpose, self.seed, *numbers) % 2**32)
 
-    def output(self, model: nn.Module, inputs: Tensor, worker: int | None = None) -> Tensor:
+    def output(self, model: Callable[[Tensor], Tensor], inputs: Tensor, worker: int | None = None) -> Tensor:
         """Outputs (b, ...) of one model in a test: that of a worker, or another."""
         # A model may change its inputs in place, and draw at random also when it is tested.
         self.reseed("test", self.n if worker is None else worker)
@@ -357,6 +366,11 @@ class Workers:
         """Outputs (w, b, ...) of every hosted model on the same inputs (b, ...), by the engine or another ``path``."""
         with self.arithmetic.flags(), self.arithmetic.forward():
             return (path or self.path).outputs(inputs).to(self.dtype)
+
+
+def is_large_and_grey(inputs: Tensor) -> bool:
+    """Tell whether a batch on a CPU holds grey images that are large enough for their layout to matter."""
+    return inputs.is_cpu and inputs.ndim == 4 and inputs.shape[1] == 1 and inputs[0].numel() >= 16 * 16
 
 
 @contextmanager

@@ -32,8 +32,17 @@ SAMPLE_MS = {
     "gru": 1.0,
     "gpt": 11.0,
 }
-#: The same with ``--engine fused``, for the models that it runs. The CNN's is a guess.
-FUSED_SAMPLE_MS = {"resnet50_narrow": 5.5, "resnet_small": 0.25, "cnn": 0.15}
+#: The same with ``--engine fused``, for the models that it runs. Only the first two were timed.
+FUSED_SAMPLE_MS = {
+    "resnet50_narrow": 5.5,
+    "resnet_small": 0.25,
+    "resnet_small_gn": 0.6,
+    "cnn": 0.15,
+    "wrn28_10": 120.0,
+    "vgg16_bn": 20.0,
+}
+#: The milliseconds of a worker's pass in the fused engine that are spent in Python, where threads wait for each other.
+PYTHON_MS = 1.0
 #: Training and test samples of each data set.
 SIZES = {
     "digits": (1438, 359),
@@ -63,6 +72,7 @@ class Workload:
         samples: The number of training samples.
         sample_ms: The time of plain PyTorch for one sample on one core.
         fusable: Whether the fused engine can train it.
+        deterministic: Whether the model draws no random numbers, so that threads can share the workers.
         process_bytes: The memory of a process, without its workers.
         worker_bytes: The memory of each worker.
     """
@@ -72,6 +82,7 @@ class Workload:
     fusable: bool = False
     process_bytes: float = 1.3e9
     worker_bytes: float = 0.0
+    deterministic: bool = True
 
 
 def tabulated_workload(config: RunConfig) -> Workload:
@@ -116,6 +127,11 @@ def threads_of(execution: Execution) -> int:
     return min(execution.threads or default, cores())
 
 
+def fused_threads(config: RunConfig, execution: Execution, workload: Workload) -> int:
+    """Return how many threads of a process the fused engine could keep busy: one for each worker."""
+    return max(1, config.workers // max(launched(), execution.processes)) if workload.deterministic else 1
+
+
 def run_seconds(config: RunConfig, execution: Execution, workload: Workload | None = None) -> float:
     """Return the seconds that one run is expected to take, with ``execution.jobs`` runs going on at once."""
     workload = workload or tabulated_workload(config)
@@ -124,10 +140,13 @@ def run_seconds(config: RunConfig, execution: Execution, workload: Workload | No
         speed = GPU_SPEEDUP * processes / (1 if execution.gpus else execution.jobs)
     else:
         threads = threads_of(execution)
+        # Batches are small, so threads that share each operation help much less than processes do.
+        speed = math.sqrt(min(threads, 16))
         if execution.engine == "fused":
-            sample_ms, threads = FUSED_SAMPLE_MS.get(config.model, sample_ms / 2), 1
-        # Batches are small, so threads help much less than processes do.
-        speed = math.sqrt(min(threads, 16)) * min(1.0, cores() / execution.jobs)
+            sample_ms = FUSED_SAMPLE_MS.get(config.model, sample_ms / 2)
+            serial = max(SERIAL_SHARE, PYTHON_MS / (config.batch * sample_ms))
+            speed = max(1.0, 1 / (serial + (1 - serial) / min(threads, fused_threads(config, execution, workload))))
+        speed *= min(1.0, cores() / execution.jobs)
         speed /= SERIAL_SHARE + (1 - SERIAL_SHARE) / processes
     samples = max(config.epochs * workload.samples, 0)
     overhead = STEP_SECONDS + (EXCHANGE_SECONDS if processes > 1 else 0.0)

@@ -11,6 +11,7 @@ from functools import partial
 from aldsgd.files.data_names import own_data
 from aldsgd.records.store import RunStore
 from aldsgd.support.machine import available_memory
+from aldsgd.workers.long_runs import repays_fused
 from experiments.running import estimate
 from experiments.running.configuration import RunConfig
 from experiments.running.estimate import Workload
@@ -24,8 +25,8 @@ LONG_SECONDS = 120.0
 START_SECONDS = 10.0
 #: More processes are used only if they are expected to be this many times as fast.
 WORTHWHILE = 1.15
-#: The fused engine uses one thread. With more threads than this, plain PyTorch is expected to be faster.
-FUSED_THREADS = 4
+#: A process that shares the machine gets at most this many threads for torch's own operations, as batches are small.
+TORCH_THREADS = 4
 
 
 def _has_custom_data(config: RunConfig) -> bool:
@@ -52,8 +53,12 @@ class Job:
         return cls(config, workload, 1 - epochs / config.epochs, engine, layout)
 
     @property
+    def plain_seconds(self) -> float:
+        return self.config.epochs * self.workload.samples * self.workload.sample_ms / 1000
+
+    @property
     def is_long(self) -> bool:
-        return self.config.epochs * self.workload.samples * self.workload.sample_ms / 1000 >= LONG_SECONDS
+        return self.plain_seconds >= LONG_SECONDS
 
     @property
     def can_be_spread(self) -> bool:
@@ -116,7 +121,10 @@ class Placement:
 
 
 def with_engine(job: Job, execution: Execution) -> Execution:
-    """Return the execution with the engine for this run, unless the user has named one."""
+    """Return the execution with the engine for this run, unless the user has named one.
+
+    Only the fused engine changes how a run is placed. The run itself chooses among the others.
+    """
     if execution.engine != "auto" or execution.device != "cpu":
         return execution
     if job.engine == "auto" or (job.engine in (None, "fused") and not job.workload.fusable):
@@ -125,18 +133,28 @@ def with_engine(job: Job, execution: Execution) -> Execution:
         return replace(execution, engine=job.engine, engine_reason="the engine of its checkpoint")
     # The processes of a launcher must all choose alike, also on machines with different numbers of cores.
     threads = estimate.threads_of(execution) if launched() == 1 else 1
-    if job.is_long and threads <= FUSED_THREADS:
+    usable = estimate.fused_threads(job.config, execution, job.workload)
+    if repays_fused(job.plain_seconds, threads=threads, usable_threads=usable):
         return replace(execution, engine="fused", engine_reason="a long run on a CPU")
     return execution
 
 
 def with_cores(job: Job, execution: Execution, *, cores: int, memory: float) -> Execution:
     """Return the fastest way to train one run with so many cores and bytes."""
-    best = with_engine(job, replace(execution, threads=min(cores, FUSED_THREADS)) if execution.jobs > 1 else execution)
+
+    def with_threads(processes: int) -> Execution:
+        placed = with_engine(
+            job, replace(execution, processes=processes, threads=min(cores // processes, TORCH_THREADS))
+        )
+        usable = estimate.fused_threads(job.config, placed, job.workload) if placed.engine == "fused" else 1
+        return replace(placed, threads=min(cores // processes, max(usable, TORCH_THREADS)))
+
+    best = with_threads(1)
+    if execution.jobs == 1 and best.engine != "fused":  # torch's own operations may have all cores
+        best = with_engine(job, execution)
     for processes in range(2, min(cores, job.config.workers) + 1) if job.can_be_spread else ():
         if job.config.workers % processes == 0:
-            threads = min(cores // processes, FUSED_THREADS)
-            spread = with_engine(job, replace(execution, processes=processes, threads=threads))
+            spread = with_threads(processes)
             if job.memory(spread) <= memory and WORTHWHILE * job.seconds(spread) < job.seconds(best):
                 best = spread
     return best

@@ -13,11 +13,13 @@ from torch import Tensor, nn
 from aldsgd.network.world import World
 from aldsgd.records.store import RunStore
 from aldsgd.support.errors import ConfigError
-from aldsgd.training.fused_check import without_advice
+from aldsgd.training.engine_choice import count_operations
 from aldsgd.training.gradients import batch_of
+from aldsgd.workers.engines import obstacle_to
 from aldsgd.workers.evaluation import STATISTICS_BATCH
 from aldsgd.workers.fused.compiler import load_library
-from aldsgd.workers.fused.trial import require_support, run_trial
+from aldsgd.workers.fused.trial import run_trial
+from aldsgd.workers.long_runs import OPERATIONS_PER_SECOND
 from aldsgd.workers.virtual_workers import forked, initial_model
 from experiments.running import estimate
 from experiments.running.configuration import RunConfig
@@ -26,8 +28,6 @@ from experiments.running.options import Execution
 from experiments.running.placement import Job, place
 from experiments.running.samples import dataset, samples_key, samples_of
 
-#: The rate at which one core trains the paper's network with plain PyTorch, in operations per millisecond.
-OPERATIONS_PER_MS = 4e7
 #: The memory of Python with torch loaded.
 TORCH_BYTES = 0.8e9
 #: A worker keeps about so many copies of its parameters: gradient, optimizer state, method state and messages.
@@ -77,8 +77,6 @@ def _example(config: RunConfig, execution: Execution) -> Iterator[tuple[nn.Modul
 
 def measure_workload(config: RunConfig, execution: Execution) -> Workload:
     """Count the operations and the activations of a forward pass."""
-    from torch.utils.flop_counter import FlopCounterMode
-
     sizes = [0]
 
     def note_size(_layer: nn.Module, _inputs: object, output: object) -> None:
@@ -92,9 +90,8 @@ def measure_workload(config: RunConfig, execution: Execution) -> Workload:
         for layer in model.modules():
             if not any(layer.children()):
                 layer.register_forward_hook(note_size)
-        with FlopCounterMode(display=False) as counter:
-            model(inputs)
-        counted_ms = counter.get_total_flops() / len(inputs) / estimate.FORWARD / OPERATIONS_PER_MS
+        generator = torch.get_rng_state()
+        counted_ms = 1000 * count_operations(model, inputs) / OPERATIONS_PER_SECOND
         # Training keeps every activation of a batch. Evaluation keeps a few, of a larger batch.
         activations = (config.batch * sum(sizes) + 4 * STATISTICS_BATCH * max(sizes)) / len(inputs)
         known, scale = estimate.tabulated_workload(config), 2 if config.precision == "float64" else 1
@@ -104,36 +101,31 @@ def measure_workload(config: RunConfig, execution: Execution) -> Workload:
             fusable=known.fusable or (":" in config.model and convolutional and config.precision == "float32"),
             process_bytes=TORCH_BYTES + whole.train_inputs.nbytes + whole.test_inputs.nbytes + scale * activations,
             worker_bytes=scale * PARAMETER_COPIES * sum(parameter.nbytes for parameter in model.parameters()),
+            deterministic=torch.equal(generator, torch.get_rng_state()),
         )
     return Workload(samples=0, sample_ms=0.0)
 
 
 def _try_fused_engine(configs: Sequence[RunConfig], execution: Execution, world: World) -> set[tuple]:
-    """Return the kinds of run for which the engine fails on any machine, and warn once of each cause."""
-    causes: dict[tuple, str] = {}
+    """Return the kinds of run for which the engine fails on any machine. Those runs will report the cause."""
+    failed = set()
     for test in (_check_support, _check_trial):  # an unsupported model is reported before anything is compiled
-        for config in (config for config in configs if _kind(config) not in causes):
+        for config in (config for config in configs if _kind(config) not in failed):
             try:
                 world.together(partial(test, config, execution))
-            except ConfigError as error:
+            except ConfigError:
                 if execution.engine == "fused":
                     raise
-                causes[_kind(config)] = without_advice(error)
-    for cause in dict.fromkeys(causes.values()):
-        warnings.warn(f"using plain PyTorch: {cause}", stacklevel=2)
-    return set(causes)
+                failed.add(_kind(config))
+    return failed
 
 
 def _check_support(config: RunConfig, execution: Execution) -> None:
     if config.precision != "float32":
         raise ConfigError("the fused engine runs only in float32 on a CPU; leave out --engine")
-    with _example(config, execution) as (model, images):
-        try:
-            require_support(model, images)
-        except ConfigError as error:
-            raise ConfigError(f"in {config.model}, {without_advice(error)}; leave out --engine") from None
-        except (RuntimeError, ValueError):
-            raise ConfigError(f"{config.model} does not fit the inputs of {config.dataset}; change one") from None
+    with _example(config, execution) as (model, _):
+        if obstacle := obstacle_to("fused", model):
+            raise ConfigError(f"in {config.model}, the fused engine cannot run {obstacle}; leave out --engine")
 
 
 def _check_trial(config: RunConfig, execution: Execution) -> None:
@@ -142,5 +134,4 @@ def _check_trial(config: RunConfig, execution: Execution) -> None:
     if execution.engine == "fused":  # there is no fallback that a trial could choose
         load_library()
     else:
-        with _example(config, execution) as (model, images):
-            run_trial(model, images)
+        run_trial()

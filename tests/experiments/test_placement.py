@@ -9,6 +9,7 @@ from torch import nn
 from aldsgd.network.world import World
 from aldsgd.records.store import RunStore
 from aldsgd.support.errors import ConfigError
+from aldsgd.workers import long_runs
 from aldsgd.workers.fused import runner
 from baselines import discovery
 from experiments import run
@@ -30,21 +31,23 @@ def job_of(config, **fields):
     ("config", "runs", "cores", "gigabytes", "expected"),
     [
         (PAPER_CIFAR10, 1, 1, 64, (1, 1, "fused")),
-        (PAPER_CIFAR10, 1, 2, 64, (1, 2, "fused")),
-        (PAPER_CIFAR10, 1, 6, 64, (1, 4, "fused")),
-        (PAPER_CIFAR10, 1, 64, 64, (1, 8, "fused")),
-        (PAPER_CIFAR10, 2, 8, 64, (2, 4, "fused")),
+        (PAPER_CIFAR10, 1, 2, 64, (1, 1, "fused")),
+        (PAPER_CIFAR10, 1, 64, 64, (1, 1, "fused")),
+        (PAPER_CIFAR10, 2, 8, 64, (2, 1, "fused")),
         (PAPER_CIFAR10, 40, 8, 64, (8, 1, "fused")),
-        (PAPER_CIFAR10, 1, 8, 3, (1, 2, "fused")),
         (PAPER_CIFAR10, 40, 8, 3, (2, 1, "fused")),
         (PAPER_CIFAR10, 40, 2, 0, (1, 1, "fused")),
-        (PAPER_CIFAR10.but(model="wrn28_10"), 1, 2, 64, (1, 2, "auto")),
+        (PAPER_CIFAR10.but(model="wrn28_10"), 1, 2, 64, (1, 1, "fused")),
+        (PAPER_CIFAR10.but(precision="float64"), 1, 2, 64, (1, 2, "auto")),
+        (PAPER_CIFAR10.but(precision="float64"), 1, 6, 64, (1, 2, "auto")),
+        (PAPER_CIFAR10.but(precision="float64"), 1, 8, 3, (1, 2, "auto")),
         (PAPER_CIFAR10.but(virtual=True), 1, 2, 64, (1, 1, "fused")),
-        (MID, 1, 2, 64, (1, 2, "fused")),
+        (MID, 1, 2, 64, (1, 1, "fused")),
         (SMOKE, 4, 8, 64, (1, 1, "auto")),
     ],
 )
 def test_the_cores_are_shared_within_the_memory(config, runs, cores, gigabytes, expected, monkeypatch):
+    monkeypatch.delenv("OMP_NUM_THREADS", raising=False)
     monkeypatch.setattr(estimate, "cores", lambda: cores)
     monkeypatch.setattr(placement, "available_memory", lambda: gigabytes * 1e9)
     chosen = place([job_of(config.but(seed=seed)) for seed in range(runs)], Execution(all_cores=True))
@@ -82,7 +85,7 @@ def test_a_resumed_run_keeps_its_engine_unless_the_user_names_one(engine):
 def test_a_custom_model_is_judged_by_its_operations():
     counted = workloads.measure_workload(RunConfig(model=f"{__name__}:linear"), Execution())
     assert (counted.samples, counted.fusable) == (1438, False)
-    assert counted.sample_ms == pytest.approx(3 * 2 * 64 * 10 / workloads.OPERATIONS_PER_MS)
+    assert counted.sample_ms == pytest.approx(3 * 2 * 64 * 10 * 1000 / long_runs.OPERATIONS_PER_SECOND)
 
 
 def linear():
@@ -90,8 +93,8 @@ def linear():
 
 
 def test_an_unsupported_model_is_rejected_before_any_run(tmp_path):
-    configs = [RunConfig(model="cnn"), RunConfig(model="resnet_small_gn")]
-    with pytest.raises(ConfigError, match="in resnet_small_gn, the fused engine cannot run a GroupNorm"):
+    configs = [RunConfig(model="cnn"), RunConfig(model="mlp")]
+    with pytest.raises(ConfigError, match="in mlp, the fused engine cannot run a model without convolutions"):
         workloads.inspect_runs(configs, Execution(engine="fused", results=str(tmp_path)), World())
 
 
@@ -99,12 +102,12 @@ def test_an_unsupported_model_is_rejected_before_any_run(tmp_path):
 @pytest.mark.parametrize("cause", ["needs a C++ compiler", "differs from torch"])
 @pytest.mark.long
 def test_a_failing_engine_costs_one_line_and_gives_the_result_of_plain_pytorch(cause, tmp_path, monkeypatch):
-    monkeypatch.setattr(placement, "LONG_SECONDS", 0.0)
+    monkeypatch.setattr(long_runs, "SHORT_SECONDS", 0.0)
+    monkeypatch.setattr(long_runs, "FUSED_SECONDS", 0.0)
     if "compiler" in cause:
         monkeypatch.setenv("CXX", "no-such-compiler")
         monkeypatch.setenv("ALDSGD_CACHE", str(tmp_path))
     else:
-        monkeypatch.setattr(workloads, "run_trial", lambda *_: None)
         monkeypatch.setattr(runner, "TOLERANCE", 0.0)
     options = "--model cnn --epochs 1 --train-images 256 --results".split()
     ended = call(run, *options, tmp_path / "auto")
@@ -124,10 +127,11 @@ def test_a_failing_engine_costs_one_line_and_gives_the_result_of_plain_pytorch(c
         (Layout(2, 1), 0.5, 8, 8, (4, 2, 1)),
         (Layout(4, 2), 1e-9, 1, 8, (1, 4, 2)),
         (Layout(1, 1), 0.5, 1, 8, (1, 1, 1)),
-        (Layout(8, 1), 0.5, 1, 2, (1, 2, 1)),
+        (Layout(8, 1), 0.5, 1, 2, (1, 1, 2)),
     ],
 )
 def test_a_resumed_run_keeps_its_processes_and_threads_if_they_fit(layout, left, runs, cores, expected, monkeypatch):
+    monkeypatch.delenv("OMP_NUM_THREADS", raising=False)
     monkeypatch.setattr(estimate, "cores", lambda: cores)
     monkeypatch.setattr(placement, "available_memory", lambda: 64e9)
     jobs = [job_of(PAPER_CIFAR10, left=left, engine="fused", layout=layout)]

@@ -4,7 +4,6 @@ import inspect
 import io
 import json
 import re
-import warnings
 
 import networkx as nx
 import numpy as np
@@ -465,23 +464,21 @@ def test_a_site_has_the_links_of_the_worker_of_its_name(form, tmp_path):
         Samples(method, data, Settings(split="column:a"))
 
 
-def test_sites_that_count_otherwise_than_workers_are_said(tmp_path):
+def test_sites_that_count_otherwise_than_workers_are_rejected(tmp_path):
     """S10 comes before S2."""
-    for written, said in (
-        ("S{}", r"rows of 'S1, S10, S11, S2, S3.*pad numbers with zeros"),
-        ("S{:02}", ""),
-        ("{}", ""),
-    ):
+
+    def sites_of_workers(written):
         rows = "".join(f"{written.format(i % 11 + 1)},{i % 4}.5,{i % 3}\n" for i in range(220))
         (tmp_path / "t.csv").write_text("site,a,y\n" + rows)
         data = load(f"table:{tmp_path / 't.csv'}")
-        with warnings.catch_warnings(record=True) as told:
-            warnings.simplefilter("always")
-            shards = Samples(DPSGD(ring(11)), data, Settings(split="column:site")).batches.shards
-        assert [bool(re.search(said, str(each.message))) for each in told] == [True] * bool(said)
+        shards = Samples(DPSGD(ring(11)), data, Settings(split="column:site")).batches.shards
         codes, values = data.table.groups(data.train_inputs.numpy(), "site")
-        own = [values[codes[shard[0]]] for shard in shards]
-        assert (own == [written.format(i + 1) for i in range(11)]) != bool(said)
+        return [values[codes[shard[0]]] for shard in shards]
+
+    for written in ("S{:02}", "{}"):
+        assert sites_of_workers(written) == [written.format(i + 1) for i in range(11)]
+    with pytest.raises(ConfigError, match="S1, S10, S11, S2, S3.*pad the numbers with zeros"):
+        sites_of_workers("S{}")
 
 
 @pytest.mark.parametrize("off", [{"status": "down"}, {"enabled": False}])

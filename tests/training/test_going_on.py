@@ -7,7 +7,7 @@ import pytest
 import torch
 from torch import nn
 
-from aldsgd import DPSGD, Data, Settings
+from aldsgd import DPSGD, ConfigError, Data, Settings
 from aldsgd.graphs import line
 from aldsgd.network.clocks import Clock
 from aldsgd.records.store import RunStore
@@ -149,7 +149,9 @@ def test_what_a_run_that_goes_on_would_lack_is_told_of(tmp_path):
     assert len(told) == 1
     trainer = trainer_for(DPSGD(line(2)), Centred, DATA, settings)
     with pytest.warns(UserWarning, match="checkpoints do not hold centre, which the model or the loss changes"):
-        trainer.run(checkpoints=tmp_path / "model")
+        trainer.run(checkpoints=tmp_path / "model", checkpoint_every=1)
+    with pytest.raises(ConfigError, match="cannot resume .* checkpoints do not hold centre"):
+        trainer_for(DPSGD(line(2)), Centred, DATA, settings).run(checkpoints=tmp_path / "model")
 
 
 class Plain(torch.optim.Optimizer):

@@ -412,15 +412,14 @@ def test_a_seed_fixes_all_that_a_method_draws_also_where_it_goes_on(draw, tmp_pa
     assert torch.equal(whole, run(checkpoints=tmp_path, checkpoint_every=1))
 
 
-def test_a_second_gradient_that_no_step_counts_is_told_of():
+def test_a_second_gradient_that_no_step_declares_is_counted():
     class Again(DPSGD):
         def update(self, step, state, gradients, local):
             local(local.again())
             yield from step.after
 
-    with pytest.warns(UserWarning, match="Again takes a second gradient in a step") as said:
-        train(Again(line(2)), lambda: nn.Linear(4, 3), DATA, epochs=2, batch=8)
-    assert len(said) == 1
+    twice, once = (train(kind(line(2)), lambda: nn.Linear(4, 3), DATA, epochs=2, batch=8) for kind in (Again, DPSGD))
+    assert twice.final["modelled_compute_s"] == pytest.approx(2 * once.final["modelled_compute_s"])
 
 
 def test_asynchronous_workers_that_stand_still_are_told_of():
@@ -461,13 +460,13 @@ def test_who_acts_and_what_travels_are_given_as_sequences_of_any_kind():
     assert listed == Step(after=Exchange(AllReduce(4), payload="x"), acting=(0, 2)) and hash(listed)
 
 
-def test_a_momentum_that_a_method_passes_over_is_told_of():
+def test_a_momentum_that_a_method_passes_over_is_rejected():
     class ByHand(DPSGD):
         def update(self, step, state, gradients, local):
             state.x.sub_(local.lr * gradients)
             yield from step.after
 
-    with pytest.warns(UserWarning, match="ByHand updates the workers without the local optimizer"):
+    with pytest.raises(ConfigError, match="ByHand updates the workers without the local optimizer"):
         train(ByHand(line(2)), lambda: nn.Linear(4, 3), DATA, epochs=1, momentum=0.9)
     with warnings.catch_warnings():
         warnings.simplefilter("error")

@@ -198,7 +198,7 @@ def test_what_a_builder_draws_is_one_for_all_workers(recwarn):
     result = train(DPSGD(pair), partial(Fourier, hidden), DATA, epochs=3, lr=0.1, seed=1)
     found = (result.averaged_model()(X).argmax(1) == Y).double().mean().item()
     assert found == result.final["averaged_accuracy"] and not recwarn
-    with pytest.warns(UserWarning, match="differ by more than parameters and buffers"):
+    with pytest.raises(ConfigError, match="differ by more than parameters and buffers"):
         train(DPSGD(pair), partial(Fourier, attribute), DATA, epochs=1)
 
 
@@ -217,8 +217,31 @@ def test_a_model_that_trains_otherwise_is_told_of():
         train(Single(2), Late, DATA)
     with pytest.raises(ConfigError, match="data is a tuple; make it by load"):
         train(Single(2), "mlp", (X, Y))
-    with pytest.warns(UserWarning, match="in double precision, and trains in single"):
-        train(Single(2), lambda: nn.Linear(4, 2).double(), DATA, epochs=1)
+
+
+def test_a_model_in_float64_keeps_its_precision():
+    def build():
+        return nn.Linear(4, 2).double()
+
+    kept, asked = (train(Single(2), build, DATA, epochs=1, **more) for more in ({}, {"precision": "float64"}))
+    assert kept.workers.rows.dtype == torch.float64 and torch.equal(kept.workers.rows, asked.workers.rows)
+    with pytest.raises(ConfigError, match="in float64, and the precision is float32"):
+        train(Single(2), build, DATA, precision="float32")
+
+
+@pytest.mark.parametrize("name", ["input", "target"])
+def test_values_that_float32_would_wipe_out_are_rejected(name):
+    def run(column, **settings):
+        x = torch.stack([X[:, 0].double(), column], dim=1)
+        pair = (x, X[:, :2]) if name == "input" else (X[:, :2], x)
+        train(Single(1), lambda: nn.Linear(2, 2), Data.from_arrays(*pair, *pair), epochs=1, lr=0.0, **settings)
+
+    steps = torch.arange(len(X), dtype=torch.float64)
+    with pytest.raises(ConfigError, match=f"{name} 1 .* float32 cannot resolve"):
+        run(1.7e9 + steps % 40)
+    run(1.7e9 + steps % 40, precision="float64")
+    for harmless in (1.7e9 + 3600 * steps, 2**23 + steps % 2, 0.1 * (steps + 1) / (steps + 1)):
+        run(harmless)
 
 
 def test_a_pretrained_part_in_evaluation_mode_is_told_of(recwarn):
@@ -289,7 +312,7 @@ def test_a_loss_may_want_others_than_the_metrics():
     with pytest.warns(UserWarning, match="r2 and rmse compare the raw outputs with the targets"):
         train(Single(1), lambda: nn.Linear(4, 3), data, loss=nn.BCEWithLogitsLoss(), epochs=1)
     share = nn.Parameter(torch.zeros(()))
-    with pytest.warns(UserWarning, match="the loss has parameters of its own"):
+    with pytest.raises(ConfigError, match="the loss has parameters of its own"):
         train(Single(1), lambda: nn.Linear(4, 2), DATA, loss=lambda o, t: F.cross_entropy(o, t) + share, epochs=1)
 
 

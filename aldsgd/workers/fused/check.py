@@ -1,17 +1,19 @@
-"""Compare one training step of the fused engine with torch in float64.
+"""Compare the forward and backward pass of a stretch with torch in float64.
 
 Rounding can move the input of a ReLU across zero, which changes the gradients of a deep network by a few percent in any
 float32 implementation. A tolerance that allows for this would hide real errors. So the reference lets through exactly
 the values that the engine's ReLUs let through, and the activations are compared as well, which catches a wrong choice.
 """
 
+import copy
 from typing import Any
 
 import torch
 from torch import Tensor, fx, nn
 
-from aldsgd.workers.fused.structure import Structure
-from aldsgd.workers.fused.trunk import TrainingTrunk
+from aldsgd.support.streams import FIXED_SEED, torch_seed
+from aldsgd.workers.fused.structure import Stretch
+from aldsgd.workers.fused.trunk import TrainingTrunk, pack_parameters
 
 
 def relative_error(actual: Tensor, expected: Tensor, *, floor: float = 1e-6) -> float:
@@ -27,84 +29,93 @@ def _to_float64(tensor: Tensor) -> Tensor:
     return tensor.double() if tensor.is_floating_point() else tensor
 
 
-class Reference(fx.Interpreter):
-    """Runs the traced trunk of a model with torch, and records how far the engine's activations are from it."""
+class InTorch(fx.Interpreter):
+    """Runs the nodes of a stretch with torch, on the layers of ``model``."""
 
-    def __init__(self, model: nn.Module, structure: Structure, trunk: TrainingTrunk):
-        super().__init__(model, graph=structure.graph)
-        self.structure = structure
-        self.trunk = trunk
-        self.unit_ending_at = {unit.output: index for index, unit in enumerate(structure.units)}
+    def __init__(self, model: nn.Module, stretch: Stretch):
+        super().__init__(model, graph=stretch.input.graph)
+        self.stretch = stretch
+
+    def compute(self, x: Tensor) -> Tensor:
+        """Return the output of the stretch."""
+        self.env = {self.stretch.input: x}
+        for node in self.stretch.nodes:
+            self.env[node] = self.run_node(node)
+            for finished in self.user_to_last_uses.get(node, ()):
+                del self.env[finished]
+        return torch.as_tensor(self.env.pop(node))
+
+
+class Reference(InTorch):
+    """Runs a stretch on float64 copies of its layers, and records how far the engine's activations are from it."""
+
+    def __init__(self, model: nn.Module, stretch: Stretch, activations: dict[int, Tensor]):
+        super().__init__(model, stretch)
+        names = [str(node.target) for node in stretch.nodes if node.op == "call_module"]
+        self.layers = {name: _copy_of(model.get_submodule(name)).double() for name in names}
+        self.actual = {unit.output: (unit, activations[index]) for index, unit in enumerate(stretch.units)}
         self.errors: dict[str, float] = {}
 
-    def compute_features(self, images: Tensor) -> Tensor:
-        """Return the output of the pooling."""
-        first, *nodes = self.graph.nodes
-        self.env = {first: images}
-        last = self.structure.units[-1].output
-        # Keeping all activations in float64 would set the peak memory of a run. Rounding the saved ones costs 1e-7.
-        with torch.autograd.graph.saved_tensors_hooks(_to_float32, _to_float64):
-            for node in nodes[: nodes.index(last) + 1]:
-                self.env[node] = self.run_node(node)
-                for finished in self.user_to_last_uses.get(node, ()):
-                    del self.env[finished]
-        return torch.as_tensor(self.env[last]).mean((2, 3), keepdim=True)
+    def fetch_attr(self, target: str) -> nn.Module:
+        return self.layers[target]
 
     def run_node(self, n: fx.Node) -> Any:
-        if n not in self.unit_ending_at:
+        if n not in self.actual:
             return super().run_node(n)
-        index = self.unit_ending_at[n]
-        unit, actual = self.structure.units[index], self.trunk.output(index)
+        unit, actual = self.actual[n]
         if unit.relu:
             before_relu = torch.as_tensor(self.env[n.all_input_nodes[0]])
             expected, passed_on = before_relu.detach().relu(), before_relu * (actual > 0)
         else:
             expected = passed_on = super().run_node(n)
-        self.errors[f"the activations after {unit.norm}"] = relative_error(actual, expected)
+        self.errors[f"the activations after {unit.norm or unit.conv}"] = relative_error(actual, expected)
         return passed_on
 
 
-def measure_errors(
-    structure: Structure,
-    trunk: TrainingTrunk,
-    *,
-    model: nn.Module,
-    reference_model: nn.Module,
-    images: Tensor,
-    features: Tensor,
-    feature_gradient: Tensor,
-) -> dict[str, float]:
-    """Return the relative error of everything that the engine computed in its last step.
+def _copy_of(layer: nn.Module) -> Any:
+    """Return a layer with tensors of its own. Its tensors are views, so a plain deep copy copies all workers."""
+    copies: dict[int, Any] = {id(buffer): buffer.clone() for buffer in layer.buffers()}
+    for parameter in layer.parameters():
+        copies[id(parameter)] = nn.Parameter(parameter.detach().clone())
+        copies[id(parameter)].grad = torch.zeros_like(parameter)
+    return copy.deepcopy(layer, copies)
 
-    Args:
-        structure: The structure of the model.
-        trunk: The trunk that ran the step.
-        model: The model after the step, with its gradients and running statistics.
-        reference_model: A float64 copy of the model from before the step. It is changed.
-        images: The batch of the step.
-        features: What the engine's forward pass returned.
-        feature_gradient: What the engine's backward pass was given.
 
-    Returns:
-        The error of each quantity by a description of it. Nothing if the model has diverged, since the reference is
-        then not finite either.
+def measure_errors(model: nn.Module, stretch: Stretch, trunk: TrainingTrunk, x: Tensor) -> dict[str, float]:
+    """Return the relative error of everything that ``trunk`` computes from the input ``x``. The model is not changed.
+
+    The result is empty if the model has diverged, since the reference is then not finite either.
     """
-    reference_model.zero_grad()
-    reference = Reference(reference_model, structure, trunk)
-    expected_features = reference.compute_features(images.double())
-    expected_features.backward(feature_gradient.double())
-    gradients = {name: p.grad for name, p in reference_model.named_parameters() if p.grad is not None}
-    total_norm = float(torch.cat([gradient.flatten() for gradient in gradients.values()]).norm())
-    if not (expected_features.isfinite().all() and total_norm < torch.finfo(torch.float32).max):
-        return {}
+    layers = {name: _copy_of(model.get_submodule(name)) for u in stretch.units for name in (u.conv, u.norm) if name}
+    parameters = pack_parameters([(layers[unit.conv], layers.get(unit.norm)) for unit in stretch.units])
+    output = trunk.forward(parameters, x.detach())
+    generator = torch.Generator().manual_seed(torch_seed("fixed choice", FIXED_SEED))
+    gradient = torch.randn(output.shape, dtype=output.dtype, generator=generator)
+    input_gradient = trunk.backward(parameters, output, gradient)
 
-    errors = reference.errors | {"the pooled features": relative_error(features, expected_features)}
-    for name, expected in gradients.items():
-        actual = model.get_parameter(name).grad
-        assert actual is not None
+    reference = Reference(model, stretch, trunk.activations | {len(stretch.units) - 1: output})
+    exact_input = x.detach().double().requires_grad_(x.requires_grad)
+    # Keeping all activations in float64 would set the peak memory of a run. Rounding the saved ones costs 1e-7.
+    with torch.autograd.graph.saved_tensors_hooks(_to_float32, _to_float64):
+        exact_output = reference.compute(exact_input)
+    exact_output.backward(gradient.double())
+
+    gradients: dict[str, tuple[Any, Any]] = {
+        f"{name}.{key}": (layer.get_parameter(key).grad, exact.grad)
+        for name, layer in layers.items()
+        for key, exact in reference.layers[name].named_parameters()
+    }
+    total_norm = float(torch.stack([expected.norm() for _, expected in gradients.values()]).norm())
+    if not (exact_output.isfinite().all() and total_norm < torch.finfo(torch.float32).max):
+        return {}
+    errors = reference.errors
+    for name, (actual, expected) in gradients.items():
         # Some gradients are exactly zero in theory, so errors are also measured against the whole gradient.
         errors[f"the gradient of {name}"] = relative_error(actual, expected, floor=0.01 * total_norm + 1e-30)
-    for unit in structure.units:
-        for name in (f"{unit.norm}.running_mean", f"{unit.norm}.running_var"):
-            errors[name] = relative_error(model.get_buffer(name), reference_model.get_buffer(name), floor=1e-3)
+    if input_gradient is not None and exact_input.grad is not None:
+        errors[f"the gradient before {stretch.units[0].conv}"] = relative_error(input_gradient, exact_input.grad)
+    for name in (unit.norm for unit in stretch.units if unit.norm):
+        for key in ("running_mean", "running_var"):
+            actual, expected = layers[name].get_buffer(key), reference.layers[name].get_buffer(key)
+            errors[f"{name}.{key}"] = relative_error(actual, expected, floor=1e-3)
     return errors
