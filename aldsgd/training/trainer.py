@@ -451,7 +451,7 @@ class Trainer:
         self.workers.part()
         for module in self.workers.modules:
             in_units(module, about)
-        return Result(rows, self.workers, self.build, average, about)
+        return Result(rows, self.workers, self.build, average, about, trainer=self)
 
     def describe_position(self, epoch: int, mid_epoch: MidEpoch | None = None) -> str:
         """Return in words how far a run is that has completed ``epoch`` epochs and maybe a part of the next."""

@@ -94,7 +94,7 @@ class LocalRule:
                 self.decay = 0.0  # it says by itself how much it decays
             #: ``state_dict`` of an optimizer after its first steps: what there is to keep of each worker's.
             self.kept = self._beside().optimizer.state_dict()
-        except MemoryError:
+        except (MemoryError, OSError):
             raise
         except Exception as error:
             raise ConfigError(f"the optimizer or schedule cannot be used ({one_line(error)})") from None
