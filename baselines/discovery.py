@@ -6,14 +6,14 @@ import inspect
 import pkgutil
 import sys
 import traceback
-from collections.abc import Collection, Mapping
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, MutableMapping
 from contextlib import contextmanager, suppress
 from dataclasses import replace
-from functools import cache, reduce
+from functools import cache, cached_property, reduce
 from importlib import import_module
 from operator import attrgetter, or_
 from pathlib import Path
-from typing import Annotated, Any, get_args
+from typing import Annotated, Any, TypeVar, get_args
 
 from aldsgd.graphs.schedules import KINDS
 from aldsgd.method.algorithm import Wrapper
@@ -27,32 +27,83 @@ from aldsgd.support.shared_names import SHARED_PACKAGES, find_users_module, is_o
 
 from .dpsgd import Weights
 
+T = TypeVar("T")
+
 
 def entries_of(module: str) -> list[Method]:
     """The entries that stand in a module."""
     return [entry for entry in vars(import_module(module)).values() if isinstance(entry, Method)]
 
 
-# Not walk_packages, which would import every helper script of a package that a user has put here.
-_MODULES = [
-    *pkgutil.iter_modules([str(baselines_folder())], "aldsgd.baselines."),
-    *pkgutil.iter_modules([str(baselines_folder() / "related")], "aldsgd.baselines.related."),
-]
-_FILES = [found.name for found in _MODULES if found.name != __name__]
-_WITH_ENTRIES = ("aldsgd.al_dsgd_variants", *_FILES)
-_FOUND = [entry for module in _WITH_ENTRIES for entry in entries_of(module)]
-METHODS: dict[str, Method] = {entry.name: entry for entry in sorted(_FOUND, key=attrgetter("place", "name"))}
-#: Names of the methods that AL-DSGD can wrap.
-CORES: tuple[str, ...] = tuple(name for name, entry in METHODS.items() if entry.core)
-#: Names of the methods that local steps and the like can wrap.
-INNER: tuple[str, ...] = tuple(name for name, entry in METHODS.items() if entry.core or entry.inner)
+def _modules_in(subfolder: str) -> list[str]:
+    # Not walk_packages, which would import every helper script of a package that a user has put here.
+    package = f"aldsgd.baselines.{subfolder}".rstrip(".")
+    found = pkgutil.iter_modules([str(baselines_folder() / subfolder)], f"{package}.")
+    return [module.name for module in found if module.name != __name__]
+
+
+def _methods_of(modules: Iterable[str]) -> dict[str, Method]:
+    entries = (entry for module in modules for entry in entries_of(module))
+    return {entry.name: entry for entry in sorted(entries, key=attrgetter("place", "name"))}
+
+
+def _variants_of(methods: Mapping[str, Method]) -> dict[str, Variant]:
+    return reduce(or_, (entry.named() for entry in methods.values()))
+
+
+class Catalogue(MutableMapping[str, T]):
+    """A dictionary that has the entries of the paper's methods at once, and imports the others when they are needed."""
+
+    def __init__(self, of_paper: dict[str, T], load_all: Callable[[], dict[str, T]]) -> None:
+        self.of_paper, self._load_all = of_paper, load_all
+
+    @cached_property
+    def _all(self) -> dict[str, T]:
+        return self._load_all()
+
+    def __getitem__(self, name: str) -> T:
+        return self.of_paper[name] if name in self.of_paper else self._all[name]
+
+    def __setitem__(self, name: str, value: T) -> None:
+        self._all[name] = value
+
+    def __delitem__(self, name: str) -> None:
+        del self._all[name]
+
+    def __iter__(self) -> Iterator[str]:
+        return iter(self._all)
+
+    def __len__(self) -> int:
+        return len(self._all)
+
+
+_OF_PAPER = ["aldsgd.al_dsgd_variants", *_modules_in("")]
+_RELATED = _modules_in("related")
+#: Name -> entry of every built-in method.
+METHODS = Catalogue(_methods_of(_OF_PAPER), lambda: _methods_of(_OF_PAPER + _RELATED))
 #: Label -> variant of every method, in the order in which tables and legends show them.
-VARIANTS: dict[str, Variant] = reduce(or_, (entry.named() for entry in METHODS.values()))
+VARIANTS = Catalogue(_variants_of(METHODS.of_paper), lambda: _variants_of(METHODS))
 # Colours for methods without one of their own. Each is far from the others and from those of the paper's methods.
 SPARE = ("#C4B000", "#7570B3", "#E7298A", "#66A61E", "#A50F15", "#A020F0", "#54278F", "#00441B")
 MARKERS = "o^sDvP*X<>hp"
 # Folders of code that is not the user's.
 OURS = [PACKAGE, baselines_folder(), folder() / "experiments", Path(importlib.__file__).parent]
+
+
+def __getattr__(name: str) -> tuple[str, ...]:
+    """``CORES`` names the methods that AL-DSGD can wrap, and ``INNER`` those that local steps and the like can."""
+    if name not in ("CORES", "INNER"):
+        raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
+    return tuple(_wrappable(METHODS, "core" if name == "CORES" else "inner"))
+
+
+def _wrappable(methods: Mapping[str, Method], option: str) -> list[str]:
+    return [name for name, entry in methods.items() if entry.core or option == "inner" and entry.inner]
+
+
+def options_of(methods: Mapping[str, Method]) -> set[str]:
+    """Return the names of all options of these methods."""
+    return {name for entry in methods.values() for name in entry.defaults}
 
 
 def method(name: str) -> Method:
@@ -88,23 +139,26 @@ def nested_methods(entry: Method, options: Mapping[str, Any], graph: str | None)
         given = {**({} if str(graph).partition(":")[0] in KINDS else chosen.inside()), **options}
         found.append((entry, chosen))
         entry = None
-        for name, known in (("inner", INNER), ("core", CORES)):
+        for name in ("inner", "core"):
             if (wrapped := getattr(chosen, name, None)) is not None:
-                checked_choice(name, wrapped, known)
+                if wrapped not in _wrappable(METHODS.of_paper, name):
+                    checked_choice(name, wrapped, _wrappable(METHODS, name))
                 entry = method(wrapped)
     return found
 
 
+def _module_with(name: str) -> str:
+    return next(module for module in _OF_PAPER + _RELATED if METHODS[name] in entries_of(module))
+
+
 def module_of(name: str) -> str:
     """The module that explains a method: that of its entry, or ``aldsgd.al_dsgd`` for the paper's method."""
-    modules = (module.removeprefix("aldsgd.") for module in _FILES if METHODS[name] in entries_of(module))
-    return next(modules, "aldsgd.al_dsgd")
+    return "aldsgd.al_dsgd" if name == "aldsgd" else _module_with(name).removeprefix("aldsgd.")
 
 
 def file_of(name: str) -> Path:
     """Return the file that holds the entry of a built-in method."""
-    module = next(module for module in _WITH_ENTRIES if METHODS[name] in entries_of(module))
-    return Path(inspect.getfile(sys.modules[module])).resolve()
+    return Path(inspect.getfile(sys.modules[_module_with(name)])).resolve()
 
 
 def imported(name: str):
@@ -214,43 +268,45 @@ def _label_from_name(name: str) -> str:
 def variant_of(record: Mapping) -> str:
     """The label of the most specific variant whose fields all hold in a recorded configuration, else the method's own;
     behind it what makes other variants and holds as well, on whichever core: "AL-DSGD, three graphs, second draw"."""
-    if record.get("method") not in METHODS:  # a user's own, which may change
+    name = record.get("method")
+    if name not in METHODS:  # a user's own, which may change
         return _variant_of(record)
-    told = len(VARIANTS), repr([*map(record.get, _telling(len(VARIANTS)))])  # as text, since a list has no hash
+    told = repr([*map(record.get, _telling(name))])  # as text, since a list has no hash
     if told not in _LABELS:
         _LABELS[told] = _variant_of(record)
     return _LABELS[told]
 
 
 #: What tells a variant -> its label: tables ask for the same few thousands of times.
-_LABELS: dict[tuple[int, str], str] = {}
+_LABELS: dict[str, str] = {}
 
 
 @cache
-def _telling(variants: int) -> tuple[str, ...]:
-    """The fields that the label of a recorded configuration follows from, as long as there are so many variants."""
-    return tuple(dict.fromkeys(["method", "core", *(name for found in VARIANTS.values() for name in found.changes)]))
+def _telling(name: str) -> tuple[str, ...]:
+    """The fields that the label of a run of this method follows from."""
+    return ("method", "core", *{field for variant in METHODS[name].named().values() for field in variant.changes})
 
 
 def _variant_of(record: Mapping) -> str:
-    own, core = _recorded(record), METHODS.get(record.get("core"))
+    own, core = _recorded(record), record.get("core") and METHODS.get(record["core"])
+    variants = own.named() if own else {}
 
     def holding(*apart: str) -> list[str]:
         """Labels of the variants whose fields, but for those ``apart``, all hold; the most specific first."""
         held = [
             (len(variant.changes), label)
-            for label, variant in VARIANTS.items()
+            for label, variant in variants.items()
             if all(record.get(name) == value for name, value in variant.changes.items() if name not in apart)
         ]
         return [label for _, label in sorted(held, reverse=True)]
 
     if fitting := holding():
-        found, told = fitting[0], dict(VARIANTS[fitting[0]].changes)
+        found, told = fitting[0], dict(variants[fitting[0]].changes)
     else:
         found, told = own.label if own else _label_from_name(str(record.get("method"))), {}
         found += f" on {core.label}" if own and core else ""
     for label in holding("core"):
-        made = {name: value for name, value in VARIANTS[label].changes.items() if name not in ("method", "core")}
+        made = {name: value for name, value in variants[label].changes.items() if name not in ("method", "core")}
         if not made.items() <= told.items():
             found, told = f"{found}, {label.partition(', ')[2] or label}", told | made
     return found
@@ -259,9 +315,11 @@ def _variant_of(record: Mapping) -> str:
 def method_fields(record: Mapping) -> set[str]:
     """Fields of a record that belong to its method: runs that agree on all others were made under one condition."""
     known = {"method", "method_source", "edits", "graphs", "graph_order", "disconnected", "virtual"}
-    for entry in (*METHODS.values(), _recorded(record)):
-        known |= set(entry.defaults) if entry else set()
-    return known
+    # A record has the options of the paper's methods in any case, and those of the methods that it names.
+    methods = METHODS.of_paper
+    if any(record.get(field) not in (None, *methods) for field in ("method", "core", "inner")):
+        methods = dict(METHODS)
+    return known.union(options_of(methods), own.defaults if (own := _recorded(record)) else ())
 
 
 def look(label: str) -> Look:

@@ -2,7 +2,7 @@
 
 import hashlib
 import os
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Iterable, Mapping
 from dataclasses import asdict, dataclass, field, fields, replace
 from functools import lru_cache, partial, wraps
 from itertools import chain
@@ -100,7 +100,10 @@ class RunConfig(TrainingOptions):
     )
     disconnected: bool = option(False, "allow disconnected graphs, on which the workers cannot reach consensus")
     method: str = option(
-        "aldsgd", "training method: a built-in one, or your class as module:Class", tuple(registry.METHODS), more=True
+        "aldsgd",
+        "training method: a built-in one, or your class as module:Class",
+        "aldsgd.baselines.discovery:METHODS",
+        more=True,
     )
     init: str | None = option(None, "file of a saved model from which all workers start")
     freeze: tuple[str, ...] = option((), "do not train the parameters whose names start with these prefixes")
@@ -142,13 +145,13 @@ class RunConfig(TrainingOptions):
         if name not in ALWAYS:
             raise AttributeError(f"a run has no {name!r}")
         inside = (getattr(chosen, name) for _, chosen in self.parts if hasattr(chosen, name))
-        defaults = (entry.defaults[name] for entry in registry.METHODS.values() if name in entry.defaults)
+        defaults = (entry.defaults[name] for entry in registry.METHODS.of_paper.values() if name in entry.defaults)
         return next(chain(inside, defaults))
 
     def but(self, **changes) -> "RunConfig":
         """The same run with other fields or options of its method. Raises ConfigError for a name that is neither."""
         own = {name: changes.pop(name) for name in list(changes) if name in DEFAULTS}
-        if unknown := set(changes) - option_names(own.get("method", self.method)):
+        if unknown := _unknown_options(changes, own.get("method", self.method)):
             name, method = sorted(unknown)[0], own.get("method", self.method)
             known = ", ".join(registry.method(method).defaults) or "none"
             raise ConfigError(
@@ -384,7 +387,7 @@ def _by_option(made: Callable) -> Callable:
     def called(self, *values, options: Mapping[str, Any] | None = None, **named) -> None:
         own = {name: named.pop(name) for name in list(named) if name not in DEFAULTS}
         made(self, *values, **named, options={**(options or {}), **own})
-        if own and (unknown := set(own) - option_names(self.method)):
+        if own and (unknown := _unknown_options(own, self.method)):
             raise TypeError(f"{sorted(unknown)[0]!r} is neither a field of a run nor an option of method {self.method}")
 
     return called
@@ -400,12 +403,18 @@ def linked(config: RunConfig, link: str | None) -> RunConfig:
 
 NAMES = tuple(f.name for f in fields(RunConfig) if f.name not in ("options", "full_paths"))
 DEFAULTS = {f.name: f.default for f in fields(RunConfig) if f.name != "options"}
-OPTIONS = frozenset(name for entry in registry.METHODS.values() for name in entry.defaults)
+_PAPER_OPTIONS = registry.options_of(registry.METHODS.of_paper)
 
 
-def option_names(method: str) -> frozenset[str]:
+def option_names(method: str) -> set[str]:
     """Options of every known method, and of a user's own."""
-    return OPTIONS.union(registry.method(method).defaults)
+    return registry.options_of(registry.METHODS).union(registry.method(method).defaults)
+
+
+def _unknown_options(names: Iterable[str], method: str) -> set[str]:
+    """Return the names that are no option of any method. The related methods are imported only if that is unclear."""
+    others = set(names) - _PAPER_OPTIONS - registry.method(method).defaults.keys()
+    return others and others - option_names(method)
 
 
 def named_code(record: Mapping) -> dict[str, str]:

@@ -41,7 +41,7 @@ def relevant_edits(
 @cache
 def _files_of(methods: tuple[str, ...]) -> frozenset[str] | None:
     """Return the files of these methods and of the methods that they import, or None if they may use any."""
-    if not discovery.METHODS.keys() >= set(methods):
+    if not all(method in discovery.METHODS for method in methods):
         return None
     names = {
         Path(path).resolve(): name for name, path in source.project_files().items() if name.startswith(_METHOD_FILES)

@@ -129,7 +129,7 @@ MAIN = (
     "AL-DSGD on D-PSGD", "AL-DSGD, three graphs", "AL-DSGD on MATCHA",
 )  # fmt: skip
 #: What a comparison of all methods trains.
-EVERY = tuple(label for label, variant in VARIANTS.items() if variant.standard)
+EVERY = tuple(label for label, variant in VARIANTS.of_paper.items() if variant.standard)
 
 
 def every_method(base: RunConfig) -> list[Entry]:

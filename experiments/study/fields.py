@@ -5,19 +5,24 @@ from difflib import get_close_matches
 from typing import Any
 
 from aldsgd.support.errors import ConfigError
-from baselines.discovery import method_fields
-from experiments.running.configuration import NAMES, OPTIONS
+from baselines.discovery import METHODS, method_fields, options_of
+from experiments.running.configuration import NAMES
 
 Record = Mapping[str, Any]
 #: What describes a row of a table, beside the fields of its runs.
 ROW_FIELDS = ("label", "comparison", "variant", "family")
-STANDARD_FIELDS = frozenset({*ROW_FIELDS, *NAMES, *OPTIONS, "method_source", "model_source", "data_source"})
+STANDARD_FIELDS = frozenset({*ROW_FIELDS, *NAMES, "method_source", "model_source", "data_source"})
+STANDARD_FIELDS |= options_of(METHODS.of_paper)
 
 
 def check_field(name: str, records: Collection[Record]) -> None:
     """Raise ConfigError if ``name`` is neither a standard field nor an option of the methods in these records."""
     known = STANDARD_FIELDS.union(*records)
-    if records and name not in known and name not in (known := known.union(*map(method_fields, records))):
+    if (
+        records
+        and name not in known
+        and name not in (known := known.union(options_of(METHODS), *map(method_fields, records)))
+    ):
         similar = get_close_matches(name, known, 1)
         raise ConfigError(f"runs have no field {name!r}" + (f"; did you mean {similar[0]!r}?" if similar else ""))
 

@@ -302,7 +302,8 @@ class Results:
     def variants(self) -> list[str]:
         """The names of the methods: the built-in ones in the order of their registry, then the others."""
         names = dict.fromkeys(row.variant for row in self.recorded_rows)
-        return [name for name in VARIANTS if name in names] + [name for name in names if name not in VARIANTS]
+        known = VARIANTS.of_paper if names.keys() <= VARIANTS.of_paper.keys() else VARIANTS
+        return [name for name in known if name in names] + [name for name in names if name not in known]
 
     def field(self, name: str) -> list:
         """Return the distinct values of a recorded field. Raises ConfigError for a misspelled one."""
