@@ -217,15 +217,14 @@ def test_a_table_whose_name_has_a_comma(tmp_path):
         assert ended.code == 0, ended.err
 
 
-def test_a_run_of_a_version_that_read_a_table_in_another_way_stays_and_says_so(tmp_path):
+def test_a_run_of_a_version_that_read_a_table_in_another_way_stays_and_is_not_reused(tmp_path):
     table(tmp_path / "t.csv", y=np.linspace(-1, 1, 60))
     words = (*OPTIONS, "--model", "mlp", "--data", f"table:{tmp_path / 't.csv'}", "--results", tmp_path / "r")
     first = call(run, *words)
     [path] = (tmp_path / "r" / "runs").glob("*.json")
     path.write_text(re.sub(r'("data": ")[0-9a-f]{16}"', r'\g<1>0123456789abcdef"', path.read_text()))
     again = call(run, *words)
-    assert again.code == 0 and "differently" in again.err and "differently" not in first.err
-    assert again.out.splitlines()[-2] == first.out.splitlines()[-2]  # the last metric
+    assert first.code == 0 and again.refused and "differently" in again.err and path.exists()
 
 
 def test_other_files_are_another_run(tmp_path):
