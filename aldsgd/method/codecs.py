@@ -341,8 +341,7 @@ def largest(row: Tensor, count: int) -> Tensor:
     """Places (count,) of the entries that are largest in magnitude.
 
     On a CPU those of long rows are sought among the entries above a guessed quantile, block by block, sooner than by a
-    whole ``topk`` (``experiments.tools.bench.methods``), which is left where the guess was too high, for short rows,
-    and on a GPU.
+    whole ``topk``, which is left where the guess was too high, for short rows, and on a GPU.
     """
     if len(row) >= 2 * BLOCK and not row.is_cuda:
         expected = count * SAMPLE / len(row)

@@ -2,30 +2,32 @@
 measure."""
 
 import json
-from concurrent.futures import ThreadPoolExecutor
+from functools import partial
 from importlib.util import find_spec
 from pathlib import Path
-from types import SimpleNamespace
 
 import pandas as pd
 import pytest
 import torch
 
+from aldsgd import ALDSGD, Data, train
 from aldsgd.graphs import ring
 from aldsgd.support.errors import ConfigError
 from aldsgd.training.settings import Settings
 from aldsgd.workers import models
+from aldsgd.workers.virtual_workers import Workers
 from baselines.dpsgd import DPSGD
 from experiments.tools.bench import __main__ as bench
-from experiments.tools.bench import agreement, common, cpu, cpu_engines, gpu, methods, network, virtual
+from experiments.tools.bench import agreement, common, gpu, network, wide
 from experiments.tools.bench.common import Steps, plain_steps
+from experiments.tools.bench.plain import BATCH, DECAY, LR, PlainTraining
 from experiments.tools.bench.ranks import on_ranks
 from tests.helpers import launched
 from tests.helpers.calling import call, files
 
 pytestmark = pytest.mark.long
 
-ROW = {"what": "nothing", "value": 1.0, "reference": None, "unit": "ms", "ratio": None, "bar": None, "met": None}
+ROW = {"speedup": 1.0}
 
 
 @pytest.fixture
@@ -33,20 +35,13 @@ def measured(monkeypatch, tmp_path):
     """Benches that measure nothing, in a folder of their own; the list says which of them began to."""
     began = []
     monkeypatch.chdir(tmp_path)
-    for part in ("mixing", "scaling", "training"):
-        monkeypatch.setattr(cpu, part, lambda *_: began.append("cpu") or [])
-    monkeypatch.setattr(cpu, "memory", lambda: began.append("cpu") or [ROW])
-    monkeypatch.setattr(cpu_engines, "run", lambda _: None)
+    for part in ("train", "engines", "cores", "own_loop", "commands"):
+        monkeypatch.setattr(
+            wide, f"measure_{part}", lambda *_, part=part, **__: (began.append(part) or ROW for _ in "1")
+        )
     monkeypatch.setattr(network, "on_ranks", lambda *_: began.append("network") or [])
     monkeypatch.setattr(agreement, "measure", lambda name: began.append("agreement") or [])
     monkeypatch.setattr(gpu, "ceilings", lambda *_: began.append("gpu") or ({}, 1.0))
-    for part in ("training", "compression", "parts_of_topk"):
-        monkeypatch.setattr(methods, part, lambda _: began.append("methods") or [])
-    monkeypatch.setattr(methods, "wire", lambda: began.append("methods") or [ROW])
-    run = SimpleNamespace(stepper=SimpleNamespace(events=SimpleNamespace(versions=SimpleNamespace(used=1))))
-    monkeypatch.setattr(virtual, "trainer", lambda _: began.append("virtual") or run)
-    monkeypatch.setattr(virtual, "per_gradient", lambda *_: 1.0)
-    monkeypatch.setattr(virtual, "shares", lambda *_: {})
     return began
 
 
@@ -58,60 +53,51 @@ def measured(monkeypatch, tmp_path):
     (bench, ["--results", ""], "--results is empty"),
     (bench, ["--network", "--results", "file"], "cannot be written"),
     (bench, ["--quick", "--results", "/proc/nowhere"], "cannot be written"),
-    (bench, ["--results", "taken"], "cpu.csv is a folder"),
+    (bench, ["--results", "taken"], "speed.csv is a folder"),
     (gpu, ["--quick", "--workers", "0"], "must be 1 or more"),
     (gpu, ["--quick", "--batches", "2", "-1"], "must be 1 or more"),
     (gpu, ["--quick", "--results", "file"], "cannot be written"),
     (agreement, ["--results", "file"], "cannot be written"),
-    (virtual, ["--rounds", "0"], "0 must be 1 or more"),
-    (virtual, ["--rounds=-1"], "-1 must be 1 or more"),
+    (bench, ["--engines", "--data", "."], "leave out --data"),
 ])  # fmt: skip
 def test_bad_input_is_one_line_before_anything_is_measured(measured, script, arguments, message):
     Path("file").touch()
-    Path("taken/bench/cpu.csv").mkdir(parents=True)
+    Path("taken/bench/speed.csv").mkdir(parents=True)
     ended = call(script, *arguments)
     assert ended.refused and message in ended.err and measured == []
 
 
-@pytest.mark.parametrize("script, name, arguments, folder", [
-    (bench, "cpu", [], "results"), (bench, "cpu", ["--quick"], "my_results"),
-    (bench, "cpu", ["--quick", "--results", "mine"], "mine"),
-    (methods, "methods", [], "results"), (methods, "methods", ["--repeats", "1"], "my_results"),
-    (virtual, "virtual", ["--rounds", "5"], "results"), (virtual, "virtual", ["--rounds", "1"], "my_results"),
-    (virtual, "virtual", ["--rounds", "1", "--results", "mine"], "mine"),
-])  # fmt: skip
-def test_a_part_of_a_table_never_takes_the_place_of_the_whole_unasked(measured, script, name, arguments, folder):
-    ended = call(script, *arguments)
-    assert ended.code == 0 and set(measured) == {name} and f"{folder}/bench/{name}.csv" in ended.out
-    assert list(files(Path())) == [f"{folder}/bench/{name}.csv"]
+@pytest.mark.parametrize(
+    "arguments, parts, folder",
+    [
+        ([], ["train", "engines", "cores", "own_loop", "commands"], "my_results"),
+        (["--engines"], ["engines"], "my_results"),
+        (["--cores", "--results", "mine"], ["cores"], "mine"),
+    ],
+)
+def test_the_options_select_the_parts_and_the_folder(measured, arguments, parts, folder):
+    assert call(bench, *arguments).code == 0 and measured == parts
+    assert list(files(Path())) == [f"{folder}/bench/speed.csv"]
 
 
 @pytest.fixture
 def small(monkeypatch, tmp_path):
-    """Every bench with few numbers, small models and few workers, in a folder of its own."""
+    """Every bench with small models and few workers, in a folder of its own."""
     monkeypatch.chdir(tmp_path)
-    for part in (cpu, methods):
-        monkeypatch.setattr(part, "PARAMETERS", 1000)
     monkeypatch.setattr(common, "BATCH", 2)
-    monkeypatch.setattr(cpu, "RINGS", (4, 8))
-    monkeypatch.setattr(cpu_engines, "STEPS_PER_TIMING", {"cnn": 1})
-    monkeypatch.setattr(cpu_engines, "ENGINES", ("loop", "fused"))  # torch.compile takes a minute
-    large, build = {"resnet50_narrow": "mlp", "wrn28_10": "mlp"}, models.build
-    monkeypatch.setattr(models, "build", lambda name, *others, **more: build(large.get(name, name), *others, **more))
-    monkeypatch.setattr(cpu, "ProcessPoolExecutor", lambda count, **_: ThreadPoolExecutor(count))
-    trainer, ceilings = virtual.trainer, gpu.ceilings
+    tiny = wide.Case("cnn", (3, 8, 8), 2, 1)
+    cases = (tiny._replace(model="mlp"), tiny, wide.Case("gru", wide.TOKENS, 2, 1, large=True))
+    for name, value in {"EPOCHS": 8, "SHORT": cases[0], "PAPER": tiny, "TRAIN": cases, "TRAINER": [tiny]}.items():
+        monkeypatch.setattr(wide, name, value)
+    monkeypatch.setattr(wide, "on_ranks", lambda *_: {"ours": 1.0, "theirs": 1.0})  # tested below, in processes
+    monkeypatch.setattr(wide, "run_python", lambda *_: None)
+    ceilings = gpu.ceilings
     monkeypatch.setattr(gpu, "ceilings", lambda *given: ceilings(*given) and (dict.fromkeys(given[1], 1e9), 1e9))
-    monkeypatch.setattr(
-        virtual, "trainer", lambda config: trainer(config.but(model="logistic", workers=min(config.workers, 16)))
-    )
 
 
 @pytest.mark.parametrize("script, name, arguments, rows", [
-    (bench, "cpu", ["--repeats", "5"], 10),
-    (bench, "cpu_engines", ["--repeats", "5"], 2),
-    (methods, "methods", ["--repeats", "1"], 15),
+    (bench, "speed", [], 17),
     (agreement, "engines", ["--models", "logistic"], 3),
-    (virtual, "virtual", ["--rounds", "1"], 11),
     (gpu, "gpu_quick", ["--quick", "--repeats", "1", "--models", "mlp", "--workers", "2",
      "--precisions", "float32"], 7),
 ])  # fmt: skip
@@ -122,22 +108,20 @@ def test_every_part_measures(small, script, name, arguments, rows):
     assert len(measured) == rows and "note" not in measured.dropna(axis=1)
 
 
-#: The parts of the bench between processes, and that of averages in pairs, in small.
+#: The parts of the bench between processes, in small.
 PROCESSES = """
-import json, sys
+import json
 from pathlib import Path
 from aldsgd.network.world import join
-from experiments.tools.bench import common, network, peers
-from experiments.command import command
+from experiments.tools.bench import common, network, wide
 
 network.SIZES, network.MODELS, common.BATCH = {1000: 1.15}, {"logistic": "logistic"}, 2
 with join("cpu") as world:
     found = {"transfer": network.transfer(world, 1), "hosting": network.hosting(world, 1, 2)}
     found |= {ours.__name__: network.steps(world, 1, 2, ours) for ours in (network.ours, network.own_loop)}
+    assert min(wide.time_own_loop(world, "logistic", 1).values()) > 0
     if world.rank == 0:
         Path("found.json").write_text(json.dumps(found))
-sys.argv = ["peers", "--graphs", "2", "--results", "mine"]
-command(peers.main)
 """
 
 
@@ -145,13 +129,11 @@ def test_every_part_between_processes_measures(monkeypatch, tmp_path):
     done = launched.launch(tmp_path, PROCESSES, 2)
     assert done.returncode == 0, done.stderr
     monkeypatch.chdir(tmp_path)
-    assert len(pd.read_csv("mine/bench/peers.csv")) == 2
     found = json.loads(Path("found.json").read_text())
 
     def recorded(size, part, *arguments, **_):
         return found[(arguments[-1] if part is network.steps else part).__name__]
 
-    monkeypatch.setattr(cpu_engines, "run", lambda _: None)
     monkeypatch.setattr(network, "on_ranks", recorded)
     more = find_spec("decent_dp") is not None  # a row where it is installed
     for option, name, rows in (("--network", "network", 5 + more), ("--own-loop", "own_loop", 1 + more)):
@@ -190,3 +172,17 @@ def test_both_sides_of_a_bench_take_the_same_steps(momentum):
         theirs()
     flat = torch.stack([torch.cat([p.detach().reshape(-1) for p in own]) for own in made])
     assert torch.equal(ours.workers.parameters, flat)
+
+
+@pytest.mark.parametrize("vmap", [False, True])
+def test_the_plain_baseline_trains_the_models_of_the_library(vmap):
+    """Each shard is one batch, so that the order of the samples does not matter."""
+    draw = torch.Generator().manual_seed(0)
+    x, y = torch.randn(5 * BATCH, 1, 8, 8, generator=draw), torch.randint(10, (5 * BATCH,), generator=draw)
+    data = Data.from_arrays(x, y, x, y)
+    plain = PlainTraining(models.for_data("mlp", data), data, 5, bn_images=4, vmap=vmap)
+    run = partial(train, ALDSGD(DPSGD(ring(5))), "mlp", data, split=list(plain.shards), weight_decay=DECAY)
+    plain.rows[:-1] = Workers(models.for_data("mlp", data), range(5), 5).rows
+    for _ in range(3):
+        plain.epoch()
+    torch.testing.assert_close(plain.rows[:-1], run(epochs=3, lr=LR).workers.rows)

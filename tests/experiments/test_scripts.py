@@ -37,7 +37,6 @@ from experiments.shared import rates
 from experiments.shared.scales import resized
 from experiments.studies.extended import sparsity
 from experiments.studies.robustness import cifar10_short
-from experiments.tools.bench.common import place
 from tests.helpers import warm
 from tests.helpers.calling import SHORT, call, files
 
@@ -463,13 +462,6 @@ def test_a_bench_looks_at_its_folder_before_it_measures(tmp_path, name, words):
     blocked.write_text("in the way")
     ended = call(importlib.import_module(f"experiments.tools.bench.{name}"), *words, "--results", blocked)
     assert ended.refused and ended.out == "" and blocked.read_text() == "in the way", ended
-
-
-def test_a_bench_in_haste_never_takes_the_committed_place(tmp_path, monkeypatch):
-    monkeypatch.chdir(tmp_path)
-    assert place(None, "cpu.csv", part=True) == Path("my_results/bench/cpu.csv")
-    assert place(None, "cpu.csv", part=False) == Path("results/bench/cpu.csv")
-    assert place("mine", "cpu.csv", part=True) == Path("mine/bench/cpu.csv")
 
 
 def test_an_option_at_its_default_is_no_mistake():

@@ -43,7 +43,12 @@ def stored(commit, folder, part):
     "commit, method, complete, cut_off",
     [
         ("c09ce9dd", "sparseloco --tau 10", "not of each block", "'the largest of the model' there"),
-        ("3b9a5476", "diloco --tau 3 --inner qg --graph ring", "took the outer step before", "outer step 'before the method"),
+        (
+            "3b9a5476",
+            "diloco --tau 3 --inner qg --graph ring",
+            "took the outer step before",
+            "outer step 'before the method",
+        ),
     ],
 )
 def test_a_run_with_other_models_is_neither_counted_nor_gone_on_from(tmp_path, commit, method, complete, cut_off):

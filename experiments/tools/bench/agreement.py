@@ -19,7 +19,7 @@ Target: differences below 1e-9 in float64 and 1e-4 in float32, unless the networ
 errors.
 
 Cost: 10 minutes on one CPU core, mostly for WRN-28-10, and 5 GB of memory. Writes
-results/bench/engines.csv.
+bench/engines.csv.
 """
 
 from collections.abc import Iterator
@@ -126,9 +126,9 @@ def measure(name: str) -> list[dict]:
 def main(_session) -> None:
     p = Parser(description=__doc__)
     p.add_argument("--models", nargs="+", choices=SIZES, default=list(SIZES), help="networks to check (default: all)")
-    p.add_argument("--results", metavar="DIR", help="folder for the CSV (default: results; for a subset: my_results)")
+    p.add_argument("--results", metavar="DIR", help="folder for the CSV (default: my_results)")
     options = p.parse_args()
-    path, rows = place(options.results, "engines.csv", set(options.models) != set(SIZES)), []
+    path, rows = place(options.results, "engines.csv"), []
     for name in dict.fromkeys(options.models):
         for row in measure(name):
             print(

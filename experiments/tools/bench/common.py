@@ -142,15 +142,12 @@ def row(what: str, value: float, reference: float | None = None, bar: float | No
     }
 
 
-def place(results: str | None, name: str, part: bool) -> Path:
-    """Where the table ``name`` goes, checked before anything is measured.
-
-    part: of some of the cases only, or measured in haste: that replaces the committed one only where ``results`` says
-    so. Raises ConfigError where it cannot be written.
-    """
+def place(results: str | None, name: str) -> Path:
+    """Where the table ``name`` goes, checked before anything is measured. Raises ConfigError where it cannot be
+    written."""
     if results == "":
         raise ConfigError("--results is empty; name a folder, or leave it out")
-    root = Path(results or ("my_results" if part else "results"))
+    root = Path(results or "my_results")
     path = root / "bench" / name
     check_folder(path.parent, root)
     if path.is_dir():

@@ -294,7 +294,7 @@ def run(options: argparse.Namespace) -> None:
     for name, default in (QUICK if options.quick else FULL).items():
         if getattr(options, name, None) is None:
             setattr(options, name, default)
-    path = place(options.results, "gpu_quick.csv" if options.quick else "gpu.csv", options.quick)
+    path = place(options.results, "gpu_quick.csv" if options.quick else "gpu.csv")
     device = "cuda" if available else "cpu"
     prepare_device(device, deterministic=False)
     if getattr(options, "profile", False):
@@ -311,7 +311,7 @@ def main(_session) -> None:
     p = Parser(description=__doc__)
     p.add_argument("--quick", action="store_true", help="run a few small cases; also works on a CPU")
     p.add_argument("--repeats", type=positive, default=5, help="number of timings per median (default: 5)")
-    p.add_argument("--results", metavar="DIR", help="folder for the CSV (default: results; for a subset: my_results)")
+    p.add_argument("--results", metavar="DIR", help="folder for the CSV (default: my_results)")
     p.add_argument("--models", nargs="+", choices=MODELS)
     p.add_argument("--workers", nargs="+", type=positive)
     p.add_argument("--batches", nargs="+", type=positive)

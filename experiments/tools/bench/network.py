@@ -230,6 +230,6 @@ def lines(repeats: int, count: int) -> Iterator[dict]:
 def run(options: argparse.Namespace) -> None:
     """Print the table and write ``bench/network.csv``. ``options``: repeats, results, quick, and own_loop: nothing but
     steps of a plain loop, into ``bench/own_loop.csv``."""
-    path = place(options.results, "own_loop.csv" if options.own_loop else "network.csv", options.quick)
+    path = place(options.results, "own_loop.csv" if options.own_loop else "network.csv")
     timing = options.repeats, STEPS[options.quick]
     measure(compared(2, *timing, own_loop) if options.own_loop else lines(*timing), path)
