@@ -1,4 +1,4 @@
-"""The methods that AL-DSGD is compared with, one file each. README.md says where they are.
+"""The methods that AL-DSGD is compared with, one file each. Those in ``related`` are not the paper's.
 
 The library imports these files as ``aldsgd.baselines.NAME``, because ``baselines`` may be a package of the user's. They
 therefore import each other with relative imports. ``baselines.NAME`` is a second name for the same module.

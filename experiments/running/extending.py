@@ -19,7 +19,7 @@ from experiments.running.configuration import RunConfig
 from experiments.running.interrupted import checkpointed_epochs
 
 if TYPE_CHECKING:
-    from aldsgd.training.trainer import Trainer
+    from aldsgd.training.result import Result
 
 #: A run that takes longer keeps its final state unless the command says otherwise.
 KEEP_AFTER_SECONDS = 60.0
@@ -49,14 +49,15 @@ def state_folder(store: RunStore, config: RunConfig) -> Path:
     return store.root / "states" / store.stem(config.record())
 
 
-def keep_state(store: RunStore, config: RunConfig, trainer: "Trainer", rows: list[dict], *, required: bool) -> None:
+def keep_state(store: RunStore, config: RunConfig, result: "Result", *, required: bool) -> None:
     """Write the final state of a run. All processes call this. Unless it is ``required``, failing only warns."""
     from aldsgd.training.checkpoint import Checkpoints
-    from aldsgd.training.final_state import FinalState
 
+    trainer, state = result.trainer, result.state
+    assert state is not None
     folder, writes = state_folder(store, config), trainer.network.rank == 0
     try:
-        FinalState.of(trainer, rows).save(Checkpoints(folder, trainer.identity() if writes else ""), trainer.network)
+        state.save(Checkpoints(folder, trainer.identity() if writes else ""), trainer.network)
     except ConfigError as error:
         if required:
             raise ConfigError(f"the run is recorded, but not its final state: {error}") from None

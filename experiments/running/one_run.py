@@ -29,6 +29,7 @@ from aldsgd.support import attempt
 from aldsgd.support.errors import ConfigError
 from aldsgd.support.source_digests import project_digest
 from aldsgd.training.checkpoint import Checkpoints
+from aldsgd.training.engine_choice import describe_engine
 from aldsgd.training.result import Result
 from aldsgd.training.samples import Samples
 from aldsgd.training.start_run import trainer_for
@@ -149,10 +150,13 @@ def train_run(
             stack.callback(note_inputs, config, checkpoints_of(store, config).folder)
         stopwatch = Stopwatch(config.epochs * trainer.steps, on_pace, lambda: trainer.seconds_evaluation)
 
+        planned_engine = trainer.workers.engine
         earlier_layout, layout = checkpointed_layout(store, config), Layout(world.size, torch.get_num_threads())
 
         @cache  # said once, at the first step or the first rows
         def report_resuming() -> None:
+            if say and trainer.workers.engine != planned_engine:
+                say(describe_engine(trainer.workers, trainer.network))
             if trainer.resumed and say:
                 say(f"resuming from the checkpoint {trainer.resumed}")
                 if earlier_layout not in (None, layout) and world.device == "cpu":
@@ -193,7 +197,7 @@ def train_run(
         attempt.record_progress()
         keeps = seconds > KEEP_AFTER_SECONDS if execution.keep_state is None else execution.keep_state
         if world.first(lambda: "keep" if keeps else ""):  # the clock of rank 0 decides
-            world.together(lambda: keep_state(store, config, trainer, result.rows, required=bool(execution.keep_state)))
+            world.together(lambda: keep_state(store, config, result, required=bool(execution.keep_state)))
         if execution.save_models:
             result.about["model"] = None if ":" in config.model else config.model
             save(result, Path(execution.save_models) / store.stem(record), world, run)

@@ -287,8 +287,10 @@ def main(session: Session) -> None:
     options.preset = options.preset or "cpu"
     how = execution(options, OWN if options.method and options.preset != "smoke" else None)
     how = replace(how, results=str(folder_of(str(how.results), options.search)))
-    train(session, entrant(options) if options.method else CLAIMS, options, how)
-    print_table(table(listed_results(how.results, shown(how.results, NAME, options.preset))), options.wide)
+    name = train(session, entrant(options) if options.method else CLAIMS, options, how)
+    print_table(table(listed_results(how.results, shown(how.results, name, options.preset))), options.wide)
+    if options.debt and name != NAME:
+        raise ConfigError("--debt reads only the runs of the unedited code; leave it out, or undo the edits")
     ours = folder() / "results"  # of the checkout, wherever the command runs
     if options.method and (ours / "experiments").is_dir():
         print("\nPublished gains that were judged by the same rule:\n")
@@ -305,8 +307,10 @@ def print_debt(results: str, options: Namespace) -> None:
         print_table(tuning_debt_tables.table(Path(results)), options.wide)
 
 
-def train(session: Session, claims: Sequence[Claim], options: Namespace, how: Execution) -> None:
-    """Search, choose, and judge; one list has the runs of both."""
+def train(session: Session, claims: Sequence[Claim], options: Namespace, how: Execution) -> str:
+    """Search, choose, and judge. Return the name of the list that has the runs of both."""
+    from experiments.running.runner import as_present
+
     preset, later = options.preset, 10 * (options.search - 1)
     choosing, judging = ([seed + later for seed in seeds[preset]] for seeds in (CHOOSING, JUDGING))
     every = places(claims, preset)
@@ -316,13 +320,16 @@ def train(session: Session, claims: Sequence[Claim], options: Namespace, how: Ex
     for _ in range(sum(claim.judged for claim in claims) if preset == "mid" else 1):
         wanted = tried_again(claims, Path(how.results), 1) if preset == "mid" else every
         tried = partial(searches, wanted)
-        entries, names = entries_of(tried, preset, choosing, options.link), conditions_of(tried, preset)
-        training.train(session, NAME, entries, how, lists=[training.RunList(NAME, preset, entries, names)])
-        runs = Experiment(Path(how.results), shown(how.results, NAME, preset))
+        entries = as_present(entries_of(tried, preset, choosing, options.link), how)
+        names = conditions_of(tried, preset)
+        search = training.RunList(NAME, preset, entries, names)
+        training.train(session, NAME, entries, how, lists=[search])
+        runs = Experiment(Path(how.results), shown(how.results, search.stored_name, preset))
         trial = partial(judged, wanted, {place: best(runs, *place) for place in wanted})
-        entries += entries_of(trial, preset, options.seeds or judging, options.link)
+        entries += as_present(entries_of(trial, preset, options.seeds or judging, options.link), how)
         names |= conditions_of(trial, preset)
         training.train(session, NAME, entries, how, lists=[training.RunList(NAME, preset, entries, names)])
+    return search.stored_name
 
 
 if __name__ == "__main__":
