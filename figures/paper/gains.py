@@ -1,7 +1,6 @@
 """The worst worker's accuracy and its gain over the first row of a block, with one line per row."""
 
 from collections.abc import Sequence
-from dataclasses import replace
 from typing import Any
 
 from matplotlib.axes import Axes
@@ -11,7 +10,7 @@ from matplotlib.lines import Line2D
 from aldsgd.support.statistics import Interval
 from experiments.report.paper import wording
 from experiments.report.paper.ablation import name_block
-from experiments.shared.trials import AUTHORS
+from experiments.shared.trials import AUTHORS, Trial
 from experiments.study.lookup import load_rows
 from experiments.study.results import Results, Row
 from figures import style
@@ -56,7 +55,7 @@ def look_of_interval(interval: Interval) -> dict[str, Any]:
 
 def retrained(results: Results, row: Row) -> Row:
     """Return the second set of a row's runs, which a results folder may hold in ``retrained``."""
-    trial = replace(row.trial, label=f"{row.label}, retrained")
+    trial = Trial(f"{row.label}, retrained", row.config, row.comparison)
     return load_rows([(trial, row.seeds)], [results.folder / "retrained"], [])[0]
 
 
