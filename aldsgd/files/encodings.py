@@ -58,8 +58,10 @@ def text_of(content: bytes, path: Path) -> tuple[str, tuple[str, ...]]:
     """Decode UTF-8, UTF-16 or UTF-32 with a byte-order mark, or Windows-1252. Return the text and a note on it."""
     from bs4 import UnicodeDammit  # only here: training needs torch and NumPy alone
 
+    if not content:  # which the library would log as a failure
+        return "", ()
     # Latin-1 decodes any bytes, so the library never comes to guess a code page.
-    decoded = UnicodeDammit(content or b"\n", user_encodings=["utf-8", "cp1252", "latin-1"])
+    decoded = UnicodeDammit(content, user_encodings=["utf-8", "cp1252", "latin-1"])
     text, encoding = decoded.unicode_markup or "", decoded.original_encoding
     if any(letter in text for letter in "\0\1\2"):
         raise ConfigError(f"{path} contains NUL bytes, so it is not a text file: name a CSV, or a text in UTF-8")

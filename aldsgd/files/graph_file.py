@@ -2,6 +2,7 @@
 and the like, or rows in a layout of ``aldsgd.files.graph_layouts``. Read whole, or refused in a sentence."""
 
 import csv
+import gc
 import io
 import json
 import re
@@ -40,6 +41,8 @@ def read_graph(path: str | Path) -> Reading:
     """
     shown, content = plain(str(path)), _load(Path(path))
     text = content if isinstance(content, str) else _as_rows(content, shown)
+    was_collecting = gc.isenabled()
+    gc.disable()  # a large file makes a million small lists, and looking for cycles among them doubles the time
     try:
         reading = _read_printed(text, shown) or _read_text(text, shown)
     except ConfigError:
@@ -53,6 +56,9 @@ def read_graph(path: str | Path) -> Reading:
         raise ConfigError(f"line {odd.line} of {shown} {problem}: {brief(line.strip())}") from None
     except Exception as error:  # each format has errors of its own
         raise ConfigError(f"cannot read the graph in {shown} ({one_line(error)}): give 'i j' lines") from None
+    finally:
+        if was_collecting:
+            gc.enable()
     edge_count(len(reading.edges))
     if reading.n is None and not reading.edges:
         raise ConfigError(f"the edge list {shown} is empty: write 'i j' lines, or 'n COUNT' for no edges")
@@ -224,6 +230,7 @@ def _of_json(text: str) -> Reading:
 
 def _of_names(found: dict) -> Reading:
     """The neighbours of each worker by its name: one, a list, or each with what its link weighs, 0 for none."""
+    check_size((name, str(other)) for name, near in found.items() if isinstance(near, list) for other in near)
     names, links = {same(name): name for name in found}, []  # "Gate" and "gate" are one
     odd = ValueError("it has neither nodes and links nor the neighbours of each worker")
     for name, near in found.items():

@@ -3,9 +3,10 @@
 If the rows fit several layouts, the error asks for a heading.
 """
 
+import math
 import re
 from collections import Counter
-from collections.abc import Mapping, Sequence
+from collections.abc import Collection, Mapping, Sequence
 from dataclasses import replace
 from itertools import chain
 
@@ -149,7 +150,7 @@ def matrix(table: Table) -> Reading | None:
             raise ConfigError(f"{brief(min(unclear))} in the matrix in {shown} may or may not be an edge: write 1 or 0")
         return None
     entries = np.nan_to_num(np.array([[*map(says.get, row)] for row in cells], dtype=float), posinf=0, neginf=0)
-    edge_count(np.count_nonzero(np.triu((entries != 0) | (entries.T != 0), 1)))
+    edge_count(np.triu((entries != 0) | (entries.T != 0), 1).sum())
     if not named and not _is_matrix(entries, cells, shown):
         return None
     if named and entries[-1].any() and (entries[-1] == entries[:-1].sum(axis=0)).all():
@@ -159,8 +160,8 @@ def matrix(table: Table) -> Reading | None:
     np.fill_diagonal(entries, 0)
     values = np.unique(entries)
     said.check_weights(values, f"the matrix in {shown}")
-    if re.fullmatch("9{3,}|10{8,}", top := f"{values[-1]:.0f}") and values[-1] > 10 * values[-2]:
-        raise ConfigError(f"{top} in the matrix in {shown} may be an edge weight, or mean no edge: write 1 or 0")
+    if re.fullmatch("9{3,}|10{8,}", largest := f"{values[-1]:.0f}") and values[-1] > 10 * values[-2]:
+        raise ConfigError(f"{largest} in the matrix in {shown} may be an edge weight, or mean no edge: write 1 or 0")
     if np.count_nonzero(entries) == len(cells) * (len(cells) - 1) and values[0] < 0 < values[-1]:
         raise ConfigError(f"numbers below 0 in the matrix in {shown} may or may not be edges: write 0 for no edge")
     names = names or tuple(map(str, range(len(cells))))
@@ -228,9 +229,9 @@ def links(table: Table) -> Reading:
                 raise NoLinkError(line)
     ends: list = [*zip(map(number_of.get, columns[one]), map(number_of.get, columns[other]), strict=True)]
     beside = _beside(columns, (one, other), heading)
-    if not any(not NONE.isdisjoint(map(str.lower, {*column})) for column in beside):  # every row is an edge
-        said.check_size(ends)
     pairs: dict[int, Edge] = dict(zip(table.lines, ends, strict=True))
+    missing, notes = _missing(beside, pairs, table.place)
+    said.check_size(pair for line, pair in pairs.items() if line not in missing)
     for word in number_of if named else ():
         if len(parts := re.split(r"[\s,;|]+", word)) > 1 and all(part in number_of for part in parts):
             raise ConfigError(f"{brief(word)} in {table.place} may be one worker or several: give each its own cell")
@@ -239,7 +240,6 @@ def links(table: Table) -> Reading:
     for column, cells in columns.items():
         if column > max(one, other) and (not heading or heading[column].lower() in WEIGHT_COLUMNS):
             said.check_weights({*cells}, table.place)
-    missing, notes = _missing(beside, pairs, table.place)
     n, workers, names = len(called) or table.n, {*chain(*pairs.values())}, tuple(name for _, name in called.values())
     alone = missing or any(i == j for i, j in pairs.values())
     if alone and n is None and len(workers) > 1 and (base := min(workers)) < 2 and max(workers) < len(workers) + base:
@@ -268,6 +268,7 @@ def _unnamed_ends(columns: Mapping[int, Sequence[str]], table: Table, heading: l
     # The number of an edge may stand before its ends, its kind between them, and all first ends may fill one row.
     workers = [*map(int, second | third)] if len(third) > 1 < len(first) and all(map(is_number, second | third)) else []
     is_counter = workers and counts_up(columns[0]) and max(workers) - min(workers) < len(workers)
+    is_counter = is_counter and not any(words[1] == words[2] for words in table.cells)
     is_kind = len(second) == 1 and is_name(columns[1][0]) and is_name(columns[0][0]) == is_name(columns[2][0])
     in_two_rows = len(table.cells) == 2 and all(map(is_number, table.words))
     if is_counter or is_kind or in_two_rows or workers and len(second & third) > 2 * len(first & second):
@@ -306,13 +307,12 @@ def _beside(columns: Mapping[int, Sequence[str]], ends: Edge, heading: list[str]
 def _missing(beside: list[Sequence[str]], pairs: Mapping[int, Edge], shown: str) -> tuple[set[int], list[str]]:
     """The lines that say of a pair that it has no link: as "down", 0 beside 1, or 0 in a list of all pairs; and what is
     told of that. Raises ConfigError where it is "up" or "down" in some and another word in others."""
-    workers = len({*chain(*pairs.values())})
-    every = len({frozenset((i, j)) for i, j in pairs.values() if i != j}) == workers * (workers - 1) / 2
     missing, notes = set(), []
     for column in beside:
         # "0.000000e+00" and "-0.0" are 0, too.
-        spelled = {cell: "0" if said.as_number(cell) == 0 and cell not in ZERO else cell.lower() for cell in {*column}}
-        cells = ["1" if re.fullmatch(r"1\.0+(e[-+]?0+)?", spelled[cell]) else spelled[cell] for cell in column]
+        numbers = {cell: said.as_number(cell) for cell in {*column}}
+        spelled = {cell: str(int(value or 0)) if value in (0, 1) else cell.lower() for cell, value in numbers.items()}
+        cells = [*map(spelled.__getitem__, column)]
         values, none = {*cells}, {*cells} & NONE
         notes.append(said.ONE_WAY * ("directed" in values))
         clear = values & (LINK | NONE - ZERO)
@@ -321,8 +321,14 @@ def _missing(beside: list[Sequence[str]], pairs: Mapping[int, Edge], shown: str)
         if clear and (odd := values - clear - FLAGS):
             told = f"{brief(min(odd))} beside {brief(min(clear))} in {shown}"
             raise ConfigError(f"{told} may or may not be an edge: write 1 or 0")
-        if len(values) > 1 and none and not counts_up(cells) and (not none <= ZERO or values <= FLAGS or every):
-            missing |= {line for line, cell in zip(pairs, cells, strict=True) if cell in none}
-            notes.append(f"rows with {' or '.join(sorted(word or 'a blank' for word in none))} are no links")
-    weights = {tuple(words) for line, *words in zip(pairs, *beside, strict=True) if line not in missing}
-    return missing, [*notes, said.WEIGHTS * (len(weights) > 1)]
+        if len(values) > 1 and none and (not none <= ZERO or values <= FLAGS or _lists_every_pair(pairs.values())):
+            if not counts_up(cells):
+                missing |= {line for line, cell in zip(pairs, cells, strict=True) if cell in none}
+                notes.append(f"rows with {' or '.join(sorted(word or 'a blank' for word in none))} are no links")
+        notes.append(said.WEIGHTS * (len(values - none if missing else values) > 1))
+    return missing, [*dict.fromkeys(notes)]
+
+
+def _lists_every_pair(pairs: Collection[Edge]) -> bool:
+    count = math.comb(len({*chain.from_iterable(pairs)}), 2)
+    return len(pairs) >= count and len({(i, j) if i < j else (j, i) for i, j in pairs if i != j}) == count

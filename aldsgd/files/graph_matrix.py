@@ -34,7 +34,8 @@ def weights_of_text(text: str, shown: str) -> Weights:
     """Read one matrix, or several below each other, in which an empty cell is 0. Raises ConfigError."""
     if len(text) > 2**18:
         width = len(re.findall(r"[^\s,;]+", text[-(2**20) :].rstrip().rpartition("\n")[2]))
-        if width * (text.count("\n") - text.count("\n\n") - text.count("#") - 1) > MOST_ENTRIES:
+        extra_lines = text.count("\n") - 1 - MOST_ENTRIES // max(width, 1)
+        if extra_lines > 0 and extra_lines > text.count("\n\n") + text.count("#"):
             raise ConfigError(f"{shown} is too large: the limit is {MOST_ENTRIES:,} entries")
         numbers = plain_numbers(text)
         # Any other shape has a header or a column of row numbers.

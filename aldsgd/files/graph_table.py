@@ -3,7 +3,7 @@
 import re
 from dataclasses import dataclass, replace
 from functools import cached_property
-from itertools import islice
+from itertools import islice, takewhile
 
 from aldsgd.files.cells import same, when
 from aldsgd.files.graph_reading import ENDS, MISSING, WEIGHTS, Edge, are_alike, check_weights, ends_of, is_name
@@ -152,9 +152,10 @@ def _by_signs(lines: list[str]) -> tuple[list[str], bool, bool]:
     if headed or titled:
         del rows[first]
     for form in (WEIGHED, LIST, ARROW):
-        if not all(map(form.fullmatch, rows.values())):
+        matches = [*takewhile(bool, map(form.fullmatch, rows.values()))]
+        if len(matches) < len(rows):
             continue
-        workers, near = ([form.fullmatch(line)[part].strip() for line in rows.values()] for part in (1, 2))
+        workers, near = ([found[part].strip() for found in matches] for part in (1, 2))
         workers, weights = [worker.strip(" \"'") for worker in workers], set()
         fits = any(near)
         if fits and form is WEIGHED:

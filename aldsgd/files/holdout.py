@@ -29,13 +29,18 @@ def held_out(classes: np.ndarray, place: str = "", samples: np.ndarray | None = 
 
 def first_copies(samples: np.ndarray) -> np.ndarray:
     """Return the index (N,) of the first sample that is identical to each sample."""
-    rows = samples.reshape(len(samples), -1)
+    rows, original = np.ascontiguousarray(samples).reshape(len(samples), -1), np.arange(len(samples))
+    # Only samples with equal checksums need to be compared.
+    checksums = rows.view(f"u{rows.itemsize}").sum(axis=1, dtype=np.uint64)
+    _, group, sizes = np.unique(checksums, return_inverse=True, return_counts=True)
     first: dict[int, int] = {}
-    original = np.array([*map(first.setdefault, map(hash, map(np.ndarray.tobytes, rows)), range(len(rows)))])
+    for i in np.flatnonzero(sizes[group] > 1).tolist():
+        original[i] = first.setdefault(hash(rows[i].tobytes()), i)
+    distinct = np.flatnonzero(original == np.arange(len(rows)))
     # A few categorical features have so few combinations that independent samples repeat them. Holding out whole
     # combinations would test on categories that training has never seen.
-    has_few = samples.ndim == 2 and len(first) <= np.clip(len(rows) // 10, 9, 100)
-    if has_few and all(len(np.unique(feature)) <= 20 for feature in rows[[*first.values()]].T):
+    has_few = samples.ndim == 2 and len(distinct) <= np.clip(len(rows) // 10, 9, 100)
+    if has_few and all(len(np.unique(feature)) <= 20 for feature in rows[distinct].T):
         return np.arange(len(rows))
     return original
 

@@ -207,11 +207,11 @@ def normalise(
         return _join_quoted(text, separator, place), separator
     if not words and not any(map(is_value, " ".join(head).replace('"', "").split())):
         return _join_quoted(text, ",", place), ","
-    rows = [_words(line) for line in text.split("\n")]
-    filled = [row for row in rows if row]
-    if titles and filled:
-        _merge_prose(filled)
-    return "\n".join(map("\t".join, rows)), "\t"
+    lines = text.split("\n")
+    rows = [*map(_words, lines[:MOST_WORKERS])]
+    if titles and any(rows):
+        _merge_prose([row for row in rows if row])
+    return "\n".join(map("\t".join, chain(rows, map(_words, lines[MOST_WORKERS:])))), "\t"
 
 
 def split(lines: Iterable[str], separator: str) -> list[list[str]]:
@@ -291,11 +291,11 @@ def _merge_prose(rows: list[list[str]]) -> None:
 
 def _without_margins(rows: list[list[str]]) -> list[list[str]]:
     """Remove the first and the last columns if they are empty in every row."""
-    end = max(map(len, rows), default=0)
+    end = width = max(map(len, rows), default=0)
     while end and not any(row[end - 1] for row in rows if len(row) >= end):
         end -= 1
     start = next((j for j in range(end) if any(row[j] for row in rows if len(row) > j)), 0)
-    return [row[start:end] for row in rows] if start or any(len(row) > end for row in rows) else rows
+    return [row[start:end] for row in rows] if start or end < width else rows
 
 
 def _join_quoted(text: str, separator: str, place: str) -> str:
@@ -306,12 +306,14 @@ def _join_quoted(text: str, separator: str, place: str) -> str:
             return bool([*csv.reader([row], delimiter=separator, skipinitialspace=True, strict=True)])
         return False
 
-    lines = text.split("\n") if '"' in text else []
+    if '"' not in text:
+        return text
+    lines = text.split("\n", text.count("\n", 0, text.rfind('"')) + 1)  # the lines after the last quote stay together
     odd = [i for i, line in enumerate(lines) if line.count('"') % 2][::-1]
     while odd:
         if is_closed(lines[first := odd.pop()]):
             continue
-        last = min(odd.pop() if odd else len(lines), first + 1000)
+        last = min(odd.pop() if odd else first, first + 1000)
         part, row = lines[first : last + 1], " ".join(lines[first : last + 1])
         usual = lines[first - 1].count(separator)
         if not is_closed(row):
@@ -323,4 +325,4 @@ def _join_quoted(text: str, separator: str, place: str) -> str:
             )
         else:
             lines[first : last + 1] = [row, *[""] * (len(part) - 1)]
-    return "\n".join(lines) if lines else text
+    return "\n".join(lines)
