@@ -26,4 +26,3 @@ class AllReduce(Averaged):
 
 
 METHOD = Method.of("allreduce", "all-reduce", AllReduce, look=Look("#000000", "P", "--", 5), inner=True, place=50)
-ReduceOptions = METHOD.options

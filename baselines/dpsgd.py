@@ -6,7 +6,6 @@ that the released code of MATCHA and AL-DSGD runs under this name, which is anot
 matchings at a time, with the alpha of the whole graph.
 """
 
-import warnings
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
 from typing import Annotated, Any
@@ -17,6 +16,7 @@ from aldsgd.graphs.schedules import Schedule
 from aldsgd.graphs.weights import check_gossip_matrix, equal_weight_alpha, rho
 from aldsgd.method.algorithm import Algorithm, warn_of_negative
 from aldsgd.method.catalogue import Look, Method, Option, Options, Setting, Variant, option
+from aldsgd.method.defaults import keep_seed, note_argument
 from aldsgd.method.step import Exchange, Given, Gossip, Metropolis, Step
 from aldsgd.support.errors import ConfigError, checked_choice
 
@@ -37,57 +37,86 @@ class DPSGD(Algorithm):
         form: "adapt_then_combine" steps and then mixes, as the authors' code does. "combine_while_adapt" is the
             original form, which takes the gradient at the model before mixing.
         weights: "equal" is W = I - alpha L with alpha = 2 / (lambda_2 + lambda_max). "metropolis" is
-            W_ij = 1 / (1 + max(d_i, d_j)).
+            W_ij = 1 / (1 + max(d_i, d_j)). The default is "equal", except where that can diverge: in the form
+            "combine_while_adapt", and inside methods such as ``GradientTracking`` and ``CHOCO``.
         alpha_rule: How alpha is chosen on a disconnected graph: "nonzero" or "released" (``aldsgd.graphs.weights``).
         allow_disconnected: Accept graphs, or a matrix, on which the workers cannot reach consensus.
         matrix: A custom mixing matrix (n, n) for one graph, instead of ``weights``. It must be symmetric, have rows
             that sum to one, and be zero between workers without an edge.
 
     Raises:
-        ConfigError: An option is unknown, the graphs do not fit together or are disconnected, or the matrix is invalid.
+        ConfigError: An option is unknown, the graphs do not fit together or are disconnected, or the matrix is invalid
+            or does not bring the workers to consensus.
     """
+
+    #: The weights that it has because the user named none; None if they are the user's.
+    default_weights: str | None = None
+    alpha_rule = "nonzero"
 
     def __init__(
         self,
         graphs: Topology | Sequence[Topology] | Schedule,
         rotation: Rotation | None = None,
         form="adapt_then_combine",
-        weights="equal",
+        weights=None,
         alpha_rule="nonzero",
         allow_disconnected=False,
         matrix=None,
     ):
         checked_choice("form", form, FORMS)
-        checked_choice("weights", weights, WEIGHTS)
+        if weights is not None:
+            checked_choice("weights", weights, WEIGHTS)
         self.first, self.alphas, self.schedule = form == "combine_while_adapt", [], None
-        if isinstance(graphs, Schedule):
-            if weights != "equal" or matrix is not None or rotation is not None:
-                raise ConfigError(f"{graphs.name} has its own weights and order; leave these arguments out")
+        self.alpha_rule, is_schedule = alpha_rule, isinstance(graphs, Schedule)
+        if is_schedule and (weights == "metropolis" or matrix is not None or rotation is not None):
+            raise ConfigError(f"{graphs.name} has its own weights and order; leave these arguments out")
+        if matrix is not None and weights == "metropolis":
+            raise ConfigError("a matrix has its own weights; leave out weights='metropolis'")
+        if alpha_rule != "nonzero" and (is_schedule or matrix is not None or weights == "metropolis"):
+            raise ConfigError("alpha_rule applies only to equal weights on a graph; leave it out")
+        note_argument(self, "weights", weights or "equal")
+        if is_schedule:
             self.graphs, self.n, self.schedule = (), graphs.n, graphs
+            if graphs.drawn is not None:
+                keep_seed(self, None)
             return
         self.graphs = as_graphs(graphs, allow_disconnected)
         self.n, self.rotation = self.graphs[0].n, Rotation.over(self.graphs, rotation)
         if matrix is not None:
-            check_gossip_matrix(matrix)
-            if len(self.graphs) > 1:
-                raise ConfigError(f"one matrix for {len(self.graphs)} graphs; give a single graph")
-            if not allow_disconnected and (kept := rho(matrix)) > 1 - 1e-9:
-                warnings.warn(
-                    f"with this matrix the workers never reach consensus, since its rho is {kept:.3g}, not below 1: "
-                    "the weighted edges must connect all workers, and the diagonal may need more weight, as (I + W) / "
-                    "2 does",
-                    stacklevel=2,
-                )
-            rules = [Given(tuple(tuple(map(float, row)) for row in matrix))]
-        elif weights == "metropolis":
-            rules = [Metropolis()] * len(self.graphs)
+            self._set_matrix(matrix, allow_disconnected)
+        elif weights is None and alpha_rule == "nonzero":
+            self.default_weights = "metropolis" if self.first else "equal"
+            self.set_weights(self.default_weights)
         else:
-            self.alphas = [equal_weight_alpha(graph.laplacian, alpha_rule) for graph in self.graphs]
+            self.set_weights(weights or "equal")
+        for step in self.steps if self.first else ():
+            warn_of_negative("D-PSGD that combines while adapting", step.exchanges[0])
+
+    def set_weights(self, weights: str) -> None:
+        """Mix with "equal" or "metropolis" weights on every graph."""
+        note_argument(self, "weights", weights)
+        if weights == "metropolis":
+            self.alphas, rules = [], [Metropolis()] * len(self.graphs)
+        else:
+            self.alphas = [equal_weight_alpha(graph.laplacian, self.alpha_rule) for graph in self.graphs]
             rules = [Gossip(alpha) for alpha in self.alphas]
         exchanges = [Exchange(Pairs(g.matchings), rule) for g, rule in zip(self.graphs, rules, strict=True)]
         self.steps = [self.around(exchange) for exchange in exchanges]
-        for exchange in exchanges if self.first else ():
-            warn_of_negative("D-PSGD that combines while adapting", exchange)
+
+    def _set_matrix(self, matrix: Any, allow_disconnected: bool) -> None:
+        check_gossip_matrix(matrix)
+        if len(self.graphs) > 1:
+            raise ConfigError(f"one matrix for {len(self.graphs)} graphs; give a single graph")
+        if len(matrix) != self.n:
+            raise ConfigError(f"the matrix must have the shape ({self.n}, {self.n}), one row for each worker")
+        if not allow_disconnected and (kept := rho(matrix)) > 1 - 1e-9:
+            raise ConfigError(
+                f"with this matrix the workers never reach consensus, since its rho is {kept:.3g}, not below 1: the "
+                "weighted edges must connect all workers, and the diagonal may need more weight, as in (I + W) / 2; "
+                "allow_disconnected=True accepts it"
+            )
+        rule = Given(tuple(tuple(map(float, row)) for row in matrix))
+        self.steps = [self.around(Exchange(Pairs(self.graphs[0].matchings), rule))]
 
     def around(self, exchange: Exchange) -> Step:
         """The step with this exchange."""
@@ -95,7 +124,7 @@ class DPSGD(Algorithm):
 
     def step(self, t):
         if self.schedule:
-            return self.around(self.schedule.at(t))
+            return self.around(self.schedule.at(t) if self.run_seed is None else self.schedule.drawn(self.seed, t))
         k = self.rotation.at(t)
         exchange = self.steps[k].exchanges[0]
         if self.alphas and self.alphas[k] != exchange.rule.weight:  # which was changed as a run goes on
@@ -207,4 +236,3 @@ CWA = Method(
 RELEASED = Method.of(
     "dpsgd_released", "D-PSGD (released schedule)", ReleasedDPSGD, look=Look("#56B4E9", "v", "--"), core=True, place=20
 )
-ReleasedOptions = RELEASED.options

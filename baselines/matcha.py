@@ -13,6 +13,7 @@ from aldsgd.graphs.links import Pairs
 from aldsgd.graphs.weights import matcha_weights
 from aldsgd.method.algorithm import Algorithm
 from aldsgd.method.catalogue import Look, Method, Option
+from aldsgd.method.defaults import keep_seed
 from aldsgd.method.step import Exchange, Gossip, Step
 from aldsgd.support.streams import rng
 
@@ -27,7 +28,7 @@ class MATCHA(Algorithm):
     Args:
         graphs: A ``Topology``, or several with the same number of workers. Each gets its own probabilities.
         budget: The expected fraction of the matchings that are active in a step.
-        seed: The seed of the activations, which all workers share.
+        seed: The seed of the activations, which all workers share. The default is the seed of the run.
         rotation: Which graph is used at each step. The default cycles through them.
         weight_rule: How the weights are chosen on a disconnected graph: "nonzero" or "released".
         allow_disconnected: Accept graphs on which the workers cannot reach consensus.
@@ -40,13 +41,14 @@ class MATCHA(Algorithm):
         self,
         graphs: Topology | Sequence[Topology],
         budget: Active = 0.5,
-        seed=0,
+        seed=None,
         rotation: Rotation | None = None,
         weight_rule="nonzero",
         allow_disconnected=False,
     ):
         self.graphs = as_graphs(graphs, allow_disconnected)
-        self.n, self.rotation, self.seed = self.graphs[0].n, Rotation.over(self.graphs, rotation), seed
+        self.n, self.rotation = self.graphs[0].n, Rotation.over(self.graphs, rotation)
+        keep_seed(self, seed)
         self.solutions = [matcha_weights(graph, budget, weight_rule) for graph in self.graphs]
 
     def step(self, t):
@@ -66,4 +68,3 @@ class MATCHA(Algorithm):
 
 
 METHOD = Method.of("matcha", "MATCHA", MATCHA, look=Look("#009E73", "s", "--"), core=True, place=40)
-Budget = METHOD.options

@@ -22,6 +22,7 @@ from aldsgd.data.shards import EpochPlan
 from aldsgd.method.algorithm import Algorithm
 from aldsgd.network.clocks import ComputeTimes, Moment, SynchronousClock
 from aldsgd.network.one_process import LocalNetwork
+from aldsgd.support.as_python import ours
 from aldsgd.support.errors import ConfigError
 from aldsgd.training.gradients import Passes, batch_of
 from aldsgd.training.repeatable import warn_of_draws
@@ -196,11 +197,10 @@ class AsynchronousStepper(Steps):
             if self.between_steps is not None and (t + 1) % self.steps:
                 self.between_steps((t + 1) % self.steps)
         self.mid_epoch = False
-        if not events.heap and any(events.here) and any(self.seen):  # else it was said before
-            warnings.warn(
+        if not events.heap and any(events.here) and not ours(type(self.algorithm)):
+            raise ConfigError(
                 f"from epoch {epoch + 1} on no worker of {type(self.algorithm).__name__} computes any more; where a "
-                "gradient is finished, begin the next by net.compute(i)",
-                stacklevel=5,
+                "gradient is finished, begin the next by net.compute(i)"
             )
         events.settle()
         self.algorithm.catch_up(events)

@@ -288,10 +288,8 @@ def as_graphs(graphs: Topology | Sequence[Topology], allow_disconnected: bool = 
     called = next((graph.workers for graph in graphs if graph.workers), ())
     if odd := next((graph for graph in graphs if called and graph.workers and {*graph.workers} != {*called}), None):
         name = min({*odd.workers} ^ {*called})
-        warnings.warn(
-            f"{brief(name)} appears in only some of the rotating graphs, so workers are matched by their position in "
-            "each graph",
-            stacklevel=3,
+        raise ConfigError(
+            f"{brief(name)} appears in only some of the rotating graphs; give the workers the same names in all of them"
         )
     graphs = tuple(
         replace(graph.permuted([*map(graph.workers.index, called)]), workers=called)

@@ -7,7 +7,6 @@ side, rounds one after another (MATCHA, arXiv 1905.09435).
 
 import math
 import operator
-import warnings
 from collections import Counter
 from collections.abc import Sequence
 from dataclasses import dataclass
@@ -109,10 +108,9 @@ class Pairs:
                 )
         edges = Counter(frozenset(edge) for matching in self.matchings for edge in matching)
         if twice := next((sorted(edge) for edge, count in edges.items() if count > 1), None):
-            warnings.warn(
+            raise ConfigError(
                 f"workers {twice[0]} and {twice[1]} appear in several matchings of one exchange and would be counted "
-                "in each: give each pair once, since both send",
-                stacklevel=2,
+                "in each: give each pair once, since both send"
             )
 
     def cost(self, message: int, link: Link) -> tuple[int, float]:

@@ -1,12 +1,12 @@
-"""Schedules of links and weights: W_t as a pure function of t, and of a seed where it is random.
+"""Schedules of links and weights: W_t as a pure function of t, and of a seed where it is random (by default the run's).
 
 By name they stand in place of a graph for every method that takes its W_t from D-PSGD. torch is never imported.
 """
 
 import math
 from collections.abc import Callable, Sequence
-from dataclasses import dataclass
-from functools import cache
+from dataclasses import dataclass, field
+from functools import cache, partial
 from itertools import combinations, zip_longest
 
 from aldsgd.graphs.links import Arcs, Pairs
@@ -22,12 +22,20 @@ Weighted = dict[Edge, float]
 
 @dataclass(frozen=True)
 class Schedule:
-    """at: t -> the exchange of step t among n workers. period: steps after which it repeats, None for a random one."""
+    """at: t -> the exchange of step t among n workers. period: steps after which it repeats, None for a random one.
+
+    drawn: (seed, t) -> the exchange, for a random schedule that takes the seed of the run; ``at`` then uses the seed 0.
+    """
 
     name: str
     n: int
     at: Callable[[int], Exchange]
     period: int | None = None
+    drawn: Callable[[int, int], Exchange] | None = field(default=None, compare=False, repr=False)
+
+
+def _random(name: str, n: int, draw: Callable[[int, int], Exchange], seed: int | None) -> Schedule:
+    return Schedule(name, n, partial(draw, seed or 0), drawn=draw if seed is None else None)
 
 
 def in_turn(name: str, n: int, exchanges: Sequence[Exchange]) -> Schedule:
@@ -148,7 +156,7 @@ def ordered(a: int, b: int) -> Edge:
     return (a, b) if a < b else (b, a)
 
 
-def equidyn(n: int, seed: int = 0, h: float = 0.5) -> Schedule:
+def equidyn(n: int, seed: int | None = None, h: float = 0.5) -> Schedule:
     """OU-EquiDyn (Song et al. 2022, arXiv 2210.07881): a random shift s and a random first worker; from it on, i meets
     i + s if both are free, with the weight h (n - 1)/n.
 
@@ -158,11 +166,11 @@ def equidyn(n: int, seed: int = 0, h: float = 0.5) -> Schedule:
     if worker_count(n) < 2 or not 0 < h <= 1:
         raise ConfigError(f"equidyn:{h:g} of {n} workers makes no sense; give h in (0, 1], and 2 workers or more")
 
-    def at(t: int) -> Exchange:
+    def draw(seed: int, t: int) -> Exchange:
         shift, first = rng("schedule", seed, t).integers((1, 0), n).tolist()
         return Exchange(Pairs((shifted(n, shift, first),)), Gossip(h * (n - 1) / n))
 
-    return Schedule(f"equidyn:{h:g}", n, at)
+    return _random(f"equidyn:{h:g}", n, draw, seed)
 
 
 def shifted(n: int, shift: int, first: int) -> Matching:
@@ -176,10 +184,10 @@ def shifted(n: int, shift: int, first: int) -> Matching:
     return tuple(found)
 
 
-def random_matching(n: int, seed: int = 0) -> Schedule:
+def random_matching(n: int, seed: int | None = None) -> Schedule:
     """A uniform perfect matching at each step, half and half; of an odd number one worker is left alone."""
     worker_count(n)
-    return Schedule("matching", n, lambda t: Exchange(Pairs((drawn(n, seed, t),)), Gossip(0.5)))
+    return _random("matching", n, lambda seed, t: Exchange(Pairs((drawn(n, seed, t),)), Gossip(0.5)), seed)
 
 
 def drawn(n: int, seed: int, t: int) -> Matching:
@@ -192,7 +200,7 @@ def drawn(n: int, seed: int, t: int) -> Matching:
 KINDS = ("hypercube", "one_peer", "matching", "base", "equidyn")
 
 
-def parse(spec: str | None, workers: int, seed: int = 0) -> Schedule | None:
+def parse(spec: str | None, workers: int, seed: int | None = None) -> Schedule | None:
     """The schedule of this name, None where it is no schedule's. Raises ConfigError as they do."""
     kind, _, rest = str(spec).partition(":")
     if spec in ("hypercube", "one_peer"):

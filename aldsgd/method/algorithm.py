@@ -19,6 +19,7 @@ from typing import TYPE_CHECKING, Any
 from aldsgd.graphs import Topology
 from aldsgd.graphs.links import AllReduce
 from aldsgd.method.catalogue import remembers
+from aldsgd.method.defaults import set_core, with_default_weights
 from aldsgd.method.step import ALONE, DRAWS, Exchange, Step
 from aldsgd.support.as_python import ours, scalar
 from aldsgd.support.errors import ConfigError, brief
@@ -89,6 +90,8 @@ class Algorithm:
     meets_nobody = False
     #: Names of the attributes that a record keeps (``description``).
     described: tuple[str, ...] = ()
+    #: The seed that it has last taken from a run; None if it has its own seed, or needs none (``keep_seed``).
+    run_seed: int | None = None
 
     def __init_subclass__(cls, **options: Any) -> None:
         super().__init_subclass__(**options)
@@ -187,7 +190,8 @@ class Wrapper(Algorithm):
         own: The state that this method keeps in addition to that of the base algorithm.
         moves: True if ``update`` does not call the ``update`` of the base algorithm. In that case the base algorithm
             must not have an update rule of its own.
-        positive: True if negative mixing weights can make the method diverge. It then warns about them.
+        positive: True if negative mixing weights can make the method diverge. A D-PSGD for which no weights are named
+            then gets Metropolis weights.
 
     Raises:
         ConfigError: ``core`` is not a method, or does not fit this one.
@@ -207,7 +211,8 @@ class Wrapper(Algorithm):
             )
         check_names(core)
         check_core(self, core)
-        self.core, self.n, self.centres = core, core.n, core.centres
+        set_core(self, core, with_default_weights(core, "metropolis") if self.positive else core)
+        self.n, self.centres = core.n, core.centres
         self.state = {**core.state, **self.own}
         self.lasting = (*core.lasting, *self.lasting)
         self.tells_time = self.tells_time or core.tells_time
@@ -219,7 +224,7 @@ class Wrapper(Algorithm):
         self.changed = lru_cache(MOST_STEPS)(self.around)
         self.step(0)
         if self.positive:
-            for exchange in core.step(0).exchanges:
+            for exchange in self.core.step(0).exchanges:
                 warn_of_negative(name, exchange)
 
     def __setattr__(self, name: str, value: Any) -> None:
@@ -288,7 +293,7 @@ def warn_caller(text: str) -> None:
 
 
 def warn_of_negative(method: str, exchange: Exchange) -> None:
-    """Warn where equal weights leave a worker less than nothing of its own model."""
+    """Warn if the equal weights that the user has asked for give a worker a negative weight for its own model."""
     hops = getattr(exchange.links, "rounds", ()) if exchange.fixed else ()
     heard = Counter(hearer for hop in hops for _, hearer in hop)
     own = 1 - getattr(exchange.rule, "weight", 0.0) * max(heard.values(), default=0)

@@ -9,7 +9,7 @@ These arguments of ``ALDSGD`` select them:
         "shared": the loss on ``shared`` samples that all workers have.
         "gradient": the gradient norm, as in SDTL's LSGD. In the printed order it is that of the previous step.
         "receiver": the loss of the received model on the receiver's next mini-batch.
-        "random": a random number, determined by ``seed``.
+        "random": a random number, determined by ``seed``, or else by the seed of the run.
         "none": all scores are equal, so every worker leads itself.
     selection: How the scores l_j become the selection matrix S_N.
         "argmin": weight one on the candidate with the lowest score, as in the paper.
@@ -32,6 +32,7 @@ from types import SimpleNamespace
 from typing import TYPE_CHECKING, Any
 
 from aldsgd.method.algorithm import Wrapper, warn_caller
+from aldsgd.method.defaults import keep_seed
 from aldsgd.method.leader_options import check_coefficient
 from aldsgd.method.step import DRAWS, Exchange, Rule, Step
 from aldsgd.support.errors import ConfigError
@@ -58,11 +59,12 @@ class Variants(Wrapper):
     share: Callable[[int], float] | None = None
     #: The further fields of ``Following``, or nothing if the leader is selected as in the paper.
     parts: dict[str, Any] = {}
+    seed: int
 
     def choose_variant(
         self,
         judge: str,
-        seed: int,
+        seed: int | None,
         selection: str,
         sharpness: float,
         shift: float,
@@ -74,7 +76,8 @@ class Variants(Wrapper):
         for names, total in self.coefficients.items():
             if total > 1:
                 warn_caller(f"{names} = {total:g} is more than 1: the rest of the row gets a negative weight")
-        self.judge, self.seed, self.share = judge, seed, share
+        self.judge, self.share = judge, share
+        keep_seed(self, seed, is_random=judge == "random")
         self.tells_time = bool(self._functions())
         if selection != "argmin" or shift:
             self.parts = dict(selection=selection, sharpness=sharpness if selection != "argmin" else 0.0, shift=shift)

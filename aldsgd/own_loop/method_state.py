@@ -7,6 +7,7 @@ import torch.distributed as dist
 from torch import Tensor
 
 from aldsgd.method.algorithm import Algorithm
+from aldsgd.method.defaults import with_default_weights
 from aldsgd.method.iteration import State, started
 from aldsgd.own_loop.model_row import Gathered, held
 from aldsgd.support.errors import ConfigError
@@ -83,7 +84,10 @@ def remembered(owner: Any) -> dict[str, Any]:
     """What ``owner``, a ``DecentralizedOptimizer``, keeps beside the state of the optimizer that it wraps."""
     places = {p: k for k, p in enumerate(held(owner.optimizer))}
     memory = owner.state_of_method or fresh(owner.algorithm, owner.exchanged)
+    # Up to version 0.8 the default was equal weights, which a state without this key stands for.
+    is_metropolis = with_default_weights(owner.algorithm, "equal") is not owner.algorithm
     return {
+        **({"metropolis": True} if is_metropolis else {}),
         "method": {name: getattr(memory, name).clone() for name in owner.algorithm.state},
         "taken": owner.taken,
         "meter": owner.meter.state() | {"evaluating": owner.evaluating},
@@ -97,6 +101,8 @@ def remembered(owner: Any) -> dict[str, Any]:
 def restore(owner: Any, kept: Mapping[str, Any]) -> None:
     """Let ``owner`` go on from what was ``remembered``. Raises ConfigError where that is of another model."""
     there = held(owner.optimizer)
+    if "metropolis" not in kept:
+        owner.algorithm = with_default_weights(owner.algorithm, "equal")
     owner._choose([there[k] for k in kept.get("exchanged", ())])
     owner.taken, owner.state_of_method = int(kept["taken"]), None
     second = second_model(owner.optimizer)

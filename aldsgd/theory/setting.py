@@ -289,11 +289,6 @@ class Setting:
     def worker_count(self) -> int:
         return self.topologies[0].n if self.sequence is None else self.sequence.matrices.shape[1]
 
-    @property
-    def custom_matrix(self) -> np.ndarray | None:
-        """The first matrix of ``sequence``."""
-        return None if self.sequence is None else self.sequence.matrices[0]
-
     @cached_property
     def intended_graphs(self) -> tuple[Topology, ...]:
         """The graphs whose edges the matrices are meant to use; empty if only the matrices are known."""

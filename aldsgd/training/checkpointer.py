@@ -53,7 +53,6 @@ class Checkpointer:
         self.trainer, self.store, self.control = trainer, store, control
         self.rows, self.every = rows, every
         self._initial_attributes = attributes(trainer.algorithm)
-        self._warned = False
 
     def stop_if_requested(self) -> None:
         """Stop before the first step, when there is nothing new to save."""
@@ -96,5 +95,6 @@ class Checkpointer:
 
     def warn_of_unsaved_state(self) -> None:
         """Warn once if the method has changed its own attributes, which a checkpoint does not hold."""
-        if self.trainer.network.rank == 0 and not self._warned:
-            self._warned = warn_of_changed(self.trainer.algorithm, self._initial_attributes, self.trainer.state)
+        if self.trainer.network.rank == 0 and not self.trainer.has_unsaved_state:
+            method, state = self.trainer.algorithm, self.trainer.state
+            self.trainer.has_unsaved_state = warn_of_changed(method, self._initial_attributes, state)

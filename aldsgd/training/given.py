@@ -3,6 +3,18 @@
 from dataclasses import fields
 from typing import TYPE_CHECKING, Any
 
+#: One object for each default that depends on another field, so that it is recognised when it is handed on.
+_DERIVED: dict[float, float] = {}
+
+
+def derived_default(value: float) -> float:
+    """Return the object that stands for this value as a default. No number that a caller writes is that object."""
+    return _DERIVED.setdefault(value, value + 0.0)
+
+
+def _is_derived(value: Any) -> bool:
+    return type(value) is float and _DERIVED.get(value) is value
+
 
 class RecordsGiven:
     """Record the names of the fields that were passed to the constructor, and keep them through copies and pickles."""
@@ -18,13 +30,10 @@ class RecordsGiven:
             defaults = field_defaults(cls)
             passed = dict(zip(defaults, positional, strict=False)) | named
             # ``dataclasses.replace`` passes every field, so a default that is only handed on must not count as given.
-            # Such a value is the class's own object, which a float that the caller wrote never is.
-            every_field = passed.keys() == defaults.keys()
-            handed_on = {
-                name
-                for name, value in passed.items()
-                if value is defaults.get(name) and (every_field or isinstance(value, float))
-            }
+            # Such a value is the default's own object, which a float that the caller wrote never is.
+            handed_on = {name for name, value in passed.items() if value is defaults.get(name) or _is_derived(value)}
+            if passed.keys() != defaults.keys():
+                handed_on.clear()
             object.__setattr__(self, "_given", tuple(passed.keys() - handed_on))
             return self
 
@@ -34,7 +43,8 @@ class RecordsGiven:
         return frozenset(self._given)
 
     def __getstate__(self) -> dict[str, Any]:
-        return vars(self) | {"_given": sorted(self._given)}
+        derived = [name for name, value in vars(self).items() if _is_derived(value)]
+        return vars(self) | {"_given": sorted(self._given), "_derived": derived}
 
     def __setstate__(self, state: dict[str, Any]) -> None:
         values, defaults = dict(state), field_defaults(type(self))
@@ -42,7 +52,9 @@ class RecordsGiven:
         # Pickles of releases up to e85b3fcf have no record: take the fields that differ from their default.
         given = values.pop("_given", defaults.keys() - at_default)
         # A field that was not given gets the class's own default object back, so that it can be handed on.
-        vars(self).update(values | {name: defaults[name] for name in at_default if name not in given})
+        restored = {name: defaults[name] for name in at_default if name not in given}
+        restored |= {name: derived_default(values[name]) for name in values.pop("_derived", ())}
+        vars(self).update(values | restored)
         object.__setattr__(self, "_given", tuple(given))
 
 

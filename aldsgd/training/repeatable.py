@@ -14,8 +14,8 @@ from aldsgd.method.algorithm import GIVEN, Algorithm
 from aldsgd.method.step import Step
 from aldsgd.support.as_python import ours, plain
 
-#: What a state holds for itself, in a loop of one's own and for old hooks too.
-ITS_OWN = {"placed", "waiting updates", "ended cores", "_model", "_look", "_losses"}
+#: What a state holds for itself, in a loop of one's own.
+ITS_OWN = {"placed", "_model", "_look", "_losses"}
 GENERATORS = (np.random.Generator, np.random.RandomState, random.Random, torch.Generator)
 
 
@@ -49,15 +49,15 @@ def warn_of_changed(
             changed.append(name)
     if further := sorted(vars(state).keys() - {*ITS_OWN, *GIVEN, *method.state}):
         warnings.warn(
-            f"{type(method).__name__} keeps {', '.join(further)} in its state without declaring it, so it is lost when "
-            "a run resumes from a checkpoint; declare it, unless every step recomputes it",
+            f"{type(method).__name__} keeps {', '.join(further)} in its state without declaring it, so this run "
+            "cannot be resumed from a checkpoint; declare it",
             stacklevel=3,
         )
     if changed:
         advice = "; in update, draw from torch.rand or np.random, which are reseeded each epoch" if anew else ""
         warnings.warn(
             f"{type(method).__name__} changes its {', '.join(changed)} while it trains; the change carries over to the "
-            f"next run and is lost when a run resumes from a checkpoint, so declare it in the method's state{advice}",
+            f"next run, and this run cannot be resumed from a checkpoint, so declare it in the method's state{advice}",
             stacklevel=3,
         )
     return bool(changed or further)

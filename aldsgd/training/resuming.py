@@ -6,15 +6,23 @@ from typing import Any
 
 from torch import Tensor
 
-from aldsgd.support.errors import brief
+from aldsgd.support.errors import ConfigError, brief
 from aldsgd.training.checkpoint import Snapshot, layout
 from aldsgd.training.mid_epoch import MidEpoch
 from aldsgd.training.migrations import came_later, completed, recount
 
 
 def check_snapshot(trainer: Any, snapshot: Snapshot) -> None:
-    """Raise ValueError, KeyError or TypeError unless the snapshot can be a state of the trainer's run."""
+    """Raise ValueError, KeyError or TypeError unless the snapshot can be a state of the trainer's run.
+
+    Raises ConfigError if it is one, but lacks values that the method needs to continue.
+    """
     state, every, epochs = snapshot.state, trainer.settings.eval_every, trainer.settings.epochs
+    if state.get("has_unsaved_state"):
+        raise ConfigError(
+            f"cannot resume from {snapshot.path}: the method keeps values outside its declared state, which "
+            "checkpoints do not hold; declare them, and remove the checkpoint to start anew"
+        )
     if mid_epoch := state.get("mid_epoch"):
         MidEpoch(**mid_epoch).check(trainer.algorithm.n)
         if trainer.settings.clock is None and mid_epoch["position"] + (mid_epoch["train_loss"] is None) > trainer.steps:

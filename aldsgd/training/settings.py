@@ -2,9 +2,12 @@
 
 import inspect
 import math
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
+from contextlib import suppress
 from dataclasses import dataclass, field, fields
 from typing import TYPE_CHECKING, Any
+
+import torch
 
 from aldsgd.graphs.links import Link
 from aldsgd.network.clocks import Clock
@@ -13,16 +16,14 @@ from aldsgd.network.faults import fault_of
 from aldsgd.support.as_python import python
 from aldsgd.support.choices import ENGINES, POLICIES, PRECISIONS, STARTS
 from aldsgd.support.errors import ConfigError, checked_choice, checked_numbers, whole
-from aldsgd.training.given import RecordsGiven
-from aldsgd.training.options import TrainingOptions, described
+from aldsgd.training.given import RecordsGiven, derived_default
+from aldsgd.training.options import OPTIMIZER_DEFAULTS, TrainingOptions, described
 from aldsgd.workers.optimizer import OPTIMIZERS, check_local
 
 LARGEST = 10**9
-#: What torch.optim.AdamW takes by itself.
-ADAMW_DECAY = 1e-2
 CHOICES = {"precision": PRECISIONS, "start": STARTS, "batchnorm": POLICIES, "engine": ENGINES}
-#: Fields for which a custom optimizer keeps its own default unless they were given.
-OPTIMIZER_DEFAULTS = frozenset({"lr", "weight_decay"})
+#: The fields whose defaults depend on the optimizer.
+OF_THE_OPTIMIZER = frozenset({"lr", "weight_decay"})
 
 
 @dataclass(frozen=True)
@@ -32,10 +33,11 @@ class Settings(TrainingOptions, RecordsGiven):
     Some fields accept more kinds of value in Python than on the command line, and some exist only in Python:
 
     Args:
-        lr: One learning rate, or a sequence with one per worker.
+        lr: One learning rate, or a sequence with one per worker. The default is 0.4 for SGD, 0.001 for the other named
+            optimizers, and otherwise that of the optimizer's class.
         optimizer: A name, or a function (parameters, lr) -> ``torch.optim.Optimizer`` that is called once per worker.
-            Such an optimizer keeps its own weight decay. A ``weight_decay`` that you pass applies only if the
-            optimizer's own is zero. Passing the class ``SGD`` or ``Adam`` is the same as passing "sgd" or "adam".
+            Such an optimizer keeps its own weight decay. If that is zero, you may pass a ``weight_decay``. The
+            classes ``SGD``, ``Adam`` and ``AdamW`` stand for their names, with PyTorch's default weight decay.
         schedule: A name, or a function that takes the optimizer and returns a learning-rate scheduler.
         schedule_per: Whether that scheduler is stepped once per "step" or once per "epoch".
         split: A name, or a list with one array of sample indices per worker.
@@ -49,7 +51,7 @@ class Settings(TrainingOptions, RecordsGiven):
     ``lr`` and ``weight_decay`` were passed.
 
     Raises:
-        ConfigError: A value is invalid.
+        ConfigError: A value is invalid, or would have no effect.
 
     The fields that the command line also has, with their defaults:
     """
@@ -69,7 +71,11 @@ class Settings(TrainingOptions, RecordsGiven):
     @property
     def left_to_optimizer(self) -> frozenset[str]:
         """Names of the fields for which a custom optimizer keeps its own default."""
-        return OPTIMIZER_DEFAULTS - self.given if callable(self.optimizer) else frozenset()
+        return OF_THE_OPTIMIZER - self.given if callable(self.optimizer) else frozenset()
+
+    @property
+    def unused(self) -> dict[str, str]:
+        return super().unused | ({} if callable(self.schedule) else {"schedule_per": "a scheduler as schedule"})
 
     def __eq__(self, other: object) -> bool:
         if not isinstance(other, Settings) or type(other) is not type(self):
@@ -119,20 +125,55 @@ class Settings(TrainingOptions, RecordsGiven):
                 raise ConfigError(f"{name} = {value!r:.80} must be an aldsgd.{name}s.{name.capitalize()}")
         if self.clock is not None and not self.compute_seconds > 0:
             raise ConfigError("virtual time needs compute_seconds above 0, the mean seconds of a gradient")
-        # A class of torch's that has a name here is that, with momentum, betas and weight decay as they stand above;
-        # AdamW has its own decay where none is given.
-        if self.optimizer is OPTIMIZERS["adamw"] and "weight_decay" not in self.given:
-            object.__setattr__(self, "weight_decay", ADAMW_DECAY)
-        known = (name for name, kind in OPTIMIZERS.items() if kind is self.optimizer)
-        object.__setattr__(self, "optimizer", next(known, self.optimizer))
+        self._take_optimizer_defaults()
         check_local(self)
         object.__setattr__(self, "faulty", tuple(self.faulty))
         fault_of(self)
         Defence(self.defence, self.radius, self.trim, self.lead_cap)
+        self._reject_unused()
+
+    def __setstate__(self, state: dict[str, Any]) -> None:
+        super().__setstate__(state)
+        if "_derived" not in state and self.optimizer in OPTIMIZER_DEFAULTS.keys() - {"sgd"}:
+            self._keep_through_replace(OF_THE_OPTIMIZER)  # up to version 0.8, these had the defaults of SGD
+
+    def _keep_through_replace(self, names: Iterable[str]) -> None:
+        """Give these fields new objects, so that ``dataclasses.replace`` cannot take them for defaults."""
+        vars(self).update({name: value + 0.0 for name in names if isinstance(value := getattr(self, name), float)})
+
+    def _take_optimizer_defaults(self) -> None:
+        is_class_sgd = self.optimizer is torch.optim.SGD
+        name = next((name for name, kind in OPTIMIZERS.items() if self.optimizer in (name, kind)), None)
+        if name is not None:
+            object.__setattr__(self, "optimizer", name)
+            defaults = OPTIMIZER_DEFAULTS[name] | ({"weight_decay": 0.0} if is_class_sgd else {})
+        else:
+            defaults = {"weight_decay": 0.0} | ({} if "lr" in self.given else {"lr": _default_lr(self.optimizer)})
+        vars(self).update({key: derived_default(value) for key, value in defaults.items() if key not in self.given})
+        self._keep_through_replace(OF_THE_OPTIMIZER & self.given | ({"weight_decay"} if is_class_sgd else set()))
+
+    def _reject_unused(self) -> None:
+        unused = self.unused
+        unused.pop("interim_images", None)  # it applies to all evaluations before the last, even if there is none
+        for name, needs in unused.items():
+            value = getattr(self, name)
+            if (tuple(value) if several(value) else value) != getattr(Settings, name):
+                needs = needs.replace("--", "").replace("-", "_")
+                raise ConfigError(f"{name} has no effect without {needs}; leave it out")
 
 
 # Python 3.13 removes the indentation of docstrings and earlier versions keep it, so remove it before appending.
 Settings.__doc__ = f"{inspect.getdoc(Settings)}\n\n{described(TrainingOptions)}"
+
+
+def _default_lr(optimizer: Any) -> float:
+    """Return the default learning rate of the class that a function makes. SGD keeps the paper's."""
+    lr = getattr(optimizer, "keywords", {}).get("lr")  # of a partial
+    if lr is None:
+        with suppress(Exception):  # a function may fit only its model; the trainer then asks for lr
+            kind = type(optimizer([torch.nn.Parameter(torch.zeros(2, 2))], lr=TrainingOptions.lr))
+            lr = None if kind is torch.optim.SGD else inspect.signature(kind.__init__).parameters["lr"].default
+    return float(lr) if isinstance(lr, int | float) else OPTIMIZER_DEFAULTS["sgd"]["lr"]
 
 
 def several(value) -> bool:

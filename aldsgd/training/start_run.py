@@ -27,7 +27,7 @@ from aldsgd.training.result import Result
 from aldsgd.training.settings import Settings, several
 from aldsgd.training.stepper import Stepper
 from aldsgd.training.trainer import Trainer
-from aldsgd.training.unused_settings import passed_over, undone
+from aldsgd.training.unused_settings import check_task, passed_over, undone
 from aldsgd.training.watching import Watcher, everyone
 from aldsgd.workers import models
 from aldsgd.workers.precision import on_device
@@ -132,6 +132,7 @@ def train(
         raise ConfigError(f"unknown setting {sorted(unknown)[0]!r}; there are: {known}")
     if not isinstance(data, Data):
         raise ConfigError(f"data is a {type(data).__name__}; make it by load, Data.from_arrays or Data.from_dataset")
+    check_task(data, loss)
     chosen, algorithm = Settings(**settings), checked(algorithm)
     if isinstance(build, str):
         result = train(algorithm, models.for_data(build, data), data, progress, loss, on_record, **settings)

@@ -18,6 +18,7 @@ from aldsgd.data.datasets import Data
 from aldsgd.data.shards import Batches
 from aldsgd.data.tasks import Loss
 from aldsgd.method.algorithm import Algorithm, checked, warn_of_two_momenta
+from aldsgd.method.defaults import set_run_seed
 from aldsgd.network.cluster import independence_hint
 from aldsgd.network.nonfinite import name_unsound
 from aldsgd.network.one_process import LocalNetwork
@@ -28,6 +29,7 @@ from aldsgd.training.checkpoint import Checkpoints, Snapshot
 from aldsgd.training.checkpointer import Checkpointer, CheckpointPolicy
 from aldsgd.training.engine_choice import estimate_seconds, fastest_engine, switch_engine
 from aldsgd.training.file_order import data_for_checkpoint
+from aldsgd.training.former_defaults import accept_unused_settings, adopt_former_defaults
 from aldsgd.training.gradients import Passes, batch_of
 from aldsgd.training.identity import beginning, common_of, identity_of
 from aldsgd.training.mid_epoch import MidEpoch
@@ -40,6 +42,7 @@ from aldsgd.training.signals import TimeUp as TimeUp
 from aldsgd.training.signals import deferred_signals
 from aldsgd.training.stepper import OnStep, Stepper, Steps
 from aldsgd.training.stopping import Abandoned, StopControl
+from aldsgd.training.unused_settings import check_new_run
 from aldsgd.training.watching import bar, metric_of, summary
 from aldsgd.workers import long_runs
 from aldsgd.workers.evaluation import Evaluator, mean_statistics
@@ -89,6 +92,11 @@ class Trainer:
         stepper: type[Steps] = Stepper,
     ):
         self.algorithm, self.settings, self.build = checked(algorithm), settings, build
+        set_run_seed(self.algorithm, settings.seed)
+        #: Whether the run continues a checkpoint that has the defaults of version 0.8.
+        self.former_defaults = False
+        #: Whether the method has changed values that no checkpoint holds.
+        self.has_unsaved_state = False
         warn_of_two_momenta(self.algorithm, settings.momentum if settings.optimizer == "sgd" else 0.0)
         self._given = data, loss, stepper
         self._load_samples(data)
@@ -205,6 +213,7 @@ class Trainer:
         """Train one epoch (counted from 0) and return the mean training loss of each worker in this process, in
         float64.
         """
+        set_run_seed(self.algorithm, self.settings.seed)  # another trainer may share the method
         self.choose_engine()
         unfinished, self.unfinished = self.unfinished, None
         if unfinished is not None and unfinished.train_loss is not None:
@@ -366,7 +375,7 @@ class Trainer:
 
     def _start_or_resume(self, policy: CheckpointPolicy) -> tuple[Checkpoints | None, list[dict]]:
         """Restore the newest checkpoint, if there is one. Return the run's checkpoints and its log rows so far."""
-        self._follow_file_order(policy.folder)
+        self._follow_checkpoint(policy.folder)
         self._check_processes_agree(policy)
         store = None if policy.folder is None else Checkpoints(policy.folder, self.identity())
         self.workers.join()  # undoes ``_finish``, in case this trainer has run before
@@ -378,6 +387,8 @@ class Trainer:
         position = 0 if self.unfinished is None else min(self.unfinished.position, self.steps)
         self.begun_steps = self.begun * self.steps + position
         self.resumed = self.describe_position(self.begun, self.unfinished) if self.begun_steps else ""
+        if not self.begun_steps:
+            check_new_run(self)
         return store, rows
 
     def _describe_forgotten(self) -> str:
@@ -489,6 +500,8 @@ class Trainer:
             "seconds": [self.seconds_compute, self.network.seconds, self.seconds_evaluation],
             "wire_bytes": self.network.total_wire_bytes(),
             "diverged": self.diverged,
+            "former_defaults": self.former_defaults,
+            "has_unsaved_state": self.has_unsaved_state,
             "unsound": self.unsound,
             "cpu_engine": self.workers.engine if self.workers.device.type == "cpu" else None,
             "cpu_layout": [self.network.size, self.threads] if self.workers.device.type == "cpu" else None,
@@ -502,7 +515,7 @@ class Trainer:
         If the checkpoint was written during an epoch, the next ``train_epoch`` continues that epoch. Raises ConfigError
         if the checkpoint belongs to another run.
         """
-        if self._follow_file_order(checkpoints.folder):
+        if self._follow_checkpoint(checkpoints.folder):
             checkpoints.identity = ""
         snapshot = self.newest(checkpoints) if self.network.rank == 0 else None
         progress = snapshot.state if snapshot else {}
@@ -522,6 +535,13 @@ class Trainer:
         self.stepper.restore_rules(progress | {"step": step}, optimizers)
         return epoch, progress.get("rows", [])
 
+    def _follow_checkpoint(self, folder: str | Path | None) -> bool:
+        """Adopt the defaults and the sample order of a checkpoint, and return whether that changed this run."""
+        set_run_seed(self.algorithm, self.settings.seed)
+        if has_changed := adopt_former_defaults(self, folder):
+            self._prepare_steps()
+        return self._follow_file_order(folder) or has_changed
+
     def _follow_file_order(self, folder: str | Path | None) -> bool:
         """Switch to the samples in the order of their files, if the checkpoint was trained in that order."""
         data, loss, stepper = self._given
@@ -540,7 +560,8 @@ class Trainer:
 
     def newest(self, checkpoints: Checkpoints) -> Snapshot | None:
         """The newest whole checkpoint of this run, of whatever format."""
-        return checkpoints.of(self.identity).newest(partial(check_snapshot, self), partial(compared_then, trainer=self))
+        accept_unused_settings(checkpoints.of(self.identity), self.settings)
+        return checkpoints.newest(partial(check_snapshot, self), partial(compared_then, trainer=self))
 
     def identity(self) -> dict:
         """What tells this run from others (``aldsgd.training.identity``)."""

@@ -1,18 +1,23 @@
-"""What to say of a run whose settings do less than they seem to."""
+"""Reject the settings that a run would drop, and report those that it has no occasion to apply."""
 
 import math
 from collections import Counter
 from collections.abc import Callable, Iterator, Mapping
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from torch import optim
-from torch.nn import functional as F
 
 from aldsgd.data.arrays import classes_in
+from aldsgd.data.datasets import Data
+from aldsgd.data.tasks import Loss
 from aldsgd.method.algorithm import Algorithm
 from aldsgd.support.as_python import ours
+from aldsgd.support.errors import ConfigError
+from aldsgd.training.options import TrainingOptions
 from aldsgd.training.result import Result
-from aldsgd.training.trainer import Trainer
+
+if TYPE_CHECKING:
+    from aldsgd.training.trainer import Trainer
 
 #: So many steps without an exchange come up by chance, where links are drawn.
 FEW = 3
@@ -21,34 +26,51 @@ FEW = 3
 RISE = 0.02
 
 
-def passed_over(trainer: Trainer, given: Mapping[str, Any]) -> Iterator[str]:
-    """What to say of settings that a run does not use or reach, or that nobody chose; given: those that somebody
-    did."""
-    settings, local, asked = trainer.settings, trainer.local, given.get("optimizer")
-    if (asked is optim.SGD or asked is optim.Adam) and "weight_decay" not in given:
-        yield f"weight_decay is {settings.weight_decay:g} here, and 0 in {asked.__name__} by itself; give either"
-    if trainer.task.loss is F.mse_loss and trainer.data.table is None:
-        if count := classes_in(trainer.data.train_targets):
-            told = f"the targets are regressed on, but look like {count} classes"
-            yield f"{told}; for these give integers, and for numbers loss=nn.MSELoss()"
-    for name, needs in settings.unused.items():
-        if name in given and getattr(settings, name) != getattr(type(settings), name):
-            yield f"{name} has no effect without {needs.replace('--', '').replace('-', '_')}"
+def check_new_run(trainer: "Trainer") -> None:
+    """Raise ConfigError if a custom optimizer or schedule would drop a setting, or get a default that does not fit."""
+    settings, local = trainer.settings, trainer.local
+    own = local.own[0]
+    kind, groups = type(own.optimizer), own.optimizer.param_groups
+    if callable(settings.optimizer):
+        has_rate_of_sgd = any(group.get("initial_lr", group.get("lr")) == TrainingOptions.lr for group in groups)
+        if "lr" not in settings.given and has_rate_of_sgd and not isinstance(own.optimizer, optim.SGD):
+            raise ConfigError(f"the default learning rate of {kind.__name__} is not known; give lr")
+        decays = {group.get("weight_decay") or 0.0 for group in groups}
+        if "weight_decay" in settings.given and any(decays) and settings.weight_decay not in decays:
+            raise ConfigError(
+                f"weight_decay has no effect, since your {kind.__name__} has its own, {max(decays):g}; set it there"
+            )
+    if "schedule_per" not in settings.given and (shortfall := _unfinished_schedule(trainer)):
+        raise ConfigError(f"{shortfall}, one per epoch; give schedule_per='step', or 'epoch' if that is intended")
+
+
+def _unfinished_schedule(trainer: "Trainer") -> str:
+    """Say by how much a scheduler is too long, if the run takes at most half of its steps."""
+    schedule = trainer.local.own[0].schedule
+    length = max(getattr(schedule, name, 0) for name in ("total_steps", "T_max", "total_iters"))
+    taken = trainer.settings.epochs * trainer.steps // trainer.local.every
+    return f"the schedule has {length} steps, and this run takes {taken}" if length >= 2 * taken else ""
+
+
+def passed_over(trainer: "Trainer", given: Mapping[str, Any]) -> Iterator[str]:
+    """What to say of settings that a run does not reach; given: those that the caller passed."""
+    settings = trainer.settings
     for name, epoch in settings.unreached.items():
         yield f"{name} names epoch {epoch:g}, which a run of {settings.epochs} does not reach"
-    for own in local.own[:1]:
-        kind, rates = type(own.optimizer), [group.get("lr") for group in own.optimizer.param_groups]
-        if "lr" not in given and kind is not optim.SGD and settings.lr in rates:
-            yield f"lr is {settings.lr:g}, which suits SGD; for {kind.__name__} it is usually 0.001 to 0.01"
-        length = max(getattr(own.schedule, name, 0) for name in ("total_steps", "T_max", "total_iters"))
-        if length >= 2 * (taken := settings.epochs * trainer.steps // local.every):
-            one = "an epoch; for one in each step of the optimizer give schedule_per='step'"
-            if settings.schedule_per == "step":
-                one = f"in each of {trainer.steps} mini-batches an epoch, since the workers share the samples"
-            yield f"the schedule is of {length} steps and takes {taken} in this run, one {one}"
+    if "schedule_per" in given and (shortfall := _unfinished_schedule(trainer)):
+        yield f"{shortfall}; an epoch has {trainer.steps} mini-batches, since the workers share the samples"
 
 
-def undone(trainer: Trainer, result: Result, option: Callable[[str], str] = str) -> Iterator[str]:
+def check_task(data: Data, loss: Loss | None) -> None:
+    """Raise ConfigError if the targets are floats that look like classes, and no loss says which they are."""
+    if loss is None and data.task == "regression" and data.table is None and (count := classes_in(data.train_targets)):
+        raise ConfigError(
+            f"the targets are floats, but look like {count} classes; give integers to classify, or "
+            "loss=nn.MSELoss() for a regression"
+        )
+
+
+def undone(trainer: "Trainer", result: Result, option: Callable[[str], str] = str) -> Iterator[str]:
     """What a run that has ended was asked for, and was too short or had no occasion to do; option: how the name of a
     setting is written."""
     algorithm, settings = trainer.algorithm, trainer.settings

@@ -48,7 +48,7 @@ class A2CiD2(ADPSGD):
 
     meets, state = None, {"tilde": "row"}  # in real time x~ would be missing
 
-    def __init__(self, graphs, seed=0, allow_disconnected=False, eta_h: Flow = None, alpha_tilde: Share = None):
+    def __init__(self, graphs, seed=None, allow_disconnected=False, eta_h: Flow = None, alpha_tilde: Share = None):
         super().__init__(graphs, seed, allow_disconnected)
         found = dict(zip(("eta_h", "alpha_tilde"), constants(self.near), strict=True))
         found |= {k: v for k, v in dict(eta_h=eta_h, alpha_tilde=alpha_tilde).items() if v is not None}
@@ -112,4 +112,3 @@ def constants(near) -> tuple[float, float]:
 
 
 METHOD = Method.of("acid", "A2CiD2", A2CiD2, look=Look("#882255", "P", ":"), standard=False, place=215)
-Accelerated = METHOD.options

@@ -11,6 +11,7 @@ import warnings
 from aldsgd.asynchronous import Asynchronous
 from aldsgd.graphs import as_graphs
 from aldsgd.method.catalogue import Look, Method
+from aldsgd.method.defaults import keep_seed
 from aldsgd.support.streams import uniform
 
 
@@ -19,21 +20,27 @@ class ADPSGD(Asynchronous):
 
     Args:
         graphs: A ``Topology``, or several, in which case their union is used.
-        seed: The seed for the random choice of neighbours.
+        seed: The seed for the random choice of neighbours. The default is the seed of the run.
     """
 
-    meets = "pairs"
+    meets, seed = "pairs", 0
 
-    def __init__(self, graphs, seed=0, allow_disconnected=False):
+    def __init__(self, graphs, seed=None, allow_disconnected=False):
         graphs = as_graphs(graphs, allow_disconnected)
         if len(graphs) > 1:
             warnings.warn(
                 "graphs do not rotate in an asynchronous method: each worker uses its neighbours in all graphs",
                 stacklevel=2,
             )
-        self.n, self.draw = graphs[0].n, uniform("random neighbour", seed)
+        self.n = graphs[0].n
+        keep_seed(self, seed)
         edges = {tuple(sorted(edge)) for graph in graphs for edge in graph.edges}
         self.near = [sorted(a + b - i for a, b in edges if i in (a, b)) for i in range(self.n)]
+
+    def __setattr__(self, name, value):
+        super().__setattr__(name, value)
+        if name == "seed":
+            self.draw = uniform("random neighbour", value)
 
     def start(self, i, net):
         net.compute(i)

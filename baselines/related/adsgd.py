@@ -7,7 +7,7 @@ equal constant times it is D-PSGD that combines while it adapts. Rule: abstract 
 seen.
 
 Where a worker has less than nothing of its own model, as equal weights often leave it, workers run apart. So Metropolis
-weights are the default on the command line.
+weights are the default.
 
 On a link that is slower than its worker, models queue up and arrive ever later. Without a queue a worker sends none
 while its link is busy, and neighbours get fewer models, but recent ones.
@@ -19,6 +19,7 @@ from typing import Annotated
 from aldsgd.asynchronous import AsynchronousGossip
 from aldsgd.method.algorithm import warn_of_negative
 from aldsgd.method.catalogue import Look, Method, OnCore, Option
+from aldsgd.method.defaults import set_core, with_default_weights
 
 from ..dpsgd import DPSGD
 
@@ -31,14 +32,15 @@ class ADSGD(AsynchronousGossip):
     ``core`` must be a gossip method.
     """
 
-    #: Whether weights below zero can make it diverge, of which it then warns.
+    #: Whether weights below zero can make it diverge, as for ``Wrapper``.
     positive = True
 
     def __init__(self, core, queue: Queue = True):
         self.queue = queue
         super().__init__(core)
         if self.positive and isinstance(core, DPSGD):  # of links that are drawn, as MATCHA's, one step says little
-            warn_of_negative(type(self).__name__, self.exchange(core.step(0)))
+            set_core(self, core, with_default_weights(core, "metropolis"))
+            warn_of_negative(type(self).__name__, self.exchange(self.core.step(0)))
 
     def start(self, i, net):
         self.send(i, net)

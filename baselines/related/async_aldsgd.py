@@ -95,4 +95,3 @@ METHOD = Method.of(
         "asynchronous AL-DSGD, fading": _variant(Look("#E69F00", "*", ":", 7), core="dpsgd", age="fade"),
     },
 )
-Aged = METHOD.options

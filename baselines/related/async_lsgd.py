@@ -55,4 +55,3 @@ class AsynchronousLSGD(Asynchronous):
 
 
 METHOD = Method.of("async_lsgd", "LSGD, unequal steps", AsynchronousLSGD, place=228)
-UnequalSteps = METHOD.options

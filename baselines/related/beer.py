@@ -54,4 +54,3 @@ class BEER(CHOCO):
 
 
 METHOD = Method.of("beer", "BEER", BEER, Compressed, place=172)
-BeerOptions = METHOD.options

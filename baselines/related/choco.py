@@ -20,6 +20,7 @@ from typing import Annotated
 
 from aldsgd.method.algorithm import Algorithm, Wrapper
 from aldsgd.method.catalogue import Method, OnCore, Option, option
+from aldsgd.method.defaults import keep_seed
 from aldsgd.method.step import Codec, Step
 from aldsgd.support.errors import ConfigError
 
@@ -36,15 +37,16 @@ class CHOCO(Wrapper):
     Args:
         core: An adapt-then-combine gossip method that uses the same edges and weights at every step.
         codec: A codec from ``aldsgd.method.codecs``, or None for no compression.
-        seed: The seed for random codecs.
+        seed: The seed for random codecs. The default is the seed of the run.
     """
 
     own = {"estimate": "row", "heard": "row", "q": "row", "taken": "number"}
     positive = True
     private = ("seed",)  # who hears a message need not know how it was drawn
 
-    def __init__(self, core: Algorithm, codec: Codec | None, gamma: Consensus = 0.1, seed=0):
-        self.codec, self.gamma, self.seed = codec, gamma, seed
+    def __init__(self, core: Algorithm, codec: Codec | None, gamma: Consensus = 0.1, seed=None):
+        self.codec, self.gamma = codec, gamma
+        keep_seed(self, seed, is_random=codec is not None and codec.random)
         self.coefficients = {"gamma": gamma}
         super().__init__(core)
 
@@ -116,4 +118,3 @@ class Compressed(OnCore, PositiveWeights):
 
 
 METHOD = Method.of("choco", "CHOCO-SGD", CHOCO, Compressed, place=170)
-ChocoOptions = METHOD.options

@@ -27,7 +27,7 @@ class D2(Wrapper):
     Raises ConfigError if the mixing matrix W is not symmetric or has an eigenvalue of -1/3 or less.
     """
 
-    own, moves = {"c": "row"}, True
+    own, moves, positive = {"c": "row"}, True, True
 
     def around(self, step):
         W = matrix_of(self.mixing(step), self.n)
@@ -61,4 +61,3 @@ def matrix_of(exchange: Exchange, n: int) -> np.ndarray:
 
 
 METHOD = Method.of("d2", "D2", D2, PositiveWeights, place=130)
-D2Options = METHOD.options

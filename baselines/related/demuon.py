@@ -68,4 +68,3 @@ def orthogonal(rows: Any, shapes: list) -> Any:
 
 
 METHOD = Method.of("demuon", "DeMuon", DeMuon, PositiveWeights, place=136)
-MuonOptions = METHOD.options

@@ -52,4 +52,3 @@ class DFedSAM(LocalSteps):
 
 
 METHOD = Method.of("dfedsam", "DFedSAM", DFedSAM, Weights, place=152)
-FlatOptions = METHOD.options

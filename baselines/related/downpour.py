@@ -50,4 +50,3 @@ class Downpour(Asynchronous):
 
 
 METHOD = Method.of("downpour", "DOWNPOUR", Downpour, place=225)
-DownpourOptions = METHOD.options

@@ -62,4 +62,3 @@ class DPPF(Algorithm):
 
 
 METHOD = Method.of("dppf", "DPPF", DPPF)
-PullPush = METHOD.options

@@ -79,5 +79,3 @@ class EAMSGD(EASGD):
 
 METHOD = Method.of("easgd", "EASGD", EASGD)
 MOMENTUM = Method.of("eamsgd", "EAMSGD", EAMSGD)
-Elastic = METHOD.options
-ElasticMomentum = MOMENTUM.options

@@ -17,6 +17,7 @@ from aldsgd.graphs.matchings import matchings_of
 from aldsgd.graphs.schedules import ordered
 from aldsgd.method.algorithm import Algorithm
 from aldsgd.method.catalogue import Method, Option
+from aldsgd.method.defaults import keep_seed
 from aldsgd.method.step import Exchange, Step, Uniform
 from aldsgd.support.errors import ConfigError, checked_counts
 from aldsgd.support.streams import rng
@@ -34,14 +35,15 @@ Drawn = Annotated[
 class EpidemicLearning(Algorithm):
     """Epidemic Learning: each of n workers sends its model to ``peers`` others, on a new random graph at each step.
 
-    ``peers`` is s in the module docstring, and ``seed`` determines the graphs.
+    ``peers`` is s in the module docstring, and ``seed``, by default the run's, determines the graphs.
     """
 
-    def __init__(self, n: int, peers: Peers = 3, form: Drawn = "oracle", seed: int = 0):
+    def __init__(self, n: int, peers: Peers = 3, form: Drawn = "oracle", seed: int | None = None):
         checked_counts(dict(workers=n))
         if peers >= n or form == "oracle" and n * peers % 2:
             raise ConfigError(f"{n} workers cannot have {peers} peers each; give fewer, or an even number")
-        self.n, self.peers, self.form, self.seed = n, peers, form, seed
+        self.n, self.peers, self.form = n, peers, form
+        keep_seed(self, seed)
         hops = [*range(1, peers // 2 + 1), *[n // 2] * (peers % 2)] if form == "oracle" else []
         self.regular = Pairs(matchings_of(n, {ordered(i, (i + hop) % n) for i in range(n) for hop in hops}))
 
@@ -57,4 +59,3 @@ class EpidemicLearning(Algorithm):
 
 
 METHOD = Method.of("epidemic", "Epidemic Learning", EpidemicLearning, inner=True, place=37)
-EpidemicOptions = METHOD.options

@@ -31,4 +31,3 @@ class Fading(Timed):
 
 # Not within local steps, whose clock counts exchanges: the rate follows steps.
 METHOD = Method.of("fading_leaders", "fading leaders", ALDSGD, Fading, {"judge": "receiver"}, place=65)
-FadingOptions = METHOD.options

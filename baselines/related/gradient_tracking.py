@@ -47,4 +47,3 @@ class GradientTracking(Wrapper):
 
 
 METHOD = Method.of("gt", "gradient tracking", GradientTracking, PositiveWeights, place=120)
-TrackingOptions = METHOD.options

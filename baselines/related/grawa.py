@@ -97,4 +97,3 @@ class GRAWA(Algorithm):
 
 MODEL = Method.of("mgrawa", "MGRAWA", GRAWA)
 LAYERS = Method.of("lgrawa", "LGRAWA", partial(GRAWA, layers=True))
-Flatness = MODEL.options

@@ -63,4 +63,3 @@ class KGT(Wrapper):
 
 
 METHOD = Method.of("kgt", "K-GT", KGT, PositiveWeights, place=125)
-LocalTracking = METHOD.options

@@ -48,4 +48,3 @@ class LGD(Algorithm):
 
 
 METHOD = Method.of("lgd", "LGD", LGD)
-Force = METHOD.options

@@ -89,4 +89,3 @@ class Spent(Inside):
 
 
 METHOD = Method.of("local_sgd", "local SGD", LocalSteps, Spent, place=150)
-LocalOptions = METHOD.options

@@ -151,4 +151,3 @@ METHOD = Method.of(
         "LSGD, 4 groups of 2": Variant({"method": "lsgd", "groups": 4}, Look("#54278F", (3, 0, 60), "-.", 5), False),
     },
 )
-Leaders = METHOD.options

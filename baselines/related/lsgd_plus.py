@@ -73,4 +73,3 @@ class LSGDPlus(Algorithm):
 
 
 METHOD = Method.of("lsgd_plus", "LSGD+", LSGDPlus)
-Translation = METHOD.options

@@ -28,7 +28,12 @@ class MoTEF(BEER):
     """
 
     def __init__(
-        self, core: Algorithm, codec: Codec | None, gamma: Consensus = 0.1, seed: int = 0, beta: MethodMomentum = 0.9
+        self,
+        core: Algorithm,
+        codec: Codec | None,
+        gamma: Consensus = 0.1,
+        seed: int | None = None,
+        beta: MethodMomentum = 0.9,
     ):
         self.beta = beta
         super().__init__(core, codec, gamma, seed)
@@ -38,4 +43,3 @@ class MoTEF(BEER):
 
 
 METHOD = Method.of("motef", "MoTEF", MoTEF, Compressed, place=174)
-MotefOptions = METHOD.options

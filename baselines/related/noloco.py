@@ -13,6 +13,7 @@ from aldsgd.graphs.links import Pairs
 from aldsgd.graphs.schedules import drawn
 from aldsgd.method.algorithm import Algorithm
 from aldsgd.method.catalogue import Method
+from aldsgd.method.defaults import keep_seed
 from aldsgd.method.step import ALONE, Exchange, Gossip, Step
 
 from ..arguments import OuterMomentum, OuterRate, Period
@@ -21,14 +22,15 @@ from ..arguments import OuterMomentum, OuterRate, Period
 class NoLoCo(Algorithm):
     """NoLoCo: DiLoCo with averaging in random pairs instead of all-reduce.
 
-    ``seed`` determines the pairs. If n is odd, one worker has no partner.
+    ``seed``, by default the run's, determines the pairs. If n is odd, one worker has no partner.
     """
 
     state, lasting = {"z": "row", "m": "row", "pair": "row"}, ("z", "m")
     remembers_place = True
 
-    def __init__(self, n: int, tau: Period = 50, nu: OuterRate = 0.7, mu: OuterMomentum = 0.5, seed=0):
-        self.n, self.tau, self.nu, self.mu, self.seed = n, tau, nu, mu, seed
+    def __init__(self, n: int, tau: Period = 50, nu: OuterRate = 0.7, mu: OuterMomentum = 0.5, seed=None):
+        self.n, self.tau, self.nu, self.mu = n, tau, nu, mu
+        keep_seed(self, seed)
 
     def step(self, t):
         if (t + 1) % self.tau:
@@ -51,4 +53,3 @@ class NoLoCo(Algorithm):
 
 
 METHOD = Method.of("noloco", "NoLoCo", NoLoCo, place=165)
-NoLoCoOptions = METHOD.options

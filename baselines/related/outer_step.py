@@ -106,5 +106,3 @@ METHOD = Method.of("diloco", "DiLoCo", OuterStep, Inside, place=160)
 SLOWMO = Method.of(
     "slowmo", "SlowMo", partial(OuterStep, form="slowmo"), Inside, {"tau": 48, "nu": 1.0, "mu": 0.5}, place=155
 )
-DiLoCoOptions = METHOD.options
-SlowMoOptions = SLOWMO.options

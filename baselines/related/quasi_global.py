@@ -51,4 +51,3 @@ class QuasiGlobal(Wrapper):
 
 
 METHOD = Method.of("qg", "QG-DSGDm", QuasiGlobal, Weights, core=True, place=110)
-QuasiGlobalOptions = METHOD.options

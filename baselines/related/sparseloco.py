@@ -95,4 +95,3 @@ class Sent(Inside):
 
 
 METHOD = Method.of("sparseloco", "SparseLoCo", SparseLoCo, Sent, place=168)
-SparseOptions = METHOD.options

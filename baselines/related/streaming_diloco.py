@@ -94,4 +94,3 @@ class Outer(Inside):
 
 
 METHOD = Method.of("streaming_diloco", "Streaming DiLoCo", StreamingDiLoCo, Outer, place=161)
-Parts = METHOD.options

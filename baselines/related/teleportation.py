@@ -16,6 +16,7 @@ from typing import Any
 from aldsgd.graphs.links import Arcs, Pairs, among
 from aldsgd.method.algorithm import Algorithm, Wrapper
 from aldsgd.method.catalogue import Method, Setting, option
+from aldsgd.method.defaults import keep_seed
 from aldsgd.method.step import Exchange, Gossip, Step
 from aldsgd.support.errors import ConfigError, checked_counts
 from aldsgd.support.streams import rng
@@ -27,14 +28,15 @@ class Teleportation(Wrapper):
     """Teleportation: a random subset of workers is active at each step. They pass their models to the next subset.
 
     ``core`` is a gossip method for the active workers, ``n`` is the total number of workers, and ``seed`` determines
-    which are active.
+    which are active. The default is the seed of the run.
     """
 
     moves = True
 
-    def __init__(self, core: Algorithm, n: int, seed: int = 0):
+    def __init__(self, core: Algorithm, n: int, seed: int | None = None):
         checked_counts(dict(workers=n))
-        self.everyone, self.seed = n, seed
+        self.everyone = n
+        keep_seed(self, seed)
         super().__init__(core)
         self.n = n
 
@@ -66,4 +68,3 @@ class Few(Weights):
 
 
 METHOD = Method.of("teleportation", "Teleportation", Teleportation, Few, graph=False, place=38)
-TeleportationOptions = METHOD.options

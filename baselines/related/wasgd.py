@@ -83,5 +83,3 @@ class WASGD(Algorithm):
 
 METHOD = Method.of("wasgd", "WASGD", WASGD, without=("sharpness",))
 PLUS = Method.of("wasgd_plus", "WASGD+", WASGD, defaults={"sharpness": 1.0})
-Inverse = METHOD.options
-Exponential = PLUS.options

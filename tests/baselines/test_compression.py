@@ -163,7 +163,7 @@ def test_choco_equals_its_transcription(codec):
 
 
 def test_without_compression_it_is_combine_while_adapting_after_a_first_step_without_mixing():
-    core, problem = DPSGD(random_graph(6, 4)), Quadratics(6)
+    core, problem = DPSGD(random_graph(6, 4), weights="equal"), Quadratics(6)
     (first, *found), models = end(CHOCO(core, None, 1.0), problem), problem.start
     np.testing.assert_allclose(first, models - 0.1 * problem.gradient(models, 0), rtol=0, atol=1e-12)
     W = gossip(core.alphas[0], core.graphs[0].matchings)
@@ -202,7 +202,7 @@ def test_a_zero_difference_stays_zero_under_every_codec():
 
 def test_a_momentum_in_the_core_is_kept():
     graph, problem = random_graph(5, 6), Quadratics(5, p=8)
-    core = DPSGD(graph)
+    core = DPSGD(graph, weights="equal")
     W, x, m = gossip(core.alphas[0], graph.matchings), problem.start, 0 * problem.start
     estimate = 0 * x
     for t, *_, eta, after in walk(CHOCO(QuasiGlobal(core, 0.8), Sparse(2), 0.3), problem):

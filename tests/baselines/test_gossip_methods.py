@@ -166,7 +166,7 @@ def orthogonal(part, shape):
 def test_demuon_takes_every_tensor_in_its_shape():
     shapes = [torch.Size(shape) for shape in ((2, 5), (5,), (1,), (4, 3), (3, 1, 2, 2), (1, 4))]
     ends = np.cumsum([0, *(shape.numel() for shape in shapes)])
-    problem, core = Quadratics(5, p=int(ends[-1]), seed=1), DPSGD(random_graph(5, 1))
+    problem, core = Quadratics(5, p=int(ends[-1]), seed=1), DPSGD(random_graph(5, 1), weights="equal")
     W, x, m, v = gossip(core.alphas[0], core.graphs[0].matchings), problem.start, 0.0, 0 * problem.start
     for t, *_, eta, after in walk(DeMuon(core, 0.6), problem, shapes=shapes, **SLOWLY):
         new = 0.6 * m + 0.4 * problem.gradient(x, t)
@@ -202,7 +202,7 @@ def test_without_momentum_quasi_global_and_decentlam_are_dpsgd():
 def test_quasi_global_alone_follows_its_closed_recurrence_and_is_not_sgd():
     """W = I: m <- (beta + (1 - beta) beta) m + (1 - beta) g."""
     problem, beta, m = Quadratics(3), 0.8, 0.0
-    core = DPSGD(ring(3), matrix=np.eye(3))
+    core = DPSGD(ring(3), matrix=np.eye(3), allow_disconnected=True)
     for _, before, g, rate, after in walk(QuasiGlobal(core, beta), problem):
         np.testing.assert_allclose(after["x"], before["x"] - rate * (beta * m + g), **CLOSE)
         m = (beta + (1 - beta) * beta) * m + (1 - beta) * g
@@ -221,7 +221,7 @@ def test_the_tracker_has_the_mean_of_the_gradients_at_every_step(form):
 
 
 def test_momentum_tracking_starts_from_the_mean_gradient_and_keeps_the_mean_momentum():
-    problem, core = Quadratics(7, seed=3), DPSGD(random_graph(7, 3))
+    problem, core = Quadratics(7, seed=3), DPSGD(random_graph(7, 3), weights="equal")
     m = 0.0
     for t, _, g, _, after in walk(MomentumTracking(core, 0.8), problem):
         m = 0.8 * m + g.mean(axis=0)
@@ -316,7 +316,7 @@ def test_quasi_global_momentum_under_leaders_is_what_the_equations_say():
 def test_adaptive_consensus_under_leaders_is_what_the_equations_say(start):
     """X <- (1 - gamma) X + gamma C X - eta G, C from the losses at X; with c = p = 0 it is DSGD-AC."""
     graph, problem = paper_graph(84.6), Quadratics(8)
-    core = DPSGD(graph)
+    core = DPSGD(graph, weights="equal")
     x, first, rates = problem.start, None, dict(schedule="cosine", warmup=3 if start else 0)
     for t, _, _, eta, after in walk(ALDSGD(AdaptiveConsensus(core, 3, start)), problem, **rates):
         first = eta if t >= start and not first else first
@@ -334,14 +334,14 @@ def test_adaptive_consensus_under_leaders_is_what_the_equations_say(start):
 def test_d2_refuses_what_it_diverges_on_and_does_diverge_there():
     for level in ("100", "84.6", "69.2", "53.8"):
         with pytest.raises(ConfigError, match=r"smallest eigenvalue of W is -0\.[789]\d*, and D2 diverges") as caught:
-            D2(DPSGD(paper_graph(level)))
+            D2(DPSGD(paper_graph(level), weights="equal"))
         assert "\n" not in str(caught.value)
         D2(DPSGD(paper_graph(level), weights="metropolis"))
     with pytest.raises(ConfigError, match="-0.333"):  # exactly -1/3
         D2(DPSGD(ring(8), weights="metropolis"))
     with pytest.raises(ConfigError, match="D2"):
         RunConfig(method="d2", options={"weights": "equal"}).algorithm(10)
-    problem, core = Quadratics(8, noise=0.0), DPSGD(paper_graph(100))
+    problem, core = Quadratics(8, noise=0.0), DPSGD(paper_graph(100), weights="equal")
 
     class Unchecked(D2):
         def around(self, step):
@@ -414,8 +414,8 @@ def test_what_diverges_with_weights_below_zero_has_none_by_its_name(name):
 @pytest.mark.parametrize("make", [GradientTracking, DeMuon, KGT, AdaptiveConsensus, lambda core: BEER(core, None)])
 def test_python_says_what_to_write_where_a_core_has_weights_below_zero(make):
     with pytest.warns(UserWarning, match=r"-0\.32 of its own model here; take DPSGD\(graph, weights='met") as told:
-        make(DPSGD(paper_graph(53.8)))
+        make(DPSGD(paper_graph(53.8), weights="equal"))
     assert [warning.filename for warning in told] == [__file__]
     with warnings.catch_warnings():
         warnings.simplefilter("error")
-        make(DPSGD(paper_graph(53.8), weights="metropolis"))
+        make(DPSGD(paper_graph(53.8)))

@@ -65,7 +65,7 @@ def test_local_sgd_is_what_it_says():
 
 
 def test_adaptive_consensus_within_local_steps():
-    problem, core = Quadratics(5), DPSGD(random_graph(5, 1))
+    problem, core = Quadratics(5), DPSGD(random_graph(5, 1), weights="equal")
     mix, x, first = gossip(core.alphas[0], core.graphs[0].matchings), problem.start, None
     for t, *_, eta, after in walk(LocalSteps(AdaptiveConsensus(core, 2.0), 3), problem, **SLOWLY):
         g, gamma = problem.gradient(x, t), 0.0
@@ -180,7 +180,7 @@ def test_a_second_gradient_is_that_of_the_same_mini_batches_where_the_models_are
 @pytest.mark.parametrize("nu", [1.0, 0.7])
 def test_kgt_equals_its_transcription(nu):
     """Z from where K steps have led, as its authors write it; one local step is in ``test_gossip_methods``."""
-    problem, core = Quadratics(6), DPSGD(random_graph(6, 3))
+    problem, core = Quadratics(6), DPSGD(random_graph(6, 3), weights="equal")
     W, x, c = gossip(core.alphas[0], core.graphs[0].matchings), problem.start, 0 * problem.start
     begun = x
     for t, *_, eta, after in walk(KGT(core, 4, nu), problem, schedule="constant"):
@@ -218,7 +218,7 @@ def test_diloco_equals_its_transcription_with_torchs_nesterov_and_adamw_inside()
     start = same(problem)
     z = torch.tensor(start[0].copy(), requires_grad=True)
     outer = torch.optim.SGD([z], lr=0.7, momentum=0.9, nesterov=True)
-    adam = dict(optimizer="adamw", betas=(0.8, 0.95), schedule="constant")
+    adam = dict(optimizer="adamw", weight_decay=5e-4, betas=(0.8, 0.95), schedule="constant")
     x, m, v = start, 0, 0
     for t, *_, eta, after in walk(OuterStep(Single(4), "diloco", 5), problem, start=start, **adam):
         g = problem.gradient(x, t)

@@ -306,12 +306,10 @@ def test_more_scores_than_classes_are_allowed():
     assert 0 <= train(Single(2), wide, data, epochs=1).final["worst_accuracy"] <= 1
 
 
-def test_floats_that_look_like_classes_are_said(recwarn):
+def test_floats_that_look_like_classes_need_a_loss():
     """As labels are once a column had gaps."""
     inputs, labels = torch.randn(12, 2), torch.arange(12.0) % 3
-    for targets, loss, said in (
-        (labels, None, 1), (labels, nn.MSELoss(), 0), (labels + 0.5, None, 0), (torch.arange(12.0), None, 0),
-    ):  # fmt: skip
+    with pytest.raises(ConfigError, match="look like 3 classes"):
+        train(Single(1), "mlp", Data.from_arrays(inputs, labels, inputs, labels), epochs=1, lr=0.01)
+    for targets, loss in ((labels, nn.MSELoss()), (labels + 0.5, None), (torch.arange(12.0), None)):
         train(Single(1), "mlp", Data.from_arrays(inputs, targets, inputs, targets), loss=loss, epochs=1, lr=0.01)
-        assert sum("look like 3 classes; for these give integers" in str(each.message) for each in recwarn) == said
-        recwarn.clear()

@@ -510,9 +510,9 @@ def test_graphs_in_turn_are_of_the_same_workers_by_name():
     assert agreement_rate(dpsgd_schedule([one, other])) < 1e-6  # J after two steps
 
 
-def test_graphs_in_turn_that_name_other_workers_are_said():
+def test_graphs_in_turn_that_name_other_workers_are_rejected():
     one, other = (Topology.from_networkx(nx.Graph([("oslo", "bonn"), ("bonn", name)])) for name in ("rome", "paris"))
-    with pytest.warns(UserWarning, match="'paris' appears in only some of the rotating graphs"):
+    with pytest.raises(ConfigError, match="'paris' appears in only some of the rotating graphs"):
         DPSGD([one, other])
 
 

@@ -127,7 +127,8 @@ def test_combine_while_adapt_is_lians_original_update():
     rng = np.random.default_rng(4)
     graph = paper_graph(84.6)
     x, grads = rng.normal(size=(8, 5)), rng.normal(size=(8, 5))
-    algorithm = DPSGD(graph, form="combine_while_adapt")
+    with pytest.warns(UserWarning, match="may diverge"):
+        algorithm = DPSGD(graph, form="combine_while_adapt", weights="equal")
     alpha = algorithm.alphas[0]
     expected = [reference.gossip_of(i, graph.matchings, x, alpha) - 0.1 * grads[i] for i in range(8)]
     np.testing.assert_allclose(advance(algorithm, x, grads, np.zeros(8), 0.1), expected, rtol=0, atol=1e-12)
@@ -298,10 +299,10 @@ def test_slips_of_the_library_are_one_sentence(make, message):
 
 
 @pytest.mark.parametrize("own, kept", [(0.0, 1), (1.0, 1), (-1.0, 9)])
-def test_a_matrix_by_which_workers_never_agree_is_said(own, kept):
+def test_a_matrix_by_which_workers_never_agree_is_rejected(own, kept):
     """Halves on an even ring change sides for ever, no weights join nobody, and too large ones diverge."""
     W = own * np.eye(8) + (1 - own) / 2 * nx.to_numpy_array(nx.cycle_graph(8))
-    with pytest.warns(UserWarning, match=f"never reach consensus, since its rho is {kept},"):
+    with pytest.raises(ConfigError, match=f"never reach consensus, since its rho is {kept},"):
         DPSGD(ring(8), matrix=W)
     with warnings.catch_warnings():
         warnings.simplefilter("error")

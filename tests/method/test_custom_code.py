@@ -108,7 +108,7 @@ def test_a_constructor_of_ones_own_gets_what_it_is_given():
         (lambda parameters, lr: torch.optim.Adam(parameters), {"lr": 0.3, "weight_decay": 0}),
         (lambda parameters, lr: torch.optim.Adam(parameters, lr=2 * lr), {"lr": 0.6, "weight_decay": 0}),
         (torch.optim.AdamW, {"lr": 0.3, "weight_decay": 0.01}),
-        ("adamw", {"lr": 0.3, "weight_decay": 0.0005}),
+        ("adamw", {"lr": 0.3, "weight_decay": 0.01}),
     ],
 )
 def test_an_optimizer_has_the_rate_of_the_run_and_its_own_decay(optimizer, group):

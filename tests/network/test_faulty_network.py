@@ -364,7 +364,7 @@ def test_what_does_not_fit_is_refused():
         distrusted(LocalNetwork(8), AllReduce(8), None, Settings(defence="median"))
     with pytest.raises(ConfigError, match="an all-reduce has none"):
         distrusted(LocalNetwork(8), DiLoCo(8), None, Settings(defence="median"))
-    assert distrusted(LocalNetwork(8), DPSGD(GRAPH), None, Settings(radius=2.0)) is None
+    assert distrusted(LocalNetwork(8), DPSGD(GRAPH), None, Settings()) is None
 
 
 def test_runs_with_and_without_flipped_labels_know_their_own_data():

@@ -52,11 +52,10 @@ def test_neighbour_sums_are_exact():
         assert models[i].tolist() == [sum(heard)] * 3
 
 
-def test_a_pair_that_stands_twice_is_said():
+def test_a_pair_that_stands_twice_is_rejected():
     """By halves the two would change their models."""
-    with pytest.warns(UserWarning, match="workers 0 and 1 appear in several matchings .* give each pair once"):
-        hood = LocalNetwork(2).neighbourhood(Pairs((((0, 1),), ((1, 0),))))
-    assert hood.gossip(0.5).tolist() == [0, 0.5, 0.5, 0, 0.5, 0.5]
+    with pytest.raises(ConfigError, match="workers 0 and 1 appear in several matchings .* give each pair once"):
+        LocalNetwork(2).neighbourhood(Pairs((((0, 1),), ((1, 0),))))
 
 
 def test_average_is_J_and_the_records_agree_with_it():

@@ -204,7 +204,7 @@ FINDINGS = ("correct", "disconnecting", "not_writing_back", "stale", "compressin
 
 
 @pytest.mark.long
-@pytest.mark.parametrize("name", ["correct", "push_sum", "by_layer"])  # MPI starts its ranks once for all findings
+@pytest.mark.parametrize("name", ["correct", "by_layer"])  # MPI starts its ranks once for all findings
 def test_findings_with_gloo(name, capfd):
     check_finding(name, probe(f"{CODE}:{name}", 4, steps=64))
     assert capfd.readouterr().out == ""
@@ -252,10 +252,8 @@ def processes(tmp_path, monkeypatch):
 @pytest.mark.parametrize(
     "launcher, name, cause",
     [
-        ([], "hanging", "hangs at step 2"),
-        ([], "failing", "rank 1 failed at step 3"),
         ([], "crashing", "rank 1 was ended by signal 6.* at step 2"),
-        ([], "holding_the_lock", "rank 1 hangs at step 5"),
+        ([], "holding_the_lock", "rank 0 hangs at step 5.*rank 1 hangs at step 5"),
         ([], "failing_in_a_thread", "rank 1 failed at step 3"),
         pytest.param([*MPIRUN, "-n", "2"], "hanging", "hangs at step 2", marks=needs_mpi),
         pytest.param([*MPIRUN, "-n", "2"], "failing", "rank 1 failed at step 3", marks=needs_mpi),

@@ -79,7 +79,6 @@ def test_data_that_seed_themselves_stay_as_they_were(tmp_path, monkeypatch, requ
 
 def test_a_process_that_has_other_samples_than_the_first_does_not_train(tmp_path, monkeypatch):
     monkeypatch.setattr(side_by_side.signal, "signal", lambda *_: None)
-    monkeypatch.setattr(side_by_side, "plain_warnings", lambda: None)
     tasks, ended = iter([("run", 0, RunConfig(train_images=64, test_images=16), "others"), None]), []
     side_by_side.work(
         SimpleNamespace(recv=lambda: next(tasks), send=ended.append, poll=bool), Execution(results=str(tmp_path))
@@ -147,6 +146,8 @@ def test_what_a_run_that_goes_on_would_lack_is_told_of(tmp_path):
     with pytest.warns(UserWarning, match="Tiring changes its pace while it trains") as told:
         trainer.run(checkpoints=tmp_path / "method", checkpoint_every=1)
     assert len(told) == 1
+    with pytest.raises(ConfigError, match="outside its declared state"):
+        trainer_for(Tiring(line(2)), lambda: nn.Linear(4, 2), DATA, settings).run(checkpoints=tmp_path / "method")
     trainer = trainer_for(DPSGD(line(2)), Centred, DATA, settings)
     with pytest.warns(UserWarning, match="checkpoints do not hold centre, which the model or the loss changes"):
         trainer.run(checkpoints=tmp_path / "model", checkpoint_every=1)

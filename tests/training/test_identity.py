@@ -188,10 +188,10 @@ def test_a_version_with_further_attributes_and_options_goes_on(tmp_path, monkeyp
     later = identity(ALDSGD(DPSGD(line(4))), build)
     assert later == before
     # An option that an earlier version lacks is no difference where it has its default.
-    without = {name: value for name, value in later.items() if name not in ("method.period", "trim")}
+    without = {name: value for name, value in later.items() if name not in ("method.period", "min_shard")}
     assert opens(tmp_path, without, later) and opens(tmp_path, later, without)
-    for changes in (dict(algorithm=ALDSGD(DPSGD(line(4)), period=2)), dict(trim=2)):
-        with pytest.raises(ConfigError, match="(method.period|trim) 'nothing' there, 2 here"):
+    for changes in (dict(algorithm=ALDSGD(DPSGD(line(4)), period=2)), dict(min_shard=2)):
+        with pytest.raises(ConfigError, match="(method.period|min_shard) 'nothing' there, 2 here"):
             opens(tmp_path, without, identity(**dict(algorithm=ALDSGD(DPSGD(line(4)))) | changes, build=build))
 
 

@@ -429,9 +429,8 @@ def test_asynchronous_workers_that_stand_still_are_told_of():
         def finished(self, i, gradient, net):
             net.move(i, gradient)
 
-    with pytest.warns(UserWarning, match="from epoch 1 on no worker of Once computes any more") as said:
+    with pytest.raises(ConfigError, match="from epoch 1 on no worker of Once computes any more"):
         train(Once(), lambda: nn.Linear(4, 3), DATA, epochs=3, batch=8)
-    assert ["computes any more" in str(each.message) for each in said] == [True, False]  # the other: that nobody met
 
 
 @pytest.mark.parametrize(

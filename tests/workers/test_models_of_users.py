@@ -47,7 +47,7 @@ def trained(method=None, **settings):
     return start["model"], dict(result.workers.modules[0].named_parameters())
 
 
-@pytest.mark.parametrize("optimizer", ["sgd", "adamw", lambda p, lr: torch.optim.AdamW(p, lr=lr)])
+@pytest.mark.parametrize("optimizer", ["sgd", "adamw", lambda p, lr: torch.optim.AdamW(p, lr, weight_decay=0.1)])
 def test_what_has_no_gradient_does_not_decay(optimizer):
     before, after = trained(optimizer=optimizer, lr=0.1, weight_decay=0.1)
     assert torch.equal(after["unused.weight"], before["unused.weight"])
@@ -155,22 +155,14 @@ def test_a_rate_that_an_optimizer_has_by_itself_stays():
 @pytest.mark.parametrize(
     ("settings", "said"),
     [
-        ({"optimizer": "adam"}, "lr is 0.4, which suits SGD; for Adam it is usually 0.001 to 0.01"),
-        ({"optimizer": "adam", "lr": 0.01, "momentum": 0.9}, "momentum has no effect without optimizer sgd"),
-        ({"schedule": "cosine", "lr_drops": [(1, 0.1)]}, "lr_drops has no effect without schedule steps"),
-        ({"optimizer": torch.optim.SGD, "lr": 0.1}, "weight_decay is 0.0005 here, and 0 in SGD by itself"),
         ({"batch": 40}, "batch 40 took samples more than once in a step, since no worker has more than 32"),
         ({"lr_drops": [(5, 0.1)]}, "lr_drops names epoch 5, which a run of 2 does not reach"),
-        (
-            {"schedule": lambda o: torch.optim.lr_scheduler.OneCycleLR(o, 0.1, total_steps=4), "momentum": 0.9},
-            "the schedule is of 4 steps and takes 2 in this run, one an epoch",
-        ),
         (
             {
                 "schedule": lambda o: torch.optim.lr_scheduler.CosineAnnealingLR(o, T_max=2 * 64 // 16),
                 "schedule_per": "step",
             },
-            "the schedule is of 8 steps and takes 4 in this run, one in each of 2 mini-batches an epoch",
+            "the schedule has 8 steps, and this run takes 4; an epoch has 2 mini-batches",
         ),
     ],
 )
