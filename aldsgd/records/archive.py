@@ -46,7 +46,8 @@ def write_archive(root: Path, path: Path) -> int:
 
 def _contents_without_paths(root: Path, runs: list[Run]) -> dict[str, bytes]:
     """Return the files of an archive in which records name a file without its folder, and have the keys for that."""
-    texts, keys = {}, {}
+    texts: dict[str, str] = {}
+    keys: dict[str, str] = {}
     for run in runs:
         config = without_folders(run.config)
         renamed = replace(run, config=config, stem=stem(config))

@@ -171,7 +171,7 @@ def write_experiment(
         conditions: Label -> the group within which it is compared, if that does not follow from the configurations.
     """
     root, entries = user_path(root), list(entries)
-    runs = [
+    runs: list[dict] = [
         {"label": label, "seed": int(seed), "key": key(config), "condition": (conditions or {}).get(label)}
         for label, seed, config in entries
     ]

@@ -66,7 +66,7 @@ class RunStore:
         root: the results folder; it need not exist yet.
     """
 
-    def __init__(self, root: Path | str):
+    def __init__(self, root: Any):
         self.root = user_path(root)
         self.folder, self.lists = self.root / "runs", self.root / "experiments"
 

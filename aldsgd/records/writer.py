@@ -133,12 +133,7 @@ class RunWriter:
 
     def append(self, rows: list[dict]) -> None:
         """Add rows: dictionaries of column to number, blank where None. ValueError: no such column."""
-        lines = []
-        for row in rows:
-            if unknown := set(row) - set(self.columns):
-                raise ValueError(f"no such columns in a run's CSV: {sorted(unknown)}")
-            lines.append(",".join(_cell(row.get(column)) for column in self.columns))
-        self._write(lines)
+        self._write(lines_of(rows, self.columns))
         self._begun = True
 
     def finish(self, extra: Mapping | None = None) -> Run:
@@ -221,6 +216,13 @@ class RunWriter:
             if os.path.samestat(os.fstat(self._file.fileno()), os.stat(self.part)):
                 return True
         raise busy
+
+
+def lines_of(rows: Sequence[Mapping], names: Sequence[str]) -> list[str]:
+    """Return rows as lines of a CSV with these columns. Raises ValueError if a row has another column."""
+    if unknown := {name for row in rows for name in row} - set(names):
+        raise ValueError(f"no such columns in a run's CSV: {sorted(unknown)}")
+    return [",".join(_cell(row.get(name)) for name in names) for row in rows]
 
 
 def write_through(data: bytes, path: Path) -> None:

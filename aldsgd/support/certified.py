@@ -44,6 +44,7 @@ _NOT_DECIDING = (
     "aldsgd/training/checkpoint",
     "aldsgd/training/identity.py",
     "aldsgd/training/migrations.py",
+    "aldsgd/training/recording.py",
     "aldsgd/training/result.py",
     "aldsgd/training/signals.py",
     "aldsgd/training/stopping.py",

@@ -3,15 +3,20 @@
 from collections.abc import Callable
 from dataclasses import dataclass
 from pathlib import Path
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from torch import Tensor, nn
 
-from aldsgd.support.errors import ConfigError, amount
+from aldsgd.support.errors import ConfigError, amount, package
 from aldsgd.training.final_state import FinalState
 from aldsgd.training.watching import metric_of, size
 from aldsgd.workers.saved_models import AVERAGED, in_units, save_models
 from aldsgd.workers.virtual_workers import Workers, initial_model
+
+if TYPE_CHECKING:
+    import pandas as pd
+
+    from aldsgd.records.runs import Run
 
 #: What is printed of a run.
 TESTED = {"worst": "worst worker", "mean": "mean worker", "averaged": "averaged model"}
@@ -30,7 +35,7 @@ class Result:
     from ``Trainer.run``; ``train`` gives them to every rank.
 
     Attributes:
-        rows: The log, as one dict per row. ``results/README.md`` describes the columns.
+        rows: The log, as one dict per row. ``results/FORMAT.md`` describes the columns.
         workers: The trained workers. ``workers.modules`` are their models.
         build: The function that built each model.
         average: The ``state_dict`` of the averaged model. It is None on ranks other than 0.
@@ -66,6 +71,44 @@ class Result:
     def final(self) -> dict:
         """The log row that summarises all workers after the last epoch, with keys such as "worst_accuracy"."""
         return next(row for row in reversed(self.rows) if row["worker"] is None)
+
+    @property
+    def frame(self) -> "pd.DataFrame":
+        """The log as a tidy DataFrame, with the columns that ``aldsgd.read_results`` gives a results folder.
+
+        An unpickled result no longer knows its configuration, and has only the columns of the log.
+        """
+        from aldsgd.records.frames import tidy_frame
+
+        if self.trainer is None and self.rows:
+            return package("pandas", "a frame of runs").DataFrame(self.rows).astype({"worker": "Int64"})
+        run = self._as_run(None)
+        return tidy_frame([(run.meta["extra"]["label"], run)])
+
+    def save_run(self, folder: str | Path = "my_results", *, name: str | None = None) -> Path:
+        """Store the log in a results folder, where ``compare`` and the page treat it like any run. Return its CSV.
+
+        Runs with the same name and settings count as seeds of one configuration. A stored run is never replaced.
+
+        Args:
+            folder: The results folder.
+            name: The label in tables and figures; by default the class of the method.
+
+        Raises:
+            ConfigError: The folder has a run with the same name, settings and seed, but other numbers.
+        """
+        from aldsgd.training.recording import store_run
+
+        return store_run(self._as_run(name), self.rows, folder, trainer=self.trainer)
+
+    def _as_run(self, name: str | None) -> "Run":
+        from aldsgd.training.recording import as_run
+
+        if not self.rows:
+            raise ConfigError("the log is on rank 0 alone; ask for it there")
+        if self.trainer is None:
+            raise ConfigError("an unpickled result no longer knows its configuration; call save_run before pickling")
+        return as_run(self.trainer, self.rows, name=name, model=self.about.get("model"))
 
     def averaged_model(self) -> nn.Module:
         """Return the model whose parameters are the mean of the workers' parameters, in evaluation mode.

@@ -18,7 +18,7 @@ from experiments.report.cells import Cell, Estimate, Table, Unit
 from experiments.report.curves import UNITS, Quantity, Summary, common_end, common_start, curve, spent, value_at
 from experiments.report.headings import MODELS
 from experiments.report.selections import distinct, other_differences
-from experiments.running.outdated import check_current
+from experiments.running.outdated import check_current, outdated
 from experiments.study.measures import Measure
 from experiments.study.results import Results, Row
 
@@ -79,7 +79,7 @@ def compared(
 
     baseline, seeds = rows[0], max(len(row.runs) for row in rows)
     reference = baseline.label if len(baseline.label) <= LONGEST_IN_HEADING else "the first row"
-    lines, headings = [], {}
+    lines, headings = [], dict[str, str]()
     for row, differences in zip(rows, other_differences(rows), strict=True):
         if not row.runs.keys() & baseline.runs.keys():
             warnings.warn(
@@ -87,6 +87,8 @@ def compared(
                 "the same --seeds",
                 stacklevel=2,
             )
+        if any(map(outdated, row.runs.values())):  # check_current has said what that version did
+            differences = "; ".join(filter(None, [differences, "outdated: an earlier version's numbers"]))
         line: dict[str, Cell | str] = {"runs": row.label + f" ({differences})" * bool(differences)}
         line["seeds"] = Cell(len(row.runs))
         gains: dict[str, Cell | str] = {}

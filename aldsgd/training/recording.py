@@ -1,0 +1,123 @@
+"""Turn a run that was trained in Python into a record like those that the commands store."""
+
+from collections.abc import Sequence
+from dataclasses import asdict, fields
+from pathlib import Path
+from typing import TYPE_CHECKING, Any
+
+import torch
+
+from aldsgd.data.datasets import content_hash
+from aldsgd.records.keys import stem, without_folders
+from aldsgd.records.provenance import environment
+from aldsgd.records.runs import Run
+from aldsgd.records.store import RunStore
+from aldsgd.records.writer import CLOCK_COLUMNS, AlreadyComplete, columns, lines_of
+from aldsgd.support.as_python import plain
+from aldsgd.support.choices import DATASETS
+from aldsgd.support.errors import ConfigError
+from aldsgd.training.identity import options_of
+from aldsgd.training.options import TrainingOptions
+
+if TYPE_CHECKING:
+    from aldsgd.training.trainer import Trainer
+
+#: Settings that a record has even at their default.
+ALWAYS = ("epochs", "batch", "lr", "weight_decay", "seed")
+
+
+def as_run(trainer: "Trainer", rows: Sequence[dict], *, name: str | None, model: str | None) -> Run:
+    """Return a finished run in the form in which a results folder stores it.
+
+    Args:
+        trainer: The trainer that has finished.
+        rows: Its log.
+        name: The label in tables; by default the class of the method.
+        model: The name of a built-in model, if it is one.
+    """
+    name = type(trainer.algorithm).__name__ if name is None else name
+    if not isinstance(name, str) or not name.strip():
+        raise ConfigError(f"the name of a run must be a text that is not empty, not {name!r}")
+    data, workers = content_hash(trainer.data), trainer.workers
+    config = {
+        "dataset": trainer.data.name,
+        **({} if trainer.data.name in DATASETS else {"data_content": data}),
+        "model": model or type(workers.modules[0]).__name__,
+        "workers": workers.n,
+        # No command has a method of this name, so none can take the run for one of its own.
+        "method": f"python:{name}",
+        **_method_fields(trainer),
+        **_setting_fields(trainer),
+    }
+    config = without_folders(config)
+    extra = {
+        "label": name,
+        "engine": workers.engine,
+        "parameters": trainer.state.x.shape[1],
+        "more_is_better": dict(trainer.task.metrics),
+        "steps_per_epoch": trainer.steps,
+        "content": {"data": data},
+        "diverged": trainer.diverged,
+    }
+    names = columns(tuple(trainer.task.metrics), trainer.settings.also, virtual="virtual_s" in rows[-1])
+    text = "\n".join([",".join(names), *lines_of(rows, names), ""])
+    return Run(config, {"extra": extra}, Path(f"{stem(config)}.csv"), stem(config), text)
+
+
+def store_run(run: Run, rows: list[dict], folder: str | Path, *, trainer: "Trainer") -> Path:
+    """Write a run from ``as_run`` into a results folder, and return its CSV. A stored run is never replaced."""
+    store, device = RunStore(folder), trainer.workers.device
+    if trainer.network.rank > 0:  # every rank runs the user's script, and rank 0 writes
+        return store.folder / run.file
+    gpu = torch.cuda.get_device_name(device) if device.type == "cuda" else None
+    made_with = environment(gpu, torch.get_num_threads())
+    layout = run.metrics, run.config.get("also", ()), "virtual_s" in run.final
+    try:
+        with store.writer(run.config, made_with, *layout) as writer:
+            writer.append(rows)
+            return writer.finish(run.meta["extra"]).file
+    except AlreadyComplete as error:
+        stored = error.run
+    if _without_clocks(stored) != _without_clocks(run):
+        raise ConfigError(
+            f"{stored.file} holds a run with the same name, settings and seed, but other numbers: give this one "
+            "another name"
+        )
+    return stored.file
+
+
+def _without_clocks(run: Run) -> list[str]:
+    return [line.rsplit(",", len(CLOCK_COLUMNS))[0] for line in run.text.splitlines()]
+
+
+def _method_fields(trainer: "Trainer") -> dict[str, Any]:
+    """Return the graph and the arguments of the method, such as ``method_p1``, without a seed that is the run's."""
+    method: Any = trainer.algorithm
+    while not hasattr(method, "graphs") and hasattr(method, "core"):
+        method = method.core
+    graphs = getattr(method, "graphs", ())
+    found: dict[str, Any] = {"graph": None, "graphs": 1}
+    if isinstance(graphs, tuple) and graphs:
+        found = {"graph": str(getattr(graphs[0], "name", "custom")).removesuffix(":A"), "graphs": len(graphs)}
+    for option in options_of("method", trainer.algorithm):
+        is_runs_seed = option.name.endswith(".seed") and (option.usual or option.value == trainer.settings.seed)
+        if option.value is not None and not is_runs_seed:
+            found["method_class" if option.name == "method" else option.name.replace(".", "_")] = option.value
+    return found
+
+
+def _setting_fields(trainer: "Trainer") -> dict[str, Any]:
+    """Return the settings that differ from their defaults. A function or a list of shards is known only by its kind."""
+    settings = trainer.settings
+    found = asdict(settings.link)
+    if settings.clock is not None:
+        found |= {"virtual": True} | {name: plain(value) for name, value in asdict(settings.clock).items()}
+    for field in fields(TrainingOptions):
+        value = getattr(settings, field.name)
+        if callable(value):
+            found[field.name] = getattr(value, "__name__", "custom")
+        elif field.name == "split" and not isinstance(value, str):
+            found[field.name] = "custom"
+        elif field.name in ALWAYS or value != field.default:
+            found[field.name] = value
+    return {name: value for name, value in found.items() if value is not ...}
