@@ -2,8 +2,8 @@
 
     python -m experiments.tools.check FILE
 
-FILE holds the models that your code computes on the small problem in results/reference. The
-README.md there describes the format. If the trajectories differ, the command names known causes
+FILE holds the models that your code computes on the small problem in results/reference.
+results/FORMAT.md describes the format. If the trajectories differ, the command names known causes
 that would explain it: another form of the method, a wrong sign, another order of mixing, gradient
 step and momentum, a schedule or learning rate that is one step late, or a missing neighbour. It
 takes seconds, and exits with 1 if anything differs.

@@ -1,7 +1,6 @@
 """Reference trajectories: each is what its equation says and what the library does; mistakes are found and named."""
 
 import json
-import re
 import sys
 
 import numpy as np
@@ -35,7 +34,7 @@ def by_equation(name, problem=None):
 
 @pytest.mark.parametrize("name", NAMES)
 def test_the_page_s_checker_confirms_each_from_its_equation(name, tmp_path, monkeypatch, capsys):
-    (code,) = re.findall(r"```python\n(.*?)```", (FOLDER / "README.md").read_text(), re.DOTALL)
+    code = (FOLDER.parents[1] / "docs" / "examples" / "check_trajectory.py").read_text()
     steps = by_equation(name)
     monkeypatch.setattr(sys, "argv", ["", str(written(tmp_path, name, steps)), str(FOLDER / f"{name}.json")])
     exec(code, {})

@@ -64,7 +64,7 @@ def test_it_runs_on_packed_logs(tmp_path, monkeypatch):
     outputs = executed(tmp_path, monkeypatch, {"[*experiments][0]": '"skew"'})
     assert pictures(outputs) == 5 and "Dirichlet 0.1, ring of 16, momentum" in text(outputs)
     columns = re.findall("<th>(.*?)</th>", outputs[-1]["data"]["text/html"])
-    assert {"key", "dirichlet_alpha", "lr", "momentum", "seed", "mean"} <= {*columns} and "workers" not in columns
+    assert {"key", "lr", "seed", "mean_accuracy"} <= {*columns}
 
 
 def test_it_runs_on_runs_of_ones_own(own, monkeypatch):

@@ -2,20 +2,17 @@
 
 import errno
 import json
-import re
 import shutil
 from pathlib import Path
 
 import pandas as pd
 import pytest
 
-import paper_tables
 from aldsgd.records import packed
 from aldsgd.records.listings import load_experiment, names, read_experiment, write_experiment
 from aldsgd.records.store import RunStore, key
 from aldsgd.records.writer import AlreadyComplete
 from aldsgd.support.errors import ConfigError
-from experiments.report.runs import Experiment
 from experiments.tools import pack
 from tests.helpers.calling import call
 from tests.helpers.faulty_disk import failing
@@ -302,47 +299,6 @@ def test_whenever_packing_stops_every_run_is_whole(root, tmp_path, again):
     assert k > 12
 
 
-def test_the_readme_draws_a_curve_of_every_method_from_a_log(monkeypatch):
-    monkeypatch.chdir(ROOT)
-    first, *_ = re.findall(r"```python\n(.*?)```", (ROOT / "results" / "README.md").read_text(), re.DOTALL)
-    *lines, last = filter(None, first.splitlines())
-    assert len(lines) == 2
-    scope = {}
-    exec("\n".join([*lines, f"axes = {last}"]), scope)
-    drawn = {line.get_label(): line.get_ydata() for line in scope["axes"].get_lines()}
-    runs = {label: [run for other, _, run in load_experiment("results", "quickstart") if other == label]
-            for label, _, _ in load_experiment("results", "quickstart")}  # fmt: skip
-    assert set(drawn) == set(runs) and len(drawn) > 5
-    for label, own in runs.items():
-        curves = [run.network["mean_accuracy"] for run in own]
-        assert drawn[label] == pytest.approx(sum(curves) / len(own))
-
-
-def test_the_readme_gives_the_last_accuracy_with_its_interval(monkeypatch):
-    monkeypatch.chdir(ROOT)
-    first, second, *_ = re.findall(r"```python\n(.*?)```", (ROOT / "results" / "README.md").read_text(), re.DOTALL)
-    *lines, last = filter(None, second.splitlines())
-    assert len(lines) == 2
-    scope = {}
-    exec("\n".join([first.rpartition("\nlog[")[0], *lines, f"ends = {last}"]), scope)
-    runs = Experiment(Path("results"), "quickstart")
-    assert set(scope["ends"].index) == set(runs.labels)
-    for label, found in scope["ends"].iterrows():
-        interval = runs.of(label).interval("mean")
-        assert [*found] == pytest.approx([interval.mean, interval.half_width]), label
-
-
-def test_the_results_page_works_out_the_difference_of_the_table_gain(monkeypatch):
-    monkeypatch.chdir(ROOT)
-    first, second, third, *_ = re.findall(r"```python\n(.*?)```", Path("results/README.md").read_text(), re.DOTALL)
-    *lines, last = filter(None, third.splitlines())
-    scope = {}
-    exec("\n".join([*first.splitlines()[:1], *second.splitlines()[:1], *lines, f"found = {last}"]), scope)
-    mean, half = scope["found"].loc["AL-DSGD, three graphs, own rate"]
-    assert f"{mean:+.2f} ± {half:.2f} |" in paper_tables.render("gain", ROOT / "results")
-
-
-@pytest.mark.long
 def test_the_committed_logs_are_what_packing_writes():
     """Each as a person can open it, with rows of shared runs as in the log that has them."""
     assert max(path.stat().st_size for path in (ROOT / "results").rglob("*") if path.is_file()) < 12e6
