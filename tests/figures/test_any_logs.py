@@ -63,6 +63,7 @@ def table_of(*arguments):
     return pd.read_csv(io.StringIO(ended.out), comment="#").set_index("runs")
 
 
+@pytest.mark.long
 def test_one_run_is_drawn_by_both_commands():
     write_run("mine", RUN, ACCURACIES)
     assert script("all", draw, ["--results", "mine"]) == 0
@@ -71,6 +72,7 @@ def test_one_run_is_drawn_by_both_commands():
         assert np.allclose(pd.read_csv(path).query("panel == 'c'")["value"] / 100, ACCURACIES)
 
 
+@pytest.mark.long
 def test_changed_settings_are_named_and_continue_in_further_files():
     for lr in (0.1, 0.2, 0.3):
         for seed in (0, 1):
@@ -80,6 +82,7 @@ def test_changed_settings_are_named_and_continue_in_further_files():
     assert set(rows["method"]) == {f"D-PSGD, lr {lr}" for lr in (0.1, 0.2, 0.3)}
 
 
+@pytest.mark.long
 def test_an_unfinished_run_ends_at_its_last_complete_evaluation():
     part = write_unfinished(lines=1 + 2 * 9 + 3)
     draw(Path("mine"), Path("out"))
@@ -92,6 +95,7 @@ def test_a_run_without_an_evaluation_says_so():
     assert ended.code == 2 and "no complete evaluation yet" in ended.err
 
 
+@pytest.mark.long
 def test_external_logs_stand_beside_the_main_result_or_the_named_runs(monkeypatch):
     write_external()
     with monkeypatch.context() as patch:
@@ -211,6 +215,7 @@ def test_a_cell_that_is_no_accuracy_is_an_error(cell):
         read_csv_log(Path("run.csv"))
 
 
+@pytest.mark.long
 def test_an_experiment_with_a_changed_coefficient_is_not_drawn_as_its_baselines_alone(capsys):
     for trial in list(STUDY.trials("smoke"))[:4]:
         write_run("mine", trial.config.but(p1=0.1) if trial.config.method == "aldsgd" else trial.config, ACCURACIES)

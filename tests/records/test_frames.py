@@ -47,6 +47,7 @@ def test_a_stored_run_is_not_replaced_by_other_numbers(tmp_path, digits):
     assert set(read_results(tmp_path)["label"]) == {"DPSGD", "wider"}
 
 
+@pytest.mark.long
 def test_saved_results_are_paired_with_the_runs_of_a_command(tmp_path):
     words = (
         "--method dpsgd --graph ring --workers 4 --model logistic --epochs 1 --lr 0.1 --batch 64 --seeds 0 1 --quiet"
@@ -84,6 +85,7 @@ def test_labels_distinguish_configurations_and_fields_select_them(tmp_path):
             read_results(folder, **fields)
 
 
+@pytest.mark.long
 def test_the_listings_of_the_page_run(tmp_path, monkeypatch):
     page = (ROOT / "results" / "README.md").read_text(encoding="utf-8").partition("## Read the logs in Python")[2]
     plotting, saving = re.findall(r"```python\n(.*?)```", page, re.DOTALL)
