@@ -3,7 +3,7 @@
 from collections.abc import Sequence
 from dataclasses import asdict, fields
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import torch
 
@@ -19,18 +19,15 @@ from aldsgd.support.errors import ConfigError
 from aldsgd.training.identity import options_of
 from aldsgd.training.options import TrainingOptions
 
-if TYPE_CHECKING:
-    from aldsgd.training.trainer import Trainer
-
 #: Settings that a record has even at their default.
 ALWAYS = ("epochs", "batch", "lr", "weight_decay", "seed")
 
 
-def as_run(trainer: "Trainer", rows: Sequence[dict], *, name: str | None, model: str | None) -> Run:
+def as_run(trainer: Any, rows: Sequence[dict], *, name: str | None, model: str | None) -> Run:
     """Return a finished run in the form in which a results folder stores it.
 
     Args:
-        trainer: The trainer that has finished.
+        trainer: The ``Trainer`` that has finished.
         rows: Its log.
         name: The label in tables; by default the class of the method.
         model: The name of a built-in model, if it is one.
@@ -64,7 +61,7 @@ def as_run(trainer: "Trainer", rows: Sequence[dict], *, name: str | None, model:
     return Run(config, {"extra": extra}, Path(f"{stem(config)}.csv"), stem(config), text)
 
 
-def store_run(run: Run, rows: list[dict], folder: str | Path, *, trainer: "Trainer") -> Path:
+def store_run(run: Run, rows: list[dict], folder: str | Path, *, trainer: Any) -> Path:
     """Write a run from ``as_run`` into a results folder, and return its CSV. A stored run is never replaced."""
     store, device = RunStore(folder), trainer.workers.device
     if trainer.network.rank > 0:  # every rank runs the user's script, and rank 0 writes
@@ -90,7 +87,7 @@ def _without_clocks(run: Run) -> list[str]:
     return [line.rsplit(",", len(CLOCK_COLUMNS))[0] for line in run.text.splitlines()]
 
 
-def _method_fields(trainer: "Trainer") -> dict[str, Any]:
+def _method_fields(trainer: Any) -> dict[str, Any]:
     """Return the graph and the arguments of the method, such as ``method_p1``, without a seed that is the run's."""
     method: Any = trainer.algorithm
     while not hasattr(method, "graphs") and hasattr(method, "core"):
@@ -106,7 +103,7 @@ def _method_fields(trainer: "Trainer") -> dict[str, Any]:
     return found
 
 
-def _setting_fields(trainer: "Trainer") -> dict[str, Any]:
+def _setting_fields(trainer: Any) -> dict[str, Any]:
     """Return the settings that differ from their defaults. A function or a list of shards is known only by its kind."""
     settings = trainer.settings
     found = asdict(settings.link)
