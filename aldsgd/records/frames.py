@@ -14,6 +14,7 @@ from aldsgd.records.labels import by_configuration, distinct_labels, numbered, w
 from aldsgd.records.listings import load_experiment
 from aldsgd.records.packed import instead
 from aldsgd.records.runs import Run
+from aldsgd.records.same_data import check_same_data
 from aldsgd.records.store import RunStore
 from aldsgd.support.as_python import tuples
 from aldsgd.support.errors import ConfigError, package
@@ -35,7 +36,7 @@ def read_results(folder: str | Path, experiment: str | None = None, **fields: An
         **fields: Read only the runs whose records have these values, such as ``method="dpsgd"``.
 
     Raises:
-        ConfigError: No run fits, or a run of the experiment is missing.
+        ConfigError: No run fits, a run of the experiment is missing, or seeds were trained on different data.
     """
     if experiment is None:
         runs = RunStore(folder).runs()
@@ -90,6 +91,8 @@ def _fits(run: Run, fields: dict[str, Any]) -> bool:
 
 def _labelled(runs: Sequence[Run]) -> list[tuple[str, Run]]:
     groups = by_configuration(runs)
+    for group in groups:
+        check_same_data(group)
     firsts = [group[0] for group in groups]
     methods = [with_edits(run.meta.get("extra", {}).get("label") or run.config["method"], run.config) for run in firsts]
     labels = numbered(distinct_labels(methods, [run.config for run in firsts]))
