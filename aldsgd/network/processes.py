@@ -357,6 +357,9 @@ class ProcessNetwork(LocalNetwork):
     def compare_source(self, digests):
         self.world.compare_source(digests)
 
+    def everyone(self, value):
+        return self.world.everyone(value)
+
     def agree(self, number):
         return int(self._sum(torch.tensor(number if self.rank == 0 else 0, device=self.device)).item())
 

@@ -14,7 +14,6 @@ import torch
 from torch import Tensor
 
 from aldsgd.network.one_process import LocalNetwork
-from aldsgd.network.processes import ProcessNetwork
 from aldsgd.training.gradients import SUMS, Passes
 
 
@@ -40,7 +39,7 @@ class MidEpoch:
     def between_steps(cls, position: int, passes: Passes, network: LocalNetwork) -> "MidEpoch":
         """Capture the state after ``position`` steps. Every process takes part."""
         unsound = network.unsound[: len(network.workers)].tolist()
-        parts = from_every_process(network, [passes.sums(), unsound, generator_states(network.device)])
+        parts = network.everyone([passes.sums(), unsound, generator_states(network.device)])
         return cls(
             position,
             sums=[sums for part in parts for sums in part[0]],
@@ -56,7 +55,7 @@ class MidEpoch:
     @classmethod
     def from_rank_0(cls, saved: dict[str, Any] | None, network: LocalNetwork) -> "MidEpoch | None":
         """Return in every process what rank 0 has read from a checkpoint."""
-        saved = from_every_process(network, saved)[0]
+        saved = network.everyone(saved)[0]
         return None if saved is None else cls(**saved)
 
     def as_dict(self) -> dict[str, Any]:
@@ -83,11 +82,6 @@ class MidEpoch:
         # What a method draws depends on the rank anyway. A rank that did not exist keeps its freshly seeded generators.
         if network.rank < len(self.generators):
             restore_generators(self.generators[network.rank], network.device)
-
-
-def from_every_process(network: LocalNetwork, value: Any) -> list[Any]:
-    """Return the ``value`` of each process, in the order of the ranks. JSON must be able to hold it."""
-    return network.world.everyone(value) if isinstance(network, ProcessNetwork) else [value]
 
 
 def generator_states(device: torch.device) -> dict[str, Any]:

@@ -19,12 +19,13 @@ from torch import Tensor
 from aldsgd.support.errors import one_line
 from aldsgd.support.streams import torch_seed
 from aldsgd.training.gradients import Passes
+from aldsgd.training.stepper import WARM_UP
 from aldsgd.workers.engines import Loop
 from aldsgd.workers.flat_models import assign, remembered, running_statistics, same_modes
 from aldsgd.workers.virtual_workers import Workers, forked
 
-#: Number of mini-batches on which an engine is compared with the loop.
-STEPS = 3
+#: Number of mini-batches on which an engine is compared with the loop: as many as warm a recording up.
+STEPS = WARM_UP
 #: Large tensors are compared on evenly spaced entries, at most about this many, so that the checks need little memory.
 MOST_ENTRIES = 2**20
 #: A relative difference up to this size is always accepted.

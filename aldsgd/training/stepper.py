@@ -16,7 +16,7 @@ from collections import Counter
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
 from functools import partial
-from typing import Any
+from typing import TYPE_CHECKING, Any
 from weakref import proxy
 
 import torch
@@ -26,22 +26,23 @@ from aldsgd.method.algorithm import Algorithm, check_step, set_same_start
 from aldsgd.method.contact import ContactMonitor
 from aldsgd.method.iteration import State, advance, send_ahead, started
 from aldsgd.method.step import FORWARD, Meter, Step
-from aldsgd.network.faulty_network import FaultyNetwork, distrusted
 from aldsgd.network.one_process import LocalNetwork
 from aldsgd.support.errors import ConfigError
 from aldsgd.support.tf32 import full_float32
 from aldsgd.training.checkpoint import layout
 from aldsgd.training.gradients import Passes
 from aldsgd.training.repeatable import warn_of_draws
-from aldsgd.training.self_check import STEPS, check_passes, check_update, model_buffers
 from aldsgd.training.settings import Settings
 from aldsgd.training.watching import divergence
 from aldsgd.workers.engines import beside
 from aldsgd.workers.flat_models import remembered, trainable
 from aldsgd.workers.optimizer import LocalRule
 
+if TYPE_CHECKING:
+    from aldsgd.network.faulty_network import FaultyNetwork
+
 #: Plain runs before a capture: libraries choose their kernels and allocate their workspaces in them.
-WARM_UP = STEPS
+WARM_UP = 3
 #: Replays of each update graph that are compared with the plain update. The second exposes values frozen at capture.
 CHECKED_REPLAYS = 2
 #: Recorded updates that are kept; further kinds of step run plainly.
@@ -69,7 +70,7 @@ class Steps:
     #: Whether ``check_engine`` has run.
     checked = False
     replayed_pass: "Replay | None" = None
-    distrust: FaultyNetwork | None = None
+    distrust: "FaultyNetwork | None" = None
     algorithm: Any
     local: LocalRule
     #: Called between two steps of an epoch with the number of steps taken in it. The trainer may write a checkpoint
@@ -108,6 +109,8 @@ class Steps:
         """
         if self.checked or self.workers.device.type != "cuda" or self.workers.engine == "loop":
             return
+        from aldsgd.training.self_check import check_passes
+
         self.checked = True
         passes, decay = self.passes, self.local.decay
         if passes.plan is None:
@@ -217,7 +220,10 @@ class Stepper(Steps):
         workers = self.workers
         device, me = workers.device, proxy(self)  # held weakly by its recordings, so that a finished run goes at once
         self.local = self.rule(workers.parameters, workers.hosted, again=lambda: me.again(), unused=workers.unused)
-        self.distrust = distrusted(network, algorithm, self.state, settings)
+        if settings.fault is not None or settings.defence != "none" or settings.lead_cap is not None:
+            from aldsgd.network.faulty_network import distrusted
+
+            self.distrust = distrusted(network, algorithm, self.state, settings)
         self.seen = self.distrust or network
         self.captured = device.type == "cuda" and workers.path.replayable and capture is not False
         # What passes between processes must not be recorded.
@@ -316,6 +322,8 @@ class Stepper(Steps):
 
     def replay_update(self, replay: "Replay", step: Step, t: int) -> None:
         """Apply an update through its CUDA graph. The first call warms up, and the next ones are checked."""
+        from aldsgd.training.self_check import check_update, model_buffers
+
         calls = self.update_calls[replay]
         self.update_calls[replay] += 1
         if not 0 < calls <= CHECKED_REPLAYS:

@@ -15,7 +15,6 @@ from collections.abc import Iterator
 import torch
 
 from aldsgd.support.errors import ConfigError, brief, checked_choice
-from aldsgd.support.gpu_build import check_gpu_build
 from aldsgd.support.tf32 import tf32_allowed
 from aldsgd.support.tf32 import tf32_switches as tf32_switches
 
@@ -37,7 +36,10 @@ def device_of(name) -> torch.device:
         raise ConfigError(f"workers do not train on {device}; use cpu or cuda")
     if device.type == "cuda" and (device.index or 0) >= torch.cuda.device_count():
         raise ConfigError(f"device {device} is not there: torch sees {torch.cuda.device_count()} GPUs; use cpu")
-    check_gpu_build(device)
+    if device.type == "cuda":
+        from aldsgd.support.gpu_build import check_gpu_build
+
+        check_gpu_build(device)
     return device
 
 

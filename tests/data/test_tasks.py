@@ -21,7 +21,6 @@ from aldsgd.training.settings import Settings
 from aldsgd.training.start_run import train
 from aldsgd.training.trainer import Trainer
 from aldsgd.workers import models
-from aldsgd.workers.engines import BY_NAME
 from aldsgd.workers.flat_models import lent
 from baselines.dpsgd import DPSGD
 from baselines.single import Single
@@ -129,7 +128,7 @@ def test_targets_have_the_type_of_the_outputs(precision, dtype):
     assert final["averaged_r2"] > 0
 
 
-@pytest.mark.parametrize("engine", [name for name in BY_NAME if name not in ("compiled", "fused")])
+@pytest.mark.parametrize("engine", ["loop", "vmap", "stacked", "streams"])
 def test_regression_is_the_same_on_every_engine(engine):
     data = regression(2)
     found = [

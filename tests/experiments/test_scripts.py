@@ -22,9 +22,9 @@ from aldsgd.records.listings import load_experiment, write_experiment
 from aldsgd.records.store import RunStore
 from aldsgd.records.writer import CLOCK_COLUMNS
 from aldsgd.support import choices
+from aldsgd.support.choices import ENGINES
 from aldsgd.support.errors import ConfigError
 from aldsgd.workers import models, optimizer
-from aldsgd.workers.engines import ENGINES
 from aldsgd.workers.precision import PRECISIONS
 from baselines.discovery import METHODS
 from experiments import all as all_experiments

@@ -24,8 +24,8 @@ from aldsgd.support.errors import ConfigError
 from aldsgd.training.gradients import READY
 from aldsgd.training.start_run import trainer_for
 from aldsgd.workers import evaluation, models
-from aldsgd.workers.engines import StackedGroups
 from aldsgd.workers.evaluation import Evaluator, mean_statistics
+from aldsgd.workers.stacked_engines import StackedGroups
 from aldsgd.workers.virtual_workers import Workers
 from baselines.discovery import METHODS
 from experiments.cli.paper_plan import grid

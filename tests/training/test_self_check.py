@@ -16,7 +16,7 @@ from aldsgd.training import stepper
 from aldsgd.training.self_check import ROUNDING
 from aldsgd.training.settings import Settings
 from aldsgd.training.start_run import trainer_for
-from aldsgd.workers.engines import Stacked, StackedGroups
+from aldsgd.workers.stacked_engines import Stacked, StackedGroups
 from baselines.related.adsgd import ADSGD
 from experiments import run as run_script
 from tests.helpers import pretended_gpu

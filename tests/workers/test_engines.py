@@ -17,7 +17,7 @@ from aldsgd.support.errors import ConfigError
 from aldsgd.training.settings import Settings
 from aldsgd.training.start_run import train
 from aldsgd.training.trainer import Trainer
-from aldsgd.workers.engines import BY_NAME, known
+from aldsgd.workers.engines import engine_class, known
 from aldsgd.workers.evaluation import POLICIES
 from aldsgd.workers.flat_models import untrained
 from aldsgd.workers.virtual_workers import Workers, initial_model
@@ -27,7 +27,7 @@ from tests.helpers import zoo
 from tests.helpers.processes import launch
 
 # To compile each model takes long, and the fused engine, which has no float64, is tested in test_fused.py.
-QUICK = [name for name in BY_NAME if name not in ("compiled", "fused")]
+QUICK = ["loop", "onednn", "vmap", "stacked", "streams"]
 ENGINES = [name for name in QUICK if name != "loop"]
 
 
@@ -112,12 +112,12 @@ def zoo_start(name):
 
 def test_what_vmap_can_run_can_be_compiled():
     model = nn.Sequential(nn.Flatten(), nn.LayerNorm(4), nn.Linear(4, 2))
-    assert BY_NAME["stacked"].obstacle(model) and BY_NAME["compiled"].obstacle(model) is None
+    assert engine_class("stacked").obstacle(model) and engine_class("compiled").obstacle(model) is None
 
 
 def test_each_engine_runs_several_models_of_the_zoo():
     for engine in ENGINES:
-        ran = [name for name, (build, _) in zoo.MODELS.items() if BY_NAME[engine].obstacle(build()) is None]
+        ran = [name for name, (build, _) in zoo.MODELS.items() if engine_class(engine).obstacle(build()) is None]
         assert "mlp" in ran and len(ran) >= 5
 
 
@@ -202,7 +202,7 @@ def test_gradients_of_some_workers_are_those_of_the_full_call(name, engine):
     try:
         full, some = make(), make()
     except ConfigError:
-        assert BY_NAME[engine].obstacle(build())
+        assert engine_class(engine).obstacle(build())
         return
     for workers in (full, some):
         workers.gradients.fill_(7.0)

@@ -15,6 +15,8 @@ from aldsgd.workers.tracing import LAYERS, Unsupported, trace
 INPUT = -1
 #: The kernels work on this many channels at a time.
 CHANNEL_MULTIPLE = 16
+#: Beyond this many weights, a convolution needs Winograd's algorithm or a 1 x 1 kernel to beat torch clearly.
+LARGE_WEIGHTS = 2**17
 
 
 @dataclass(frozen=True)
@@ -152,6 +154,7 @@ def _convolution_problem(conv: nn.Conv2d) -> str | None:
         "groups": conv.groups != 1,
         "dilation": conv.dilation != (1, 1),
         "a kernel that is not square": conv.kernel_size != (size, size),
+        "a large kernel and many channels, where torch is faster": size > 3 and conv.weight.numel() > LARGE_WEIGHTS,
         "two different strides": conv.stride[0] != conv.stride[1],
         "padding other than at most kernel_size // 2 zeros on all sides": (
             not symmetric or padding > size // 2 or conv.padding_mode != "zeros"

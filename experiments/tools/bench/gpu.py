@@ -44,7 +44,7 @@ from aldsgd.training.gradients import Passes
 from aldsgd.training.samples import Samples
 from aldsgd.training.settings import Settings
 from aldsgd.training.stepper import WARM_UP, Stepper
-from aldsgd.workers.engines import BY_NAME
+from aldsgd.workers.engines import obstacle_to
 from aldsgd.workers.evaluation import Evaluator, mean_statistics
 from aldsgd.workers.precision import Arithmetic, prepare_device
 from aldsgd.workers.virtual_workers import Workers
@@ -214,7 +214,7 @@ def rows(options: argparse.Namespace, device: str) -> Iterator[dict]:
         with torch.device("meta"):
             model = model_of(name)
         engine, captured = PATHS[path]
-        if engine and BY_NAME[engine].obstacle(model) or captured and device != "cuda":
+        if engine and obstacle_to(engine, model) or captured and device != "cuda":
             continue
         counted = count(name)
         least = floor_seconds(counted, n, b, precision, rates[precision], bandwidth)

@@ -1,6 +1,7 @@
 // Products of small matrices. The number of columns of the result is a multiple of 16.
 #pragma once
 
+#include <algorithm>
 #include <type_traits>
 
 #include "lookahead.h"
@@ -81,15 +82,20 @@ static void multiply(int m, int n, int k, const float* a, int a_stride, const fl
     else multiply_tiles<(TRANSPOSE_A ? 16 : 8), 1, TRANSPOSE_A>(m, n, k, a, a_stride, b, c, add, finish);
 }
 
-// C = A B, or C += A B if `add`. A is (m, k), B is (k, n) and C is (m, n); all are dense and row-major.
-static inline void matmul(int m, int n, int k, const float* a, const float* b, float* c, bool add = false) {
-    multiply<false>(m, n, k, a, k, b, c, add);
+// C = A B, or C += A B if `add`, with `finish` applied to each tile (see KeepTile). A is (m, k), B is (k, n) and C is
+// (m, n); all are dense and row-major. Every row of tiles reads all of B, so a large B is cut to fit the L2 cache.
+template <class Finish>
+static void matmul_and_finish(int m, int n, int k, const float* a, const float* b, float* c, Finish finish,
+                              bool add = false) {
+    constexpr int BLOCK_FLOATS = 32768;
+    const int block = std::max(64, BLOCK_FLOATS / n), a_stride = k;
+    for (; k > block; k -= block, a += block, b += long(block) * n, add = true)
+        multiply<false>(m, n, block, a, a_stride, b, c, add);
+    multiply<false>(m, n, k, a, a_stride, b, c, add, finish);
 }
 
-// C = A B, with `finish` applied to each tile (see KeepTile).
-template <class Finish>
-static void matmul_and_finish(int m, int n, int k, const float* a, const float* b, float* c, Finish finish) {
-    multiply<false>(m, n, k, a, k, b, c, false, finish);
+static inline void matmul(int m, int n, int k, const float* a, const float* b, float* c, bool add = false) {
+    matmul_and_finish(m, n, k, a, b, c, KeepTile{}, add);
 }
 
 // C += A^T B. A is (k, m), B is (k, n) and C is (m, n).

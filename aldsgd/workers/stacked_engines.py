@@ -1,0 +1,153 @@
+"""The engines "stacked", "compiled" and "streams", which ``aldsgd.workers.engines`` describes."""
+
+from collections.abc import Sequence
+from contextlib import nullcontext
+from typing import Any, ClassVar
+
+import torch
+import torch.nn.functional as F
+from torch import Tensor, nn
+
+from aldsgd.data.tasks import Loss
+from aldsgd.workers.engines import Layered, Loop, Vmap, beside
+from aldsgd.workers.faster_layers import FasterLayers
+from aldsgd.workers.stacked import ChannelsLast, Stack, obstacle
+
+
+class Stacked(Layered):
+    """All workers as one network of worker-stacked layers."""
+
+    replayable = True
+    obstacle = staticmethod(obstacle)
+
+    def __init__(self, workers: Any):
+        super().__init__(workers)
+        images = any(isinstance(module, torch.nn.Conv2d) for module in workers.modules[0].modules())
+        self.stack = (ChannelsLast if images and workers.device.type == "cpu" else Stack)(
+            workers.modules, self.networks
+        )
+        self.leaf = workers.parameters.detach().requires_grad_()
+
+    def gradients(self, inputs: Tensor, targets: Tensor, step: int) -> Tensor:
+        workers = self.workers
+        with workers.arithmetic.forward():
+            scores = self.stack(self.leaf, inputs)
+        losses = worker_losses(workers.loss, scores.to(workers.dtype), targets)
+        (gradient,) = torch.autograd.grad(losses.sum(), self.leaf)
+        workers.gradients.copy_(gradient)
+        return losses.detach()
+
+    def outputs(self, inputs: Tensor) -> Tensor:
+        return self.stack(self.workers.parameters, inputs.expand(len(self.workers.modules), *inputs.shape).clone())
+
+
+class StackedGroups(Layered):
+    """Stacked layers for a group of workers at a time, so that the activations fit into a GPU, or a CPU's cache."""
+
+    #: With 16 images each, this many workers keep a GPU busy. All 512 of the largest experiment would need over 70 GiB.
+    GROUP = 16
+    CPU_GROUP = 8
+    replayable = True
+    test_batch = 32
+    obstacle = staticmethod(obstacle)
+
+    def __init__(self, workers: Any):
+        super().__init__(workers)
+        size, layout = (self.CPU_GROUP, ChannelsLast) if workers.device.type == "cpu" else (self.GROUP, Stack)
+        self.groups = [slice(start, start + size) for start in range(0, len(workers.modules), size)]
+        self.stacks = [layout(workers.modules[group], self.networks[group]) for group in self.groups]
+
+    def gradients(self, inputs: Tensor, targets: Tensor, step: int) -> Tensor:
+        workers, losses = self.workers, []
+        for group, stack in zip(self.groups, self.stacks, strict=True):
+            leaf = workers.parameters[group].detach().requires_grad_()
+            with workers.arithmetic.forward():
+                scores = stack(leaf, inputs[group])
+            group_losses = worker_losses(workers.loss, scores.to(workers.dtype), targets[group])
+            workers.gradients[group].copy_(torch.autograd.grad(group_losses.sum(), leaf)[0])
+            losses.append(group_losses.detach())
+        return torch.cat(losses)
+
+    def outputs(self, inputs: Tensor) -> Tensor:
+        with FasterLayers() if inputs.is_cpu else nullcontext():
+            outputs = [
+                stack(self.workers.parameters[group], inputs.expand(stack.n, *inputs.shape).clone())
+                for group, stack in zip(self.groups, self.stacks, strict=True)
+            ]
+        return torch.cat(outputs)
+
+
+class CompiledVmap(Vmap):
+    """The passes of ``Vmap`` as a compiled program, which all runs of a process with such a model and loss share."""
+
+    programs: ClassVar[dict] = {}
+
+    def __init__(self, workers: Any):
+        super().__init__(workers)
+        settings = workers.loss, workers.arithmetic.precision, workers.device
+        known = repr(self.networks[0]), *self.index_of.items(), *settings
+        self.step = self.programs.setdefault(known, torch.compile(self.step))
+
+    def together(self, inputs: Tensor, targets: Tensor, steps: Sequence[int], which: Sequence[int]) -> Tensor:
+        if len(which) == len(self.workers.modules):
+            return self.gradients(inputs, targets, steps[0])
+        # Of all workers, since each number of them would be compiled anew; what the others have is left as it is.
+        some = torch.tensor(which, device=inputs.device)
+        every = [part.new_zeros(len(self.workers.modules), *part.shape[1:]) for part in (inputs, targets)]
+        for whole, part in zip(every, (inputs, targets), strict=True):
+            whole.index_copy_(0, some, part)
+        gradients, losses = self.step(self.parameters, *every)
+        for place, gradient in zip(self.places, gradients, strict=True):
+            place.index_copy_(0, some, gradient.index_select(0, some))
+        return losses.index_select(0, some)
+
+
+class CompiledStack(Stacked):
+    """The passes of ``Stacked``, compiled but for tests, which would be compiled anew for each size of a batch."""
+
+    replayable = False
+
+    @staticmethod
+    def obstacle(model: nn.Module) -> str | None:
+        return Vmap.obstacle(model) and obstacle(model)  # either way will do
+
+    def __init__(self, workers: Any):
+        super().__init__(workers)
+        # Left to itself, torch compiles a second model of the process with symbolic shapes, and can fail on those.
+        plain, compiled = self.stack.run, torch.compile(self.stack.run, dynamic=False)
+        self.stack.run = lambda inputs: (compiled if torch.is_grad_enabled() else plain)(inputs)
+
+
+class Streams(Loop):
+    """Worker after worker, each on a CUDA stream of its own; on a CPU one after another."""
+
+    replayable = True
+    obstacle = staticmethod(obstacle)
+
+    def __init__(self, workers: Any):
+        super().__init__(workers)
+        self.losses = torch.zeros(len(workers.modules), dtype=workers.dtype, device=workers.device)
+        on_gpu = workers.device.type == "cuda"
+        self.streams = [torch.cuda.Stream(workers.device) for _ in workers.modules] if on_gpu else []
+
+    def gradients(self, inputs: Tensor, targets: Tensor, step: int) -> Tensor:
+        workers = self.workers
+        for i, module in enumerate(workers.modules):
+            with beside(self.streams[i]) if self.streams else nullcontext():
+                with workers.arithmetic.forward():
+                    scores = module(inputs[i])
+                loss = workers.loss(scores.to(workers.dtype), targets[i])
+                gradients = torch.autograd.grad(loss, workers.tensors[i], allow_unused=True, materialize_grads=True)
+                torch.cat([g.reshape(-1) for g in gradients], out=workers.gradients[i])
+                self.losses[i] = loss.detach()
+        for stream in self.streams:
+            torch.cuda.current_stream(workers.device).wait_stream(stream)
+        return self.losses.clone()
+
+
+def worker_losses(loss: Loss, scores: Tensor, targets: Tensor) -> Tensor:
+    """Mean loss (w,) of each worker's scores (w, b, ...)."""
+    if loss is F.cross_entropy and scores.ndim == 3 and targets.ndim == 2:
+        each = F.cross_entropy(scores.flatten(0, 1), targets.flatten(), reduction="none")
+        return each.view(targets.shape).mean(dim=1)
+    return torch.stack([loss(s, t) for s, t in zip(scores, targets, strict=True)])
