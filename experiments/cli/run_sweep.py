@@ -79,5 +79,9 @@ def read_sweep(options: Namespace) -> RunSweep:
     for config in sweep.points:
         config.settings()  # an invalid value is rejected before any other is trained
     with suppress(ConfigError):
-        return replace(sweep, default=configuration(default_options))
+        default = configuration(default_options)
+        default.algorithm(steps_per_epoch=1)
+        sweep = replace(sweep, default=default)
+    if len({config.graph for config in sweep.configs if config.uses_graph}) > 1:
+        raise ConfigError("the default graph has 8 workers, so a sweep over --workers needs a --graph, such as ring")
     return sweep

@@ -15,7 +15,6 @@ from matplotlib.transforms import ScaledTranslation
 
 from aldsgd.support.statistics import Interval
 from experiments.report.paper import effect as text
-from experiments.study.overrides import symbol
 from experiments.study.results import Row
 from experiments.study.sweep import Outcome, Series, Sweep, final_metric
 from figures import source_data, style
@@ -30,6 +29,7 @@ _LOG_SPAN = 20
 _DODGE = 4
 #: A heat map with more columns has no room for numbers, and a curve with more points none for all its ticks.
 _MAX_LABELLED = 7
+_AXIS_NAMES = {"c1": "$w_N$", "c2": r"$w_\tau$", "p1": r"$\lambda_N$", "p2": r"$\lambda_\tau$", "lr": "learning rate"}
 
 
 def _record(axes: Axes, sweep: Sweep, outcome: Outcome, worker: str, minus: Row | None = None) -> None:
@@ -62,6 +62,10 @@ def _levels(axes: Axes, sweep: Sweep, outcomes: Sequence[Outcome]) -> list[Inter
         if not outcome.diverged_seeds:
             _record(axes, sweep, outcome, "worst")
     return [None if each.diverged_seeds else each.row.interval(final_metric("worst")) for each in outcomes]
+
+
+def _axis_name(setting: str) -> str:
+    return _AXIS_NAMES.get(setting) or style.verbatim(setting)
 
 
 def _tick_label(values: Mapping[str, Any]) -> str:
@@ -141,7 +145,7 @@ def _label_axis(axes: Axes, sweep: Sweep) -> None:
     if len(positions) <= _MAX_LABELLED or borrowed:
         axes.set_xticks(list(positions.values()), labels)
         axes.set_xticks([], minor=True)
-    axes.set_xlabel(style.verbatim(", ".join(map(symbol, sweep.names))))
+    axes.set_xlabel(", ".join(map(_axis_name, sweep.names)))
 
 
 def _plot_curves(sweep: Sweep, blocks: Mapping[str, Sequence[Series]]) -> Figure:
@@ -188,17 +192,21 @@ def _plot_heat_map(axes: Axes, sweep: Sweep, series: Series, worker: str, norm: 
         label = "diverged" if outcome.diverged_seeds else sweep.reference if series.is_default(outcome) else ""
         if effect is not None:
             grid[row, column] = unit.scale * effect.mean
-            spread = f"\n± {unit.scale * effect.half_width:.2g}" if effect.n > 1 else ""
-            label = label or (f"{grid[row, column]:+z.2g}{spread}" if len(across) <= _MAX_LABELLED else "")
+            spread = f"\n± {_rounded(unit.scale * effect.half_width)}" if effect.n > 1 else ""
+            label = label or (f"{_rounded(grid[row, column], '+')}{spread}" if len(across) <= _MAX_LABELLED else "")
         colour = "white" if abs(grid[row, column]) > 0.6 * norm.halfrange else "black"
         axes.text(column, row, label, ha="center", va="center", color=colour, fontsize=style.small())
     axes.imshow(grid, cmap=colours, norm=norm, origin="lower", aspect="auto")
     axes.set_yticks(range(len(down)), map(text.value_text, down))
     axes.set_xticks(range(len(across)), map(text.value_text, across))
-    axes.set(ylabel=style.verbatim(symbol(sweep.names[0])), xlabel=style.verbatim(symbol(sweep.names[1])))
+    axes.set(ylabel=_axis_name(sweep.names[0]), xlabel=_axis_name(sweep.names[1]))
     name = ": ".join(filter(None, (text.block_name(sweep, series), text.method_name(series.default.row))))
     axes.set_title(style.verbatim(f"{name}, {worker} worker"))
     axes.grid(False)
+
+
+def _rounded(value: float, sign: str = "") -> str:
+    return f"{value:{sign}z.{'2g' if abs(value) < 10 else '0f'}}"
 
 
 def _order(value: Any) -> tuple[bool, Any]:

@@ -74,7 +74,7 @@ def test_the_changed_settings_of_version_0_8_keep_their_section():
     shutil.copytree(RELEASED, "mine")
     assert run_study(convergence, "--preset", "smoke", "--seeds", 0, "--epochs", 2, "--results", "mine").code == 0
     ((effect, table),) = (section.parts for section in sections())
-    assert [line[0] for line in effect.table.text[2:4]] == ["0.2 (default)", "0.1"]
+    assert [line[0] for line in effect.table.text[2:4]] == ["0.2", "0.1"]
     stored = (RELEASED.parent / "changed.md").read_text(encoding="utf-8").splitlines()[3:]
     expected = [[cell.strip() for cell in line.strip("|").split("|")] for line in stored]
     assert [line[2:] for line in table.table.text[2:]] == [line[2:] for line in expected]
@@ -88,7 +88,7 @@ def test_a_sweep_of_a_single_configuration_is_on_the_page_without_a_private_path
     assert ended.code == 0, ended.err
     (section,) = sections()
     (part,) = section.parts
-    assert [line[0] for line in part.table.text[2:]] == ["0.4 (default)", "0.01", "0.02"]
+    assert [line[0] for line in part.table.text[2:]] == ["0.4", "0.01", "0.02"]
     stored = next(Path("mine/changed_settings").iterdir()).read_text(encoding="utf-8")
     assert str(tmp_path) not in stored + section.question + part.command + part.table.caption
 

@@ -100,7 +100,7 @@ def test_two_settings_give_a_heat_map(tmp_path, figures):
         record(tmp_path, [0.2 + p1 + c1 / 10] * 2, coefficients={"p1": p1, "c1": c1})
     show(tmp_path, "--lambda-n", 0.4, 0.1, 0.2, "--w-n", 0, 0.3)
     axes = next(iter(figures.values())).axes[0]
-    assert (axes.get_ylabel(), axes.get_xlabel()) == ("w_N", "lambda_N")
+    assert (axes.get_ylabel(), axes.get_xlabel()) == ("$w_N$", r"$\lambda_N$")
     assert np.asarray(axes.images[0].get_array()) == pytest.approx(np.array([[-13, -3, 17], [-10, 0, 20]]))
     assert len(written_table(figures)) == 3 * 6
 
@@ -233,6 +233,7 @@ def test_a_sweep_of_experiments_run_equals_separate_commands_and_is_trained_once
         ("--lr 0.1 0.2 --workers 2 --graph line", 1, False),
         ("--dirichlet-alpha 1 10 --batch 4 8 16", 6, True),
         ("--method matcha --budget 0.25 0.250 1", 2, True),
+        ("--workers 4 12 --graph ring", 2, True),
         ("--virtual --stragglers 1 2 --slowdown 4", 2, False),
     ],
 )
@@ -241,3 +242,9 @@ def test_the_points_of_experiments_run(options, num_points, has_default):
     accept_sweeps(parser, options.split())
     sweep = read_sweep(parser.parse_args(options.split()))
     assert (len(sweep.points), sweep.default is not None) == (num_points, has_default)
+
+
+@pytest.mark.parametrize("options", ["--workers 4 12", "--method dpsgd --lambda-n 0 0.1", "--batch 4 0", "--lr 0.1 x"])
+def test_a_bad_sweep_of_experiments_run_trains_nothing(options):
+    ended = call(run, *options.split())
+    assert ended.code == 2 and ended.err.splitlines()[-1].startswith("error: ") and not files(Path())

@@ -128,7 +128,7 @@ def test_new_runs_go_to_my_results_and_the_recorded_ones_beside_them_are_marked(
     request = request_of(" ".join(map(str, ["main_result", *options, "--lambda-n 0.1 --seeds 0 --show"])))
     rows = request.load(request.changes.points[0]).rows
     assert [row.borrowed for row in rows] == [row.config.method != "aldsgd" for row in rows]
-    assert "0.2 (default, project's runs)" in ended.out
+    assert "0.2 (project's runs)" in ended.out
 
 
 def test_a_named_folder_is_never_mixed_with_the_recorded_runs():

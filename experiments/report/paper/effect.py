@@ -91,13 +91,6 @@ def describe_sweep(sweep: Sweep) -> str:
     return " ".join(filter(None, sentences))
 
 
-def remarks(sweep: Sweep, series: Series, outcome: Outcome) -> str:
-    """Return what follows a value, such as " (default)"."""
-    words = [sweep.reference] if series.is_default(outcome) and sweep.names != [CODE] else []
-    words += ["project's runs"] if outcome.row.borrowed else []
-    return f" ({', '.join(words)})" if words else ""
-
-
 def gain_over_baseline(outcome: Outcome, worker: str) -> Interval | None:
     """Return the gain at one point, paired by seed. There is none if either side has diverged."""
     if outcome.baseline is None or outcome.diverged_seeds or outcome._replace(row=outcome.baseline).diverged_seeds:
@@ -109,13 +102,15 @@ def _line(sweep: Sweep, series: Series, outcome: Outcome) -> dict[str, Cell | st
     unit = unit_of(sweep)
     estimate, difference = (wording.estimate, wording.difference) if unit.scale == 100 else (unit.show, unit.gain)
     line: dict[str, Cell | str] = {symbol(name): value_text(value) for name, value in outcome.values.items()}
-    last = symbol(sweep.names[-1])
-    line[last] = Label(str(line[last]), f"{line[last]}{remarks(sweep, series, outcome)}")
+    if outcome.row.borrowed:
+        last = symbol(sweep.names[-1])
+        line[last] = Label(str(line[last]), f"{line[last]} (project's runs)")
+    reference = Estimate(None, missing=reference_name(sweep))
     for worker in WORKERS:
         measure = final_metric(worker)
         effect = series.effect(outcome, measure)
         line[worker] = estimate(outcome.row.interval(measure))
-        line[f"{worker}, effect"] = Estimate(None) if series.is_default(outcome) else difference(effect)
+        line[f"{worker}, effect"] = reference if series.is_default(outcome) else difference(effect)
         if outcome.diverged_seeds:
             line[worker] = Estimate(Interval(math.nan, math.nan, len(outcome.row.runs)), lambda _: "diverged")
     if outcome.baseline is not None:
@@ -145,5 +140,5 @@ def effect_table(sweep: Sweep) -> Table:
     gains = "A gain is over the base algorithm at the same value." if any("gain, mean" in x for x in lines) else ""
     caption = " ".join(filter(None, (subject, gains, describe_sweep(sweep), _divergence_note(sweep))))
     shown = {symbol(name): symbol(name) for name in sweep.names}
-    shown |= {f"{worker}, effect": f"minus {reference}" for worker in WORKERS}
+    shown |= {f"{worker}, effect": f"{worker} minus {reference}" for worker in WORKERS}
     return wording.make_table(caption, lines, title=title_of(sweep), shown=shown)
