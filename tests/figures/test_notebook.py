@@ -92,10 +92,10 @@ def test_what_is_not_there_is_said_in_a_line(own, tmp_path):
 
 
 def test_conditions_stand_apart_and_labels_leave_out_what_all_share():
-    skew = explore.by_condition(Experiment(ROOT / "results", "skew"))
+    skew = explore.by_condition(Experiment(ROOT / "results", "skew").conditions)
     assert len(skew) == 8 and sum(map(len, skew.values())) == 290
     assert [*explore.by_method(skew["Dirichlet 1, 53.8 %"])][:3] == ["D-PSGD", "AL-DSGD on D-PSGD", "all-reduce"]
-    rotating = explore.by_condition(Experiment(ROOT / "results", "non_iid"))
+    rotating = explore.by_condition(Experiment(ROOT / "results", "non_iid").conditions)
     assert [*rotating] == ["dirichlet_alpha 10.0", "dirichlet_alpha 1.0", "dirichlet_alpha 0.1"]
 
 
