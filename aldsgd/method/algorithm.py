@@ -92,6 +92,7 @@ class Algorithm:
     described: tuple[str, ...] = ()
     #: The seed that it has last taken from a run; None if it has its own seed, or needs none (``keep_seed``).
     run_seed: int | None = None
+    seed: int
 
     def __init_subclass__(cls, **options: Any) -> None:
         super().__init_subclass__(**options)
@@ -197,6 +198,7 @@ class Wrapper(Algorithm):
         ConfigError: ``core`` is not a method, or does not fit this one.
     """
 
+    core: Algorithm
     own: Mapping[str, str] = {}
     moves = positive = False
 

@@ -1,12 +1,13 @@
 """How a run trains: what ``aldsgd.Settings`` and the command line have in common. Loads no torch."""
 
 from dataclasses import dataclass, fields
+from typing import Any
 
 from aldsgd.method.catalogue import option
 from aldsgd.support import choices
 
 #: The defaults of each optimizer: the paper's for SGD, and PyTorch's for the others.
-OPTIMIZER_DEFAULTS = {
+OPTIMIZER_DEFAULTS: dict[str, dict[str, Any]] = {
     "sgd": {"lr": 0.4, "weight_decay": 5e-4},
     "adam": {"lr": 1e-3, "weight_decay": 0.0},
     "adamw": {"lr": 1e-3, "weight_decay": 1e-2},

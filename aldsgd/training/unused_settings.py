@@ -33,7 +33,9 @@ def check_new_run(trainer: "Trainer") -> None:
     kind, groups = type(own.optimizer), own.optimizer.param_groups
     if callable(settings.optimizer):
         has_rate_of_sgd = any(group.get("initial_lr", group.get("lr")) == TrainingOptions.lr for group in groups)
-        if "lr" not in settings.given and has_rate_of_sgd and not isinstance(own.optimizer, optim.SGD):
+        # Settings that version 0.8 pickled hold the field's own default, and keep training with it.
+        is_unresolved = "lr" not in settings.given and settings.lr is not TrainingOptions.lr
+        if is_unresolved and has_rate_of_sgd and not isinstance(own.optimizer, optim.SGD):
             raise ConfigError(f"the default learning rate of {kind.__name__} is not known; give lr")
         decays = {group.get("weight_decay") or 0.0 for group in groups}
         if "weight_decay" in settings.given and any(decays) and settings.weight_decay not in decays:

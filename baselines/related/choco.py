@@ -46,7 +46,7 @@ class CHOCO(Wrapper):
 
     def __init__(self, core: Algorithm, codec: Codec | None, gamma: Consensus = 0.1, seed=None):
         self.codec, self.gamma = codec, gamma
-        keep_seed(self, seed, is_random=codec is not None and codec.random)
+        keep_seed(self, seed, is_random=getattr(codec, "random", False))
         self.coefficients = {"gamma": gamma}
         super().__init__(core)
 

@@ -112,6 +112,8 @@ def test_settings_that_were_pickled_with_the_former_defaults_keep_them():
     loaded = Settings.__new__(Settings)
     loaded.__setstate__(vars(Settings(optimizer="adam", lr=0.4, weight_decay=5e-4)) | {"_given": ["optimizer"]})
     assert (replace(loaded, epochs=2).lr, replace(loaded, epochs=2).weight_decay) == (0.4, 5e-4)
+    loaded.__setstate__(vars(Settings()) | {"optimizer": adagrad, "_given": ["optimizer"]})
+    assert Trainer(DPSGD(ring(4)), MODEL, DATA, loaded).run().trainer.local.lr == 0.4
 
 
 @pytest.mark.parametrize(
@@ -123,7 +125,7 @@ def test_settings_that_were_pickled_with_the_former_defaults_keep_them():
         ({"schedule_per": "step"}, "schedule_per"),
         ({"radius": 2.0}, "radius"),
         ({"optimizer": partial(optim.AdamW, eps=1e-6), "weight_decay": 0.3}, "weight_decay"),
-        ({"optimizer": lambda p, lr: optim.Adam([{"params": p[1]}, {"params": p[0]}], lr=lr)}, "optimizer|give lr"),
+        ({"optimizer": lambda p, lr: optim.Adam([{"params": p[1]}, {"params": p[0]}], lr=lr)}, "give lr"),
         ({"schedule": partial(optim.lr_scheduler.CosineAnnealingLR, T_max=12)}, "schedule_per='step'"),
     ],
 )

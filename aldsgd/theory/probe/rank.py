@@ -14,7 +14,7 @@ from unittest.mock import patch
 import numpy as np
 import torch
 
-from aldsgd.baselines import discovery
+from aldsgd.baselines.discovery import imported
 from aldsgd.support.errors import ConfigError, brief, one_line
 from aldsgd.theory.probe.on_cpu import on_the_cpu
 from aldsgd.theory.probe.supervision import Setup, Status, users_line
@@ -92,7 +92,7 @@ def _innermost_line(frames: list[traceback.FrameSummary]) -> str:
 
 def _load(setup: Setup | str | bytes) -> Setup:
     if isinstance(setup, str):
-        return discovery.imported(setup)
+        return imported(setup)
     return pickle.loads(setup) if isinstance(setup, bytes) else setup
 
 
