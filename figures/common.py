@@ -116,15 +116,8 @@ def diverged(ends: Iterable[tuple[str, float]]) -> str:
 
 def band(values: pd.DataFrame) -> tuple[np.ndarray, np.ndarray, np.ndarray]:
     """Mean, lower and upper end of the interval of every row; a single run has an interval of no width."""
-    mean, half = ends([mean_interval(row) for row in values.to_numpy()], scale=1)
+    mean, half = style.ends([mean_interval(row) for row in values.to_numpy()], scale=1)
     return mean, mean - half, mean + half
-
-
-def ends(intervals: Sequence[Interval | None], scale: float = 100) -> tuple[np.ndarray, np.ndarray]:
-    """(means, half widths), in percent unless scaled; NaN where nothing was measured, width 0 of a single value."""
-    means = [np.nan if interval is None else scale * interval.mean for interval in intervals]
-    halves = [0.0 if interval is None else scale * interval.half_width for interval in intervals]
-    return np.array(means), np.nan_to_num(halves)
 
 
 def categories(
@@ -139,7 +132,7 @@ def categories(
     reach = min(0.15, 0.04 * (len(series) - 1)) if joined else 0.3
     shifts = np.linspace(-reach, reach, len(series)) if len(series) > 1 else np.zeros(len(series))
     for shift, (label, intervals) in zip(shifts, series.items(), strict=True):
-        look, (mean, half), places = style.look(label), ends(intervals), np.arange(len(names)) + shift
+        look, (mean, half), places = style.look(label), style.ends(intervals), np.arange(len(names)) + shift
         points = {"x": mean, "y": places, "xerr": half} if flat else {"x": places, "y": mean, "yerr": half}
         axes.errorbar(
             **points, color=look.color, marker=look.marker, markersize=look.markersize * (0.7 if flat else 0.85),
@@ -156,7 +149,7 @@ def categories(
 
 def dots(axes: Axes, names: Sequence[str], intervals: Sequence[Interval | None], scale: float = 100) -> None:
     """One row per name from the top, marker and horizontal interval."""
-    mean, half = ends(intervals, scale)
+    mean, half = style.ends(intervals, scale)
     axes.errorbar(mean, np.arange(len(names)), xerr=half, color=style.INK, marker="o", markersize=4.5, linestyle="none",
                   elinewidth=1.2)  # fmt: skip
     axes.set_yticks(range(len(names)), list(map(style.verbatim, names)))
@@ -181,7 +174,7 @@ def strips(
     """
     for place, (name, values) in enumerate(rows.items()):
         color, marker, _, size = looks[name] if looks else style.look(name)
-        (mean,), (half,) = ends([mean_interval(values)] if len(values) else [None], scale=1)
+        (mean,), (half,) = style.ends([mean_interval(values)] if len(values) else [None], scale=1)
         if len(values) and not lowest <= mean < np.inf:
             beyond(axes, place, f"{mean:.0f}", color)
         if mean < lowest:
@@ -197,12 +190,6 @@ def beyond(axes: Axes, place: float, text: str, color: str) -> None:
     """A number at the left edge of a panel, of what lies further to the left."""
     axes.annotate(f"\N{BLACK LEFT-POINTING SMALL TRIANGLE} {text}", (0, place), (3, 0), va="center", color=color,
                   xycoords=("axes fraction", "data"), textcoords="offset points", fontsize=style.small())  # fmt: skip
-
-
-def within_percent(axes: Axes, which: str = "y") -> None:
-    """Cut a linear axis of accuracies, "x" or "y", at 0 and 100 %, which an interval of few seeds may pass."""
-    low, high = axes.get_ylim() if which == "y" else axes.get_xlim()
-    axes.set(**{f"{which}lim": (max(low, -2), min(high, 102))})
 
 
 def finish(fig: Figure, runs: Results, labels: Sequence[str] = (), out: Any = None, note: str = "") -> Any:

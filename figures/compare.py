@@ -17,7 +17,8 @@ from experiments.report.headings import MODELS
 from experiments.report.selections import distinct
 from experiments.study.results import Row
 from figures import source_data, style
-from figures.common import diverged, ends, tested_on
+from figures.common import diverged, tested_on
+from figures.style import ends
 
 #: More curves than this are coloured in their order, without intervals, and the legend names only some of them.
 MOST_LOOKS = 12

@@ -24,6 +24,7 @@ from matplotlib.transforms import ScaledTranslation
 from aldsgd.records.store import check_folder
 from aldsgd.support.cache import replace_file
 from aldsgd.support.errors import ConfigError
+from aldsgd.support.statistics import Interval
 from experiments.report.escaping import escape_formula, printable
 from experiments.shared.forked import run_all
 from figures import source_data
@@ -196,6 +197,19 @@ def curve(axes: Axes, place: int, label: str, x, mean, low, high, of: int = 1, *
     shift = BESIDE * (place / (of - 1) - 0.5) if of > 1 else 0
     for artist in drawn.get_children():
         artist.set_transform(axes.transData + ScaledTranslation(shift / 72, 0, axes.figure.dpi_scale_trans))
+
+
+def ends(intervals: Sequence[Interval | None], scale: float = 100) -> tuple[np.ndarray, np.ndarray]:
+    """(means, half widths), in percent unless scaled; NaN where nothing was measured, width 0 of a single value."""
+    means = [np.nan if interval is None else scale * interval.mean for interval in intervals]
+    halves = [0.0 if interval is None else scale * interval.half_width for interval in intervals]
+    return np.array(means), np.nan_to_num(halves)
+
+
+def within_percent(axes: Axes, which: str = "y") -> None:
+    """Cut a linear axis of accuracies, "x" or "y", at 0 and 100 %, which an interval of few seeds may pass."""
+    low, high = axes.get_ylim() if which == "y" else axes.get_xlim()
+    axes.set(**{f"{which}lim": (max(low, -2), min(high, 102))})
 
 
 def epoch_axis(axes: Axes) -> None:

@@ -14,10 +14,10 @@ from functools import lru_cache
 from aldsgd.graphs.links import AllReduce, Broadcast, Link, ServerReduce
 from aldsgd.method.step import FORWARD, Step, costs
 from aldsgd.network.lost_messages import LostMessages
+from aldsgd.support.choices import TIMES
 from aldsgd.support.errors import ConfigError, brief, checked_counts, checked_numbers
 from aldsgd.support.streams import Draws, rng
 
-TIMES = ("constant", "exponential", "lognormal", "pareto")
 #: Shape of a distribution where none is given: sigma of the logarithm, and the exponent of the tail.
 SHAPES = {"lognormal": 0.5, "pareto": 2.5}
 FAULTS = {"pause": 4, "leave": 3, "return": 4}

@@ -13,15 +13,17 @@ import uuid
 import warnings
 from collections.abc import Callable, Collection, Mapping, Sequence
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import TYPE_CHECKING, Any, TypeVar
 
 from aldsgd.records.keys import key, stem
 from aldsgd.records.packed import ALTERED, Log, is_recorded
 from aldsgd.records.runs import FORMAT, Run, as_written, is_stray, keep_copy, visible_files
 from aldsgd.records.sharing import Forbidden, skip_forbidden, still_forbidden
-from aldsgd.records.writer import RunWriter, columns
 from aldsgd.support.errors import ConfigError, amount, checked_format, writing
 from aldsgd.support.paths import user_path
+
+if TYPE_CHECKING:
+    from aldsgd.records.writer import RunWriter
 
 #: Nanoseconds after which a file counts as settled: a younger one may change again without a newer time of change.
 SETTLED = 2_000_000_000
@@ -157,6 +159,8 @@ class RunStore:
         virtual: bool = False,
     ) -> "RunWriter":
         """A context manager that records one run (RunWriter); ``environment`` as from ``environment()``."""
+        from aldsgd.records.writer import RunWriter, columns  # reading runs does not need it
+
         return RunWriter(self, config, environment, columns(metrics, also, virtual))
 
     def _paths(self) -> dict[str, list[Path]]:

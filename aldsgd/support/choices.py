@@ -19,6 +19,9 @@ OF_BATCHNORM = frozenset({"batchnorm", "bn_images", "also"})
 #: Of ``aldsgd.network``: what is wrong with a worker, and how the others defend themselves.
 FAULTS = ("honest", "random", "scaled", "flipped", "nan", "growing", "noise", "sign", "stopped", "old")
 DEFENCES = ("none", "clip", "trimmed", "median")
+#: Of ``aldsgd.network.clocks``: the distributions of a gradient's time, and the fields of a ``Clock``.
+TIMES = ("constant", "exponential", "lognormal", "pareto")
+OF_CLOCK = ("times", "time_shape", "stragglers", "slowdown", "message_loss", "faults")
 #: Of ``aldsgd.data``: data sets, how they are dealt to the workers, and what a table can ask for.
 DATASETS = ("digits", "mnist", "svhn", "fashionmnist", "cifar10", "cifar100", "tinyshakespeare")
 SPLITS = ("iid", "dirichlet", "label", "unequal", "contiguous")

@@ -86,7 +86,7 @@ def show_changes(request: Request, destination: output.Destination) -> None:
     points = [_described(request, request.load(overrides, seeds)) for overrides in changes.points]
     of_settings, advice = _compare_settings(request, points, seeds)
     if request.execution.extend and not changes.axes and not (of_settings and of_settings.series):
-        shorter = replace(request, execution=replace(request.execution, extend=None))
+        shorter = replace(request, execution=replace(request.execution, extend=0))
         of_settings = replace(make_sweep(_original(shorter, changes.points[0], seeds), points), reference="shorter run")
     sweeps = [of_settings] if of_settings else []
     of_edit = _compare_code(request, seeds) if request.edited_files else None

@@ -22,11 +22,8 @@ from experiments.cli.training import (
     plan_command,
     reuses_recorded_runs,
 )
-from experiments.running.configuration import RunConfig
-from experiments.running.extending import extended
-from experiments.running.interrupted import checkpointed_epochs
+from experiments.running.configuration import RunConfig, named_code
 from experiments.running.options import OWN, Execution, execution
-from experiments.running.present import present
 from experiments.study.catalogue import default_folder
 from experiments.study.definition import Study
 from experiments.study.lookup import Planned, load_rows
@@ -170,7 +167,12 @@ class Request:
 
 def _adapt(configs: list[RunConfig], *, folder: str, with_edits: bool, extend: int | None = None) -> list[RunConfig]:
     """Return the configurations under which a results folder has these runs, given the user's code and files."""
-    configs = present([extended(config, extend) for config in configs], folder)
+    if not (extend or edits() or any(named_code(vars(config)) or config.paths_as_names() for config in configs)):
+        return configs
+    from experiments.running.extending import extended
+    from experiments.running.present import present
+
+    configs = present([extended(config, extend or None) for config in configs], folder)
     return configs if with_edits or not edits() else [replace(config, edits=()) for config in configs]
 
 
@@ -180,6 +182,8 @@ def usual_preset(study: Study) -> str:
 
 def _was_interrupted(studies: Sequence[Study], folder: str, seeds: Sequence[int] | None) -> bool:
     """Return whether a run of preset cpu has left a checkpoint or an unfinished log in the folder."""
+    from experiments.running.interrupted import checkpointed_epochs
+
     store = RunStore(folder)
     configs = [
         run.config for study in studies if "cpu" in study.seeds for run in study.planned_runs("cpu", seeds=seeds)

@@ -14,7 +14,6 @@ from aldsgd.graphs import Topology, parse
 from aldsgd.graphs.links import LINKS, Link
 from aldsgd.method.algorithm import set_same_start
 from aldsgd.method.catalogue import Method, Options, Setting, option
-from aldsgd.network.clocks import TIMES, Clock
 from aldsgd.records.store import key
 from aldsgd.support import choices
 from aldsgd.support.as_python import digest, tuples
@@ -22,9 +21,6 @@ from aldsgd.support.errors import ConfigError
 from aldsgd.support.paths import PATH_PREFIXES, user_path
 from aldsgd.training.options import TrainingOptions
 from baselines import discovery as registry
-from experiments.running.edits import file_of, relevant_edits
-from experiments.running.model_builders import bind_builder
-from experiments.running.users_code import version_of
 
 ROTATIONS = ("uniform", "released")
 #: What every record holds, since the keys of the first runs need it; whatever is not here is recorded where it differs
@@ -123,7 +119,7 @@ class RunConfig(TrainingOptions):
         "constant",
         "distribution of the time for one gradient in virtual time, with mean --compute-seconds, or trace:FILE "
         "for measured times",
-        TIMES,
+        choices.TIMES,
         more=True,
     )
     time_shape: float | None = option(None, "sigma of lognormal times, or exponent of Pareto times")
@@ -205,7 +201,7 @@ class RunConfig(TrainingOptions):
         elif self.graphs == 1:
             found["graph_order"] = "--graphs above 1"
         if not self.in_virtual_time:
-            found |= dict.fromkeys((f.name for f in fields(Clock)), "--virtual or an asynchronous method")
+            found |= dict.fromkeys(choices.OF_CLOCK, "--virtual or an asynchronous method")
         return found | (
             {"virtual": "a synchronous method"} if self.parts[0][0].asynchronous else {"real": "an asynchronous method"}
         )
@@ -213,6 +209,8 @@ class RunConfig(TrainingOptions):
     @property
     def unreached(self) -> dict[str, float]:
         """Options of what happens in the course of a run -> the last epoch that they name, where it ends before."""
+        from aldsgd.network.clocks import Clock
+
         own = [(name, getattr(chosen, name, 0)) for _, chosen in self.parts for name in ("start_epoch", "post_epoch")]
         away = [("faults", outage.start) for outage in Clock(faults=self.faults).parsed]
         return super().unreached | {k: epoch for k, epoch in sorted(own + away) if epoch >= max(self.epochs, 1)}
@@ -249,9 +247,11 @@ class RunConfig(TrainingOptions):
     @property
     def edited_files(self) -> list[str]:
         """The edited files of this project that matter for the run."""
-        return [file_of(edit) for edit in self._relevant_edits()]
+        return [edit.partition(":")[0] for edit in self._relevant_edits()] if self.edits else []
 
     def _relevant_edits(self) -> tuple[str, ...]:
+        from experiments.running.edits import relevant_edits
+
         return relevant_edits(
             self.edits,
             tuple(entry.name for entry, _ in self.parts) if self.method in registry.METHODS else (self.method,),
@@ -303,7 +303,11 @@ class RunConfig(TrainingOptions):
             found["times_content"] = file_hash(self.times.removeprefix("trace:"))
         if self.init is not None:
             found["init_content"] = file_hash(self.init)
-        return found | {f"{kind}_source": version_of(name).key_hash for kind, name in named_code(vars(self)).items()}
+        for kind, name in named_code(vars(self)).items():
+            from experiments.running.users_code import version_of
+
+            found[f"{kind}_source"] = version_of(name).key_hash
+        return found
 
     @property
     def key(self) -> str:
@@ -315,6 +319,7 @@ class RunConfig(TrainingOptions):
         from aldsgd.data.heterogeneity import scaled
         from aldsgd.workers import models
         from aldsgd.workers import saved_models as saving
+        from experiments.running.model_builders import bind_builder
 
         if ":" in self.model:
             build = bind_builder(registry.imported(self.model), data, name=self.model)
@@ -343,13 +348,14 @@ class RunConfig(TrainingOptions):
 
     def settings(self, device: str = "cpu", engine: str = "auto"):
         """What the trainer needs of it. Raises ConfigError for a value that makes no sense."""
+        from aldsgd.network.clocks import Clock
         from aldsgd.training.settings import Settings
 
         own = {f.name for f in fields(Settings)} & set(NAMES) - set(self.unused)
         values = {name: getattr(self, name) for name in own}
         clock = None
         if self.in_virtual_time:
-            used = {f.name for f in fields(Clock)} - set(self.unused)
+            used = set(choices.OF_CLOCK) - set(self.unused)
             clock = Clock(**{name: getattr(self, name) for name in used})
         return Settings(**values, link=Link(self.latency, self.bandwidth), clock=clock, device=device, engine=engine)
 

@@ -23,7 +23,7 @@ def script(
     configurations: Configurations,
     seeds: Mapping[str, Sequence[int]] = SEEDS,
     last: Collection[str] = (),
-    table: Callable[[Path, str], Any] | None = None,
+    table: Callable[..., Any] | None = None,
     **defaults: Any,
 ) -> None:
     """Run the study in ``file``: train the missing runs, and print its table.
@@ -34,7 +34,7 @@ def script(
         configurations: Returns the labelled runs for a preset and a seed.
         seeds: The seeds of each preset.
         last: Labels that are trained after all others.
-        table: Builds the table from a results folder and the name of a list of runs. The default compares methods.
+        table: Builds the table from the results, or from their folder and name. The default compares methods.
         **defaults: Defaults of the script's options, such as ``threads=1``.
     """
     name = Path(file).stem

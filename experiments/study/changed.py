@@ -20,8 +20,8 @@ from experiments.study.catalogue import default_folder
 from experiments.study.lookup import load_rows
 from experiments.study.migrations import migrate_changed_settings
 from experiments.study.results import Results
-from experiments.study.stored_trials import StoredTrial, read_trial, store_sweep, store_trials
-from experiments.study.sweep import Point, Sweep, edits_digest
+from experiments.study.stored_trials import StoredTrial, read_trial, store_trials
+from experiments.study.sweep import Point, Sweep, edits_digest, store_sweep
 
 _FOLDER = "changed_settings"
 _FORMAT = 2

@@ -54,3 +54,8 @@ def without_workers(left_out: Collection[int], combine: Callable[[list[float]], 
         return float(combine([value for worker, value in ends.items() if worker not in left_out]))
 
     return measure
+
+
+def bytes_sent(run: Run) -> float:
+    """Return the bytes that all workers together sent in the whole run."""
+    return run.final["logical_bytes"]

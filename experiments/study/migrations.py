@@ -15,8 +15,8 @@ from experiments.study.fields import Record, agree
 from experiments.study.lookup import load_rows
 from experiments.study.overrides import Overrides, shareable, with_options
 from experiments.study.results import Results
-from experiments.study.stored_trials import RecordedConfig, store_sweep, store_trials
-from experiments.study.sweep import make_sweep
+from experiments.study.stored_trials import RecordedConfig, store_trials
+from experiments.study.sweep import make_sweep, store_sweep
 
 
 def _read_overrides(fields: Mapping[str, Any]) -> Overrides:
@@ -72,7 +72,7 @@ def migrate_changed_settings(fields: Mapping[str, Any], folder: Path) -> dict[st
         raise ConfigError(f"there is no script {plain(fields['script'])}")
     study, preset = studies[0], fields["preset"]
     seeds = fields["seeds"] or study.seeds[preset]
-    folders = [folder, *([default_folder([study], preset)] if fields["uses_recorded_runs"] else [])]
+    folders: list[Path | str] = [folder, *([default_folder([study], preset)] if fields["uses_recorded_runs"] else [])]
     records = [run.config for run in RunStore(folder).runs()]
 
     def load(overrides: Overrides, records: Sequence[Record]) -> Results:

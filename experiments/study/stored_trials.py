@@ -8,7 +8,6 @@ from aldsgd.support.as_python import tuples
 from experiments.running.configuration import ALWAYS, NAMES, RunConfig
 from experiments.shared.trials import Trial
 from experiments.study.results import Results
-from experiments.study.sweep import Sweep
 
 StoredTrial = Mapping[str, Any]
 
@@ -52,13 +51,3 @@ def store_trials(results: Results) -> list[StoredTrial]:
 def read_trial(stored: StoredTrial) -> Trial:
     config = RecordedConfig(stored["run"]).but(seed=0)
     return Trial(str(stored["label"]), config, str(stored["comparison"]), stored["baseline"])
-
-
-def store_sweep(sweep: Sweep) -> dict[str, Any]:
-    """Return what a sweep adds to the trials of its points."""
-    return {
-        "default": store_trials(sweep.default.results),
-        "default_values": sweep.default.values,
-        "values": [point.values for point in sweep.points],
-        "reference": sweep.reference,
-    }

@@ -11,6 +11,7 @@ from aldsgd.support.statistics import Interval
 from experiments.running.configuration import NAMES, RunConfig
 from experiments.study.overrides import options_of
 from experiments.study.results import Measure, Results, Row
+from experiments.study.stored_trials import store_trials
 
 #: The name under which an edit of the source code appears among the settings.
 CODE = "code"
@@ -128,6 +129,16 @@ def make_sweep(default: Results, changed: Sequence[Results], names: Sequence[str
     default_values = {name: default_values[name] for name in names or default_values if name in default_values}
     points = [Point(default_values | values, results) for values, results in zip(changed_values, changed, strict=True)]
     return Sweep(Point(default_values, default), points)
+
+
+def store_sweep(sweep: Sweep) -> dict[str, Any]:
+    """Return, for JSON, what a sweep adds to the trials of its points."""
+    return {
+        "default": store_trials(sweep.default.results),
+        "default_values": sweep.default.values,
+        "values": [point.values for point in sweep.points],
+        "reference": sweep.reference,
+    }
 
 
 def edits_digest(edits: Iterable[str]) -> str:

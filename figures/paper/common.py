@@ -29,7 +29,7 @@ from experiments.study.catalogue import load_study
 from experiments.study.results import Measure, Results, Row
 from experiments.study.stored_trials import RecordedConfig
 from figures import source_data, style
-from figures.common import ends, script, within_percent
+from figures.style import ends, within_percent
 
 MARKERS_PER_CURVE = 5
 ACCURACY, GAIN = "test accuracy (%)", "gain (percentage points)"
@@ -93,6 +93,8 @@ class PaperFigure:
         return self.save(recorded, Path(out) / ".".join(filter(None, (study.output, preset))), width)
 
     def main(self) -> int:
+        from figures.common import script
+
         return script(f"paper.{self.study}", self.draw)
 
 

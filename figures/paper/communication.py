@@ -10,13 +10,13 @@ from matplotlib.figure import Figure
 from aldsgd.records.runs import Run
 from experiments.report.paper.communication import (
     byte_unit,
-    bytes_sent,
     lost_target_note,
     reference_row,
     target_accuracy,
     target_note,
 )
 from experiments.report.paper.convergence import mean_accuracy, network_curve, worst_accuracy
+from experiments.study.measures import bytes_sent
 from experiments.study.results import Results, Row
 from figures import source_data, style
 from figures.paper.common import (

@@ -18,8 +18,8 @@ from experiments.report.paper import effect as text
 from experiments.study.results import Row
 from experiments.study.sweep import Outcome, Series, Sweep, final_metric
 from figures import source_data, style
-from figures.common import ends
 from figures.paper.common import finish_panels, look_of, paper_sheet, source_rows
+from figures.style import ends
 
 MAX_PANEL_ROWS = 12
 _PANEL_HEIGHT = 1.75

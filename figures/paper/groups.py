@@ -15,7 +15,6 @@ from experiments.report.paper.wording import base_algorithm
 from experiments.report.paper.workers import one_worker
 from experiments.study.results import Results, Row
 from figures import style
-from figures.common import within_percent
 from figures.paper.common import (
     ACCURACY,
     add_caption,
@@ -28,6 +27,7 @@ from figures.paper.common import (
     recorded_groups,
 )
 from figures.paper.graph import MARKED, OTHERS, POSITIONS, UNUSED_EDGE, USED_EDGE, draw_schedule, outside_largest_group
+from figures.style import within_percent
 
 _MOST_METHODS = 4
 _SUBJECT = (

@@ -21,8 +21,9 @@ from experiments.shared.trials import AUTHORS, Trial
 from experiments.study.lookup import load_rows
 from experiments.study.results import Row
 from figures import style
-from figures.common import ends, figure, script
+from figures.common import figure, script
 from figures.paper.common import ACCURACY, finish_panels, record_accuracy
+from figures.style import ends
 
 WORKERS = 8
 #: Level of the graphs -> its marker, its colour, and the horizontal shift that keeps the levels apart.

@@ -15,8 +15,9 @@ from aldsgd.support.statistics import MIN_PAIRS, verdict
 from experiments.report.paper import wording
 from experiments.report.paper.leader_effects import Effect, find_effects
 from figures import source_data, style
-from figures.common import ends, figure, script
+from figures.common import figure, script
 from figures.paper.common import GAIN
+from figures.style import ends
 
 #: Verdict -> its legend entry, colour and marker.
 LOOKS = {

@@ -11,8 +11,9 @@ from experiments.report.claimed import MARGIN, claims_of, looks, repeated
 from experiments.report.primary_comparisons import NO_DIFFERENCE
 from experiments.report.verdicts import CONFIRMED, REFUTED, verdicts
 from figures import style
-from figures.common import Figure, beyond, ends, figure, script
+from figures.common import Figure, beyond, figure, script
 from figures.options import GENERATED
+from figures.style import ends
 
 COLORS = {CONFIRMED: "#0072B2", NO_DIFFERENCE: "0.55", REFUTED: style.ALERT}
 MARKERS = {CONFIRMED: "^", NO_DIFFERENCE: "o", REFUTED: "v"}

@@ -6,7 +6,8 @@ from matplotlib.axes import Axes
 from experiments.shared.setups.paper import sweep_of
 from experiments.study.results import Results
 from figures import style
-from figures.common import Figure, ends, figure, finish, script
+from figures.common import Figure, figure, finish, script
+from figures.style import ends
 
 
 def coefficient_map(axes: Axes, runs: Results, best: str, degree: str) -> None:

@@ -143,3 +143,13 @@ def test_a_study_of_configurations_lists_its_runs_and_writes_its_files(monkeypat
 def test_a_script_can_be_started_by_its_path(path):
     done = subprocess.run([sys.executable, "-E", path, "--help"], capture_output=True, text=True)
     assert done.returncode == 0 and done.stdout.startswith("usage:"), done.stderr
+
+
+@pytest.mark.long
+def test_printing_a_recorded_table_imports_nothing_that_trains(monkeypatch):
+    monkeypatch.setenv("PYTHONPATH", str(ROOT))
+    command = [sys.executable, "-X", "importtime", "-m", "experiments.main_result", "--preset", "paper", "--show"]
+    done = subprocess.run(command, capture_output=True, text=True)
+    imported = set(re.findall(r"(?m)^import time:.*\| +(\S+)$", done.stderr))
+    assert done.returncode == 0 and "experiments.study.results" in imported
+    assert imported.isdisjoint({"torch", "experiments.running.runner", "aldsgd.records.writer", "aldsgd.theory"})

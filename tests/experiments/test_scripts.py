@@ -16,6 +16,7 @@ import paper_tables
 from aldsgd.data.datasets import DATASETS
 from aldsgd.data.shards import SPLITS
 from aldsgd.data.tasks import CLASSIFICATION, REGRESSION
+from aldsgd.network.clocks import Clock
 from aldsgd.network.defences import DEFENCES
 from aldsgd.network.faults import FAULTS
 from aldsgd.records.listings import load_experiment, write_experiment
@@ -408,6 +409,7 @@ def test_help_shows_what_people_need_or_the_options_of_a_method():
 
 
 def test_names_to_choose_from_are_those_of_what_there_is():
+    assert tuple(field.name for field in fields(Clock)) == choices.OF_CLOCK
     homes = {
         "OPTIMIZERS": optimizer.OPTIMIZERS, "PRECISIONS": PRECISIONS, "ENGINES": ENGINES, "MODELS": models.NAMES,
         "FAULTS": FAULTS, "DEFENCES": DEFENCES, "DATASETS": DATASETS, "AXES": UNITS, "FORMATS": paper_tables.FORMATS,

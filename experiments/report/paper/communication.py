@@ -10,14 +10,10 @@ from experiments.report.links import first_reached
 from experiments.report.paper import wording
 from experiments.report.paper.workers import ACCURACIES
 from experiments.shared.trials import AUTHORS, EQUAL_TERMS
+from experiments.study.measures import bytes_sent
 from experiments.study.results import Results, Row
 
 TARGET_SHARE = 0.95
-
-
-def bytes_sent(run: Run) -> float:
-    """Return the bytes that all workers together sent in the whole run."""
-    return run.final["logical_bytes"]
 
 
 def byte_unit(results: Results) -> tuple[str, float]:

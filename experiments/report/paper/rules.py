@@ -5,9 +5,9 @@ from typing import NamedTuple
 
 from aldsgd.records.listings import MissingRuns
 from experiments.report.captions import listed
-from experiments.report.paper.communication import bytes_sent
 from experiments.report.paper.full_size import FullSizeRuns, accuracy_by_group_size
 from experiments.report.paper.main_result import ANNOUNCED
+from experiments.study.measures import bytes_sent
 from experiments.study.results import Results
 
 #: The largest gain in an unsigned summary of the paper.

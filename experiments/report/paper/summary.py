@@ -7,7 +7,6 @@ from pathlib import Path
 from experiments.report.captions import listed
 from experiments.report.cells import Cell, Label, Table
 from experiments.report.paper import wording
-from experiments.report.paper.communication import bytes_sent
 from experiments.report.paper.engine_accuracy import engine_accuracy_table
 from experiments.report.paper.equal_rates import equal_rates_table
 from experiments.report.paper.full_size import SETTING, FullSizeRuns, accuracy_by_group_size
@@ -18,6 +17,7 @@ from experiments.report.paper.rules import PREDICTED
 from experiments.shared.setups.paper import islands
 from experiments.shared.trials import AUTHORS, EQUAL_TERMS
 from experiments.study.catalogue import load_study
+from experiments.study.measures import bytes_sent
 
 _STATISTICS = "Values are means over seeds, with 95 % confidence intervals."
 _GAINS = f"Gain in test accuracy over the baseline, in percentage points. {_STATISTICS}"
