@@ -38,7 +38,7 @@ WRITTEN = (
     *sorted((ROOT / "docs").glob("*.md")),
 )
 PAGES = {path: path.read_text(encoding="utf-8") for path in WRITTEN}
-FOLDERS = ("baselines", "experiments", "results")
+FOLDERS = ("experiments", "results")
 GUIDES = {
     ROOT / name: re.sub("<!-- Generated .*", "", (ROOT / name).read_text(encoding="utf-8"))
     for name in (

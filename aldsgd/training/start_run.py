@@ -2,6 +2,7 @@
 
 import json
 import sys
+import tempfile
 import threading
 import warnings
 from collections.abc import Callable, Iterator, Mapping
@@ -21,7 +22,8 @@ from aldsgd.network.clocks import Clock
 from aldsgd.network.one_process import LocalNetwork
 from aldsgd.network.processes import ProcessNetwork
 from aldsgd.network.world import join, processes
-from aldsgd.support.errors import ConfigError
+from aldsgd.support.errors import ConfigError, whole
+from aldsgd.training.checkpoint import Checkpoints
 from aldsgd.training.engine_choice import describe_engine
 from aldsgd.training.result import Result
 from aldsgd.training.settings import Settings, several
@@ -148,3 +150,48 @@ def train(
         trainer = world.together(lambda: trainer_for(algorithm, build, data, chosen, loss, network))
         result = watched(trainer, settings, everyone(on_record), progress and world.rank == 0)
         return replace(result, rows=json.loads(world.first(lambda: json.dumps(result.rows))))
+
+
+def extend(result: Result, epochs: int, *, progress: bool = False, on_record: Watcher | None = None) -> Result:
+    """Continue a finished run for more epochs, and return the longer run as a new ``Result``.
+
+    It equals an uninterrupted run of that length with the same engine. The drops of the learning rate stay at their
+    epochs, so ``lr_drops`` may name epochs that only the extension reaches. Under a launcher, every process calls this.
+
+    Args:
+        result: What ``train``, ``Trainer.run`` or ``extend`` returned. It does not change.
+        epochs: The number of further epochs.
+        progress: Whether to show the progress of training.
+        on_record: As in ``train``. It first receives the rows of the earlier epochs.
+
+    Raises:
+        ConfigError: The result was unpickled, or its schedule depends on the number of epochs.
+    """
+    finished, state = result.trainer, result.state
+    if state is None:
+        raise ConfigError(
+            "this result has no final state, since pickling leaves that out; extend it in the program that trained it, "
+            "or train with experiments.run --keep-state"
+        )
+    if whole(epochs, "epochs") < 1:
+        raise ConfigError(f"epochs = {epochs} must be 1 or more")
+    if finished.settings.schedule == "cosine":
+        raise ConfigError("a run with the cosine schedule cannot be extended: that depends on the number of epochs")
+    settings = replace(finished.settings, epochs=finished.settings.epochs + epochs)
+
+    def resume(trainer: Trainer) -> Result:
+        with tempfile.TemporaryDirectory() as folder:
+            state.save(Checkpoints(folder, trainer.identity()), trainer.network)
+            shown = progress and trainer.network.rank == 0
+            longer = trainer.run(
+                everyone(on_record), shown, checkpoints=folder, checkpoint_every=settings.epochs, checkpoint_seconds=0
+            )
+        return replace(longer, about=dict(result.about))
+
+    if finished.network.size == 1:
+        with alone(), on_device(settings.device):
+            return resume(finished.with_settings(settings))
+    with join(settings.device) as world:
+        network = ProcessNetwork(finished.algorithm.n, world, finished.algorithm.centres)
+        longer = resume(world.together(lambda: finished.with_settings(settings, network)))
+        return replace(longer, rows=json.loads(world.first(lambda: json.dumps(longer.rows))))

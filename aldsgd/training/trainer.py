@@ -195,6 +195,11 @@ class Trainer:
             choice = fastest_engine(workers, inputs[0], seconds, threads=self.threads if self.network.size == 1 else 1)
         switch_engine(workers, self.network, choice, batch)
 
+    def with_settings(self, settings: Settings, network: LocalNetwork | None = None) -> "Trainer":
+        """Return a new run of the same method, model and data."""
+        data, loss, stepper = self._given
+        return Trainer(self.algorithm, self.build, data, settings, loss, network, stepper)
+
     @property
     def batches(self) -> Batches:
         """The mini-batches of each worker, which may be given anew before a run."""

@@ -1,9 +1,13 @@
 """An extended run equals an uninterrupted run with the same schedule, bit for bit."""
 
+import pickle
 import subprocess
 
 import pytest
+import torch
 
+from aldsgd import ALDSGD, DPSGD, MATCHA, ConfigError, GradientTracking, extend, load, train
+from aldsgd.graphs import ring
 from aldsgd.records.store import RunStore
 from aldsgd.records.writer import CLOCK_COLUMNS
 from experiments import run
@@ -66,6 +70,11 @@ with join() as world:
         train_run(parts, short, Execution(keep_state=True), world)
         world.first(lambda: start_from_kept_states(parts, [longer], 3, or_from_start=False) or "")
         train_run(parts, longer, Execution(save_models=f"{method}/parts/models"), world, say=print)
+
+from tests.running.test_extending import METHODS, check_library
+
+for name in METHODS:
+    check_library(name)
 """
 
 
@@ -110,3 +119,42 @@ def test_a_damaged_state_is_named(tmp_path):
     next(tmp_path.glob("states/*/*/worker-*")).write_bytes(b"damaged")
     ended = call(run, *SHORT, "--results", tmp_path, "--extend", 1)
     assert ended.refused and "is damaged" in ended.err
+
+
+METHODS = {
+    "aldsgd": lambda: ALDSGD(DPSGD(ring(4))),
+    "matcha": lambda: MATCHA(ring(4)),
+    "tracking": lambda: GradientTracking(DPSGD(ring(4), weights="metropolis")),
+}
+
+
+def numbers(result):
+    rows = [{name: value for name, value in row.items() if name not in CLOCK_COLUMNS} for row in result.rows]
+    return rows, [value.tolist() for module in result.workers.modules for value in module.state_dict().values()]
+
+
+def check_library(name):
+    data = load("digits").subset(128, 32)
+    settings = {"lr": 0.05, "momentum": 0.5, "lr_drops": [(1, 0.5)]}
+    short, whole = (train(METHODS[name](), "cnn", data, epochs=epochs, **settings) for epochs in (2, 4))
+    before = numbers(short)
+    longer = extend(short, 2)
+    assert numbers(longer) == numbers(whole) != before == numbers(short) and longer.about == whole.about
+    with torch.no_grad():  # what the user does with the models afterwards is no part of the run
+        for value in short.workers.modules[0].state_dict().values():
+            value.zero_()
+    assert numbers(extend(extend(short, 1), 1)) == numbers(whole)
+
+
+@pytest.mark.parametrize("name", METHODS)
+def test_a_result_of_the_library(name):
+    check_library(name)
+
+
+def test_results_that_cannot_be_extended():
+    data = load("digits").subset(64, 16)
+    cosine, plain = (train(DPSGD(ring(4)), "mlp", data, epochs=1, schedule=name) for name in ("cosine", "steps"))
+    unpickled = pickle.loads(pickle.dumps(plain))
+    for result, epochs, cause in ((cosine, 1, "cosine"), (plain, 0, "1 or more"), (unpickled, 1, "no final state")):
+        with pytest.raises(ConfigError, match=cause):
+            extend(result, epochs)
