@@ -26,8 +26,8 @@ from figures import style
 from figures.common import beyond, finish, row_names
 
 MOST_ACROSS = 4
-#: Inches for each line of text beside the panels, and for the title and the axis of a panel.
-LINE_HEIGHT, PANEL_MARGIN = 0.11, 0.7
+#: Inches for a line of text, and for the ticks and the space around a panel.
+LINE_HEIGHT, PANEL_MARGIN = 0.115, 0.4
 #: Positive values that span more than this factor get a logarithmic axis.
 LOG_SPAN = 30
 NO_METHOD = style.Look(style.INK, "o", "-", 4.5)
@@ -117,6 +117,11 @@ def _plot_panel(axes: Axes, panel: Panel, names: Sequence[str], looks: Mapping[s
             axes.errorbar(interval.mean, place, xerr=error, color=color, marker=marker, markersize=size, elinewidth=1.1)
 
 
+def _height(texts: Sequence[str]) -> float:
+    """Return the inches that the highest of these texts needs."""
+    return 0.04 + LINE_HEIGHT * max(text.count("\n") + 1 for text in texts)
+
+
 def plot(table: Table, results: Results) -> Figure:
     """Return the figure of a table that has at least one column to plot."""
     columns = _by_column(table)
@@ -130,17 +135,21 @@ def plot(table: Table, results: Results) -> Figure:
 
     down = math.ceil(len(panels) / ((2 if conditions else 1) if style.narrow() else MOST_ACROSS))
     across = math.ceil(len(panels) / down)
-    height = PANEL_MARGIN + (len(names) + 1) * (0.04 + LINE_HEIGHT * max(label.count("\n") + 1 for label in labels))
-    sharex = "all" if conditions else ""
-    figure, grid = style.grid(down, across, down * height, height, across=across, sharex=sharex, sharey="all")
     letters = max(len(line) for label in labels for line in label.split("\n"))
-    width = (figure.get_figwidth() - letters * 0.62 * style.small() / 72) / across - 0.1
+    width = (style.figure_size(1)[0] - letters * 0.62 * style.small() / 72) / across - 0.1
+    titles = [style.wrapped(style.verbatim(panel.title), style.small(8), width) for panel in panels]
+    axis_labels = [style.wrapped(style.verbatim(panel.axis), style.small(8), width) for panel in panels]
+    height = PANEL_MARGIN + (len(names) + 1) * _height(labels) + _height(titles) + _height(axis_labels)
+    figure, grid = style.grid(down, across, down * height, height, across=across, sharey="all")
 
-    for axes, panel in zip(grid.flat, panels, strict=False):
-        _scale_axis(axes, columns[0] if conditions else panel)
+    first_with_axis: dict[str, Axes] = {}
+    for axes, panel, title, axis_label in zip(grid.flat, panels, titles, axis_labels, strict=False):
+        if (first := first_with_axis.setdefault(panel.axis, axes)) is axes:
+            _scale_axis(axes, columns[0] if conditions else panel)
+        else:
+            axes.sharex(first)
         _plot_panel(axes, panel, names, looks)
-        axes.set_title(style.wrapped(style.verbatim(panel.title), style.small(8), width))
-        axes.set_xlabel(style.wrapped(style.verbatim(panel.axis), style.small(8), width))
+        axes.set(title=title, xlabel=axis_label)
         axes.set_yticks(range(len(names)), labels, parse_math=False)
         axes.set_ylim(len(names) - 0.4, -0.6)
     for axes in grid.flat[len(panels) :]:

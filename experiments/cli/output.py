@@ -12,10 +12,11 @@ from typing import TYPE_CHECKING
 from aldsgd.records.runs import write
 from aldsgd.support.errors import ConfigError, amount
 from experiments.report.cells import Table
-from experiments.report.layouts import LAYOUTS, layout, to_csv, to_latex
+from experiments.report.layouts import print_table, to_csv, to_latex
 from experiments.report.paper.sparsity import degree_name
 from experiments.report.paper.wording import group_name, omitted_note, setting
 from experiments.running.wrapping import wrapped
+from experiments.shared.forked import reporting
 from experiments.study.definition import Study
 from experiments.study.lookup import Planned
 from experiments.study.results import Results
@@ -114,10 +115,6 @@ def show_effect(sweep: "Sweep", name: str, destination: Destination) -> None:
         _report_files(write_them, strict=destination.strict)
 
 
-def print_table(table: Table, wide: bool | None) -> None:
-    print(LAYOUTS[layout(wide)](table), flush=True)
-
-
 def print_with_notes_below(table: Table, results: Results, wide: bool | None) -> None:
     """Print the caption up to the setting, then the table, then the rest of the caption."""
     shown = results.without_missing_rows()
@@ -128,6 +125,7 @@ def print_with_notes_below(table: Table, results: Results, wide: bool | None) ->
         print(f"\n{wrapped(f'Notes: {notes.strip()}')}", flush=True)
 
 
+@reporting()
 def show(study: Study, results: Results, destination: Destination) -> None:
     """Print the table of results that have runs, and write its files."""
     try:

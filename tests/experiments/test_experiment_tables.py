@@ -4,6 +4,7 @@ import json
 import re
 import subprocess
 import sys
+import warnings
 from dataclasses import replace
 from pathlib import Path
 from types import SimpleNamespace
@@ -39,7 +40,6 @@ from experiments.shared.scales import (
     PROPOSED,
     SMALL,
     TUNING_SEED,
-    conditions_of,
     twice,
 )
 from experiments.shared.setups.paper import islands
@@ -70,12 +70,14 @@ def smoke(tmp_path_factory):
     execution = Execution(results=str(root), threads=1, checkpoint_every=0, quiet=True)
     entries = plan(EXPERIMENTS, SimpleNamespace(preset="smoke", seeds=[0], link=None))
     store = RunStore(root)
-    with pytest.MonkeyPatch.context() as patch:
+    with pytest.MonkeyPatch.context() as patch, warnings.catch_warnings():
+        warnings.filterwarnings("ignore", "the exchanges of .* do not connect")  # as the authors' schedule does
         patch.setattr(one_run, "environment", surroundings)
         for _, _, config in missing_runs(store, labelled(entries)):
             train_run(store, config, execution)
     for name, runs in entries.items():
-        conditions = conditions_of(script_modules()[name].configurations, "smoke")
+        conditions = {trial.label: trial.comparison for trial in listed_study(name).trials_of_seed("smoke", 0)}
+        conditions = {label: condition for label, condition in conditions.items() if condition}
         listed = [(label, seed, config.record()) for label, seed, config in runs]
         write_experiment(root, name, "smoke", listed, conditions)
     return root

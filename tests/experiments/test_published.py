@@ -298,9 +298,9 @@ def test_preset_long_is_printed_without_data_and_trained_only_when_asked(tmp_pat
         monkeypatch.setattr(sys, "argv", [name, "--preset", "long"])
         runpy.run_path(str(ROOT / "experiments" / f"{name}.py"), run_name="__main__")
         said = capsys.readouterr().out
-        assert "--preset long --data DIR trains them" in said
+        assert f"{name} --preset long --data DIR" in said
         assert ("what leaders add, graph A" in said) == (name == "main_result")
-    assert "D-PSGD, seed 0; AL-DSGD, three graphs, seed 0; D-PSGD, seed 1;" in said
+    assert "long: 9 runs" in said
 
 
 def test_there_is_no_verdict_before_all_runs_are_complete(tmp_path):
@@ -404,7 +404,7 @@ def test_the_comparisons_at_equal_learning_rates_follow_from_the_logs():
 
 
 def test_the_pairs_at_equal_learning_rates_share_their_graphs_and_learning_rate():
-    for _, al_dsgd, dpsgd in equal_rates.pairs(ROOT / "results"):
+    for _, al_dsgd, dpsgd in equal_rates._pairs(ROOT / "results"):
         for field in ("lr", "graph", "graphs", "epochs"):
             assert len(al_dsgd.field(field)) == 1
             assert al_dsgd.field(field) == dpsgd.field(field)

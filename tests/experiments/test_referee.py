@@ -32,8 +32,10 @@ from experiments.report.claimed import (
     repeated,
     search_of,
 )
+from experiments.report.runs import Experiment
 from experiments.studies.other_methods import referee
 from experiments.studies.other_methods.referee import table as judged_claims
+from experiments.study.results import Results
 from figures import style
 from figures.studies import referee as figure
 from tests.helpers.calling import call
@@ -256,7 +258,8 @@ def test_a_further_search_has_seeds_and_a_folder_of_its_own(tmp_path, monkeypatc
     ended = call(referee, "--search", "3", "--results", tmp_path)
     assert ended.code == 0, ended.err
     (runs,) = repeated(tmp_path)
-    assert {seed for row in runs.rows if "search of" in row.comparison for seed in row.runs} == {120, 121, 122}
+    searched = Experiment(tmp_path / "searches" / "3", "referee")
+    assert {seed for row in searched.rows if "search of" in row.comparison for seed in row.runs} == {120, 121, 122}
     assert {one.seed for one in runs.under("equal workers")} == {*range(50, 60)}
     assert call(referee, "--search", "2", "--preset", "smoke").refused
 
@@ -271,7 +274,7 @@ def test_the_figure_is_sorted_and_has_every_claim_that_was_measured(made_up, tmp
 
 
 def test_nothing_is_said_before_there_are_runs(tmp_path):
-    rows = judged_claims(tmp_path, "referee").rows
+    rows = judged_claims(Results("", [], folder=tmp_path, name="referee")).rows
     judged = [claim.judged for claim in CLAIMS]
     assert (rows["verdict"] == "not measured").tolist() == judged and sum(judged) >= 20
 

@@ -222,9 +222,8 @@ def test_a_method_that_nobody_knows_is_in_tables_and_figures(tmp_path):
     assert written == {"mine.pdf", "mine.png", "non_iid.pdf", "non_iid.png"}
 
 
-def test_a_users_own_method_brings_its_label_and_look_and_may_be_gone(tmp_path, monkeypatch, request):
-    request.addfinalizer(lambda: VARIANTS.pop("Elastic", None))
-    for name, text in (("mine_a", OWN), ("mine_b", "raise RuntimeError('half written')"), ("mine_c", "METHOD = 3")):
+def test_a_users_own_method_is_shown_without_its_code(tmp_path, monkeypatch):
+    for name, text in (("mine_a", ""), ("mine_b", "raise RuntimeError('half written')"), ("mine_c", "METHOD = 3")):
         (tmp_path / f"{name}.py").write_text(text)
     monkeypatch.chdir(tmp_path)
     monkeypatch.setattr(sys, "path", [*sys.path, str(tmp_path)])
@@ -235,19 +234,7 @@ def test_a_users_own_method_brings_its_label_and_look_and_may_be_gone(tmp_path, 
         entries.append((name, *record(tmp_path, "MATCHA", 0, [row], **changes)[1:]))
     write_experiment(tmp_path, "mine", "cpu", entries)
     runs = Experiment(tmp_path, "mine")
-    assert runs.variants == ["D-PSGD", "Elastic", "mine_b:METHOD", "mine_c:METHOD", "absent:METHOD"]
-    assert style.look("Elastic").color == "#123456"
+    assert runs.variants == ["D-PSGD", "mine_a:METHOD", "mine_b:METHOD", "mine_c:METHOD", "absent:METHOD"]
+    assert "mine_a" not in sys.modules
     assert len(runs.conditions) == 1
     assert paper_tables.render("mine", tmp_path).count("+0.00") == 8
-
-
-OWN = """
-from dataclasses import dataclass
-from aldsgd.method.catalogue import Look, Method, Options, option
-
-@dataclass(frozen=True)
-class Own(Options):
-    force: float = option(0.1, "a force")
-
-METHOD = Method("mine_a:METHOD", "Elastic", None, Own, look=Look("#123456", "o", "-"))
-"""

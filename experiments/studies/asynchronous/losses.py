@@ -45,7 +45,7 @@ def configurations(preset: str, seed: int) -> list[Entry]:
 
 table = by_label(
     [
-        Column.number("messages lost", lambda run: run.final["messages_lost"], "{:.0f}"),
+        Column.number("messages lost", lambda run: run.final.get("messages_lost", 0), "{:.0f}"),
         MEAN,
         WORST,
         Column.less("mean, less itself without losses", itself(message_loss=None), "mean", name="mean change"),
