@@ -276,7 +276,7 @@ def _of_metis(text: str) -> Reading | None:
     neighbours it is in turn. None for other numbers."""
     (count, links, *form), *lines = (line.split() for line in text.split("\n") if not line.startswith("%"))
     n, kinds = int(count), f"{form[0] if form else 0:0>3}"
-    if any(lines[n:]) or n > MOST_EDGES or len(kinds) > 3:
+    if any(lines[n:]) or len(lines) <= n and not any(lines[-1:]) or n > MOST_EDGES or len(kinds) > 3:
         return None
     own = (kinds[0] == "1") + (kinds[1] == "1") * int(form[1] if len(form) > 1 else 1)  # the worker's size and weights
     near = [{*words[own :: 1 + (kinds[2] == "1")]} for words in lines[:n]]

@@ -136,10 +136,17 @@ def matrix(table: Table) -> Reading | None:
     is_square = abs(len(table.cells[-1]) - len(table.cells)) < 2 and len(table.cells) <= MOST_WORKERS + 1
     if table.n is not None or not is_square or any(_entry(word, table, True) is None for word in table.cells[-1][1:]):
         return None
-    names, cells = labelled(table)
-    named = len(cells[0]) < len(table.cells[-1]) and {same(row[0]) for row in table.cells[1:]} <= {*map(same, top)}
-    if not named and ends_of(top)[1] and not said.are_alike({*top} - {""}):  # "source,target,weight" above three edges
+    side = [same(row[0]) for row in table.cells[1:]]
+    has_labels = len({*side}) == len(side) and {*side} <= {*map(same, top[len(top) > len(side) :])}
+    # A heading such as "source,target,weight" stands above a few edges, and their first ends are no labels.
+    has_ends = ends_of(top)[1] and not said.are_alike({*top} - {""})
+    has_ends = has_ends or is_name(top[0]) and len(top) == len(table.cells) and not any(map(is_name, side))
+    if has_ends and not has_labels:
         return None
+    names, cells = labelled(table)
+    if names and len(cells) == len(table.cells) and (len(cells) < 3 or not is_name(names[0])):
+        return None
+    named = has_labels and len(cells[0]) < len(table.cells[-1])
     if not 1 < len(cells) or any(len(row) != len(cells) for row in cells):
         return None
     if damaged := [line for line, words in table.rows if ERROR_CELL.search(",".join(words))]:
@@ -266,14 +273,20 @@ def _unnamed_ends(columns: Mapping[int, Sequence[str]], table: Table, heading: l
     if all(map(is_date, first)):
         return 1, 2
     # The number of an edge may stand before its ends, its kind between them, and all first ends may fill one row.
-    workers = [*map(int, second | third)] if len(third) > 1 < len(first) and all(map(is_number, second | third)) else []
-    is_counter = workers and counts_up(columns[0]) and max(workers) - min(workers) < len(workers)
-    is_counter = is_counter and not any(words[1] == words[2] for words in table.cells)
+    are_numbers = len(third) > 1 < len(first) and all(map(is_number, second | third))
+    is_counter = are_numbers and counts_up(columns[0]) and _are_edges(columns[1], columns[2])
     is_kind = len(second) == 1 and is_name(columns[1][0]) and is_name(columns[0][0]) == is_name(columns[2][0])
-    in_two_rows = len(table.cells) == 2 and all(map(is_number, table.words))
-    if is_counter or is_kind or in_two_rows or workers and len(second & third) > 2 * len(first & second):
+    in_two_rows = len(table.cells) == 2 and not heading and _are_edges(*table.cells)
+    if is_counter or is_kind or in_two_rows or are_numbers and len(second & third) > max(1, 2 * len(first & second)):
         raise ConfigError(f"the first two columns of {table.place} may or may not be the ends: {WRITE_ENDS}")
     return 0, 1
+
+
+def _are_edges(ones: Sequence[str], others: Sequence[str]) -> bool:
+    """Whether these can be the ends of all edges between workers that are numbered from 0 or 1."""
+    workers = {*ones, *others}
+    are_numbered = any(workers == {*map(str, range(base, base + len(workers)))} for base in (0, 1))
+    return are_numbered and all(one != other for one, other in zip(ones, others, strict=True))
 
 
 def _check_others(columns: Mapping[int, Sequence[str]], ends: Edge, heading: list[str], shown: str) -> None:

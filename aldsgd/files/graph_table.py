@@ -140,7 +140,9 @@ def _by_signs(lines: list[str]) -> tuple[list[str], bool, bool]:
     head = dict(islice(((i, line.strip()) for i, line in enumerate(lines) if line.strip()), HEAD))
     first, above = next(iter(head.items()), (0, ""))
     named = HEADING.fullmatch(above) is not None
-    text = "".join(line for i, line in head.items() if i > first or len(head) == 1)
+    below = " ".join(line for i, line in head.items() if i > first)
+    titled = below and re.fullmatch(r"[^\W\d][\w,.]*(?: [\w,.]+)+", above) and above.split()[0] not in below.split()
+    text = below if below and (named or titled) else above + below
     mark = next((mark for mark in SEPARATORS if mark in text), " ")
     if named and "," not in text:
         lines[first] = above.replace(",", mark)
@@ -148,7 +150,6 @@ def _by_signs(lines: list[str]) -> tuple[list[str], bool, bool]:
         return lines, False, False
     rows = {i: line.strip() for i, line in enumerate(lines) if line.strip()}
     headed = named and ends_of(above.split(","))[1]
-    titled = len(rows) > 2 and re.fullmatch(r"[^\W\d][\w,.]*(?: [\w,.]+)+", above) and above.split()[0] not in text
     if headed or titled:
         del rows[first]
     for form in (WEIGHED, LIST, ARROW):

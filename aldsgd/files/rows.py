@@ -152,7 +152,8 @@ def split_rows(text: str, place: str, *, separators: str = SEPARATORS, titles: b
         cells = [row[0].split() if len(row) == 1 and _holds_several(row[0]) else row for row in cells]
     first, last = 0, len(cells)
     if titles and cells:
-        first = min(top(cells[:HEAD]), _count_prose(cells))
+        first = next((i for i, row in enumerate(cells[:HEAD]) if any(row[1:])), 0)
+        first = min(first + top(cells[first:HEAD]), _count_prose(cells))
         notes = takewhile(lambda row: " " in row[0] and not any(row[1:]), reversed(cells[first:]))
         last -= min(len([*notes]), _count_prose(cells[first:][::-1]))
     skipped = len(cells) - (last - first)
