@@ -281,7 +281,8 @@ def main(_session: Session | None = None, arguments: list[str] | None = None) ->
     if figure is not None:
         _draw(setting, checks, figure if isinstance(figure, Path) else None, with_leaders=with_leaders)
     is_own_schedule = bool(options.keys() & {"matrix", "method", "graph", "graphs", "base", "alpha", "workers"})
-    if (strict or is_own_schedule) and not (checks["connected"].holds and checks["base_rate"].holds):
+    has_consensus = checks["spectral_gap" if setting.may_be_push_sum else "base_rate"].holds
+    if (strict or is_own_schedule) and not (checks["connected"].holds and has_consensus):
         sys.exit(1)
 
 

@@ -9,7 +9,8 @@ from typing import Any
 import numpy as np
 import torch
 
-from aldsgd.baselines import discovery
+from aldsgd.baselines.discovery import method as entry_of
+from aldsgd.baselines.discovery import nested_methods, of_the_user
 from aldsgd.graphs import Topology
 from aldsgd.method import catalogue
 from aldsgd.method.algorithm import Algorithm, check_step, checked, is_plain, names_of
@@ -46,7 +47,7 @@ def build_method(
     rotation: str,
 ) -> Algorithm:
     """Build a method by its name, or as module:Class, on graphs or on a named schedule."""
-    parts = discovery.nested_methods(discovery.method(name), options, schedule)
+    parts = nested_methods(entry_of(name), options, schedule)
     known = sorted({option for entry, _ in parts for option in entry.defaults})
     if unknown := sorted(set(options) - set(known)):
         raise ConfigError(f"{unknown[0]} is not an option of {name}; it has: {', '.join(known) or 'none'}")
@@ -62,7 +63,7 @@ def build_method(
         rate=lambda: lambda t: 1.0,
     )
     method: Any = None
-    with discovery.of_the_user(f"{name} cannot be built"):
+    with of_the_user(f"{name} cannot be built"):
         for entry, chosen in reversed(parts):
             method = entry.build(chosen, replace(setting, core=partial(lambda core: core, method)))
     return method
@@ -73,7 +74,7 @@ def sequence_of_method(method: Algorithm, *, lr: float, period: int | None = Non
     name = type(method).__name__
     if getattr(method, "asynchronous", False):
         raise ConfigError(f"the averaging of {name} is not a sequence of mixing matrices, because it is asynchronous")
-    with discovery.of_the_user(f"a step of {name} fails"):
+    with of_the_user(f"a step of {name} fails"):
         method = checked(method)
         check_worker_count(method.n)
         if method.centres:

@@ -401,6 +401,11 @@ class Setting:
         return graph.workers or tuple(map(str, inspect_file(graph)[0] or range(graph.n)))
 
     @property
+    def may_be_push_sum(self) -> bool:
+        """Whether the matrices are those of a method that keeps a state, as push-sum needs for its weights."""
+        return self.method is not None and self.sequence is not None and bool(self._algorithm.state)
+
+    @property
     def method_name(self) -> str:
         return self.method or "" if isinstance(self.method, str | None) else type(self.method).__name__
 

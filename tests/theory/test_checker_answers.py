@@ -165,6 +165,13 @@ def test_the_command_fails_unless_all_workers_reach_consensus(files, name):
         main(arguments=["--matrix", f"{name}.npy", "--format", "csv"])
 
 
+def test_columns_that_sum_to_one_pass_only_in_a_method_that_does_push_sum(tmp_path):
+    main(arguments=["--method", "sgp", "--graph", "star", "--workers", "3"])
+    np.save(tmp_path / "w.npy", [[0.5, 0.25], [0.5, 0.75]])
+    with pytest.raises(SystemExit, match="1"):
+        main(arguments=["--matrix", str(tmp_path / "w.npy")])
+
+
 def test_the_figure_has_the_groups_side_by_side_and_each_kind_of_edge(files, tmp_path):
     setting = Setting(matrix=HYPERCUBE[1:], graph="ring")
     (axes,) = plot_groups(setting).axes
