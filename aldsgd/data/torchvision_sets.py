@@ -9,7 +9,6 @@ from pathlib import Path
 
 import numpy as np
 
-from aldsgd.files.idx import from_idx
 from aldsgd.support.errors import ConfigError, one_line
 from aldsgd.support.paths import permitted
 
@@ -76,6 +75,8 @@ def from_torchvision(source: Source, root: Path, download: bool) -> tuple[list[n
     """Train images, train labels, test images, test labels from torchvision's own layout, and the names of classes."""
     from torchvision import datasets
     from torchvision.datasets.utils import check_integrity
+
+    from aldsgd.files.idx import from_idx
 
     dataset = getattr(datasets, source.torchvision_class)
     folder, svhn = root / source.torchvision_folder, source.torchvision_class == "SVHN"
