@@ -138,7 +138,7 @@ def on_graphs(runs: Results, title: str, width: float = style.PAGE_WIDTH) -> byt
     without = ""
     for name in sorted(used, key=lambda name: name not in FIRST):
         try:
-            drawn |= {name: used[name]} if len(drawn) < 4 and graph_of(used[name].config) else {}
+            drawn |= {name: used[name]} if len(drawn) < 4 and graph_of(used[name]) else {}
         except ConfigError as error:
             without = "; without " + style.verbatim(shorten(f"{name}: {error}", 90, placeholder="..."))
     with style.sheet(width):
@@ -165,7 +165,7 @@ def final_results(run: Run) -> np.ndarray:
 
 def workers_on_graph(axes: Axes, run: Run, unit: float, scale: Mapping[str, float]) -> PathCollection:
     """Workers on a circle with the links of graph A, sized by their degree; returns what a colour bar wants."""
-    graph = graph_of(run.config).to_networkx()
+    graph = graph_of(run).to_networkx()
     degrees, place = np.array([graph.degree[worker] for worker in graph]), nx.circular_layout(graph)
     results = final_results(run)[list(graph)]
     nx.draw_networkx_edges(graph, place, ax=axes, edge_color="0.7")

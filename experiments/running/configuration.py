@@ -14,7 +14,8 @@ from aldsgd.graphs import Topology, parse
 from aldsgd.graphs.links import LINKS, Link
 from aldsgd.method.algorithm import set_same_start
 from aldsgd.method.catalogue import Method, Options, Setting, option
-from aldsgd.records.store import key
+from aldsgd.records.keys import key
+from aldsgd.records.runs import Run
 from aldsgd.support import choices
 from aldsgd.support.as_python import digest, tuples
 from aldsgd.support.errors import ConfigError
@@ -459,10 +460,12 @@ def file_hash(path: str) -> str:
         raise ConfigError(f"{path} cannot be read ({error.strerror}); name another file") from None
 
 
-def graph_of(record: Mapping) -> Topology:
-    """The graph that a recorded run began with. Raises ConfigError for a schedule, which has none, and where a file no
-    longer holds it."""
-    graph, workers, content = record["graph"], record["workers"], record.get("graph_content")
+def graph_of(run: Run) -> Topology:
+    """The graph that a recorded run began with. Raises ConfigError for a schedule, which has none, and where neither
+    the record nor a file holds it."""
+    graph, workers, content = run.config["graph"], run.config["workers"], run.config.get("graph_content")
+    if matchings := run.meta.get("extra", {}).get("matchings"):
+        return Topology(workers, tuples(matchings), name=graph)
     if content is not None and edges_of(graph, workers)[0] != content:
         raise ConfigError(f"{graph} has different edges than when the run was made: restore the original file")
     return parse(graph, workers)

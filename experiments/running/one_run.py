@@ -14,7 +14,7 @@ import torch
 
 from aldsgd.data.datasets import Data
 from aldsgd.data.shards import steps_per_epoch
-from aldsgd.graphs import worker_count
+from aldsgd.graphs import parse, worker_count
 from aldsgd.method.algorithm import Algorithm, checked
 from aldsgd.network import faulty_network as distrust
 from aldsgd.network.clocks import ComputeTimes
@@ -48,6 +48,9 @@ from experiments.running.model_builders import gets_data_by_position
 from experiments.running.options import Execution
 from experiments.running.present import check_inputs, inputs_of, note_inputs
 from experiments.running.samples import samples_of
+
+#: A larger graph would take more room than the log, and no figure could show it.
+MAX_RECORDED_EDGES = 2000
 
 
 def parts(config: RunConfig, execution: Execution) -> tuple[Callable, Data, Algorithm]:
@@ -190,7 +193,7 @@ def train_run(
         faults = distrust.report(trainer.stepper.distrust, result.rows, next(iter(trainer.task.metrics)))
         seconds = trainer.spent + time.perf_counter() - began
         extra = {"processes": world.size, "wire_bytes": wire_bytes, "seconds_total": seconds}
-        extra |= registry.appearance(config.method) | ({"inputs": inputs} if (inputs := inputs_of(config)) else {})
+        extra |= of_users_files(config)
         if writer is not None and made["clean"] and set(trainer.earlier_sources) - {project_digest()}:
             writer.environment["clean"] = False  # other code has trained a part of this run
         run = None if writer is None else writer.finish(told(trainer, execution, faults) | extra)
@@ -225,6 +228,17 @@ def told(trainer: Trainer, execution: Execution, faults: dict | None) -> dict:
         **({"unsound": trainer.unsound} if trainer.unsound else {}),
         **({"faults": faults} if faults else {}),
     }
+
+
+def of_users_files(config: RunConfig) -> dict:
+    """Return what a record keeps of the user's code and graph, so that readers need neither."""
+    found = registry.appearance(config.method)
+    if inputs := inputs_of(config):
+        found["inputs"] = inputs
+    if config.uses_graph and config.graph.startswith("file:"):
+        graph = parse(config.graph, config.workers)
+        found |= {"matchings": graph.matchings} if len(graph.edges) <= MAX_RECORDED_EDGES else {}
+    return found
 
 
 def save(result: Result, folder: Path, world: World, run: Run | None) -> None:

@@ -27,8 +27,8 @@ ALIASES = {
     "--start": "--initial-models",
     "--nu": "--outer-lr",
 }
-#: A schedule may go on after the last epoch, since --extend may get there.
-_SCHEDULE = ("lr_drops", "warmup")
+#: Options that are applied and recorded even where they change nothing. --extend may reach the rest of a schedule.
+_ONLY_WARNED = ("lr_drops", "warmup", *OF_BATCHNORM)
 
 
 def run_parser(doc: str, argv: Sequence[str] | None = None) -> Parser:
@@ -99,9 +99,9 @@ def configuration(options: argparse.Namespace) -> RunConfig:
         warnings.warn(f"--graph is {config.graph}, since the default graph has 8 workers", stacklevel=2)
     for name, why in _without_effect(config, options, given):
         message = f"--{name.replace('_', '-')} {why}"
-        if not (name in _SCHEDULE and name not in config.unused):
+        if name not in _ONLY_WARNED or name in config.unused:
             raise ConfigError(message)
-        if not (options.extend or options.keep_state):
+        if name in OF_BATCHNORM or not (options.extend or options.keep_state):
             warnings.warn(message, stacklevel=2)
     return config
 

@@ -9,7 +9,6 @@ import shlex
 import sys
 import time
 from collections.abc import Callable, Mapping
-from functools import cache
 from itertools import chain, count
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, TypeAlias
@@ -17,6 +16,7 @@ from typing import TYPE_CHECKING, Any, TypeAlias
 from aldsgd.support.cache import cache_dir, replace_file
 from aldsgd.support.commands import name_of_script
 from aldsgd.support.errors import ConfigError
+from aldsgd.support.source_digests import project_digest
 from aldsgd.theory import records
 from experiments.running.command import command
 from experiments.running.options import Parser
@@ -110,21 +110,12 @@ def main(study: Mapping[str, Any]) -> None:
     print(f"to see the verdicts, run: {command}", file=sys.stderr)
 
 
-@cache
-def code() -> str:
-    """SHA-256 of the library, its baselines and the experiments: what any number here is computed with."""
-    root, found = Path(__file__).resolve().parents[2], hashlib.sha256()
-    for path in sorted(path for room in ("aldsgd", "baselines", "experiments") for path in (root / room).rglob("*.py")):
-        found.update(path.read_bytes())
-    return found.hexdigest()
-
-
 def kept(options: argparse.Namespace, what: Mapping, work: Callable[[], list[list[dict]]]) -> list[list[dict]]:
     """``work()``, lists of rows, or what the same code made of the same ``what`` before a script was interrupted.
 
     what: all that determines the rows, JSON. The processor time of rows made before is added to ``options.spent``.
     """
-    text = json.dumps({"code": code(), **what}, sort_keys=True)
+    text = json.dumps({"code": project_digest(), **what}, sort_keys=True)
     path = cache_dir() / "theory" / f"{hashlib.sha256(text.encode()).hexdigest()[:32]}.json"
     try:
         made = json.loads(path.read_text(encoding="utf-8"))

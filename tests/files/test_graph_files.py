@@ -4,6 +4,7 @@ import inspect
 import io
 import json
 import re
+from dataclasses import replace
 
 import networkx as nx
 import numpy as np
@@ -20,12 +21,15 @@ from aldsgd.graphs import (
     ring,
 )
 from aldsgd.method.catalogue import Setting
+from aldsgd.records.store import RunStore
 from aldsgd.support.errors import ConfigError
 from aldsgd.theory.leaders import agreement_rate, dpsgd_schedule
 from aldsgd.training.samples import Samples
+from experiments import run
 from experiments.running.configuration import RunConfig, graph_of
 from tests.files.test_graph_input import WORDS, shortened
 from tests.graphs.test_graphs import assert_matchings
+from tests.helpers.calling import SHORT, call
 
 LINES = st.lists(WORDS | st.integers(0, 12).map(str) | st.just(" "), max_size=5).map("".join)
 EDGES = st.tuples(st.integers(0, 12), st.integers(0, 12)).map(lambda edge: f"{edge[0]} {edge[1]}")
@@ -529,11 +533,14 @@ def test_only_runs_whose_sites_had_links_of_others_get_another_key(tmp_path):
 def test_a_recorded_run_is_shown_on_no_other_graph(tmp_path):
     path = tmp_path / "links.txt"
     path.write_text("0 1\n1 2\n")
-    run = RunConfig(graph=f"file:{path}", workers=3).record()
-    assert [*graph_of(run).degrees] == [1, 2, 1]
+    assert call(run, *SHORT, "--graph", f"file:{path}", "--workers", 3, "--results", tmp_path).code == 0
+    [recorded] = RunStore(tmp_path).runs()
+    earlier = replace(recorded, config=recorded.config | {"graph": f"file:{path}"}, meta={})  # as up to version 0.8
+    assert [*graph_of(earlier).degrees] == [1, 2, 1]
     path.write_text("0 1\n0 2\n")
+    assert [*graph_of(recorded).degrees] == [1, 2, 1]
     with pytest.raises(ConfigError, match="has different edges than when the run was made"):
-        graph_of(run)
+        graph_of(earlier)
 
 
 def test_gml_keeps_the_numbers_of_workers(tmp_path):

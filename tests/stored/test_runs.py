@@ -119,7 +119,8 @@ def test_a_run_goes_on_from_its_checkpoint(tmp_path, commit, name, options):
     root = RELEASED / commit / "results"
     expected = RunStore(root).find(name.rpartition("-")[2])
     shutil.copytree(root / "checkpoints" / f"digits-{name}", tmp_path / "checkpoints" / f"digits-{name}")
-    ended = call(run, *LINE.split(), *options.split(), "--results", tmp_path)
+    line = LINE if expected.config["graph"] else LINE.replace("--graph ring", "")
+    ended = call(run, *line.split(), *options.split(), "--results", tmp_path)
     assert ended.code == 0 and "is skipped" not in ended.err, ended.err
     [found] = RunStore(tmp_path).runs()
     assert found.config == expected.config

@@ -56,7 +56,7 @@ def test_each_worker_is_tested_on_the_labels_of_its_shard(images):
 
 
 def test_runs_that_ask_for_it_record_it_and_tables_show_it(tmp_path):
-    short = [*SHORT, "--method", "dpsgd", "--results", tmp_path, "--train-images", "128", "--model", "cnn"]
+    short = [*SHORT, "--method", "dpsgd", "--results", tmp_path, "--train-images", "128"]
     done = call(run, *short, "--split", "label", "--personalised", "--test-images", "60", "--also", "own")
     assert done.code == 0 and f"worst_{PERSONALISED}" in done.out, done.err
     (mine,) = RunStore(tmp_path).runs()

@@ -41,7 +41,7 @@ def configurations(preset: str, seed: int) -> list[Entry]:
 def by_degree(run: Run) -> tuple[np.ndarray, np.ndarray]:
     """Return each worker's degree in graph A, and its final accuracy."""
     ends = run.ends(f"test_{run.metrics[0]}")
-    return graph_of(run.config).degrees[list(ends)], np.array(list(ends.values()))
+    return graph_of(run).degrees[list(ends)], np.array(list(ends.values()))
 
 
 def slope(run: Run) -> float:
