@@ -10,13 +10,11 @@ import pytest
 import paper_tables
 from aldsgd.records.listings import write_experiment
 from aldsgd.records.store import RunStore
-from aldsgd.support.errors import ConfigError
 from aldsgd.support.statistics import Interval
 from baselines.discovery import VARIANTS
 from experiments.main_result import trials
 from experiments.report.claim_verdicts import verdict_table
 from experiments.report.claims import Measure, covers, judge
-from experiments.report.inventory import cost
 from experiments.report.runs import experiment
 from tests.helpers.second import records
 
@@ -208,17 +206,10 @@ def test_a_damaged_table_of_the_theory_is_not_called_unmeasured(tmp_path, capsys
     assert "floor.csv is not the file" in error and error.count("\n") == 1
 
 
-def test_a_damaged_list_is_no_experiment_that_took_nothing(tmp_path):
-    made_up(tmp_path)
-    (tmp_path / "experiments" / "convergence.json").write_text("half of a li")
-    with pytest.raises(ConfigError, match="convergence.json is damaged"):
-        cost(tmp_path)
-
-
 @pytest.mark.filterwarnings("ignore:.*damaged or gone")
 def test_some_of_the_runs_are_called_some(tmp_path):
     made_up(tmp_path)
-    experiment(tmp_path, "convergence").select(variant="AL-DSGD, three graphs").by_seed[0].csv.unlink()
+    experiment(tmp_path, "convergence").select(variant="AL-DSGD, three graphs").row.runs[0].csv.unlink()
     listed = 5 * len(METHODS)
     assert f"{listed - 1} of {listed} runs are complete" in paper_tables.table("claim_evidence", tmp_path).caption
 

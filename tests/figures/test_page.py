@@ -19,6 +19,7 @@ from aldsgd.records.listings import write_experiment
 from aldsgd.theory.setting import Setting
 from experiments import convergence, main_result
 from experiments.running.configuration import RunConfig
+from experiments.study.stored_trials import RecordedConfig
 from figures.all import draw
 from figures.common import script
 from tests.helpers.awkward import AWKWARD_NAMES
@@ -253,6 +254,8 @@ def test_a_folder_without_runs_gives_one_line(tmp_path, capsys):
     assert capsys.readouterr().err.count("\n") == 1 and not (tmp_path / "out/index.html").exists()
 
 
+@pytest.mark.filterwarnings("always:.*damaged.json")
+@pytest.mark.filterwarnings("ignore::aldsgd.support.errors.DisconnectedWarning")
 def test_a_users_page_has_the_experiment_with_their_method_and_the_effect_of_their_change(
     tmp_path, monkeypatch, capsys, open_page
 ):
@@ -268,10 +271,12 @@ def test_a_users_page_has_the_experiment_with_their_method_and_the_effect_of_the
 
     page = open_page(tmp_path / "my_figures/mine")
     assert "Paged" in page.locator("tbody th").all_text_contents()
-    assert sum("Effect of the change: lambda_N = 0.4" in title for title in page.locator("h3").all_text_contents()) == 1
+    assert sum("Effect of lambda_N = 0.4" in title for title in page.locator("h3").all_text_contents()) == 1
     assert page.locator('table[data-name="other_runs"]').count() == 0
 
 
+@pytest.mark.filterwarnings("ignore:.*the further graphs are copies")
+@pytest.mark.filterwarnings("ignore::aldsgd.support.errors.DisconnectedWarning")
 def test_a_users_page_names_their_files_without_the_folders(tmp_path, monkeypatch):
     (private := tmp_path / "privatehome").mkdir()
     monkeypatch.chdir(tmp_path)
@@ -283,11 +288,11 @@ def test_a_users_page_names_their_files_without_the_folders(tmp_path, monkeypatc
     for change in (["--graph", graph], []):  # the second run lets the page show the effect of the graph
         ended = run_study(main_result, *options, "--dataset", data, *change)
         assert ended.code == 0, ended.err
-    single = RunConfig(method="dpsgd", dataset=data, graph=graph, epochs=4)
-    write_run(private / "mine", single, [0.5] * 8)
-    listed = single.but(lr=0.5)
-    write_run(private / "mine", listed, [0.5] * 8)
-    write_experiment(private / "mine", "own_list", "cpu", [("mine", 0, listed.record())])
+    # Earlier versions recorded the whole path.
+    old = [RunConfig(method="dpsgd", epochs=4, lr=lr).record() | {"dataset": data, "graph": graph} for lr in (0.1, 0.2)]
+    for record in old:
+        write_run(private / "mine", RecordedConfig(record), [0.5] * 8)
+    write_experiment(private / "mine", "own_list", "cpu", [("mine", 0, old[0])])
 
     monkeypatch.chdir(ROOT)
     assert script("all", draw, ["--page", "--results", str(private / "mine"), "--out", str(tmp_path / "out")]) == 0
