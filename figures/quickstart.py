@@ -12,6 +12,9 @@ from functools import partial
 import numpy as np
 from matplotlib.axes import Axes
 
+if not __package__:  # started by its path instead of with python -m
+    sys.path.insert(0, "")
+
 from aldsgd.records.runs import Run
 from experiments.report.runs import Experiment
 from figures import style

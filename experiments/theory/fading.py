@@ -19,9 +19,13 @@ Command:  python -m experiments.theory.fading
 Hardware: one CPU core. Time: two minutes.
 """
 
+import sys
 from itertools import product
 
 import numpy as np
+
+if not __package__:  # started by its path instead of with python -m
+    sys.path.insert(0, "")
 
 from aldsgd.graphs import Topology, complete, paper_graph
 from aldsgd.support.statistics import Interval

@@ -21,7 +21,11 @@ Hardware: one CPU core. Time: about a minute.
 
 from __future__ import annotations
 
+import sys
 from argparse import Namespace
+
+if not __package__:  # started by its path instead of with python -m
+    sys.path.insert(0, "")
 
 from aldsgd.graphs import paper_set
 from aldsgd.theory.leaders import README, matcha_schedule

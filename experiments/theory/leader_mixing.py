@@ -19,10 +19,14 @@ Command:  python -m experiments.theory.leader_mixing [--graph file:PATH ...]
 Hardware: two CPU cores. Time: about three minutes, mostly for the worst-case bounds.
 """
 
+import sys
 from collections.abc import Iterator, Sequence
 from itertools import product
 
 import numpy as np
+
+if not __package__:  # started by its path instead of with python -m
+    sys.path.insert(0, "")
 
 from aldsgd.graphs import Topology, parse_set
 from aldsgd.graphs.weights import metropolis_matrix

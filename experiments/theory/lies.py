@@ -15,7 +15,12 @@ Command:  python -m experiments.theory.lies
 Hardware: one CPU core. Time: under a minute.
 """
 
+import sys
+
 import numpy as np
+
+if not __package__:  # started by its path instead of with python -m
+    sys.path.insert(0, "")
 
 from aldsgd.al_dsgd import ALDSGD
 from aldsgd.graphs import Topology, paper_graph

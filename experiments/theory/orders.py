@@ -22,9 +22,13 @@ Hardware: one CPU core. Time: about a minute.
 """
 
 import math
+import sys
 from itertools import product
 
 import numpy as np
+
+if not __package__:  # started by its path instead of with python -m
+    sys.path.insert(0, "")
 
 from aldsgd.graphs import complete, exponential, paper_graph
 from aldsgd.theory.leaders import README, dpsgd_schedule

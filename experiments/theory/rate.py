@@ -17,10 +17,14 @@ Hardware: two CPU cores. Time: about five minutes.
 """
 
 import math
+import sys
 from collections.abc import Iterator
 from itertools import product
 
 import numpy as np
+
+if not __package__:  # started by its path instead of with python -m
+    sys.path.insert(0, "")
 
 from aldsgd.graphs import complete, exponential, paper_graph, paper_set
 from aldsgd.support.statistics import Interval, mean_interval

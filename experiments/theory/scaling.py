@@ -14,8 +14,12 @@ Hardware: two CPU cores. Time: three to ten minutes, depending on the processor.
 """
 
 import math
+import sys
 
 import numpy as np
+
+if not __package__:  # started by its path instead of with python -m
+    sys.path.insert(0, "")
 
 from aldsgd.al_dsgd import ALDSGD
 from aldsgd.graphs import Topology, erdos_renyi, exponential, ring, torus

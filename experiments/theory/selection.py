@@ -18,9 +18,13 @@ Command:  python -m experiments.theory.selection
 Hardware: one CPU core. Time: about a minute.
 """
 
+import sys
 from pathlib import Path
 
 import numpy as np
+
+if not __package__:  # started by its path instead of with python -m
+    sys.path.insert(0, "")
 
 from aldsgd.graphs import complete, paper_graph, paper_set
 from aldsgd.support.statistics import mean_interval

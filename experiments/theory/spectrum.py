@@ -15,7 +15,12 @@ Command:  python -m experiments.theory.spectrum [--graph file:PATH --graph torus
 Hardware: one CPU core. Time: ten seconds, mostly to solve for MATCHA's probabilities.
 """
 
+import sys
+
 import numpy as np
+
+if not __package__:  # started by its path instead of with python -m
+    sys.path.insert(0, "")
 
 from aldsgd.graphs import Rotation, Topology, parse, parse_set
 from aldsgd.graphs.weights import check_gossip_matrix, matcha_weights

@@ -13,10 +13,14 @@ Command:  python -m experiments.theory.staleness
 Hardware: one CPU core. Time: 3 minutes.
 """
 
+import sys
 from functools import partial
 from itertools import product
 
 import numpy as np
+
+if not __package__:  # started by its path instead of with python -m
+    sys.path.insert(0, "")
 
 from aldsgd.graphs import paper_graph
 from aldsgd.network.clocks import Clock

@@ -1,5 +1,10 @@
 """What each part of AL-DSGD adds to the worst worker's accuracy."""
 
+import sys
+
+if not __package__:  # started by its path instead of with python -m
+    sys.path.insert(0, "")
+
 from figures.paper.common import PaperFigure
 from figures.paper.gains import plot_gains
 

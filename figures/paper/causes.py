@@ -1,6 +1,10 @@
 """The gains from rotation alone and from connectivity alone."""
 
+import sys
 from functools import partial
+
+if not __package__:  # started by its path instead of with python -m
+    sys.path.insert(0, "")
 
 from figures.paper.common import METHOD, PaperFigure
 from figures.paper.gains import plot_gains

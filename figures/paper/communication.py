@@ -1,11 +1,15 @@
 """Test accuracy against the bytes that all workers have sent."""
 
 import math
+import sys
 from collections.abc import Sequence
 from statistics import fmean
 
 from matplotlib.axes import Axes
 from matplotlib.figure import Figure
+
+if not __package__:  # started by its path instead of with python -m
+    sys.path.insert(0, "")
 
 from aldsgd.records.runs import Run
 from experiments.report.paper.communication import (

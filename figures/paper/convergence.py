@@ -1,11 +1,15 @@
 """The worst worker's training loss and test accuracy against epochs."""
 
 import math
+import sys
 from collections.abc import Sequence
 from textwrap import fill
 
 from matplotlib.axes import Axes
 from matplotlib.figure import Figure
+
+if not __package__:  # started by its path instead of with python -m
+    sys.path.insert(0, "")
 
 from experiments.report.paper.convergence import common_epochs, curve_note, worst_accuracy, worst_loss
 from experiments.study.results import Results, Row

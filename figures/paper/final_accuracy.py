@@ -1,6 +1,11 @@
 """Every worker's final accuracy with D-PSGD, MATCHA and AL-DSGD on each."""
 
+import sys
+
 from matplotlib.figure import Figure
+
+if not __package__:  # started by its path instead of with python -m
+    sys.path.insert(0, "")
 
 from experiments.study.results import Results
 from figures.paper.common import PaperFigure

@@ -1,5 +1,6 @@
 """The graphs of the main result, every worker's final accuracy, and the curves that lead there."""
 
+import sys
 from collections.abc import Collection, Sequence
 from dataclasses import replace
 from textwrap import fill
@@ -7,6 +8,9 @@ from textwrap import fill
 from matplotlib.axes import Axes
 from matplotlib.figure import Figure
 from matplotlib.lines import Line2D
+
+if not __package__:  # started by its path instead of with python -m
+    sys.path.insert(0, "")
 
 from aldsgd.graphs import parse_set
 from aldsgd.records.runs import Run

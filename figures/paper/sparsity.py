@@ -1,8 +1,13 @@
 """Final accuracy against the number of edges of the communication graph."""
 
+import sys
+
 import numpy as np
 from matplotlib.axes import Axes
 from matplotlib.figure import Figure
+
+if not __package__:  # started by its path instead of with python -m
+    sys.path.insert(0, "")
 
 from experiments.report.captions import listed
 from experiments.report.paper import wording

@@ -1,7 +1,12 @@
 """Accuracy of the runs with the paper's network against epochs and bytes. python -m figures.report.full_size_curves"""
 
+import sys
+
 from matplotlib.artist import Artist
 from matplotlib.figure import Figure
+
+if not __package__:  # started by its path instead of with python -m
+    sys.path.insert(0, "")
 
 from experiments.report.paper.communication import target_accuracy
 from experiments.report.paper.convergence import mean_accuracy

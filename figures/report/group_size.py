@@ -1,5 +1,6 @@
 """Accuracy against the size of a worker's connected group. python -m figures.report.group_size"""
 
+import sys
 from collections.abc import Mapping, Sequence
 from functools import partial
 from pathlib import Path
@@ -8,6 +9,9 @@ import numpy as np
 from matplotlib.artist import Artist
 from matplotlib.axes import Axes
 from matplotlib.figure import Figure
+
+if not __package__:  # started by its path instead of with python -m
+    sys.path.insert(0, "")
 
 from aldsgd.records.listings import MissingRuns
 from aldsgd.records.runs import Run

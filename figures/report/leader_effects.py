@@ -3,12 +3,16 @@
 `paper_tables.py --table leader_effects` has the same numbers.
 """
 
+import sys
 from collections.abc import Sequence
 from itertools import groupby
 
 from matplotlib.axes import Axes
 from matplotlib.figure import Figure
 from matplotlib.lines import Line2D
+
+if not __package__:  # started by its path instead of with python -m
+    sys.path.insert(0, "")
 
 from aldsgd.records.listings import MissingRuns
 from aldsgd.support.statistics import MIN_PAIRS, verdict

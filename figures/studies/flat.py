@@ -3,6 +3,11 @@
 `paper_tables.py --table flat` has the same numbers.
 """
 
+import sys
+
+if not __package__:  # started by its path instead of with python -m
+    sys.path.insert(0, "")
+
 from figures import style
 from figures.common import Figure, figure, script, strips
 from figures.theory.common import Frames, frames

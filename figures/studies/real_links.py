@@ -1,6 +1,11 @@
 """What a step takes between hosts over real links, and by the model. python -m figures.studies.real_links"""
 
+import sys
+
 from matplotlib.lines import Line2D
+
+if not __package__:  # started by its path instead of with python -m
+    sys.path.insert(0, "")
 
 from experiments.report.tables.real_links import SHOWN, Timed, timed
 from figures import style

@@ -1,9 +1,13 @@
 """Published gains at equal tuning, sorted, with the verdict on each. python -m figures.studies.referee"""
 
+import sys
 from pathlib import Path
 
 import numpy as np
 from matplotlib.lines import Line2D
+
+if not __package__:  # started by its path instead of with python -m
+    sys.path.insert(0, "")
 
 from aldsgd.records.listings import MissingRuns
 from aldsgd.support.commands import call

@@ -1,7 +1,12 @@
 """Accuracy over AL-DSGD's coefficients, and over each method's learning rate. python -m figures.studies.sensitivity"""
 
+import sys
+
 import numpy as np
 from matplotlib.axes import Axes
+
+if not __package__:  # started by its path instead of with python -m
+    sys.path.insert(0, "")
 
 from experiments.shared.setups.paper import sweep_of
 from experiments.study.results import Results

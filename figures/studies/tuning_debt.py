@@ -1,9 +1,13 @@
 """How much of a published gain is the search that its baseline did not get. python -m figures.studies.tuning_debt"""
 
+import sys
 from typing import Any
 
 import numpy as np
 from matplotlib.lines import Line2D
+
+if not __package__:  # started by its path instead of with python -m
+    sys.path.insert(0, "")
 
 from aldsgd.records.listings import MissingRuns
 from aldsgd.support.commands import call

@@ -6,9 +6,14 @@ AL-DSGD runs; means over seeds with 95 % intervals. Full lines: IID shards; brok
 whose leader is the truly best candidate: by the mini-batch loss, by degree, and the chance of a blind choice.
 """
 
+import sys
+
 import numpy as np
 from matplotlib.axes import Axes
 from matplotlib.lines import Line2D
+
+if not __package__:  # started by its path instead of with python -m
+    sys.path.insert(0, "")
 
 from aldsgd.support.statistics import mean_interval
 from figures import style

@@ -7,7 +7,11 @@ code on the exponential graph. The curves on MATCHA use the theorem's setting on
 graphs. The 95 % intervals over runs are mostly narrower than a marker.
 """
 
+import sys
 from pathlib import Path
+
+if not __package__:  # started by its path instead of with python -m
+    sys.path.insert(0, "")
 
 from aldsgd.theory import records
 from experiments.report.tables.theory_floor import FLOOR_TESTS, PROBLEM_HEADINGS

@@ -7,9 +7,14 @@ Random loss ranks. Above: the rate at the core's own alpha over b = (1-p1-p2) c1
 and at the cell nearest to the README's coefficients, for other alphas.
 """
 
+import sys
+
 import matplotlib
 import numpy as np
 from matplotlib.figure import SubFigure
+
+if not __package__:  # started by its path instead of with python -m
+    sys.path.insert(0, "")
 
 from aldsgd.theory.leaders import README, pulls
 from experiments.report.statements import CORES

@@ -7,11 +7,15 @@ leaders, D-PSGD core; (b) how many workers' noise the consensus averages; (c) th
 real runs against that of runs in which the order of losses is random.
 """
 
+import sys
 from typing import Any
 
 import numpy as np
 from matplotlib.axes import Axes
 from matplotlib.lines import Line2D
+
+if not __package__:  # started by its path instead of with python -m
+    sys.path.insert(0, "")
 
 from aldsgd.support.statistics import mean_interval
 from figures import style

@@ -8,9 +8,14 @@ n = 8, where it is proved. (d) Against n at the largest K (quadratics, zeta = 0)
 (lines) and simulation (markers).
 """
 
+import sys
+
 import numpy as np
 from matplotlib.axes import Axes
 from matplotlib.lines import Line2D
+
+if not __package__:  # started by its path instead of with python -m
+    sys.path.insert(0, "")
 
 from figures import style
 from figures.common import Figure, figure, script

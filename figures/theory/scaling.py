@@ -6,9 +6,14 @@ Means over seeds. Broken lines: D-PSGD, full: AL-DSGD, Metropolis weights. Hollo
 target was not reached by every seed. (d) Exchanging 32 parameters a worker, against the n + 2 edges entries of C_t.
 """
 
+import sys
+
 import numpy as np
 from matplotlib.axes import Axes
 from matplotlib.lines import Line2D
+
+if not __package__:  # started by its path instead of with python -m
+    sys.path.insert(0, "")
 
 from figures import style
 from figures.common import Figure, figure, script

@@ -8,10 +8,15 @@ minimum to the other against the learning rate, a line a graph, 95 % intervals o
 trajectories to AL-DSGD's, rate 0.4, in units of that between the minima, a line a graph.
 """
 
+import sys
+
 import numpy as np
 import pandas as pd
 from matplotlib.axes import Axes
 from matplotlib.lines import Line2D
+
+if not __package__:  # started by its path instead of with python -m
+    sys.path.insert(0, "")
 
 from aldsgd.support.statistics import mean_interval
 from figures import style

@@ -7,8 +7,13 @@ rotating graphs of every level, one at the top meaning that workers never agree;
 averages (decay 0.9) against rho: the same rho can average different numbers.
 """
 
+import sys
+
 import numpy as np
 from matplotlib.axes import Axes
+
+if not __package__:  # started by its path instead of with python -m
+    sys.path.insert(0, "")
 
 from experiments.report.statements import CORES
 from figures import style

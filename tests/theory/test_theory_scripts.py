@@ -368,7 +368,7 @@ def test_a_stopped_script_goes_on_with_what_the_same_code_made(monkeypatch, tmp_
     again = theory_common.kept(options, {"seed": 0}, work)
     assert len(calls) == 1 and again[0][0]["x"] == first[0][0]["x"] and options.spent >= 0
     theory_common.kept(options, {"seed": 1}, work)
-    monkeypatch.setattr(theory_common, "code", lambda: "other code")
+    monkeypatch.setattr(theory_common, "project_digest", lambda: "other code")
     theory_common.kept(options, {"seed": 0}, work)
     assert len(calls) == 3
 

@@ -26,7 +26,11 @@ others.
 Cost: one CPU core; 290 runs of about 2 s.
 """
 
+import sys
 from collections.abc import Iterator
+
+if not __package__:  # started by its path instead of with python -m
+    sys.path.insert(0, "")
 
 from experiments.report.tables.modern_gossip import table
 from experiments.running.configuration import RunConfig

@@ -19,6 +19,11 @@ bottleneck.
 Cost: one CPU core; 120 runs of 1.5 to 3 s, of which 30 are shared with ``proposal``.
 """
 
+import sys
+
+if not __package__:  # started by its path instead of with python -m
+    sys.path.insert(0, "")
+
 from experiments.report.columns import beside_dpsgd
 from experiments.report.tables.who_leads import COLUMNS
 from experiments.running.configuration import RunConfig

@@ -28,6 +28,11 @@ than plain averaging.
 Cost: one CPU core; 770 runs of about 1.5 s.
 """
 
+import sys
+
+if not __package__:  # started by its path instead of with python -m
+    sys.path.insert(0, "")
+
 from experiments.report.tables.who_leads import table
 from experiments.running.script import script
 from experiments.shared.scales import Entry

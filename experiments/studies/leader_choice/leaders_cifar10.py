@@ -20,6 +20,11 @@ conclusion about leaders is too narrow.
 Cost: one CPU core; 105 runs of about 15 s.
 """
 
+import sys
+
+if not __package__:  # started by its path instead of with python -m
+    sys.path.insert(0, "")
+
 from experiments.report.tables.who_leads import table
 from experiments.running.script import script
 from experiments.shared.rates import LEADERS

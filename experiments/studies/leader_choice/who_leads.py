@@ -41,6 +41,11 @@ another rule.
 Cost: one CPU core; 530 runs of about 1.5 s.
 """
 
+import sys
+
+if not __package__:  # started by its path instead of with python -m
+    sys.path.insert(0, "")
+
 from experiments.report.tables.who_leads import table
 from experiments.running.script import script
 from experiments.shared.scales import Entry

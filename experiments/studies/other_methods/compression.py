@@ -19,6 +19,11 @@ worker accuracy minus D-PSGD's, paired by seed, contains zero.
 Cost: one CPU core; 50 runs of about 3 s.
 """
 
+import sys
+
+if not __package__:  # started by its path instead of with python -m
+    sys.path.insert(0, "")
+
 from experiments.report.tables.modern_gossip import table
 from experiments.running.script import script
 from experiments.shared.modern_gossip import at_rates

@@ -30,6 +30,11 @@ confidence interval of this difference lies above zero.
 Cost: one CPU core; 105 runs of about 2 s.
 """
 
+import sys
+
+if not __package__:  # started by its path instead of with python -m
+    sys.path.insert(0, "")
+
 from experiments.report.tables.modern_gossip import table
 from experiments.running.script import script
 from experiments.shared.modern_gossip import at_rates

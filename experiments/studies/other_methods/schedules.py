@@ -33,9 +33,13 @@ hypercube is already fast enough and DSGD-AC deliberately slows it.
 Cost: one CPU core; 250 runs of about 3 s.
 """
 
+import sys
 from collections.abc import Iterator
 from pathlib import Path
 from typing import NamedTuple
+
+if not __package__:  # started by its path instead of with python -m
+    sys.path.insert(0, "")
 
 from aldsgd.support.statistics import LEVEL, Interval, corrected, position
 from experiments.report.captions import brief, words
