@@ -51,7 +51,7 @@ def stem(config: Mapping) -> str:
         if not config.get(field):
             raise ConfigError(f"the configuration has no {field!r}: name it, the file is called after it")
         parts.append(re.sub(r"[^A-Za-z0-9_.+]+", "_", str(config[field])))
-    return "-".join([*parts, key(config)])
+    return re.sub(r"^\._", "_", "-".join([*parts, key(config)]))  # macOS keeps ._NAME for itself
 
 
 def file_name_only(value: str) -> str:

@@ -52,11 +52,13 @@ def lists(root: Path | str, name: str) -> dict[str, Path]:
 
 
 def names(root: Path | str) -> list[str]:
-    """Return every experiment that is listed. Raises ConfigError if there is none, as in a mistyped folder."""
+    """Return every experiment that is listed. Raises ConfigError if there is none, or if a list is damaged."""
     folder = user_path(root)
     if not folder.is_dir():
         raise ConfigError(f"there is no results folder {root}: name one with --results, or run an experiment first")
     if found := listed_names(folder):
+        if damaged := [path for name in found for path in _list_files(folder, name) if _is_damaged(path)]:
+            raise ConfigError(_damage_message(damaged[0]))
         return found
     if visible_files(folder / "runs", "*.json"):
         raise NoExperiments(

@@ -190,10 +190,11 @@ def runs_in(folder: Path) -> dict[str, list[Path]]:
     """key -> JSON files of that key, also where only the CSV is there."""
     found: dict[str, dict[Path, None]] = {}
     others = []
-    for name in sorted(name for name in os.listdir(folder) if not is_stray(name)):
+    # The name of a run begins with that of its data, which may begin with a dot.
+    for name in sorted(name for name in os.listdir(folder) if not name.startswith(("._", "~$"))):
         if match := re.fullmatch(r"(.*-([0-9a-f]{12}))\.(?:json|csv)", name):
             found.setdefault(match[2], {})[folder / f"{match[1]}.json"] = None
-        elif name.endswith(".json"):
+        elif name.endswith(".json") and not is_stray(name):
             others.append(name)
     if others:
         told = f"{folder / others[0]} and {len(others) - 1} more are" if others[1:] else f"{folder / others[0]} is"

@@ -266,6 +266,7 @@ def test_a_name_with_dollars_is_no_formula(store, tmp_path):
         assert shown._preprocess_math(shown.get_text()) == ("$x^{2$", False)
 
 
+@pytest.mark.filterwarnings("default::UserWarning")
 def test_without_a_name_the_newest_run_is_compared_with_what_is_like_it(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     ended = call(compare)

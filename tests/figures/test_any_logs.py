@@ -161,6 +161,7 @@ def test_runs_in_one_folder_stay_apart_and_other_spellings_are_read():
     ("text", "cause"),
     [("", "acc.log has a value"), ("20\nKilled\n30\n", "line 2"), ("20\n9000\n", "9000"), ("0.2\n0.9\n", "percent")],
 )
+@pytest.mark.filterwarnings("default::UserWarning")
 def test_a_run_that_cannot_be_read_is_named_and_the_others_stay(text, cause):
     write_external()
     file_of = write_external("theirs/broken")

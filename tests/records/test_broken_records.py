@@ -62,6 +62,7 @@ BROKEN = {
 
 
 @pytest.mark.parametrize("leave", BROKEN.values(), ids=BROKEN.keys())
+@pytest.mark.filterwarnings("ignore:.*left out:UserWarning")
 def test_unfinished_or_damaged_is_never_complete(tmp_path, leave):
     store = RunStore(tmp_path)
     leave(store)
@@ -88,6 +89,7 @@ def test_a_run_that_another_process_finishes_between_look_up_and_lock(tmp_path, 
 
     def late(writer):
         monkeypatch.setattr(writing.RunWriter, "_lock", lock)
+        writer._file.close()
         writer.part.unlink()  # what opening made; the other process has its own, and renames it
         record(store)
         writer._file = open(writer.part, "ab")
@@ -167,6 +169,7 @@ def test_a_full_disk_at_the_end(tmp_path, monkeypatch, call):
 
 
 @pytest.mark.parametrize("suffix", [".csv", ".json", ".csv.part"])
+@pytest.mark.filterwarnings("ignore:.*left out:UserWarning")
 def test_a_folder_in_place_of_a_file(tmp_path, suffix):
     store = RunStore(tmp_path)
     folder = store.folder / (store.stem(CONFIG) + suffix)

@@ -129,7 +129,8 @@ def test_presets_are_listed_side_by_side_and_the_larger_is_shown(tmp_path, prese
     with pytest.raises(ConfigError, match="python -m experiments.quickstart --preset other"):
         read_experiment(tmp_path, "quickstart.other")
     path.write_text("half of a li")
-    write_experiment(tmp_path, "quickstart", presets[first], [(presets[first], 0, CONFIG)])
+    with pytest.warns(UserWarning, match="rebuilt"):
+        write_experiment(tmp_path, "quickstart", presets[first], [(presets[first], 0, CONFIG)])
     assert path.read_bytes() == before
 
 

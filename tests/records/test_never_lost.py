@@ -21,7 +21,7 @@ from hypothesis.stateful import RuleBasedStateMachine, initialize, invariant, ru
 from aldsgd.records import sharing
 from aldsgd.records.archive import write_archive
 from aldsgd.records.keys import key, without_folders
-from aldsgd.records.listings import load_experiment, write_experiment
+from aldsgd.records.listings import load_experiment, names, write_experiment
 from aldsgd.records.store import RunStore
 from aldsgd.support.cache import replace_file
 from aldsgd.support.errors import ConfigError
@@ -234,8 +234,9 @@ def test_a_damaged_list_is_rebuilt_with_all_its_seeds(tmp_path, length):
     record(RunStore(tmp_path), CONFIG | {"seed": 3, "lr": 0.1})
     path = tmp_path / "experiments" / "first.json"
     put(path, path.read_bytes()[:length])
-    with pytest.raises(ConfigError, match="damaged"):
-        table(tmp_path)
+    for read in (table, names):
+        with pytest.raises(ConfigError, match="damaged"):
+            read(tmp_path)
     with pytest.warns(UserWarning, match="rebuilt"):
         train(tmp_path, 9)
     assert seeds(tmp_path) == [7, 8, 9]

@@ -77,6 +77,7 @@ def test_a_log_tells_a_person_what_was_run(root):
     assert [line["record"] for line in lines if "config" not in line] == ["first.cpu", "first.cpu"]
 
 
+@pytest.mark.filterwarnings("ignore:.*left out:UserWarning")
 def test_a_packed_run_is_trained_again_once_its_line_is_gone(root):
     pack.pack(root)
     with pytest.raises(AlreadyComplete, match=rf"first\.cpu\.jsonl .* delete its line, which has {key(OTHER)}"):
@@ -99,6 +100,7 @@ def test_a_packed_run_is_trained_again_once_its_line_is_gone(root):
     ("jsonl", '"complete": true', '"complete": false'), ("csv", "0.3333333333333333", "0.3333333333333334"),
     ("csv", ',"equal, all",1,2,', ",1,2,"),
 ])  # fmt: skip
+@pytest.mark.filterwarnings("ignore:.*left out:UserWarning")
 def test_a_damaged_line_is_no_complete_run_and_the_others_are(root, suffix, old, new):
     pack.pack(root)
     path = root / "experiments" / f"first.cpu.{suffix}"
@@ -172,6 +174,7 @@ def test_a_copy_of_a_list_is_said(root):
 
 
 @pytest.mark.parametrize(("kept", "lost"), [("csv", "jsonl"), ("jsonl", "csv")])
+@pytest.mark.filterwarnings("ignore:.*left out:UserWarning")
 def test_half_a_log_is_said(root, kept, lost):
     pack.pack(root)
     (root / "experiments" / f"second.mid.{lost}").unlink()

@@ -268,7 +268,7 @@ class Store(RuleBasedStateMachine):
         assert not any(self.store.load(config(number)) for number in self.spoiled)
 
 
-TestStore = Store.TestCase
+TestStore = pytest.mark.filterwarnings("ignore:.*left out:UserWarning")(Store.TestCase)
 TestStore.settings = settings(
     max_examples=25, stateful_step_count=15, deadline=None, suppress_health_check=list(HealthCheck), derandomize=True
 )
