@@ -173,9 +173,7 @@ def setting(runs: Results) -> str:
 def title_of(results: Results) -> str:
     """Return the title of an extended study, whose name is easily mistaken for the paper's table. Others have none."""
     script = find(results.name.partition(".")[0])
-    return (
-        f"Extended study of {script.name}; the main table is {script.tables[0]}" if script and script.extended else ""
-    )
+    return f"Extended study (the main table is {script.tables[0]})" if script and script.extended else ""
 
 
 def caption(runs: Results, *sentences: str) -> str:

@@ -161,7 +161,7 @@ def filled(results: Results, columns: Iterable[Column], text: str, head: str = "
         head or results.name: results.labels,
         "seeds": [Cell(len(line.row.runs)) for line in lines],
     }
-    titles = {}
+    titles: dict[str, str] = {}
     for column in columns:
         own = [column.cell(line) for line in lines]
         if not column.optional or any(not isinstance(cell, Cell) or cell.value is not None for cell in own):

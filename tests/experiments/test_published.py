@@ -295,10 +295,11 @@ def test_preset_long_is_printed_without_data_and_trained_only_when_asked(tmp_pat
     for key in ("75452e44d18c", "1a2b3d44b9f7"):  # the first two that were recorded, which keep their keys
         RunStore(ROOT / "results").find(key).lay_out(runs)
     for name in ("main_result", "final_accuracy"):
-        monkeypatch.setattr(sys, "argv", [name, "--preset", "long"])
-        runpy.run_path(str(ROOT / "experiments" / f"{name}.py"), run_name="__main__")
-        said = capsys.readouterr().out
-        assert f"{name} --preset long --data DIR" in said
+        for options in ([], ["--show", "--results", "results"]):  # only a named folder gets the extended study's list
+            monkeypatch.setattr(sys, "argv", [name, "--preset", "long", *options])
+            runpy.run_path(str(ROOT / "experiments" / f"{name}.py"), run_name="__main__")
+            said = capsys.readouterr().out
+            assert f"{name} --preset long" in said and "--data DIR" in said
         assert ("what leaders add, graph A" in said) == (name == "main_result")
     assert "long: 9 runs" in said
 
