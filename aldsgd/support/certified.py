@@ -31,6 +31,7 @@ _NOT_DECIDING = (
     "aldsgd/al_dsgd_on_one_page.py",
     "aldsgd/baselines/",
     "aldsgd/data/summary.py",
+    "aldsgd/files/graph_",  # a key has the hash of the edges that they read
     "aldsgd/network/cluster.py",
     "aldsgd/network/interfaces.py",
     "aldsgd/network/launcher.py",

@@ -32,7 +32,8 @@ class FinalState:
     def of(cls, trainer: Any, rows: list[dict]) -> Self:
         """Take the state of a ``Trainer`` whose ``run`` has returned these rows. Every process must call this."""
         epochs, stepper = trainer.settings.epochs, trainer.stepper
-        last = [row["train_loss"] for row in rows if row["epoch"] == epochs][: trainer.algorithm.n]
+        workers = range(trainer.algorithm.n)
+        last = [row["train_loss"] for row in rows if row["epoch"] == epochs and row["worker"] in workers]
         unevaluated = MidEpoch(trainer.steps, train_loss=[math.nan if loss is None else loss for loss in last])
         progress = trainer.progress(epochs - 1, [row for row in rows if row["epoch"] < epochs])
         progress |= {"step": epochs * trainer.steps, "mid_epoch": unevaluated.as_dict()}

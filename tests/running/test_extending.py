@@ -33,6 +33,8 @@ def outcome(folder, epochs):
         "--method aldsgd --momentum 0.9",
         "--method matcha",
         "--method gt",
+        "--method easgd",
+        "--method downpour",
         "--method dpsgd --eval-every 3 --optimizer adam",
         "--method dpsgd --interim-images 10 --model cnn --also own",
         "--method adpsgd --times lognormal",
