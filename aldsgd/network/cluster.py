@@ -11,6 +11,10 @@ import re
 import zlib
 from dataclasses import dataclass
 
+from aldsgd.support.errors import ConfigError, brief
+from aldsgd.support.graph_limits import is_number
+
+UNSET = "a launcher such as torchrun sets RANK, WORLD_SIZE and the like; unset them to run in one process"
 #: For each MPI: its variables for the rank, the number of tasks, and the same two within one machine.
 MPI_VARIABLES = (
     ("OMPI_COMM_WORLD_RANK", "OMPI_COMM_WORLD_SIZE", "OMPI_COMM_WORLD_LOCAL_RANK", "OMPI_COMM_WORLD_LOCAL_SIZE"),
@@ -150,3 +154,20 @@ def _slurm_task() -> Task | None:
     nodes = os.environ.get("SLURM_STEP_NODELIST") or os.environ.get("SLURM_JOB_NODELIST", "")
     job = f"{os.environ.get('SLURM_JOB_ID')}.{step}"
     return Task("srun", rank, size, read_number("SLURM_LOCALID"), local_size, first_host(nodes) or None, job)
+
+
+def launched() -> tuple[int, int]:
+    """(rank, size) as the launcher says; (0, 1) without one. Raises ConfigError where they make no sense."""
+    adopt_task()
+    rank, size = environment_number("RANK", 0), environment_number("WORLD_SIZE", 1)
+    if not rank < size:
+        raise ConfigError(f"RANK={rank} and WORLD_SIZE={size} in the environment: {UNSET}")
+    return rank, size
+
+
+def environment_number(name: str, default: int) -> int:
+    """A whole number that a launcher puts into the environment."""
+    text = os.environ.get(name, str(default))
+    if not is_number(text):
+        raise ConfigError(f"{name}={brief(text)} in the environment is not a whole number: {UNSET}")
+    return int(text)

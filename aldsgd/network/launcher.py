@@ -13,32 +13,13 @@ from datetime import timedelta
 import torch
 import torch.distributed as dist
 
-from aldsgd.network.cluster import adopt_task, current_task, read_number
+from aldsgd.network.cluster import UNSET, current_task, environment_number, launched, read_number
 from aldsgd.network.patience import Patient, reached
-from aldsgd.support.errors import ConfigError, amount, brief
-from aldsgd.support.graph_limits import is_number
+from aldsgd.support.errors import ConfigError, amount
 from aldsgd.support.visible_gpus import VISIBLE
 
 LOOPBACK = "127.0.0.1"
-UNSET = "a launcher such as torchrun sets RANK, WORLD_SIZE and the like; unset them to run in one process"
 MEETING = "{}:{} must be an address of the host of rank 0 that all can reach, and a port that is free there"
-
-
-def launched() -> tuple[int, int]:
-    """(rank, size) as the launcher says; (0, 1) without one. Raises ConfigError where they make no sense."""
-    adopt_task()
-    rank, size = environment_number("RANK", 0), environment_number("WORLD_SIZE", 1)
-    if not rank < size:
-        raise ConfigError(f"RANK={rank} and WORLD_SIZE={size} in the environment: {UNSET}")
-    return rank, size
-
-
-def environment_number(name: str, default: int) -> int:
-    """A whole number that a launcher puts into the environment."""
-    text = os.environ.get(name, str(default))
-    if not is_number(text):
-        raise ConfigError(f"{name}={brief(text)} in the environment is not a whole number: {UNSET}")
-    return int(text)
 
 
 def own_device(device: str) -> str:

@@ -22,8 +22,9 @@ import torch
 import torch.distributed as dist
 
 from aldsgd.graphs.groups import join_first
+from aldsgd.network.cluster import launched
 from aldsgd.network.interfaces import INTERFACE, Route, choose, loopback_interface, outward, route
-from aldsgd.network.launcher import first_line, in_words, launched, launchers_store, meet, on_one_machine, own_device
+from aldsgd.network.launcher import first_line, in_words, launchers_store, meet, on_one_machine, own_device
 from aldsgd.network.patience import Patient, limit_of
 from aldsgd.network.watchdog import Watchdog
 from aldsgd.support.errors import ConfigError, amount, difference
@@ -342,11 +343,6 @@ class World:
 
 def _describe_step(step: int | None) -> str:
     return "before the first step" if step is None else f"at step {step}"
-
-
-def processes() -> int:
-    """How many there are in the process group; where there is none yet, those that a launcher started."""
-    return dist.get_world_size() if dist.is_available() and dist.is_initialized() else launched()[1]
 
 
 def join(device: str = "cpu", timeout: float = TIMEOUT) -> World:

@@ -28,7 +28,8 @@ from torch.utils._pytree import tree_map_only
 from aldsgd.graphs.links import Link
 from aldsgd.method.algorithm import Algorithm
 from aldsgd.method.step import Meter
-from aldsgd.network.launcher import environment_number, first_line, in_words, launched, meet
+from aldsgd.network.cluster import environment_number, launched
+from aldsgd.network.launcher import first_line, in_words, meet
 from aldsgd.network.one_process import LocalNetwork
 from aldsgd.network.patience import limit_of, reached
 from aldsgd.network.world import PeerError, connected

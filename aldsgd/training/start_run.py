@@ -8,31 +8,32 @@ import warnings
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import contextmanager
 from dataclasses import fields, replace
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
+import torch.distributed as dist
 from torch import nn
 
 from aldsgd.asynchronous import Asynchronous
-from aldsgd.asynchronous.peers import PeerStepper
-from aldsgd.asynchronous.virtual_time import AsynchronousStepper, TimedStepper
 from aldsgd.data.datasets import Data
 from aldsgd.data.tasks import Loss
 from aldsgd.method.algorithm import Algorithm, checked
 from aldsgd.network.clocks import Clock
+from aldsgd.network.cluster import launched
 from aldsgd.network.one_process import LocalNetwork
-from aldsgd.network.processes import ProcessNetwork
-from aldsgd.network.world import join, processes
 from aldsgd.support.errors import ConfigError, whole
 from aldsgd.training.checkpoint import Checkpoints
 from aldsgd.training.engine_choice import describe_engine
 from aldsgd.training.result import Result
 from aldsgd.training.settings import Settings, several
-from aldsgd.training.stepper import Stepper
+from aldsgd.training.stepper import Stepper, Steps
 from aldsgd.training.trainer import Trainer
 from aldsgd.training.unused_settings import check_task, passed_over, undone
 from aldsgd.training.watching import Watcher, everyone
 from aldsgd.workers import models
 from aldsgd.workers.precision import on_device
+
+if TYPE_CHECKING:
+    from aldsgd.network.world import World
 
 
 def trainer_for(
@@ -62,8 +63,15 @@ def trainer_for(
         raise ConfigError("virtual time runs in one process; start it without torchrun, or with --real")
     if virtual and settings.clock is None:
         settings = replace(settings, clock=Clock())
-    simulated = AsynchronousStepper if asynchronous else TimedStepper
-    stepper = PeerStepper if settings.real else simulated if virtual else Stepper
+    stepper: type[Steps] = Stepper
+    if settings.real:
+        from aldsgd.asynchronous.peers import PeerStepper
+
+        stepper = PeerStepper
+    elif virtual:
+        from aldsgd.asynchronous.virtual_time import AsynchronousStepper, TimedStepper
+
+        stepper = AsynchronousStepper if asynchronous else TimedStepper
     return Trainer(algorithm, build, data, settings, loss, network, stepper)
 
 
@@ -84,6 +92,16 @@ def alone() -> Iterator[None]:
         yield
     finally:
         TURN.release()
+
+
+@contextmanager
+def _joined(algorithm: Algorithm, device: str) -> Iterator[tuple["World", LocalNetwork]]:
+    """Connect to the other processes of a launcher. A run in one process imports nothing of this."""
+    from aldsgd.network.processes import ProcessNetwork
+    from aldsgd.network.world import join
+
+    with join(device) as world:
+        yield world, ProcessNetwork(algorithm.n, world, algorithm.centres)
 
 
 def watched(trainer: Trainer, given: Mapping[str, Any], on_record: Watcher | None, progress: bool) -> Result:
@@ -140,12 +158,11 @@ def train(
         result = train(algorithm, models.for_data(build, data), data, progress, loss, on_record, **settings)
         result.about["model"] = build  # from which ``load_model`` builds it again
         return result
-    if processes() == 1:
+    if (dist.get_world_size() if dist.is_available() and dist.is_initialized() else launched()[1]) == 1:
         with alone(), on_device(chosen.device):
             trainer = trainer_for(algorithm, build, data, chosen, loss)
             return watched(trainer, settings, everyone(on_record), progress)
-    with join(chosen.device) as world:
-        network = ProcessNetwork(algorithm.n, world, algorithm.centres)
+    with _joined(algorithm, chosen.device) as (world, network):
         chosen = replace(chosen, device=world.device)
         trainer = world.together(lambda: trainer_for(algorithm, build, data, chosen, loss, network))
         result = watched(trainer, settings, everyone(on_record), progress and world.rank == 0)
@@ -191,7 +208,6 @@ def extend(result: Result, epochs: int, *, progress: bool = False, on_record: Wa
     if finished.network.size == 1:
         with alone(), on_device(settings.device):
             return resume(finished.with_settings(settings))
-    with join(settings.device) as world:
-        network = ProcessNetwork(finished.algorithm.n, world, finished.algorithm.centres)
+    with _joined(finished.algorithm, settings.device) as (world, network):
         longer = resume(world.together(lambda: finished.with_settings(settings, network)))
         return replace(longer, rows=json.loads(world.first(lambda: json.dumps(longer.rows))))

@@ -33,9 +33,7 @@ from aldsgd.training.former_defaults import accept_unused_settings, adopt_former
 from aldsgd.training.gradients import Passes, batch_of
 from aldsgd.training.identity import beginning, common_of, identity_of
 from aldsgd.training.mid_epoch import MidEpoch
-from aldsgd.training.migrations import compared_then
 from aldsgd.training.result import Result
-from aldsgd.training.resuming import check_snapshot, restore_counters, restore_tensors
 from aldsgd.training.samples import Samples
 from aldsgd.training.settings import Settings
 from aldsgd.training.signals import TimeUp as TimeUp
@@ -465,6 +463,7 @@ class Trainer:
         """Turn the workers into independent models that predict in the units of the data."""
         average, about = self.averaged_state(), describe(self.data, None)
         self.workers.part()
+        self.workers.path.release_memory()
         for module in self.workers.modules:
             in_units(module, about)
         return Result(rows, self.workers, self.build, average, about, trainer=self)
@@ -520,6 +519,8 @@ class Trainer:
         If the checkpoint was written during an epoch, the next ``train_epoch`` continues that epoch. Raises ConfigError
         if the checkpoint belongs to another run.
         """
+        from aldsgd.training.resuming import restore_counters, restore_tensors
+
         if self._follow_checkpoint(checkpoints.folder):
             checkpoints.identity = ""
         snapshot = self.newest(checkpoints) if self.network.rank == 0 else None
@@ -565,6 +566,9 @@ class Trainer:
 
     def newest(self, checkpoints: Checkpoints) -> Snapshot | None:
         """The newest whole checkpoint of this run, of whatever format."""
+        from aldsgd.training.migrations import compared_then
+        from aldsgd.training.resuming import check_snapshot
+
         accept_unused_settings(checkpoints.of(self.identity), self.settings)
         return checkpoints.newest(partial(check_snapshot, self), partial(compared_then, trainer=self))
 

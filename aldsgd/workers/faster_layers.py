@@ -3,7 +3,7 @@
 from collections.abc import Callable, Sequence
 from functools import cache
 from pathlib import Path
-from typing import Any
+from typing import Any, Literal
 
 import torch
 import torch.nn.functional as F
@@ -40,12 +40,12 @@ def max_pool2d(
     padding: Any = 0,
     dilation: Any = 1,
     ceil_mode: bool = False,
-    return_indices: bool = False,
+    return_indices: Literal[False] = False,
 ) -> Tensor:
     """``F.max_pool2d``. Without a gradient, 2 x 2 windows are two maxima, which saves finding their positions."""
     halves = kernel_size in (2, (2, 2)) and stride in (None, 2, (2, 2)) and (padding, dilation) == (0, 1)
     if not halves or input.requires_grad or input.shape[-1] % 2 or input.shape[-2] % 2:
-        return F.max_pool2d(input, kernel_size, stride, padding, dilation, ceil_mode, return_indices)
+        return F.max_pool2d(input, kernel_size, stride, padding, dilation, ceil_mode)
     rows = torch.maximum(input[..., ::2, :], input[..., 1::2, :])
     return torch.maximum(rows[..., ::2], rows[..., 1::2])
 

@@ -10,7 +10,7 @@ import torch
 import torch.nn.functional as F
 from torch import Tensor, nn
 
-from aldsgd.workers.engines import Loop, Vmap
+from aldsgd.workers.engines import Vmap
 from aldsgd.workers.faster_layers import LARGE_PRODUCT
 
 aten = torch.ops.aten
@@ -33,7 +33,7 @@ class Products(Vmap):
     def __init__(self, workers: Any):
         super().__init__(workers)
         #: Each layer, with the positions of its weight and its bias among the parameters.
-        self.layers = [
+        self.layers: list[tuple[Any, int | None, int | None]] = [
             (layer, self.index_of.get(f"{name}.weight"), self.index_of.get(f"{name}.bias"))
             for name, layer in self.networks[0]._modules.items()
         ]
@@ -96,5 +96,6 @@ class Products(Vmap):
     def outputs(self, inputs: Tensor) -> Tensor:
         # A large product gains nothing from batching, and the activations of one worker stay in the cache.
         if len(inputs) * self.workers.parameters.shape[1] >= LARGE_PRODUCT:
-            return Loop.outputs(self, inputs)
+            shared = inputs.clone()  # once will do, since only a ReLU can work in place
+            return torch.stack([self.forward(network, shared) for network in self.networks])
         return self._activations(inputs.expand(len(self.workers.modules), *inputs.shape))[-1]

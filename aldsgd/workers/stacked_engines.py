@@ -115,7 +115,7 @@ class CompiledStack(Stacked):
         super().__init__(workers)
         # Left to itself, torch compiles a second model of the process with symbolic shapes, and can fail on those.
         plain, compiled = self.stack.run, torch.compile(self.stack.run, dynamic=False)
-        self.stack.run = lambda inputs: (compiled if torch.is_grad_enabled() else plain)(inputs)
+        vars(self.stack)["run"] = lambda inputs: (compiled if torch.is_grad_enabled() else plain)(inputs)
 
 
 class Streams(Loop):

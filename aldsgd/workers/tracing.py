@@ -97,7 +97,9 @@ def _is_size(node: fx.Node) -> bool:
     """Tell whether a node is ``x.size(0)``, ``x.shape[0]`` or the like."""
     if node.target is operator.getitem:
         return all(map(_is_size, node.all_input_nodes))
-    return node.target == "size" if node.op == "call_method" else node.target is getattr and node.args[1] == "shape"
+    if node.op == "call_method":
+        return node.target == "size"
+    return node.target is getattr and str(node.args[1]) == "shape"
 
 
 def _layer_of(model: nn.Module, node: fx.Node) -> nn.Module:

@@ -12,8 +12,8 @@ import pytest
 import torch
 from torch.distributed.run import get_args_parser
 
-from aldsgd.network.cluster import PORTS, current_task, first_host, tasks_on_node
-from aldsgd.network.launcher import launched, own_device
+from aldsgd.network.cluster import PORTS, current_task, first_host, launched, tasks_on_node
+from aldsgd.network.launcher import own_device
 from aldsgd.network.world import join
 from aldsgd.support.errors import ConfigError
 from experiments.running.run_options import configuration, run_parser

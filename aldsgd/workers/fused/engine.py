@@ -13,6 +13,7 @@ from aldsgd.support.errors import ConfigError
 from aldsgd.workers.engines import Loop, known
 from aldsgd.workers.fused.runner import FusedModel, FusedRunner
 from aldsgd.workers.fused.structure import require_stretches
+from aldsgd.workers.fused.trunk import CACHED_WEIGHTS
 from aldsgd.workers.tracing import Unsupported
 
 
@@ -27,6 +28,11 @@ class Fused(Loop):
         self._models = {module: FusedModel(self.runner, module) for module in workers.modules}
         self._helpers: ThreadPoolExecutor | None = None
         self._threads = 1
+        # Between stretches, the activations of a whole batch go through torch, and should stay in the cache. But each
+        # batch converts the weights anew.
+        program = self._models[workers.modules[0]].program()
+        if program and len(program.stretches) > 1 and workers.parameters.shape[1] <= CACHED_WEIGHTS:
+            self.test_batch = 32
 
     @staticmethod
     def obstacle(model: nn.Module) -> str | None:
@@ -43,6 +49,9 @@ class Fused(Loop):
 
     def forward(self, module: nn.Module, inputs: Tensor) -> Tensor:
         return self._models[module](inputs)
+
+    def release_memory(self) -> None:
+        vars(self.runner.per_thread).clear()
 
     def begin_epoch(self) -> None:
         self._models[self.workers.modules[0]].forget_outdated_programs()

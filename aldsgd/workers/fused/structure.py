@@ -17,6 +17,8 @@ INPUT = -1
 CHANNEL_MULTIPLE = 16
 #: Beyond this many weights, a convolution needs Winograd's algorithm or a 1 x 1 kernel to beat torch clearly.
 LARGE_WEIGHTS = 2**17
+#: Evaluating and checking a stretch needs several copies of its weights, so a stretch ends after this many.
+MOST_WEIGHTS = 2**22
 
 
 @dataclass(frozen=True)
@@ -59,8 +61,14 @@ def find_stretches(model: nn.Module, graph: fx.Graph) -> list[Stretch]:
     """Return the longest stretches, in the order of the graph."""
     nodes, kinds = list(graph.nodes), _classify(model, graph)
     stretches, start = [], 0
+    sizes = {name: layer.weight.numel() for name, layer in model.named_modules() if type(layer) is nn.Conv2d}
+
+    def weights_in(stretch: Stretch) -> int:
+        return sum(sizes[unit.conv] for unit in stretch.units)
+
     while start < len(nodes):
         candidates = list(_stretches_from(nodes[start:], kinds)) if kinds[nodes[start]] == "conv" else []
+        candidates = [each for each in candidates if len(each.units) == 1 or weights_in(each) <= MOST_WEIGHTS]
         stretches += candidates[-1:]
         start += len(candidates[-1].nodes) if candidates else 1
     return stretches

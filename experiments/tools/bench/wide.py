@@ -130,7 +130,7 @@ def time_epochs(case: Case, repeats: int) -> tuple[float, float]:
     plains = [PlainTraining(build, data, case.workers, bn_images=bn_images, vmap=vmap) for vmap in ways]
     ours, theirs, started = list[float](), list[list[float]](), time.perf_counter()
 
-    def take_turns(_rows: list[dict]) -> None:
+    def take_turns(_rows: object) -> None:
         nonlocal started
         ours.append(time.perf_counter() - started)
         theirs.append([timed(plain.epoch) for plain in plains])
