@@ -163,7 +163,7 @@ def all_eight(tmp_path_factory):
 def test_the_main_result_shows_the_corrected_baseline_and_its_bytes(all_eight, tmp_path):
     out = run_study(main_result, "--results", all_eight, "--out", tmp_path).out
     assert "has 92.80 % (AL-DSGD: 93.00 %), and it sends 3.5 times as many bytes" in " ".join(out.split())
-    assert re.search(r"\| D-PSGD \(every edge\) +\| +A \|.* \+6\.50 \| +\+5\.80 \|", out)
+    assert re.search(r"\| D-PSGD \(every edge\) +\| A +\|.* \+6\.50 \| +\+5\.80 \|", out)
     assert "D-PSGD, every edge" in set(pd.read_csv(tmp_path / "main_result_paper.source.csv")["method"])
     assert "D-PSGD, every edge" in set(headline_table(main_result.STUDY.load(all_eight)).rows["method"])
     assert "D-PSGD, every edge" in explore.headline_runs(all_eight).labels
