@@ -76,7 +76,7 @@ def _on_event(event: str, arguments: tuple[Any, ...]) -> None:
 
 def _readers(*, is_module: bool) -> set[str]:
     """Return the user's source files on the call stack."""
-    readers = set()
+    readers: set[str] = set()
     for frame, _ in walk_stack(sys._getframe()):
         module, file = str(frame.f_globals.get("__name__")), frame.f_code.co_filename
         if module.startswith(_COMMAND):

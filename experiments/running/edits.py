@@ -31,7 +31,7 @@ def relevant_edits(
         if file.startswith(_METHOD_FILES):
             used = _files_of(methods)
             return used is None or file in used
-        if file.startswith("aldsgd/files/"):
+        if file.startswith("aldsgd/files/") and file != "aldsgd/files/holdout.py":  # which also selects subsets
             return reads_files
         return is_asynchronous or not file.startswith("aldsgd/asynchronous/")
 

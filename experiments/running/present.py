@@ -13,7 +13,7 @@ from aldsgd.support.certified import edits
 from aldsgd.support.errors import ConfigError
 from aldsgd.support.opened_files import INPUTS_FILE
 from experiments.running.configuration import RunConfig, named_code
-from experiments.running.users_code import MODULES, Inputs, version_of
+from experiments.running.users_code import HASHED_AS_BYTES, MODULES, Inputs, version_of
 
 
 def present(configs: Sequence[RunConfig], folder: str | Path) -> list[RunConfig]:
@@ -41,14 +41,15 @@ def _was_started(record: dict, store: RunStore) -> bool:
 
 
 def _match_users_code(configs: Sequence[RunConfig], store: RunStore) -> None:
-    configs = [config for config in configs if named_code(vars(config))]
-    if not configs:
+    names = {name for config in configs for name in named_code(vars(config)).values()}
+    if all(name.partition(":")[0] in HASHED_AS_BYTES for name in names):
         return
     stored: dict[str, dict[str, list[Inputs]]] = defaultdict(lambda: defaultdict(list))
     for record, inputs in (*_stored_inputs(store), *_interrupted_by_earlier_version(configs, store)):
         for kind, name in named_code(record).items():
-            stored[name.partition(":")[0]][record.get(f"{kind}_source", "")].append(inputs.get(kind, {}))
-    for name in {name for config in configs for name in named_code(vars(config)).values()}:
+            if isinstance(inputs, dict) and isinstance(files := inputs.get(kind, {}), dict):
+                stored[name.partition(":")[0]][str(record.get(f"{kind}_source"))].append(files)
+    for name in names:
         version_of(name).match_stored(stored[name.partition(":")[0]])
 
 
@@ -65,7 +66,7 @@ def _stored_inputs(store: RunStore) -> Iterator[tuple[dict, dict[str, Inputs]]]:
 def _interrupted_by_earlier_version(configs: Sequence[RunConfig], store: RunStore) -> Iterator[tuple[dict, dict]]:
     for config in configs if (store.root / "checkpoints").is_dir() else ():
         hashes = {f"{kind}_source": version_of(name).bytes_hash for kind, name in named_code(vars(config)).items()}
-        if _was_started(record := replace(config, full_paths=True).record() | hashes, store):
+        if hashes and _was_started(record := replace(config, full_paths=True).record() | hashes, store):
             yield record, {}
 
 

@@ -11,6 +11,7 @@ import hashlib
 import inspect
 import json
 import os
+import re
 import sys
 import sysconfig
 from collections.abc import Iterator, Mapping, Sequence
@@ -33,8 +34,9 @@ from experiments.running.imports import imported_files, syntax_nodes
 #: What a version was made from: the name of a file -> its hash. ``MODULES`` stands for all imported modules.
 Inputs = Mapping[str, str]
 MODULES = "(modules)"
+_FILE_NAME = re.compile(r"[\w ./~+-]{0,250}\w\.[A-Za-z]\w{0,11}")
 #: The recorded runs that name these modules of ours have the hash of their bytes in their keys.
-_HASHED_AS_BYTES = ("experiments.shared.four_texts", "experiments.shared.setups.language")
+HASHED_AS_BYTES = ("experiments.shared.four_texts", "experiments.shared.setups.language")
 
 
 @dataclass
@@ -48,7 +50,7 @@ class Version:
         modules_hash: The hash of their syntax.
         beside: The contents of its file, and of those that it imports from below ``root``.
         key_hash: The hash that this process puts into keys.
-        mentioned: Files that its string constants name. Compiled libraries open files without an audit event.
+        mentioned: Files that its string constants may name. Compiled libraries open files without an audit event.
         expected: The inputs of the runs that already have ``key_hash``.
     """
 
@@ -146,7 +148,7 @@ def _read_version(file: Path, module: str, spec: object) -> Version:
         return is_beside or source.is_users_file(str(path)) or path in _locally_installed()
 
     beside = imported_files(file, lambda package: [root], lambda path: not is_foreign(path))
-    if module in _HASHED_AS_BYTES:
+    if module in HASHED_AS_BYTES:
         return Version(spec, root, {}, digest(beside[file]), beside, digest(beside[file]), [])
     modules = imported_files(file, lambda package: [root, *_folders_with(package)], is_users)
     # Importing a module also runs the __init__.py of each package around it.
@@ -184,13 +186,13 @@ def _locally_installed() -> frozenset[Path]:
 
 
 def _mentioned_files(modules: Mapping[Path, bytes]) -> Iterator[Read]:
+    """Yield the files that string constants may name. An absent one counts too, since the code may look for it."""
     for file, content in modules.items():
-        for node in syntax_nodes(content):
-            if isinstance(node, ast.Constant) and isinstance(node.value, str) and "." in node.value:
-                for place in (os.path.expanduser(node.value), os.path.join(file.parent, node.value)):
-                    if os.path.isfile(place):
-                        yield Read(os.path.abspath(place), not os.path.isabs(place), opened_files.stamp(place))
-                        break
+        constants = (node.value for node in syntax_nodes(content) if isinstance(node, ast.Constant))
+        for name in (value for value in constants if isinstance(value, str) and _FILE_NAME.fullmatch(value)):
+            places = [os.path.expanduser(name), os.path.join(file.parent, name)]
+            for place in [*filter(os.path.isfile, places)][:1] or places:
+                yield Read(os.path.abspath(place), not os.path.isabs(place), opened_files.stamp(place))
 
 
 def _hash_of(path: str) -> str:
@@ -201,5 +203,6 @@ def _hash_of(path: str) -> str:
 
 @lru_cache(maxsize=1024)
 def _hash_of_bytes(path: str, _stamp: object) -> str:
-    with open(path, "rb") as file:
+    with suppress(OSError), open(path, "rb") as file:
         return hashlib.file_digest(file, "sha256").hexdigest()[:16]
+    return "unreadable"

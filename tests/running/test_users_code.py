@@ -130,6 +130,13 @@ def test_a_file_that_a_compiled_library_reads_counts(project):
     assert project.trains() == 1
 
 
+def test_a_file_that_the_code_only_looked_for_counts(project):
+    project.edit("project/my_net.py", "\n\n\nclass", '\nSHIFT += Path("more.txt").exists()\n\nclass')
+    project.trains()
+    Path("more.txt").touch()
+    assert project.trains() == 1 and project.trains() == 0
+
+
 def test_edits_that_change_no_number_train_nothing(project):
     assert project.trains() == 1
     for edit in [
