@@ -27,6 +27,9 @@ from baselines.related.quasi_global import QuasiGlobal
 from experiments.running.configuration import RunConfig, from_record
 from tests.helpers.quadratics import Quadratics, end, gossip, random_graph, walk
 
+# The transcriptions of the equations use equal weights.
+pytestmark = pytest.mark.filterwarnings("ignore:.*may diverge")
+
 CODECS = {
     "topk": Sparse(0.25), "two": Sparse(2), "randomk": RandomSparse(0.25), "sign": Sign(),
     "qsgd1": QSGD(1), "qsgd4": QSGD(4), "qsgd8": QSGD(8, biased=False), "levels": SparseLevels(0.5),
@@ -146,7 +149,7 @@ def test_draws_are_uniform_and_belong_to_seed_worker_and_step():
 @pytest.mark.parametrize("codec", [None, *CODECS.values()], ids=["none", *CODECS])
 def test_choco_equals_its_transcription(codec):
     graph, problem = random_graph(6, 3), Quadratics(6, p=12, seed=3)
-    core = DPSGD(graph)
+    core = DPSGD(graph, weights="equal")
     W, x = gossip(core.alphas[0], graph.matchings), problem.start
     estimate = heard = 0 * x
     for t, *_, eta, after in walk(CHOCO(core, codec, 0.3, seed=5), problem, schedule="cosine"):
@@ -222,7 +225,7 @@ def test_a_momentum_in_the_core_is_kept():
 @pytest.mark.parametrize("beta", [0.0, 0.8])
 def test_beer_and_motef_equal_their_transcription(beta, codec):
     graph, problem = random_graph(6, 3), Quadratics(6, p=12, seed=3)
-    core = DPSGD(graph)
+    core = DPSGD(graph, weights="equal")
     algorithm = MoTEF(core, codec, 0.3, 5, beta) if beta else BEER(core, codec, 0.3, 5)
 
     def sent(rows, step):

@@ -28,6 +28,9 @@ from experiments.running.configuration import RunConfig
 from tests.helpers import reference
 from tests.helpers.quadratics import Quadratics, end, gossip, random_graph, walk
 
+# The transcriptions of the equations use equal weights.
+pytestmark = pytest.mark.filterwarnings("ignore:.*may diverge")
+
 CLOSE = dict(rtol=0, atol=1e-12)
 SLOWLY = dict(schedule="cosine", warmup=3)  # a rate that changes at every step, first up, then down
 

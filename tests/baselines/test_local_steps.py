@@ -34,6 +34,9 @@ from tests.helpers import reference
 from tests.helpers.calling import SHORT, call
 from tests.helpers.quadratics import Quadratics, end, gossip, random_graph, walk
 
+# The transcriptions of the equations use equal weights.
+pytestmark = pytest.mark.filterwarnings("ignore:.*may diverge")
+
 CLOSE = dict(rtol=0, atol=1e-12)
 SLOWLY = dict(schedule="cosine", warmup=3)
 
@@ -347,6 +350,7 @@ def test_what_makes_no_sense_is_one_sentence(make, message):
     assert "\n" not in str(caught.value)
 
 
+@pytest.mark.filterwarnings("default::UserWarning")  # the command prints them
 def test_a_run_that_ends_amid_local_steps_says_so(tmp_path):
     words = (*SHORT, "--method", "local_sgd", "--workers", "2", "--results", tmp_path)  # four steps
     ended = call(run, *words, "--tau", "8")

@@ -78,7 +78,7 @@ SETTINGS = {
 }
 METHODS = {
     "dpsgd": lambda: DPSGD(GRAPH),
-    "dpsgd_cwa": lambda: DPSGD(GRAPH, form="combine_while_adapt"),
+    "dpsgd_cwa": lambda: DPSGD(GRAPH, form="combine_while_adapt", weights="equal"),
     "matcha": lambda: MATCHA(GRAPH, 0.5, seed=1),
     "released": lambda: ALDSGD(MATCHA(GRAPH, 0.5, seed=1), **C),
     "printed": lambda: ALDSGD(DPSGD(GRAPH), order="printed", force_scale="lr", **C),
@@ -108,6 +108,7 @@ def slow_step(name, x, grads, losses, matchings, alpha, moves, lr):
 @pytest.mark.long
 @pytest.mark.parametrize("optimizer", list(SETTINGS))
 @pytest.mark.parametrize("name", list(METHODS))
+@pytest.mark.filterwarnings("ignore:.*may diverge")
 def test_methods_with_every_optimizer_equal_the_transcription(name, optimizer):
     algorithm, network = METHODS[name](), LocalNetwork(8)
     core = getattr(algorithm, "core", algorithm)
@@ -215,7 +216,7 @@ LOOKING = {
 def test_an_optimizer_sees_the_tensors_of_one_worker(name, rates):
     """Also those that look at a whole tensor, or at all of a model's."""
     build = (lambda: perceptron(bias=False)) if name == "muon" else perceptron  # Muon takes matrices alone
-    moved_alone(build, 3, LOOKING[name], None, lr=rates, optimizer=LOOKING[name], weight_decay=0.0, schedule="constant")
+    moved_alone(build, 3, LOOKING[name], None, lr=rates, optimizer=LOOKING[name], schedule="constant")
 
 
 def test_a_schedule_of_ones_own_sets_momentum_too():
