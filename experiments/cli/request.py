@@ -124,7 +124,7 @@ class Request:
         """Return the user's folder, the project's, or both.
 
         A command that names a folder uses only that. Any other command reuses the project's recorded runs, and adds
-        the missing ones to ``my_results``. A stored list of runs cannot span two folders.
+        the missing ones to ``my_results``. A table that is made from a stored list cannot span two folders.
         """
         own = self.own_folder
         if not reuses_recorded_runs(self.options, self.execution):
@@ -132,7 +132,7 @@ class Request:
         recorded = default_folder([study], self.preset)
         if self.action is Action.SHOW and not Path(own).is_dir():
             return [recorded]
-        if study.by_label:
+        if study.by_label and study in self.shown:
             is_own = self.action is not Action.SHOW or run_list.is_stored_in(own)
             return [own] if is_own and not run_list.is_stored_in(recorded) else [recorded]
         lacking = lacking_runs(run_list.runs, [recorded])

@@ -9,6 +9,7 @@ from experiments import convergence, main_result
 from experiments.cli import output
 from experiments.cli.arguments import make_parser
 from experiments.cli.request import read_request
+from experiments.cli.study_command import runs_to_store
 from experiments.study.catalogue import studies_of
 from tests.helpers.calling import files
 from tests.helpers.made_up_runs import write_run
@@ -129,6 +130,11 @@ def test_new_runs_go_to_my_results_and_the_recorded_ones_beside_them_are_marked(
     rows = request.load(request.changes.points[0]).rows
     assert [row.borrowed for row in rows] == [row.config.method != "aldsgd" for row in rows]
     assert "0.2 (project's runs)" in ended.out
+
+
+def test_neither_a_table_nor_its_extended_study_retrains_a_recorded_run():
+    runs = runs_to_store(request_of("final_accuracy --preset paper --data DIR"))
+    assert runs and not RunStore(ROOT / "results").found({config.key for *_, config in runs})
 
 
 def test_a_named_folder_is_never_mixed_with_the_recorded_runs():
