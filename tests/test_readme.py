@@ -55,8 +55,10 @@ GUIDES = {
 FIXED_BY_RULE = {"1.5 points", "2.4 points", "3.7 points"}
 #: The rules on the range of gains also name the reported range and a tolerance.
 FIXED_BY_RULE |= {"2.1 to 5.5 points", "5.5 points", "5.5", "1.0 point", "6.7 points"}
-#: What docs/custom_methods.md shows how to add.
-WRITTEN_BY_THE_READER = {"experiments.larger"}
+#: The estimated lengths of a run from which a faster engine is chosen.
+FIXED_BY_RULE |= {"2 s", "20 s"}
+#: What docs/custom_methods.md shows how to add, and a placeholder.
+WRITTEN_BY_THE_READER = {"experiments.larger", "experiments.NAME"}
 
 
 def listing(name: str) -> str:
@@ -155,12 +157,34 @@ def test_every_number_in_a_sentence_comes_from_a_record():
         assert set(found) <= settings, f"{path}: mark these, or leave them out: {sorted(set(found) - settings)}"
 
 
+def anchors_of(page: Path) -> set[str]:
+    headings = re.findall(r"(?m)^#+ (.*)$", page.read_text(encoding="utf-8"))
+    return {re.sub(r"[^\w -]", "", heading.lower()).replace(" ", "-") for heading in headings}
+
+
 def test_links_lead_to_headings_that_are_there():
     """As GitHub calls them."""
     for path, page in (PAGES | GUIDES).items():
         for file, anchor in re.findall(r"\]\(([\w/.]*)#([\w-]+)\)", page):
-            heads = re.findall(r"(?m)^#+ (.*)$", (path.parent / file if file else path).read_text(encoding="utf-8"))
-            assert anchor in {re.sub(r"[^\w -]", "", head.lower()).replace(" ", "-") for head in heads}, (path, anchor)
+            assert anchor in anchors_of(path.parent / file if file else path), (path, anchor)
+
+
+def test_every_page_that_the_source_names_exists():
+    """In messages, docstrings, comments, notebooks and configuration files."""
+    folders = (ROOT / name for name in ("aldsgd", "baselines", "experiments", "figures", "docs/examples", ".ci"))
+    files = [*ROOT.glob("*.*"), *(path for folder in folders for path in folder.rglob("*"))]
+    kinds = (".py", ".toml", ".txt", ".sh", ".sbatch", ".ipynb", ".jinja")
+    named = {
+        (path, page, anchor)
+        for path in files
+        if path.suffix in kinds
+        for page, anchor in re.findall(
+            r"\b((?:docs|results|experiments|figures|baselines)/[\w/]+\.md)(?:#([\w-]+))?", path.read_text("utf-8")
+        )
+    }
+    assert len(named) > 10
+    for path, page, anchor in named:
+        assert (ROOT / page).is_file() and (not anchor or anchor in anchors_of(ROOT / page)), (path, page, anchor)
 
 
 def test_numbers_of_tables_and_claims_have_names():

@@ -50,7 +50,7 @@ def add_override_options(parser: argparse.ArgumentParser) -> None:
         "--methods",
         nargs="+",
         metavar="METHOD",
-        help=f"show only these of {', '.join(PAPER_METHODS)}. Any other method of docs/methods.md, or your own as "
+        help=f"show only these of {', '.join(PAPER_METHODS)}. Any other method of docs/api.md, or your own as "
         "module:Class, is added beside D-PSGD on equal terms, and takes its options as in experiments.run",
     )
     group.add_argument("--dataset", help=f"one of {', '.join(DATASETS)}, or your own (docs/data.md)")
@@ -102,7 +102,7 @@ def read_method(text: str) -> str:
             return name
     if text not in discovery.METHODS and ":" not in text:
         raise ConfigError(
-            f"unknown method {text!r} in --methods; choose from {', '.join(PAPER_METHODS)} and docs/methods.md"
+            f"unknown method {text!r} in --methods; choose from {', '.join(PAPER_METHODS)} and docs/api.md"
         )
     return text
 

@@ -300,7 +300,7 @@ def test_a_method_of_ones_own_is_searched_by_its_own_options(tmp_path, monkeypat
 
 
 def test_every_method_can_be_the_baseline(monkeypatch):
-    """By the name that docs/methods.md gives it."""
+    """By the name that docs/api.md gives it."""
     monkeypatch.setattr(referee, "FORMS", dict(FORMS))
     for entry in METHODS.values():
         claims = referee.entrant(Namespace(method="gt", baseline=entry.label, vary=None))

@@ -218,7 +218,7 @@ def entrant(options: Namespace) -> list[Claim]:
     known = {*registry.VARIANTS, *FORMS}  # of some methods the variants alone
     FORMS.update({one.label: {"method": name} for name, one in registry.METHODS.items() if one.label not in known})
     if baseline.removesuffix(MOMENTUM) not in {*registry.VARIANTS, *FORMS}:
-        raise ConfigError(f"there is no baseline {baseline!r}; name one as docs/methods.md does, such as QG-DSGDm")
+        raise ConfigError(f"there is no baseline {baseline!r}; name one as docs/api.md does, such as QG-DSGDm")
     # What published methods share says nothing of an option that has the same name here.
     FORMS[entry.label] = {"method": options.method} | {
         name: entry.defaults[name] for name in SHARED if name != "weights" and name in entry.defaults
