@@ -100,7 +100,9 @@ def has_ended(process):
 @contextmanager
 def long_command(folder, *options):
     """Start a long run with two cores and wait until it trains. Afterwards, none of its processes may be left."""
-    words = "-m experiments.run --model resnet_small --epochs 5000 --checkpoint-every 5000 --results".split()
+    # With such small batches, the time goes into Python, so that processes are faster than the engine's threads.
+    run = "--model resnet_small --workers 32 --graph ring --batch 4"
+    words = f"-m experiments.run {run} --epochs 5000 --checkpoint-every 5000 --results".split()
     environment = {name: value for name, value in os.environ.items() if not name.endswith("_NUM_THREADS")}
     with subprocess.Popen(
         [sys.executable, *words, folder, *options],

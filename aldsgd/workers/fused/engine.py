@@ -109,6 +109,8 @@ class Fused(Loop):
         return torch.cat(self.run_all([partial(Loop.averaged_output, self, part) for part in parts]))
 
     def track_statistics(self, model: nn.Module, layers: list[nn.Module], batches: Iterable[Tensor]) -> None:
+        if self.workers.parameters.shape[1] > CACHED_WEIGHTS:  # these large batches would set the peak of a large model
+            self.release_memory()
         self._models[model].program()  # before the loop adds its hooks, which would prevent tracing
 
         def weighted() -> Iterator[Tensor]:
