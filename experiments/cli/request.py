@@ -129,7 +129,7 @@ class Request:
         own = self.own_folder
         if not reuses_recorded_runs(self.options, self.execution):
             return [own]
-        recorded = default_folder([study], self.preset)
+        recorded = default_folder([study if study in self.shown else self.study], self.preset)
         if self.action is Action.SHOW and not Path(own).is_dir():
             return [recorded]
         if study.by_label and study in self.shown:
