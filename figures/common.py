@@ -2,7 +2,7 @@
 
 import os
 import sys
-from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from functools import partial, wraps
 from pathlib import Path
 from typing import Any
@@ -54,18 +54,18 @@ def figure(name: str = "", read: Callable[[Path, str], Any] = Experiment) -> Cal
     return decorate
 
 
-def title(runs: Results, drawn: str = "mean and 95\xa0% interval") -> str:
+def title(runs: Results) -> str:
     """What was run, what is drawn of several seeds, and how much is complete."""
     said = brief([runs])
-    seeds = "one run, no interval" if len({entry.seed for entry in runs}) == 1 else drawn
+    seeds = "one run, no interval" if len({entry.seed for entry in runs}) == 1 else "mean and 95\xa0% interval"
     smoke = " (a smoke test, from which nothing can be concluded)" * (runs.preset == "smoke")
     missing = f"; {len(runs)} of {len(runs) + runs.num_missing} runs measured" if runs.num_missing else ""
     return f"{style.verbatim(said)}{smoke}: {seeds}{missing}"
 
 
-def measured(unit: Unit, on: str = "") -> str:
+def measured(unit: Unit) -> str:
     """What an axis of test results is called."""
-    return style.verbatim(f"{on or unit.on} {unit.metric}") + " (%)" * (unit.scale == 100)
+    return style.verbatim(f"{unit.on} {unit.metric}") + " (%)" * (unit.scale == 100)
 
 
 def curves(runs: Iterable[Run], column: str) -> pd.DataFrame:
@@ -75,23 +75,16 @@ def curves(runs: Iterable[Run], column: str) -> pd.DataFrame:
     return pd.concat(frames, axis=1, join="inner", keys=range(len(frames)))
 
 
-def told_apart(
-    axes: Axes, methods: Mapping[str, Sequence[Run]], shown: Collection[str],
-    along: Callable[[Sequence[Run]], Any], linestyle: str = "",
-) -> list[tuple[str, float, str]]:  # fmt: skip
-    """Draw the mean worker's test result of every method; those ``shown`` on top, thicker and with their interval.
-
-    ``along`` gives the horizontal coordinates from a method's runs. Returns what ``style.name_ends`` takes.
-    """
+def told_apart(axes: Axes, methods: Mapping[str, Sequence[Run]]) -> list[tuple[str, float, str]]:
+    """Draw each method's mean worker over the epochs, with its interval. Return what ``style.name_ends`` takes."""
     named, looks = [], style.looks(methods, {name: runs[0].config for name, runs in methods.items()})
-    for place, (name, runs) in enumerate(sorted(methods.items(), key=lambda item: item[0] in shown)):
+    for place, (name, runs) in enumerate(methods.items()):
         unit, look = Unit(runs[0].metrics[0]), looks[name]
-        mean, low, high = band(unit.scale * curves(runs, f"mean_{unit.metric}"))
-        x, step = along(runs), max(1, len(mean) // 4)
-        drawn = look._replace(linestyle=linestyle or look.linestyle, markersize=0.8 * look.markersize)._asdict()
-        axes.plot(x, mean, **drawn, linewidth=1.3 if name in shown else 0.7, markevery=(place % step, step))
-        if name in shown:
-            axes.fill_between(x, low, high, color=look.color, alpha=0.15, linewidth=0)
+        values = unit.scale * curves(runs, f"mean_{unit.metric}")
+        (mean, low, high), step = band(values), max(1, len(values) // 4)
+        drawn = look._replace(markersize=0.8 * look.markersize)._asdict()
+        axes.plot(values.index, mean, **drawn, linewidth=1.3, markevery=(place % step, step))
+        axes.fill_between(values.index, low, high, color=look.color, alpha=0.15, linewidth=0)
         if len(mean):
             named.append((name, mean[-1], look.color))
     return named
@@ -120,31 +113,14 @@ def band(values: pd.DataFrame) -> tuple[np.ndarray, np.ndarray, np.ndarray]:
     return mean, mean - half, mean + half
 
 
-def categories(
-    axes: Axes, names: Sequence[str], series: Mapping[str, Sequence[Interval | None]], value: str, *,
-    joined: bool = False, flat: bool = False,
-) -> None:  # fmt: skip
-    """Methods side by side at each category: marker and interval of a ``value``, which its axis is called after.
-
-    joined: where the categories have an order. flat: categories from the top, for names too long to stand beside one
-    another in a column.
-    """
-    reach = min(0.15, 0.04 * (len(series) - 1)) if joined else 0.3
-    shifts = np.linspace(-reach, reach, len(series)) if len(series) > 1 else np.zeros(len(series))
+def categories(axes: Axes, names: Sequence[str], series: Mapping[str, Sequence[Interval | None]], value: str) -> None:
+    """Draw the methods side by side at each category, in percent. ``value`` is the label of the vertical axis."""
+    shifts = np.linspace(-0.3, 0.3, len(series)) if len(series) > 1 else np.zeros(len(series))
     for shift, (label, intervals) in zip(shifts, series.items(), strict=True):
-        look, (mean, half), places = style.look(label), style.ends(intervals), np.arange(len(names)) + shift
-        points = {"x": mean, "y": places, "xerr": half} if flat else {"x": places, "y": mean, "yerr": half}
-        axes.errorbar(
-            **points, color=look.color, marker=look.marker, markersize=look.markersize * (0.7 if flat else 0.85),
-            linestyle=look.linestyle if joined else "none", linewidth=0.7, elinewidth=1,
-        )  # fmt: skip
-    across, along = (axes.yaxis, axes.xaxis) if flat else (axes.xaxis, axes.yaxis)
-    across.set_ticks(range(len(names)), list(map(style.verbatim, names)))
-    along.set_label_text(value)
-    axes.set(**{"ylim": (len(names) - 0.5, -0.5)} if flat else {"xlim": (-0.5, len(names) - 0.5)})
-    across.grid(False)
-    for edge in range(1, len(names)):
-        (axes.axhline if flat else axes.axvline)(edge - 0.5, color="0.9", linewidth=0.5, zorder=0)
+        look = style.look(label)._replace(linestyle="none")
+        axes.errorbar(np.arange(len(names)) + shift, *style.ends(intervals), **look._asdict(), elinewidth=1)
+    axes.set_xticks(range(len(names)), list(map(style.verbatim, names)))
+    axes.set(ylabel=value, xlim=(-0.5, len(names) - 0.5))
 
 
 def dots(axes: Axes, names: Sequence[str], intervals: Sequence[Interval | None], scale: float = 100) -> None:
@@ -162,23 +138,16 @@ def row_names(labels: Iterable[str], inches: float = 0) -> list[str]:
     return [style.wrapped(spoken(label), style.SMALLEST, room) for label in labels]
 
 
-def strips(
-    axes: Axes,
-    rows: Mapping[str, Sequence[float]],
-    lowest: float = -np.inf,
-    looks: Mapping[str, style.Look] | None = None,
-) -> None:
+def strips(axes: Axes, rows: Mapping[str, Sequence[float]], looks: Mapping[str, style.Look] | None = None) -> None:
     """Draw one row per name, from the top: a small mark for each seed, and the mean with its interval.
 
-    A mean below ``lowest`` is written as a number at the edge. Without ``looks`` the names are those of methods.
+    Without ``looks`` the names are those of methods.
     """
     for place, (name, values) in enumerate(rows.items()):
         color, marker, _, size = looks[name] if looks else style.look(name)
         (mean,), (half,) = style.ends([mean_interval(values)] if len(values) else [None], scale=1)
-        if len(values) and not lowest <= mean < np.inf:
+        if len(values) and not np.isfinite(mean):
             beyond(axes, place, f"{mean:.0f}", color)
-        if mean < lowest:
-            continue
         if len(values) > 1:
             axes.plot(values, [place] * len(values), "|", color="0.75", markeredgecolor="0.75", markersize=4)
         axes.errorbar(mean, place, xerr=half, color=color, marker=marker, markersize=size, elinewidth=1.1)
@@ -192,17 +161,12 @@ def beyond(axes: Axes, place: float, text: str, color: str) -> None:
                   xycoords=("axes fraction", "data"), textcoords="offset points", fontsize=style.small())  # fmt: skip
 
 
-def finish(fig: Figure, runs: Results, labels: Sequence[str] = (), out: Any = None, note: str = "") -> Any:
-    """Give the figure its caption, which ends with ``note``, and a legend of the methods in ``labels``.
-
-    out: a folder, into which it is written; the paths of its files are then returned. A text is the ``note``, too.
-    """
-    if isinstance(out, str):
-        out, note = None, out
-    style.heading(fig, title(runs) + (f"\n{note}" if note and not labels else ""))
+def finish(fig: Figure, runs: Results, labels: Sequence[str] = (), *, note: str = "") -> Figure:
+    """Give the figure its caption, which ends with ``note``, and a legend of the methods in ``labels``."""
+    style.heading(fig, f"{title(runs)}\n{note}")
     if labels:
-        style.legend(fig, list(labels), 3 if len(labels) > 4 else 4, note)
-    return fig if out is None else style.save(fig, out / runs.name)
+        style.legend(fig, list(labels), 3 if len(labels) > 4 else 4)
+    return fig
 
 
 def ends_of(own: Results, column: str, unit: Unit) -> list[float]:

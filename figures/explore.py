@@ -30,7 +30,7 @@ from experiments.study.fields import Record, condition_of, own_fields
 from experiments.study.listed import results_of
 from experiments.study.results import Entry, Results, Row
 from figures import style
-from figures.common import REST, curves, diverged, ends_of, measured, strips, tested_on, told_apart
+from figures.common import REST, diverged, ends_of, measured, strips, tested_on, told_apart
 
 #: What stands in the place of an experiment for runs that none lists, as those of ``experiments.run``.
 OWN = "own runs"
@@ -121,7 +121,7 @@ def over_epochs(runs: Results, title: str, width: float = style.PAGE_WIDTH) -> b
             axes.set_xlabel(f"mean worker's {measured(unit)} after the last epoch")
         else:
             tested = {name: [entry.run for entry in own] for name, own in methods.items()}
-            ends = told_apart(axes, tested, tested, lambda own: curves(own, f"mean_{unit.metric}").index)
+            ends = told_apart(axes, tested)
             style.epoch_axis(axes)
             axes.set_ylabel(f"mean worker's {measured(unit)}")
             style.name_ends(axes, ends)

@@ -24,7 +24,7 @@ from experiments.running.options import launched
 from experiments.running.wrapping import wrapped
 from experiments.study.catalogue import extended_studies
 from experiments.study.definition import Study
-from experiments.study.lookup import Planned
+from experiments.study.lookup import Planned, hashing_once
 from figures.options import PAGE_WIDTH
 
 NOTHING_TO_TRAIN = "nothing is trained: all runs are recorded; use a new --results DIR to retrain"
@@ -36,6 +36,7 @@ def main(study: Study, description: str | None) -> None:
     command(partial(run_studies, studies, description or study.name))
 
 
+@hashing_once()
 def run_studies(studies: Sequence[Study], description: str, session: Session, **defaults: object) -> Request:
     """Carry out the command line of a script that consists of these studies, and return what it asked for.
 

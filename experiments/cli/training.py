@@ -69,7 +69,8 @@ def plan_command(studies: Sequence[Study], preset: str, folder: str, **selection
             conditions = {trial.label: trial.comparison for trial, _ in planned if trial.comparison}
         else:  # a label is unique only within its group
             table = Results(preset, [Row(trial, [seed], {}) for trial, seed in planned])
-            labels, conditions = [f"{row.label} ({group_name(table, row)})" for row in table.rows], {}
+            names = {rows[0].trial.group: group_name(table, rows[0]) for rows in table.groups}
+            labels, conditions = [f"{row.label} ({names[row.trial.group]})" for row in table.rows], {}
         runs = [(label, run.seed, run.config) for label, run in zip(labels, planned, strict=True)]
         if not studies[0].by_label:  # the paper's scripts reuse what earlier versions of paper_grid have stored
             runs = as_stored(runs, folder)

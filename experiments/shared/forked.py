@@ -34,7 +34,8 @@ def reporting() -> Iterator[None]:
 def _may_fork() -> bool:
     """Forking is unsafe beside other threads, such as torch's, and output that Python redirects would be lost."""
     is_alone = threading.active_count() == 1 and "torch" not in sys.modules
-    return _is_reporting and sys.platform == "linux" and is_alone and sys.stderr is sys.__stderr__
+    is_redirected = getattr(sys.stderr, "buffer", None) is not getattr(sys.__stderr__, "buffer", None)
+    return _is_reporting and sys.platform == "linux" and is_alone and not is_redirected
 
 
 def _start_process(tasks: Sequence[Callable[[], Any]]) -> None:

@@ -1,6 +1,8 @@
 """Find recorded runs by the keys of their configurations, so that it does not matter which command trained them."""
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Iterator, Sequence
+from contextlib import contextmanager
+from contextvars import ContextVar
 from pathlib import Path
 
 from aldsgd.records.listings import lists, read_experiment
@@ -13,11 +15,31 @@ from experiments.study.results import Row
 
 #: (label, seed, configuration) of a run, as the runner takes it.
 Planned = tuple[str, int, RunConfig]
+_KEYS: ContextVar[dict[str, list[str]] | None] = ContextVar("keys", default=None)
+
+
+@contextmanager
+def hashing_once() -> Iterator[None]:
+    """Compute the keys of each configuration only once within a command, which looks for its runs several times."""
+    token = _KEYS.set({})
+    try:
+        yield
+    finally:
+        _KEYS.reset(token)
+
+
+def _keys_of(config: RunConfig) -> list[str]:
+    """Return the keys of ``equivalent_configs``."""
+    known, fields = _KEYS.get(), repr(vars(config))
+    known = {} if known is None else known
+    if fields not in known:
+        known[fields] = [equivalent.key for equivalent in equivalent_configs(config)]
+    return known[fields]
 
 
 def find_runs(configs: Sequence[RunConfig], folders: Sequence[Path | str]) -> list[Run | None]:
     """Return the recorded run of each configuration from the first folder that has it, or None."""
-    keys = [[equivalent.key for equivalent in equivalent_configs(config)] for config in configs]
+    keys = [_keys_of(config) for config in configs]
     recorded: dict[str, Run] = {}
     for folder in reversed(folders):
         recorded |= RunStore(folder).found({key for candidates in keys for key in candidates})
@@ -29,7 +51,7 @@ def as_stored(entries: Sequence[Planned], folder: str) -> list[Planned]:
     resolved = []
     for (label, seed, config), run in zip(entries, find_runs([entry[2] for entry in entries], [folder]), strict=True):
         if run is not None:
-            config = next(equivalent for equivalent in equivalent_configs(config) if equivalent.key == run.key)
+            config = equivalent_configs(config)[_keys_of(config).index(run.key)]
         resolved.append((label, seed, config))
     return resolved
 

@@ -71,7 +71,8 @@ def smoke(tmp_path_factory):
     entries = plan(EXPERIMENTS, SimpleNamespace(preset="smoke", seeds=[0], link=None))
     store = RunStore(root)
     with pytest.MonkeyPatch.context() as patch, warnings.catch_warnings():
-        warnings.filterwarnings("ignore", "the exchanges of .* do not connect")  # as the authors' schedule does
+        # Some studies are about disconnected schedules and unstable coefficients.
+        warnings.filterwarnings("ignore", r"the exchanges of .* do not connect|.* may diverge|.* is more than 1")
         patch.setattr(one_run, "environment", surroundings)
         for _, _, config in missing_runs(store, labelled(entries)):
             train_run(store, config, execution)

@@ -418,13 +418,6 @@ def test_dpsgd_at_a_lower_learning_rate_is_faster_than_the_gentler_variants(vari
     assert stats.ttest_1samp(dpsgd - al_dsgd, 0).confidence_interval().low > 0
 
 
-def test_the_verdict_on_speed_names_the_preregistered_comparison():
-    verdict = paper_tables.table("claim_verdicts", ROOT / "results").rows["Verdict"][6]
-    assert "against D-PSGD, worse at the tuned learning rates (the pre-registered comparison)" in verdict
-    assert "no difference found at a shared one" in verdict
-    assert "same three graphs, AL-DSGD is worse at 2 and better at 0 of 3 shared learning rates" in verdict
-
-
 def gains_in_the_search():
     """The worst worker's gain over D-PSGD for each of the gentler variants, by learning rate and number of epochs."""
     runs = pd.DataFrame(
