@@ -93,7 +93,7 @@ CLAIMS = {
         "The gain is largest on sparse graphs",
         "docs/report.md#is-the-gain-larger-on-the-sparse-graph-c3",
         judge_sparsity,
-        f"{_SINGLE_RUNS}, 3 of 5 levels of sparsity",
+        f"{_SINGLE_RUNS}, 3 of 5 levels of sparsity on D-PSGD",
     ),
     "C4": Claim(
         "It converges at a sublinear rate",
