@@ -85,7 +85,8 @@ def test_a_run_that_crashed_goes_on_bit_for_bit(tmp_path, changes):
     ids=lambda changes: changes["method"],
 )  # fmt: skip
 def test_what_a_method_remembers_is_in_its_checkpoint(tmp_path, method):
-    changes = dict(model="logistic", epochs=4, lr=0.05, schedule="cosine", momentum=0.5, eval_every=4, **method)
+    momentum = 0.0 if method["method"] == "demo" else 0.5  # DeMo replaces the local optimizer
+    changes = dict(model="logistic", epochs=4, lr=0.05, schedule="cosine", momentum=momentum, eval_every=4, **method)
     unhit = trainer(**changes)
     unhit.run()
     crashed = trainer(**changes)
