@@ -25,7 +25,7 @@ from experiments.cli.training import (
 from experiments.running.configuration import RunConfig, named_code
 from experiments.running.options import OWN, Execution, execution
 from experiments.study.catalogue import default_folder
-from experiments.study.definition import Study
+from experiments.study.definition import Study, loading_once
 from experiments.study.lookup import Planned, load_rows
 from experiments.study.overrides import Overrides
 from experiments.study.results import Results
@@ -195,6 +195,7 @@ def _was_interrupted(studies: Sequence[Study], folder: str, seeds: Sequence[int]
     )
 
 
+@loading_once()
 def _recorded_preset(studies: Sequence[Study], options: Namespace, changes: Changes) -> str | None:
     """Return the largest preset that has runs of the requested seeds, or None if there is something to train first."""
     study = studies[-1] if options.details and not options.results else studies[0]

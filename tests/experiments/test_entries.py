@@ -83,5 +83,5 @@ def test_what_is_entered_follows_the_rule_and_so_does_the_file_of_a_run_of_ones_
 
     log = folder / "experiments" / "referee.cpu.csv"
     log.write_text(log.read_text().replace("0.7", "0.9"))  # better than it was
-    with pytest.raises(ConfigError, match="missing or altered"):
+    with pytest.raises(ConfigError, match="missing or altered"), pytest.warns(UserWarning, match="no longer holds"):
         check(folder)
