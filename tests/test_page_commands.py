@@ -164,7 +164,7 @@ def check_plan(command):
 
 
 def check_smoke_run(command):
-    output = shell(command)
+    output = shell(f"{command} --seeds 0")
     script_and_preset(command, output)
     assert "use --preset paper or mid" in output.splitlines()[1] and table_rows(output) and "Not recorded" not in output
 
@@ -177,7 +177,7 @@ def check_sweep_on_digits(command):
 
 
 def check_run_on_digits(command):
-    assert "MLP on digits" in shell(command).splitlines()[0]
+    assert "MLP on digits" in shell(f"{command} --seeds 0").splitlines()[0]
 
 
 def check_preregistered_runs(command):

@@ -105,7 +105,7 @@ def _line(sweep: Sweep, series: Series, outcome: Outcome) -> dict[str, Cell | st
     if outcome.row.borrowed:
         last = symbol(sweep.names[-1])
         line[last] = Label(str(line[last]), f"{line[last]} (project's runs)")
-    reference = Estimate(None, missing=reference_name(sweep))
+    reference = Estimate(None, missing="" if sweep.names == [CODE] else sweep.reference)
     for worker in WORKERS:
         measure = final_metric(worker)
         effect = series.effect(outcome, measure)
@@ -137,7 +137,7 @@ def effect_table(sweep: Sweep) -> Table:
         f"Final {unit.on} {unit.metric}{' (%)' if unit.scale == 100 else ''} of the mean and the worst worker. "
         "Differences are paired by seed."
     )
-    gains = "A gain is over the base algorithm at the same value." if any("gain, mean" in x for x in lines) else ""
+    gains = "A gain is over the base algorithm with the same settings." if any("gain, mean" in x for x in lines) else ""
     caption = " ".join(filter(None, (subject, gains, describe_sweep(sweep), _divergence_note(sweep))))
     shown = {symbol(name): symbol(name) for name in sweep.names}
     shown |= {f"{worker}, effect": f"{worker} minus {reference}" for worker in WORKERS}
