@@ -72,9 +72,9 @@ class Checkpointer:
 
     def after_epoch(self, epoch: int) -> None:
         """Write a checkpoint if one is due after this epoch, which is counted from 0."""
-        if self.control is None or epoch + 1 == self.trainer.settings.epochs:
-            return
-        if self.control.vote() or (epoch + 1) % self.every == 0:
+        if epoch + 1 == self.trainer.settings.epochs:
+            self.warn_of_unsaved_state()  # the final state is a checkpoint too
+        elif self.control is not None and (self.control.vote() or (epoch + 1) % self.every == 0):
             self.save(epoch + 1)
 
     def save(self, complete_epochs: int, mid_epoch: MidEpoch | None = None) -> None:

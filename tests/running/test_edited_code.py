@@ -143,12 +143,13 @@ def test_the_hash_is_the_same_on_every_python():
 
 @pytest.mark.long
 def test_an_edited_checkout_trains_the_edited_code(tmp_path):
-    for package in ("aldsgd", "baselines", "experiments"):
+    for package in ("aldsgd", "baselines", "experiments", "figures"):
         shutil.copytree(ROOT / package, tmp_path / package)
 
     def losses():
         command = [sys.executable, "-m", "experiments.run", *SHORT, "--epochs", "2"]
-        subprocess.run(command, cwd=tmp_path, check=True, capture_output=True)
+        done = subprocess.run(command, cwd=tmp_path, capture_output=True, text=True)
+        assert done.returncode == 0, done.stderr
         return {each.final["train_loss"] for each in RunStore(tmp_path / "my_results").runs()}
 
     assert len(losses()) == 1
