@@ -8,8 +8,7 @@ from experiments.report.paper import wording
 from experiments.study.results import Measure, Results, Row
 
 SUBJECT = "Test accuracy (%) of workers 0 to 7 after the last epoch, their mean, and the worst worker of each run."
-#: The accuracies that the paper's tables show, each with its gain. Adding "averaged" adds the averaged model, and
-#: ``experiments.study.measures.VALUES`` has the other names.
+#: The accuracies that the paper's tables show, in percent and with its gain. Add "averaged" for the averaged model.
 ACCURACIES = ("mean", "worst")
 
 
@@ -34,6 +33,11 @@ def result_cells(results: Results, row: Row) -> dict[str, Cell | str]:
 
 
 def worker_line(results: Results, row: Row) -> wording.Line:
+    """Return a line of the tables of ``final_accuracy``, ``main_result`` and ``baseline_audit``.
+
+    A further column is one more entry, such as ``"consensus": mean_only(row.interval("consensus"))`` with ``mean_only``
+    from ``experiments.report.cells``. ``experiments.study.measures.VALUES`` has the names of the measures.
+    """
     workers = {str(worker): wording.estimate(row.interval(one_worker(worker))) for worker in range(row.config.workers)}
     return {**wording.row_head(row), **workers, **result_cells(results, row)}
 
