@@ -142,11 +142,11 @@ def plot(table: Table, results: Results) -> Figure:
     height = PANEL_MARGIN + (len(names) + 1) * _height(labels) + _height(titles) + _height(axis_labels)
     figure, grid = style.grid(down, across, down * height, height, across=across, sharey="all")
 
-    first_with_axis: dict[str, Axes] = {}
+    first_with_axis: dict[str, tuple[Axes, Panel]] = {}
     for axes, panel, title, axis_label in zip(grid.flat, panels, titles, axis_labels, strict=False):
-        if (first := first_with_axis.setdefault(panel.axis, axes)) is axes:
-            _scale_axis(axes, columns[0] if conditions else panel)
-        else:
+        first, column = first_with_axis.setdefault(panel.axis, (axes, columns[0] if conditions else panel))
+        _scale_axis(axes, column)  # sharing an axis does not pass its scale on
+        if axes is not first:
             axes.sharex(first)
         _plot_panel(axes, panel, names, looks)
         axes.set(title=title, xlabel=axis_label)

@@ -30,7 +30,7 @@ def hashing_once() -> Iterator[None]:
 
 def _keys_of(config: RunConfig) -> list[str]:
     """Return the keys of ``equivalent_configs``."""
-    known, fields = _KEYS.get(), repr(vars(config))
+    known, fields = _KEYS.get(), repr(config)
     known = {} if known is None else known
     if fields not in known:
         known[fields] = [equivalent.key for equivalent in equivalent_configs(config)]

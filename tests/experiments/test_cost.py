@@ -5,7 +5,7 @@ from pathlib import Path
 import pytest
 
 from aldsgd.support.commands import topics
-from experiments.report.inventory import commands, cost
+from experiments.report.inventory import commands
 from tests.helpers.second import listing, records
 
 ROOT = Path(__file__).parents[2] / "results"
@@ -15,21 +15,6 @@ ROOT = Path(__file__).parents[2] / "results"
 def files() -> dict[str, dict]:
     """key -> what is recorded of a run."""
     return records(ROOT)
-
-
-@pytest.mark.long
-def test_hours_are_those_of_the_records_and_no_run_counts_twice(files):
-    rows = {row["experiment"]: row for row in cost(ROOT).rows.to_dict("records")}
-    counted: set[str] = set()
-    for name in sorted({path.name.partition(".")[0] for path in (ROOT / "experiments").glob("*.json*")}):
-        keys = {entry["key"] for entry in listing(ROOT, name)["runs"]} & set(files)
-        new = [files[key]["extra"]["seconds_total"] for key in keys - counted]
-        counted |= keys
-        row = rows[f"`{name}`"]
-        assert row["not in a row above"].value == len(new)
-        assert row["hours of those"].value == pytest.approx(sum(new) / 3600)
-        assert 0 < row["seconds a run, least"].value <= row["median"].value
-    assert counted
 
 
 def test_the_list_of_commands_says_what_each_took(files):

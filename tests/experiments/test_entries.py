@@ -44,7 +44,8 @@ def check(folder: Path) -> None:
             last = runs.under(condition).select(label=f"{label}, {condition}")
             assert [one.seed for one in last] == [*referee.JUDGING["cpu"]]
             chosen = search.select(label=verdicts.best(runs, label, condition))[0].run.config
-            assert all({**chosen, **one.run.config} == {**chosen, "eval_every": 1, "seed": one.seed} for one in last)
+            for one in last:
+                assert {**chosen, **one.run.config} == {**chosen, "eval_every": 1, "seed": one.seed}
         rule = [config for seed in referee.CHOOSING["cpu"]
                 for _, config, _ in referee.searches({(baseline, condition): None}, "cpu", seed)]  # fmt: skip
         ours, theirs = (runs.under(search_of(label, condition)) for label in (method, baseline))

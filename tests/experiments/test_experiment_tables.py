@@ -73,6 +73,7 @@ def smoke(tmp_path_factory):
     with pytest.MonkeyPatch.context() as patch, warnings.catch_warnings():
         # Some studies are about disconnected schedules and unstable coefficients.
         warnings.filterwarnings("ignore", r"the exchanges of .* do not connect|.* may diverge|.* is more than 1")
+        warnings.filterwarnings("ignore", "--defence trimmed leaves|no model (arrived|was exchanged)")
         patch.setattr(one_run, "environment", surroundings)
         for _, _, config in missing_runs(store, labelled(entries)):
             train_run(store, config, execution)

@@ -48,6 +48,14 @@ def test_each_condition_gets_a_panel():
             assert drawn == pytest.approx(interval_of(table.cell(f"{method}, {condition}", "worst gain")))
 
 
+def test_panels_that_share_an_axis_share_its_scale():
+    study = study_named("who_leads")
+    with style.sheet():
+        figure = general.plot(*general.table_to_plot(study, study.load(RESULTS)))
+    places = [axes.transScale.transform((20, 0))[0] for axes in figure.axes]
+    assert len(places) == 3 and len(set(places)) == 1 and places[0] < 10
+
+
 def test_levels_and_differences_never_share_an_axis():
     table, panels = plotted("published")
     assert list(panels["worst worker"]) == table.row_names[4:8]
