@@ -318,7 +318,7 @@ def test_there_is_no_verdict_before_all_runs_are_complete(tmp_path):
 
 
 def test_before_there_are_runs_the_table_names_the_command(tmp_path):
-    write_experiment(tmp_path, "other", "smoke", [])
+    write_experiment(tmp_path, "other", "smoke", [("D-PSGD", 0, {"method": "dpsgd"})])
     assert "python -m experiments.main_result --preset mid" in paper_tables.table("published", tmp_path).caption
 
 
