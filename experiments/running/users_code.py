@@ -112,7 +112,8 @@ class Version:
     def match_stored(self, stored: Mapping[str, Sequence[Inputs]]) -> None:
         """Choose ``key_hash``, given the inputs of the stored runs with each hash. Runs up to version 0.8 have none."""
         for key_hash, of_runs in sorted(stored.items()):
-            if (any(of_runs) or key_hash == self.bytes_hash) and not any(map(self.changed, of_runs)):
+            has_same_source = any(of_runs) or key_hash in (self.bytes_hash, self.modules_hash)
+            if has_same_source and not any(map(self.changed, of_runs)):
                 self.key_hash = key_hash
                 self.expected = {name: recorded for inputs in of_runs for name, recorded in inputs.items()}
                 return

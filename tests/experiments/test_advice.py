@@ -16,10 +16,10 @@ from experiments.running.configuration import RunConfig
 from tests.helpers.calling import call
 
 
-def test_a_comment_that_is_read_as_the_header_is_reported(tmp_path):
+def test_a_comment_that_may_be_the_header_is_an_error(tmp_path):
     rows = "".join(f"{i / 7:.3f},{i % 3}\n" for i in range(60))
     (tmp_path / "table.csv").write_text(f"# Three groups, made by hand\n{rows}")
-    with pytest.warns(UserWarning, match="read as its header.*--no-header"):
+    with pytest.raises(ValueError, match="--no-header"):
         load(f"table:{tmp_path / 'table.csv'}")
 
 

@@ -213,8 +213,8 @@ def test_every_script_has_help(monkeypatch, capsys, name):
     )
     own |= dict.fromkeys(["experiments/tools/check.py", "experiments/tools/plan.py"], [])
     own |= dict.fromkeys(["experiments/check_assumptions.py", "experiments/tools/recount.py"], [])
-    is_study = "--preset" in out and "--link" in out
-    assert folders == own.get(name, ["my_results" if is_study else "results"])
+    trains = "--preset" in out
+    assert folders == own.get(name, ["my_results" if trains else "results"])
     assert source.split('"""')[1].splitlines()[0] in out
 
 

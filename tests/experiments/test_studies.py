@@ -40,7 +40,7 @@ def configurations(preset: str, seed: int) -> list[Entry]:
     return [(f"lr {lr:g}", base.but(lr=lr)) for lr in (0.1, 0.2)]
 
 
-table = by_label([*ENDS, Column.less("mean, minus at 0.1", lambda row: row.runs.select(lr=0.1), "mean")])
+table = by_label([*ENDS, Column.less("mean, minus at 0.1", lambda line: line.results.select(lr=0.1), "mean")])
 
 if __name__ == "__main__":
     script(__file__, __doc__, configurations, table=table)
