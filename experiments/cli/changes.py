@@ -9,7 +9,7 @@ from aldsgd.support.errors import ConfigError
 from experiments.cli.override_options import read_overrides
 from experiments.cli.sweep_options import Axes, at_default, at_each_point, take_axes
 from experiments.study.definition import NO_OVERRIDES, Study
-from experiments.study.overrides import Overrides, flag_of, shareable
+from experiments.study.overrides import Overrides, flag_of, shareable, symbol
 
 #: The learning rate of the MLP on the digits, as in quickstart.
 DIGITS_LR = 0.1
@@ -73,6 +73,10 @@ class Changes:
         first = self.points[0]
         values = first.values() | {name: tuple(values) for name, values in self.axes.items()}
         return first.flags(**shareable(values) if without_folders else values)
+
+    def point_name(self, overrides: Overrides) -> str:
+        """Return what follows a label in a sweep, such as ", lambda_N = 0.1"."""
+        return "".join(f", {symbol(name)} = {overrides.values().get(name, 'default')}" for name in self.axes)
 
     def typed_flags(self) -> list[str]:
         """Return the names of the options that change the preset's setting."""

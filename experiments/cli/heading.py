@@ -11,13 +11,20 @@ from experiments.running.wrapping import wrapped
 
 
 def print_heading(
-    preset: str, configs: Sequence[RunConfig], commands: Iterable[str], *, changed: Sequence[str] = ()
+    preset: str,
+    configs: Sequence[RunConfig],
+    commands: Iterable[str],
+    *,
+    changed: Sequence[str] = (),
+    is_adapted: bool = False,
 ) -> None:
     """Name the setting. If the README's results for these commands have another one, say how to select it.
 
-    ``changed`` holds the flags with which the user has changed the preset's settings.
+    ``changed`` holds the flags with which the user has changed the preset's settings. ``is_adapted`` says that the
+    data, the model or the epochs are not the preset's.
     """
-    print(wrapped(f"Preset {preset}: {describe_runs(configs)}" if configs else f"Preset {preset}: no runs"))
+    name = f"Adapted from preset {preset}" if is_adapted else f"Preset {preset}"
+    print(wrapped(f"{name}: {describe_runs(configs) if configs else 'no runs'}"))
     by_preset: dict[str, list[str]] = {}
     for script in map(find, dict.fromkeys(commands)):
         if script and script.readme_presets and (preset not in script.readme_presets or changed):

@@ -110,8 +110,14 @@ class Request:
         plans = [plan_command(self.studies, self.preset, self.own_folder, **self.selection(each)) for each in variants]
         if len(plans) == 1:
             return plans[0]
+        shared = set.intersection(*({config.key for *_, config in plan.runs} for (plan,) in plans))
+        runs = [
+            (label if config.key in shared else label + self.changes.point_name(overrides), seed, config)
+            for overrides, (plan,) in zip(variants, plans, strict=True)
+            for label, seed, config in plan.runs
+        ]
         # Seed by seed, so that an interrupted sweep already shows every value.
-        runs = sorted(distinct(run for (plan,) in plans for run in plan.runs), key=lambda run: run[1])
+        runs = sorted(distinct(runs), key=lambda run: run[1])
         return [replace(plans[0][0], runs=runs)]
 
     @cached_property

@@ -82,7 +82,9 @@ def announce(request: Request) -> None:
     changed = request.changes.typed_flags() + (["--workers"] if options.workers else [])
     for preset in request.shown_presets:
         if preset == request.preset:
-            print_heading(preset, [config for *_, config in request.run_lists[0].runs], [study.name], changed=changed)
+            configs, point = [config for *_, config in request.run_lists[0].runs], request.changes.points[0]
+            is_adapted = bool(point.dataset or point.model or point.epochs)
+            print_heading(preset, configs, [study.name], changed=changed, is_adapted=is_adapted)
         elif request.action is Action.SHOW:
             recorded = replace(request, preset=preset).load(request.changes.typed).without_missing_rows()
             print_heading(preset, [row.config for row in recorded.rows], [])
@@ -104,10 +106,8 @@ def print_plan(request: Request) -> None:
         sections = {}
         for overrides in [*changes.points, *(request.defaults[:1] if changes.axes else [])]:
             overrides.warn_if_unusual()  # in training, AL-DSGD itself warns
-            values = overrides.values()
-            point = "".join(f", {name} = {values.get(name, 'default')}" for name in changes.axes)
             blocks = output.sections_of(request.load(overrides))
-            sections |= {f"{heading}{point}": runs for heading, runs in blocks.items()}
+            sections |= {heading + changes.point_name(overrides): runs for heading, runs in blocks.items()}
     title = f"Preset {request.preset}" + (f" with {shlex.join(changes.flags())}" if changes else "")
     extended = [run for run_list in others for run in run_list.runs]
     missing = {config.key for each in request.run_lists for *_, config in request.missing_runs(each)}

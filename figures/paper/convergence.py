@@ -60,7 +60,9 @@ def _plot_comparison(panels: Sequence[Axes], rows: Sequence[Row], left_out: Row 
     plot_curves(accuracy, rows, worst_accuracy, quantity=ACCURACY, worker="worst")
     close_rows = [row for row in rows if row is not left_out]
     plot_curves(enlarged, close_rows, worst_accuracy, after=start, quantity=ACCURACY, worker="worst")
-    accuracy.axvspan(start, config.epochs, color="0.93", linewidth=0, zorder=0)
+    epochs = common_epochs(list(rows[0].runs.values()), worst_accuracy)
+    first_enlarged = next((epoch for epoch in epochs if epoch > start), start)
+    accuracy.axvspan(first_enlarged, config.epochs, color="0.93", linewidth=0, zorder=0)
     enlarged.set_facecolor("0.96")
     for axes, quantity in zip(panels, ("training loss", ACCURACY, ACCURACY), strict=True):
         axes.set_ylabel(f"worst worker's {quantity}")

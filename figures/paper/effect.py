@@ -37,7 +37,8 @@ def _record(axes: Axes, sweep: Sweep, outcome: Outcome, worker: str, minus: Row 
     unit, measure = text.unit_of(sweep), final_metric(worker)
     values, quantity = outcome.row.values(measure), f"{unit.on} {unit.metric}"
     if minus is not None:
-        subtracted, quantity = minus.values(measure), f"{quantity} minus {text.reference_name(sweep)}"
+        name = "base algorithm" if minus is outcome.baseline else text.reference_name(sweep)
+        subtracted, quantity = minus.values(measure), f"{quantity} minus {name}"
         values = {seed: value - subtracted[seed] for seed, value in values.items() if seed in subtracted}
     columns = {"worker": worker, "quantity": quantity, "setting": text.values_text(outcome.values)}
     source_data.record(axes, source_rows(outcome.row, values, scale=unit.scale, **columns))
@@ -54,6 +55,19 @@ def _effects(axes: Axes, sweep: Sweep, series: Series, worker: str) -> list[Inte
             _record(axes, sweep, outcome, worker, minus=series.default.row)
         effects.append(effect)
     return effects
+
+
+def _gains(axes: Axes, sweep: Sweep, series: Series) -> list[Interval | None]:
+    """Return the worst worker's gain over the base algorithm at each outcome, and record them."""
+    gains = [text.gain_over_baseline(outcome, "worst") for outcome in series.outcomes]
+    for outcome, gain in zip(series.outcomes, gains, strict=True):
+        if gain is not None:
+            _record(axes, sweep, outcome, "worst", minus=outcome.baseline)
+    return gains
+
+
+def _has_gains(sweep: Sweep) -> bool:
+    return any(series.default.baseline for series in sweep.series)
 
 
 def _levels(axes: Axes, sweep: Sweep, outcomes: Sequence[Outcome]) -> list[Interval | None]:
@@ -110,7 +124,7 @@ def _plot_curve(
 def _plot_block(
     panels: Sequence[Axes], sweep: Sweep, block: Sequence[Series], looks: Mapping[str, Mapping[str, Any]]
 ) -> None:
-    """Draw the series of one comparison: the worst worker, and both workers minus the default."""
+    """Draw the series of one comparison: the worst worker, and two paired differences."""
     (positions, _), scale = _lay_out_axis(sweep), text.unit_of(sweep).scale
     baselines = {}
     for index, series in enumerate(block):
@@ -118,15 +132,20 @@ def _plot_block(
         look = {"scale": scale, "shift": _DODGE * (index - (len(block) - 1) / 2)}
         look |= looks[text.method_name(series.default.row)]
         _plot_curve(panels[0], x, _levels(panels[0], sweep, series.outcomes), **look)
-        for axes, worker in zip(panels[1:], ("worst", "mean"), strict=True):
-            _plot_curve(axes, x, _effects(axes, sweep, series, worker), **look)
+        if _has_gains(sweep):
+            differences = _gains(panels[1], sweep, series), _effects(panels[2], sweep, series, "worst")
+        else:
+            differences = _effects(panels[1], sweep, series, "worst"), _effects(panels[2], sweep, series, "mean")
+        for axes, intervals in zip(panels[1:], differences, strict=True):
+            _plot_curve(axes, x, intervals, **look)
         if series.default.baseline is not None:
             outcomes = [each._replace(row=each.baseline) for each in series.outcomes if each.baseline]
             baselines[text.method_name(series.default.baseline)] = outcomes
-    for name, outcomes in baselines.items():
+    for index, (name, outcomes) in enumerate(baselines.items()):
         x = [positions[_tick_label(outcome.values)] for outcome in outcomes]
         means = [level and Interval(level.mean, np.nan, level.n) for level in _levels(panels[0], sweep, outcomes)]
-        _plot_curve(panels[0], x, means, scale=scale, shift=0, color=looks[name]["color"], linestyle="--")
+        dashes = 4 * index, (4, 4)  # the dashes of two equal baselines alternate
+        _plot_curve(panels[0], x, means, scale=scale, shift=0, color=looks[name]["color"], linestyle=dashes)
     diverged = {_tick_label(each.values) for series in block for each in series.outcomes if each.diverged_seeds}
     for axes in panels:
         for label in sorted(diverged):
@@ -154,14 +173,16 @@ def _plot_curves(sweep: Sweep, blocks: Mapping[str, Sequence[Series]]) -> Figure
     rows = [series.default.row for series in all_series]
     baselines = [series.default.baseline for series in all_series if series.default.baseline]
     looks = _looks([*rows, *baselines])
+    worst, mean = (f"{worker} worker minus {reference}" for worker in ("worst", "mean"))
+    differences = ("worst worker's gain", worst) if _has_gains(sweep) else (worst, mean)
     figure, panels = style.grid(len(blocks), 3, 0.7 + _PANEL_HEIGHT * len(blocks), _PANEL_HEIGHT)
     for (name, block), own in zip(blocks.items(), panels, strict=True):
         _plot_block(own, sweep, block, looks)
         own[0].set_title(style.verbatim(name))
         own[0].set_ylabel(f"worst worker, {unit.metric}{' (%)' if unit.scale == 100 else ''}")
-        for axes, worker in zip(own[1:], ("worst", "mean"), strict=True):
+        for axes, difference in zip(own[1:], differences, strict=True):
             axes.axhline(0, color=style.INK, linewidth=0.7, zorder=1)
-            axes.set_ylabel(f"{worker} minus {reference}{' (points)' if unit.scale == 100 else ''}")
+            axes.set_ylabel(f"{difference}{' (points)' if unit.scale == 100 else ''}")
         for axes in own:
             _label_axis(axes, sweep)
     entries = {text.method_name(row): looks[text.method_name(row)] for row in rows}
@@ -169,11 +190,11 @@ def _plot_curves(sweep: Sweep, blocks: Mapping[str, Sequence[Series]]) -> Figure
         label = text.method_name(row) + (" (project's runs)" if row.borrowed else "")
         entries.setdefault(label, {"color": looks[text.method_name(row)]["color"], "linestyle": "--"})
     style.key(figure, [Line2D([], [], label=style.verbatim(name), **look) for name, look in entries.items()], 3)
-    dashed = ", with its base algorithm dashed" if baselines else ""
+    dashed = ", with its base algorithm dashed. A gain is over that algorithm" if baselines else ""
     style.caption(
         figure,
-        f"For each comparison, the worst worker's {unit.on} {unit.metric} after the last epoch{dashed}, and the "
-        f"worst and the mean worker minus the {reference}, paired by seed.",
+        f"For each comparison, the worst worker's {unit.on} {unit.metric} after the last epoch{dashed}. Differences "
+        "are paired by seed.",
     )
     return finish_panels(figure)
 

@@ -113,6 +113,8 @@ def test_a_sweep_equals_separate_commands_shares_its_baselines_and_is_trained_on
     assert ended.code == 0, ended.err
     swept, stored = written_table(figures), files(Path("swept/runs"))
     assert len(RunStore("swept").runs()) == 2 * (3 + 2 * 3)  # seeds * (baselines + rows * values)
+    gains = next(iter(figures.values())).axes[1].containers[0][0].get_xydata()[:, 1]
+    assert gains == pytest.approx(swept[:3].sort_values("lambda_N")["gain, worst, mean"].tolist())
     again = run_study(main_result, *SMALL, "--lambda-n", 0, 0.4, "--results", "swept")
     assert "to train" not in again.out and files(Path("swept/runs")) == stored
 

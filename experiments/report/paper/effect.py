@@ -1,7 +1,7 @@
 """The table of a sweep: each affected row at each value, and its difference from the default."""
 
 import math
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Mapping, Sequence
 from typing import Any
 
 from aldsgd.records.keys import file_name_only
@@ -11,7 +11,8 @@ from experiments.report.captions import listed, span
 from experiments.report.cells import Cell, Estimate, Label, Table, Unit
 from experiments.report.paper import wording
 from experiments.report.setting import describe_runs
-from experiments.study.overrides import symbol
+from experiments.running.configuration import RunConfig
+from experiments.study.overrides import shareable, symbol
 from experiments.study.results import Row
 from experiments.study.sweep import CODE, Outcome, Series, Sweep, final_metric
 
@@ -72,6 +73,15 @@ def _borrowed_note(outcomes: Iterable[Outcome]) -> str:
     return f"The project's recorded runs are used for {listed(dict.fromkeys(names))}." if names else ""
 
 
+def _setting(configs: Sequence[RunConfig]) -> str:
+    """Return the sentence on what was trained. The graph and the learning rate are named if all runs share them."""
+    graphs = {wording.level_of(config) for config in configs if config.uses_graph}
+    on_graphs = f" on the {shareable({'graph': graphs.pop()})['graph']} graphs" if len(graphs) == 1 else ""
+    rates = {config.lr for config in configs}
+    rate = f", learning rate {value_text(rates.pop())}" if len(rates) == 1 else ""
+    return f"Setting: {describe_runs(configs)}, {span(config.workers for config in configs)} workers{on_graphs}{rate}."
+
+
 def describe_sweep(sweep: Sweep) -> str:
     """Return the sentences that the captions of the table and the figure share."""
     outcomes = [outcome for series in sweep.series for outcome in series.outcomes]
@@ -81,7 +91,7 @@ def describe_sweep(sweep: Sweep) -> str:
     scale = wording.SCALES[results.preset] if results.preset in ("smoke", "cpu") else ""
     sentences = [
         "" if sweep.names == [CODE] else f"The {sweep.reference} is {values_text(sweep.default.values)}.",
-        f"Setting: {describe_runs(configs)}, {span(config.workers for config in configs)} workers.",
+        _setting(configs),
         results.change_note,
         wording.DIGITS if configs[0].dataset == "digits" else scale,
         f"Means over {span(counts)} seeds, with 95 % intervals." if max(counts) > 1 else "Each value was run once.",
