@@ -1,15 +1,14 @@
 """Curves of any logged column against epochs, bytes or modelled time; drawn by ``compare``."""
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from pathlib import Path
 
 import numpy as np
-from matplotlib import colormaps
 from matplotlib.axes import Axes
-from matplotlib.colors import to_hex
 from matplotlib.ticker import EngFormatter
 
 from aldsgd.records.keys import without_folders
+from aldsgd.support.errors import amount
 from aldsgd.support.statistics import mean_interval
 from experiments.report.comparison import graph_letters, runs_of, setting
 from experiments.report.curves import EVALUATED, UNITS, Quantity, curve
@@ -18,10 +17,11 @@ from experiments.report.selections import distinct
 from experiments.study.results import Row
 from figures import source_data, style
 from figures.common import diverged, tested_on
+from figures.looks import SPARE
 from figures.style import ends
 
-#: More curves than this are coloured in their order, without intervals, and the legend names only some of them.
-MOST_LOOKS = 12
+#: Of more curves than this, only so many have a colour and a name. The others are grey, and none has an interval.
+MOST_LOOKS = len(SPARE)
 #: Values that span more than this factor get a logarithmic axis, unless they are accuracies.
 LOGARITHMIC_FROM = 20
 SOURCE_COLUMNS = {"epochs": "epoch", "bytes": "bytes_sent", "time": "modelled_seconds"}
@@ -37,7 +37,10 @@ def draw_comparison(
 ) -> list[Path]:
     """Draw ``compare.pdf`` and ``compare.png`` into ``out``, and return the files written."""
     rows, runs = distinct(rows), runs_of(rows)
-    quantity, looks, is_crowded = Quantity.of(runs, metric), _looks(rows), len(rows) > MOST_LOOKS
+    quantity, is_crowded = Quantity.of(runs, metric), len(rows) > MOST_LOOKS
+    looks, legend = curve_looks([row.label for row in rows], {row.label: row.record for row in rows})
+    # Short curves are shifted apart, which beside a long one would look like a lead.
+    shifted = len(rows) if all(len(run.network) <= style.FEW for run in runs) else 1
     last_values, means = [], []
     with style.sheet(width):
         fig, (panels,) = style.grid(1, len(quantity.columns), 3.0, 1.8, sharex="all", sharey="all")
@@ -47,12 +50,12 @@ def draw_comparison(
                 _record_source(axes, row, quantity, title, {SOURCE_COLUMNS[axis]: x}, by_seed)
                 mean, half = ends([mean_interval(values) for values in by_seed.T], quantity.unit.scale)
                 if is_crowded:
-                    axes.plot(x, mean, **looks[row.label]._asdict(), linewidth=0.6)
+                    axes.plot(x, mean, **looks[row.label]._asdict(), linewidth=0.6, zorder=2 + (row.label in legend))
                 else:
                     # An interval over two seeds may be far wider than what an accuracy can be.
                     limits = (0, 100) if quantity.unit.scale == 100 else (-np.inf, np.inf)
                     low, high = np.clip([mean - half, mean + half], *limits)
-                    style.curve(axes, place, row.label, x, mean, low, high, len(rows), **looks[row.label]._asdict())
+                    style.curve(axes, place, row.label, x, mean, low, high, shifted, **looks[row.label]._asdict())
                 last_values.append((row.label, mean[-1]))
                 means.append(mean)
             if target is not None:
@@ -73,21 +76,23 @@ def draw_comparison(
             tested_on(runs) if any(map(EVALUATED.fullmatch, quantity.columns.values())) else "",
             diverged(last_values),
             "the dotted line is the target" * (target is not None),
-            f"the {len(rows)} curves are coloured in the order of the table" * is_crowded,
         ]
-        named = [rows[place] for place in np.linspace(0, len(rows) - 1, 6, dtype=int)] if is_crowded else rows
         style.heading(fig, f"{style.verbatim(setting(rows))}: {drawn}")
-        style.legend(fig, [row.label for row in named], note="; ".join(filter(None, notes)), shown=looks.__getitem__)
+        style.legend(fig, list(legend), note="; ".join(filter(None, notes)), shown=legend.__getitem__)
         source_data.letter_panels(fig)
         return style.save(fig, out / "compare")
 
 
-def _looks(rows: Sequence[Row]) -> dict[str, style.Look]:
-    if len(rows) <= MOST_LOOKS:
-        return style.looks([row.label for row in rows], {row.label: row.record for row in rows})
-    plain = style.look("D-PSGD")._replace(marker=".", markersize=2, linestyle="-")
-    colors = colormaps["viridis"](np.linspace(0, 0.9, len(rows)))
-    return {row.label: plain._replace(color=to_hex(color)) for row, color in zip(rows, colors, strict=True)}
+def curve_looks(
+    labels: Sequence[str], configs: Mapping[str, Mapping] | None = None
+) -> tuple[dict[str, style.Look], dict[str, style.Look]]:
+    """Return the look of each curve, and that of each entry of the legend."""
+    named = [labels[i] for i in np.linspace(0, len(labels) - 1, min(len(labels), MOST_LOOKS)).round().astype(int)]
+    looks, grey = style.looks(named, configs), style.Look(style.ASIDE, ".", "-", 2)
+    if len({look.color for look in looks.values()}) < len(looks):  # related methods share a colour
+        looks = {label: looks[label]._replace(color=color) for label, color in zip(named, SPARE, strict=False)}
+    others = {amount(len(labels) - len(named), "other run"): grey} if len(named) < len(labels) else {}
+    return dict.fromkeys(labels, grey) | looks, looks | others
 
 
 def _aligned_curves(row: Row, column: str, axis: str) -> tuple[np.ndarray, np.ndarray]:

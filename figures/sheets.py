@@ -218,6 +218,13 @@ def sheet(width: float = PAGE_WIDTH) -> AbstractContextManager:
     return matplotlib.style.context(["default", settings])
 
 
+def lower_to_style(figure: Figure, least: float) -> None:
+    """Lower a figure to the height in the user's style, unless less than the share ``least`` of it would remain."""
+    width, height = _user_settings().get("figure.figsize", (None, None))
+    if width == figure.get_figwidth() and not narrow() and least <= height / figure.get_figheight() < 1:
+        figure.set_figheight(height)
+
+
 def warn_if_too_high(figure: Figure, name: str) -> None:
     """Warn if the panels of a figure need more height than the user's style gives for its width."""
     width, height = _user_settings().get("figure.figsize", (None, None))

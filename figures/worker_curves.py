@@ -21,6 +21,7 @@ from experiments.report.worker_logs import (
     with_changed_options,
 )
 from figures import source_data, style
+from figures.compare import curve_looks
 from figures.looks import MARKERS, SPARE
 
 #: With more workers than this, all are drawn alike and there is no legend.
@@ -52,17 +53,20 @@ def plot_rows(axes: Axes, log: WorkerLog, rows: pd.DataFrame, *, x: str, quantit
 
 
 def plot_logs(logs: Sequence[WorkerLog]) -> Figure:
-    """Draw one column of three panels per log, or one row for a single log."""
+    """Draw one column of panels per log, or one row for a single log."""
+    count = 2 if logs[0].quantity == "training loss" else 3
     if len(logs) == 1:
-        figure, by_log = style.grid(1, 3, 2.8, 1.7)
+        figure, by_log = style.grid(1, count, 2.8, 1.7)
     else:
-        figure, panels = style.grid(3, len(logs), 6.0, 1.8, across=len(logs), sharey="row")
+        figure, panels = style.grid(count, len(logs), 2.0 * count, 1.8, across=len(logs), sharey="row")
         by_log = panels.T
     workers = 1 + max(int(log.rows["worker"].max()) for log in logs)
-    for (loss, curve, final), log in zip(by_log, logs, strict=True):
+    for column, log in zip(by_log, logs, strict=True):
+        loss, curve, final = column[[0, -2, -1]]
         losses, curves = log.rows.assign(value=log.rows["train_loss"]), log.rows[log.rows["epoch"] <= log.curve_end]
-        loss.sharex(curve)
-        plot_rows(loss, log, losses, x="epoch", quantity="training loss", workers=workers)
+        if loss is not curve:
+            loss.sharex(curve)
+            plot_rows(loss, log, losses, x="epoch", quantity="training loss", workers=workers)
         plot_rows(curve, log, curves, x="epoch", quantity=log.quantity, workers=workers)
         plot_rows(final, log, log.final, x="worker", quantity=log.quantity, workers=workers)
         loss.set_title(style.verbatim(shown_text(log.label)))
@@ -74,7 +78,8 @@ def plot_logs(logs: Sequence[WorkerLog]) -> Figure:
         style.key(figure, handles, columns=8)
     source_data.letter_panels(figure)
     averaged = " Values are means over the seeds." if any(log.rows["seed"].nunique() > 1 for log in logs) else ""
-    subject = f"Each worker's training loss and {logs[0].quantity} against epochs, and its result at the last epoch."
+    shown = "training loss and " * (count == 3) + logs[0].quantity
+    subject = f"Each worker's {shown} against epochs, and its result at the last epoch."
     style.caption(figure, f"{subject}{averaged} {describe_logs(logs)}")
     return figure
 
@@ -92,6 +97,30 @@ def draw_logs(logs: Sequence[WorkerLog], stem: Path, width: float = style.PAGE_W
         for number, page in enumerate(pages, start=1):
             written += style.save(plot_logs(page), stem if number == 1 else Path(f"{stem}_{number}"))
     return written
+
+
+def draw_overlay(logs: Sequence[WorkerLog], stem: Path, width: float = style.PAGE_WIDTH) -> list[Path]:
+    """Draw the worst and the mean worker of all logs on the same axes, and return the files written."""
+    looks, legend = curve_looks([log.label for log in logs])
+    with style.sheet(width):
+        figure, (panels,) = style.grid(1, 2, 3.0, 1.8, sharex="all", sharey="all")
+        for axes, worker in zip(panels, ("worst", "mean"), strict=True):
+            for log in logs:
+                rows = log.until(min(log.last_epoch, log.curve_end)).rows
+                table = rows.pivot(index=["seed", "epoch"], columns="worker", values="value")
+                reduction = "mean" if worker == "mean" else "min" if log.unit.higher_is_better else "max"
+                values = table.agg(reduction, axis=1, skipna=False).rename("value").reset_index()
+                mean = values.groupby("epoch")["value"].agg(lambda seeds: seeds.mean(skipna=False))
+                look = looks[log.label]._asdict() | {"zorder": 2 + (log.label in legend)}
+                axes.plot(mean.index, mean, markevery=max(1, len(mean) // 6), **look)
+                described = values.dropna(subset="value").assign(quantity=log.quantity, method=log.label, worker=worker)
+                source_data.record(axes, described.to_dict("records"))
+            axes.set(title=f"{worker} worker", ylabel=style.verbatim(logs[0].quantity))
+            style.epoch_axis(axes)
+        style.legend(figure, list(legend), shown=legend.__getitem__)
+        source_data.letter_panels(figure)
+        style.caption(figure, f"The {logs[0].quantity} against epochs, as means over any seeds. {describe_logs(logs)}")
+        return style.save(figure, stem)
 
 
 def logs_outside_experiments(folder: Path, shown: Collection[str] = ()) -> list[WorkerLog]:

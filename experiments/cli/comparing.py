@@ -1,6 +1,7 @@
 """What the arguments of ``compare`` stand for, and which table and figure they get."""
 
 import sys
+import warnings
 from argparse import Namespace
 from collections.abc import Sequence
 from dataclasses import replace
@@ -23,7 +24,7 @@ from experiments.study.catalogue import BUNDLED, default_folder, load_study
 from experiments.study.results import Row
 from figures.compare import draw_comparison
 from figures.options import OWN_FIGURES
-from figures.worker_curves import draw_logs
+from figures.worker_curves import draw_logs, draw_overlay
 
 Source = Row | WorkerLog
 #: Follows the label of the project's runs where they stand beside others.
@@ -105,15 +106,26 @@ def _as_logs(sources: Sequence[Source], options: Namespace) -> list[WorkerLog]:
     return with_distinct_names(logs if options.until is None else [log.until(options.until) for log in logs])
 
 
+def _at_common_epoch(logs: Sequence[WorkerLog]) -> list[WorkerLog]:
+    common = set.intersection(*({*log.until(log.last_epoch).rows["epoch"]} for log in logs))
+    if not common:
+        warnings.warn("these runs were never evaluated at the same epoch, so each is shown at its last", stacklevel=2)
+    return [log.until(max(common, default=log.last_epoch)) for log in logs]
+
+
 def show(sources: Sequence[Source], options: Namespace) -> None:
     """Print the table and draw the figure. Only complete runs have the seeds that paired differences need."""
     formatted = LAYOUTS[options.format or layout(options.wide)]
     summary = Summary(options.last, options.best, options.target)
     rows, paths = [source for source in sources if isinstance(source, Row)], []
     if len(rows) < len(sources):
-        logs = _as_logs(sources, options)
+        logs = whole = _as_logs(sources, options)
+        if options.until is None and options.target is None:
+            logs = _at_common_epoch(whole)
         print(formatted(final_table(logs, summary)), flush=True)
         paths += draw_logs(logs, (options.out or OWN_FIGURES) / "compare", options.width)
+        if len(logs) > 1:
+            paths += draw_overlay(whole, (options.out or OWN_FIGURES) / "overlay", options.width)
     else:
         print(formatted(compared(rows, options.at, options.metric, options.until, summary)), flush=True)
         if options.out:

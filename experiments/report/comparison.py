@@ -9,6 +9,7 @@ from typing import NamedTuple
 import numpy as np
 
 from aldsgd.records.keys import without_folders
+from aldsgd.records.labels import varying_fields
 from aldsgd.records.runs import Run
 from aldsgd.records.same_data import check_same_data
 from aldsgd.support.errors import ConfigError
@@ -63,7 +64,8 @@ def compared(
         rows: The runs of each configuration.
         axis: The budget that is made equal: "epochs", "bytes" or "time".
         metric: A metric of the task or a column of the log; by default the first metric.
-        until: The size of the budget; by default the largest that every run has reached.
+        until: The size of the budget; by default the largest that every run has reached. Runs that differ only in
+            their epochs are each taken at their end, since an extended run equals its original until then.
         summary: How a curve is reduced to a number; by default to its value at the budget.
     """
     rows, runs, summary = distinct(rows), runs_of(rows), summary or Summary()
@@ -119,12 +121,14 @@ def _values(
 ) -> tuple[dict[str, Column], str]:
     """Return the columns that show a quantity at an equal budget, and the first sentences of their caption."""
     budget = _budget(runs, axis, until)
+    at_own_ends = until is None and axis == "epochs" and varying_fields(run.config for run in runs) == {"epochs"}
 
     def measure(column: str, run: Run) -> float:
+        end = spent(run, axis)[-1] if at_own_ends else budget
         if summary.is_endpoint:
-            return value_at(run, column, axis, budget)
+            return value_at(run, column, axis, end)
         costs, values = curve(run, column, axis)
-        return summary.of(values[costs <= budget], quantity.unit)
+        return summary.of(values[costs <= end], quantity.unit)
 
     columns = {
         title: Column(MODELS.get(title, quantity.name) + summary.mark, partial(measure, column), quantity.unit)
@@ -133,7 +137,9 @@ def _values(
     unit = " in percent, differences in percentage points," if quantity.unit.scale == 100 else ""
     chosen = "the furthest point that every run has reached" if until is None else "as asked"
     place = f"{budget:{',.0f' if axis == 'bytes' else 'g'}} {UNITS[axis]}, {chosen}"
-    if summary.is_endpoint:
+    if at_own_ends:
+        place = f"{'at' if summary.is_endpoint else 'up to'} each run's last epoch. {summary.description}".strip()
+    elif summary.is_endpoint:
         place = f"at {place} (interpolated between evaluations where necessary)."
     else:
         place = f"up to {place}. {summary.description}"

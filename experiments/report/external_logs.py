@@ -105,7 +105,8 @@ def _read_run(place: str, files: Files, column: str) -> WorkerLog:
     """Return the log of a run. Raises ConfigError if it has no values, or impossible ones."""
     values, losses = (_read_metric(files, name) for name in (column, "train_loss"))
     if not values:
-        others = sorted(files.keys() - {"", METRICS.get(column, (column,))[0]})
+        ours = {in_logs: name for name, (in_logs, _) in METRICS.items()}
+        others = sorted({ours.get(name, name) for name in files} - {"", column})
         wanted = METRICS.get(column, (column, column))
         lacking = f"its JSON files have no list {wanted[1]}" if "" in files else f"no r*-{wanted[0]}.log has a value"
         raise ConfigError(lacking + f"; --metric takes one of {', '.join(others)}" * bool(others))

@@ -10,6 +10,7 @@ from os.path import expanduser
 from pathlib import Path
 from typing import Any
 
+from aldsgd.records.keys import key
 from aldsgd.records.labels import (
     by_configuration,
     describe_field,
@@ -91,13 +92,15 @@ class Query:
         ]
 
     def row_in(self, folder: Path) -> Row:
-        """Return the runs that fit. Raises ConfigError if there are none, or if they have several configurations."""
+        """Return the runs that fit. Raises ConfigError unless they have one configuration, apart from its code."""
         rows = rows_of(self.runs_in(folder))
         if not rows:
             advice = "name a key, fields such as method=dpsgd, a method as tables call it, such as D-PSGD, or a folder"
             raise ConfigError(f"no complete run in {folder} fits {self.wanted!r}; {instead(folder, advice)}")
+        if len(rows) > 1 and all(map(_is_version, varying_fields(row.record for row in rows))):
+            rows = [max(distinct(rows), key=_recorded_at)]
         if len(rows) > 1:
-            names = sorted(varying_fields(row.record for row in rows[:2]))
+            names = sorted(varying_fields(row.record for row in rows), key=lambda name: (_is_version(name), name))
             example = ",".join(f"{name}={json.dumps(rows[0].record.get(name))}" for name in names[:3])
             raise ConfigError(
                 f"{self.wanted!r} fits runs that differ in {', '.join(names[:6])}; add fields, such as {example}"
@@ -139,33 +142,55 @@ def relabelled(row: Row, label: str) -> Row:
     return replace(row, trial=ListedTrial(label, row.comparison, row.record))
 
 
+def _is_version(field: str) -> bool:
+    return field == "edits" or field.endswith("_source")
+
+
+def _recorded_at(row: Row) -> int:
+    return max(run.file.stat().st_mtime_ns for run in row.runs.values())
+
+
 def distinct(rows: Sequence[Row]) -> list[Row]:
-    """Return the rows with labels that all differ."""
+    """Return the rows with labels that all differ. Those that name versions of the same code say which is newest."""
     labels = distinct_labels([row.label for row in rows], [row.record for row in rows])
+    versions: dict[str, dict[int, int]] = {}
+    for i, row in enumerate(rows):
+        if any(_is_version(name) and describe_field(row.record, name) in labels[i] for name in row.record):
+            settings = key({name: value for name, value in row.record.items() if not _is_version(name)} | {"seed": 0})
+            versions.setdefault(settings, {})[i] = _recorded_at(row)
+    for times in versions.values():
+        if min(times.values()) < (newest := max(times.values())):
+            for i, time in times.items():
+                labels[i] = re.sub(r", (older|newest)$", "", labels[i]) + (", newest" if time == newest else ", older")
     return [relabelled(row, label) for row, label in zip(rows, numbered(labels), strict=True)]
 
 
 def baseline_first(rows: Iterable[Row]) -> list[Row]:
-    """Sort rows: D-PSGD, its variants, and the other methods. Within a method, smaller settings come first."""
+    """Sort rows: D-PSGD, its variants, and the other methods. Within a method, smaller settings and older code lead."""
 
     def place(row: Row) -> tuple:
         numbers = [(name, value) for name, value in sorted(row.record.items()) if isinstance(value, int | float)]
         is_other = row.variant.partition(",")[0] != REFERENCE
-        return is_other, row.variant != REFERENCE, row.variant, "edits" in row.record, numbers
+        age = _recorded_at(row) if any(map(_is_version, row.record)) else 0
+        return is_other, row.variant != REFERENCE, row.variant, "edits" in row.record, numbers, age
 
     return sorted(rows, key=place)
 
 
 def latest(folder: Path) -> list[Row]:
-    """Return the configurations that are comparable with the newest run, or else all on its dataset."""
-    runs = sorted(RunStore(folder).runs(), key=lambda run: run.file.stat().st_mtime_ns)
-    if not runs:
+    """Return the runs with the newest one's settings, or else its own runs of another length, rate or model code."""
+    rows = sorted(rows_of(RunStore(folder).runs()), key=_recorded_at)
+    if not rows:
         train = f"train more first, such as {call('run', '--method', 'dpsgd', results=folder)}"
         raise ConfigError(f"{folder} has no complete run: {instead(folder, train)}")
-    newest, rows = runs[-1].config, rows_of(runs)
-    similar = [row for row in rows if is_comparable(row.record, newest)]
+    newest, edits = rows[-1].record, {row.record.get("method"): row.record.get("edits") for row in rows}
+    current = [row for row in rows if row.record.get("edits") in (None, edits[row.record.get("method")])]
+    similar = [row for row in current if is_comparable(row.record, newest)]
     if len(similar) == 1:
-        similar = [row for row in rows if row.record.get("dataset") == newest.get("dataset")]
+        changes = [varying_fields(map(_condition, (row.record, newest))) for row in current]
+        own = [(row, names) for row, names in zip(current, changes, strict=True) if row.variant == rows[-1].variant]
+        varied = next((names for _, names in reversed(own) if names in ({"epochs"}, {"lr"}, {"model_source"})), set())
+        similar = [row for row, names in own if names <= varied]
     if left_out := len(rows) - len(similar):
         warnings.warn(
             f"left out: {amount(left_out, 'configuration')} with other settings; name the folder to compare all",
@@ -175,8 +200,8 @@ def latest(folder: Path) -> list[Row]:
 
 
 def is_comparable(one: Record, other: Record) -> bool:
-    """Return whether two configurations differ only in their methods, learning rates and seeds."""
-    return agree(_condition(one) | {"lr": None}, _condition(other) | {"lr": None})
+    """Return whether two configurations differ only in their methods and seeds."""
+    return agree(_condition(one), _condition(other))
 
 
 def other_differences(rows: Sequence[Row]) -> list[str]:

@@ -4,8 +4,9 @@
     python -m experiments.tools.compare method=dpsgd,dataset=digits method=aldsgd,dataset=digits,graphs=1
     python -m experiments.tools.compare --metric consensus_distance --at bytes --out my_figures
 
-Without arguments, this compares the last run of ``experiments.run`` with similar runs. Otherwise
-each argument selects runs, and the first selection is the baseline. A selection is one of:
+Without arguments, this compares the newest run with the methods that have its settings, or else
+with its own runs of another length or learning rate. Otherwise each argument selects runs, and the
+first selection is the baseline. A selection is one of:
 - a run's file, or the key at the end of its name, which also selects the run's other seeds;
 - values of configuration fields, such as method=dpsgd,dataset=digits;
 - a method's label in the tables, such as "AL-DSGD, three graphs", optionally followed by fields;
@@ -38,7 +39,11 @@ def main(session: Session) -> None:
         default="epochs",
         help="budget at which runs are compared, and x-axis of the figure (default: epochs)",
     )
-    p.add_argument("--until", type=float, help="size of that budget (default: the largest that every run reached)")
+    p.add_argument(
+        "--until",
+        type=float,
+        help="size of that budget (default: the largest that every run reached; each run's end if only epochs differ)",
+    )
     p.add_argument(
         "--metric",
         help="a metric of the task, or any column of the log, such as train_loss, test_loss or consensus_distance "

@@ -13,7 +13,7 @@ if not __package__:  # started by its path instead of with python -m
 
 from experiments.report.paper.convergence import common_epochs, curve_note, worst_accuracy, worst_loss
 from experiments.study.results import Results, Row
-from figures import style
+from figures import sheets, style
 from figures.paper.common import (
     ACCURACY,
     PaperFigure,
@@ -93,6 +93,7 @@ def plot(results: Results) -> Figure:
         places = "(a)", "(b)", "(c)"
     else:
         figure, panels = style.grid(3, len(groups), 5.8, 1.9, across=len(groups), sharey="row")
+        sheets.lower_to_style(figure, least=0.55)
         by_group = panels.T
         titles = zip(panels[0], (column_title(results, rows[0]) for rows in groups), strict=True)
         places = "(top)", "(middle)", "(bottom), with one column per comparison"

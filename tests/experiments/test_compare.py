@@ -1,6 +1,7 @@
 """Recorded runs side by side: what a selection names, values between tests, paired differences by hand."""
 
 import cProfile
+import os
 from io import StringIO
 from pathlib import Path
 from types import SimpleNamespace
@@ -20,7 +21,7 @@ from experiments.report.selections import latest, parse_fields, select
 from experiments.running.run_options import configuration, run_parser
 from experiments.tools import compare
 from figures import style
-from figures.compare import draw_comparison
+from figures.compare import curve_looks, draw_comparison
 from tests.helpers.calling import call
 
 BASE = {"dataset": "digits", "workers": 4, "graph": "ring", "graphs": 1, "epochs": 3, "lr": 0.1}
@@ -277,13 +278,57 @@ def test_without_a_name_the_newest_run_is_compared_with_what_is_like_it(tmp_path
     names = [selection.label for selection in latest(Path("my_results"))]
     assert names == ["no exchange, lr 0.1", "no exchange, lr 0.5"]
     write("my_results", "dpsgd", range(2))
-    names = [selection.label for selection in latest(Path("my_results"))]
-    assert names == ["D-PSGD", "no exchange, lr 0.1", "no exchange, lr 0.5"]  # each method may have a rate of its own
+    with pytest.warns(UserWarning, match="left out: 1 configuration"):
+        rows = latest(Path("my_results"))
+    assert [(row.label, row.record["lr"]) for row in rows] == [("D-PSGD", 0.1), ("no exchange", 0.1)]
     for method in ("single", "dpsgd"):
         write("my_results", method, range(2), batch=4)
     ended = call(compare)
     assert ended.code == 0 and "minus D-PSGD" in ended.out and "lr 0.5" not in ended.out
     assert "left out: 3 configurations" in ended.err
+
+
+def write_in_order(root, *configurations):
+    for time, changes in enumerate(configurations, start=1):
+        before = set(root.glob("runs/*"))
+        write(root, seeds=range(2), **changes)
+        for path in set(root.glob("runs/*")) - before:
+            os.utime(path, (time, time))
+
+
+@pytest.mark.filterwarnings("ignore:left out")
+def test_an_extended_run_is_taken_at_its_end_beside_its_original_alone(tmp_path):
+    longer = {"method": "single", "epochs": 5, "tested": range(1, 6)}
+    write_in_order(tmp_path, longer | {"method": "dpsgd", "lr": 0.4}, {"method": "single", "epochs": 3}, longer)
+    three, five = (
+        100 * frame(tmp_path, method="single", epochs=5).query(f"epoch == {epoch}")["mean_accuracy"].mean()
+        for epoch in (3, 5)
+    )
+    for options, expected in (((), five), (("--last", 1), five), (("--until", 3), three)):
+        table = table_of("--results", tmp_path, *options)
+        assert table["runs"].tolist() == ["no exchange, epochs 3", "no exchange, epochs 5"]
+        assert table["mean, mean"][1] == pytest.approx(expected, abs=0.01)
+
+
+def test_an_edit_that_a_later_run_does_not_have_is_left_out(tmp_path):
+    edited = {"method": "single", "edits": ["aldsgd/al_dsgd.py:0123456789abcdef"]}
+    write_in_order(tmp_path, edited, {"method": "single"}, {"method": "dpsgd"})
+    with pytest.warns(UserWarning, match="left out: 1 configuration"):
+        assert [row.label for row in latest(tmp_path)] == ["D-PSGD", "no exchange"]
+
+
+@pytest.mark.parametrize("versions", ["abc", "cab"])
+def test_of_several_versions_of_a_method_the_newest_is_selected_and_marked(tmp_path, versions):
+    write_in_order(tmp_path, *({"method": "absent:Mine", "method_source": letter * 16} for letter in versions))
+    assert select(tmp_path, "method=absent:Mine").record["method_source"] == versions[-1] * 16
+    ends = [name.split("version ")[1] for name in table_of("--results", tmp_path)["runs"]]
+    assert ends == [f"{letter * 6}, {age}" for letter, age in zip(versions, ("older", "older", "newest"), strict=True)]
+
+
+def test_every_curve_has_a_colour_of_its_own_or_is_counted_in_the_legend():
+    looks, legend = curve_looks([f"run {number}" for number in range(32)])
+    assert len({look.color for look in legend.values()}) == len(legend) == 9
+    assert all(look == legend.get(label, legend["24 other runs"]) for label, look in looks.items())
 
 
 def test_a_row_says_what_else_differs(tmp_path):
@@ -345,14 +390,12 @@ def test_versions_of_code_are_told_apart_without_importing_it(tmp_path, monkeypa
     monkeypatch.chdir(tmp_path)
     monkeypatch.syspath_prepend(tmp_path)
     (tmp_path / "sent.py").write_text("open('imported', 'w').close()")
-    write("my_results", "dpsgd_cwa", range(2))
-    write("my_results", "dpsgd", range(2), edits=["aldsgd/method/step.py:abcdef0123"])
-    write("my_results", "dpsgd", range(2))
-    for version in ("0123456789abcdef", "fedcba9876543210"):
-        write("my_results", "sent:Theirs", range(2), method_source=version)
+    edited = {"method": "dpsgd", "edits": ["aldsgd/method/step.py:abcdef0123"]}
+    versions = [{"method": "sent:Theirs", "method_source": text} for text in ("0123456789abcdef", "fedcba9876543210")]
+    write_in_order(Path("my_results"), {"method": "dpsgd_cwa"}, {"method": "dpsgd"}, edited, *versions)
     labels = [row.label for row in latest(Path("my_results"))]
     assert labels[:3] == ["D-PSGD", "D-PSGD, edited step.py (abcdef)", "D-PSGD, combine while adapting"]
-    assert set(labels[3:]) == {"Theirs, method version 012345", "Theirs, method version fedcba"}
+    assert labels[3:] == ["Theirs, method version 012345, older", "Theirs, method version fedcba, newest"]
     assert call(compare, "my_results").code == 0 and not Path("imported").exists()
 
 

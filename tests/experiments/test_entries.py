@@ -50,7 +50,8 @@ def check(folder: Path) -> None:
                 for _, config, _ in referee.searches({(baseline, condition): None}, "cpu", seed)]  # fmt: skip
         ours, theirs = (runs.under(search_of(label, condition)) for label in (method, baseline))
         assert {one.run.key for one in theirs} == {config.key for config in rule}
-        assert all(is_comparable(one.run.config, theirs[0].run.config) for one in ours), "another condition"
+        at_any_rate = theirs[0].run.config | {"lr": None}
+        assert all(is_comparable(one.run.config | {"lr": None}, at_any_rate) for one in ours), "another condition"
 
 
 @pytest.mark.long

@@ -100,16 +100,35 @@ def test_external_logs_stand_beside_the_main_result_or_the_named_runs(monkeypatc
     write_external()
     with monkeypatch.context() as patch:
         patch.setattr("experiments.cli.comparing.draw_logs", lambda *_: [])
+        patch.setattr("experiments.cli.comparing.draw_overlay", lambda *_: [])
         rows = table_of("theirs")
     assert rows.index[:3].tolist() == [
         "theirs (external)",
         "authors' D-PSGD (baseline) (project's runs)",
-        "AL-DSGD (project's runs)",
+        "AL-DSGD on authors' D-PSGD (project's runs)",
     ]
     assert rows.iloc[0].tolist() == [3, 83.5, 80, *range(80, 88)]
     write_run("mine", RUN, ACCURACIES)
     assert table_of("$a^{$@theirs", "mine", "--until", 2)["worst"].to_dict() == {"$a^{$ (external)": 50, "D-PSGD": 12.5}
     assert "external" in Path("my_figures/compare.caption.txt").read_text(encoding="utf-8")
+
+
+@pytest.mark.long
+def test_logs_are_compared_at_a_common_epoch_and_overlaid_in_full():
+    write_external()
+    write_run("mine", RUN, ACCURACIES)
+    assert table_of("theirs", "mine")["epoch"].tolist() == [2, 2]  # ours is evaluated every second epoch
+    drawn = pd.read_csv("my_figures/overlay.source.csv").set_index(["method", "worker", "epoch"])["value"]
+    assert [drawn["theirs (external)", worker, 3] for worker in ("worst", "mean")] == [80, 83.5]
+    assert drawn["D-PSGD", "worst", 8] == pytest.approx(50)
+    table_of("theirs", "mine", "--metric", "train_loss")
+    assert pd.read_csv("my_figures/compare.source.csv")["panel"].nunique() == 4
+
+
+def test_a_missing_metric_is_answered_with_the_names_that_the_option_takes():
+    write_external()
+    with pytest.warns(UserWarning, match="one of tacc, test_accuracy, train_loss$"):
+        assert not external_logs(Path("theirs"), "test_loss")
 
 
 @pytest.mark.parametrize("missing", [0, 3])

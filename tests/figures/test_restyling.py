@@ -11,7 +11,7 @@ from matplotlib.text import Text
 
 from aldsgd import ConfigError
 from baselines.discovery import SPARE
-from experiments import communication
+from experiments import communication, convergence
 from figures import sheets, style
 from figures.all import draw
 from figures.common import script
@@ -62,6 +62,13 @@ def test_the_slide_in_the_docs_is_what_its_command_draws(tmp_path):
     shown = matplotlib.image.imread(ROOT / "docs/slide.png")
     assert drawn.shape == shown.shape and (abs(drawn - shown) > 0.5).any(axis=2).mean() < 2e-3
     assert drawn.shape[1] / drawn.shape[0] >= 16 / 9
+
+
+@pytest.mark.long
+def test_the_convergence_figure_fits_a_slide(tmp_path):
+    options = "--preset", "cpu", "--show", "--style", ROOT / "figures/slides.mplstyle", "--out", tmp_path
+    assert run_study(convergence, *options).code == 0
+    assert matplotlib.image.imread(tmp_path / "paper_convergence_cpu.png").shape[0] == 7.5 * 80
 
 
 @pytest.mark.parametrize("encoding", ["utf-8", "utf-8-sig", "utf-16"])
