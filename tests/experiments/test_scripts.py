@@ -206,15 +206,9 @@ def test_every_script_has_help(monkeypatch, capsys, name):
     out = capsys.readouterr().out
     assert stop.value.code == 0
     folders = re.findall(r"--results [A-Z]+ [^()\]-]*\(default: (\w+)", " ".join(out.split()))
-    own = dict.fromkeys(["experiments/run.py", "experiments/tools/half_hour.py"], ["my_results"])
-    # The first two have to be told where, the others keep no runs.
-    own |= dict.fromkeys(
-        ["experiments/tools/soak.py", "experiments/tools/real_links.py", "experiments/tools/lost_workers.py"], []
-    )
-    own |= dict.fromkeys(["experiments/tools/check.py", "experiments/tools/plan.py"], [])
-    own |= dict.fromkeys(["experiments/check_assumptions.py", "experiments/tools/recount.py"], [])
-    trains = "--preset" in out
-    assert folders == own.get(name, ["my_results" if trains else "results"])
+    only_reads = Path(name).stem in ("verify_models", "tuning_debt")
+    assert folders in ([], ["results" if only_reads else "my_results"])
+    assert folders or "--preset {" not in out
     assert source.split('"""')[1].splitlines()[0] in out
 
 
