@@ -85,7 +85,7 @@ class Version:
 
     def _is_input(self, read: Read) -> bool:
         is_code = Path(read.path) in self.modules or read.path.endswith(".py") and not source.is_users_file(read.path)
-        is_ours = any(map(Path(read.path).is_relative_to, (installation.PACKAGE, os.path.abspath(cache_dir()))))
+        is_ours = any(map(Path(read.path).is_relative_to, (installation.PACKAGE, Path(os.path.abspath(cache_dir())))))
         return not (is_code or is_ours or opened_files.is_output(read.path))
 
     def _name_of(self, read: Read) -> str:

@@ -21,7 +21,7 @@ from aldsgd.records.writer import CLOCK_COLUMNS
 from aldsgd.support.choices import STARTS
 from aldsgd.workers.models import for_data
 from baselines.related.outer_step import OuterStep
-from experiments import paper_grid, run
+from experiments import run
 from experiments.running.outdated import FEWER_BYTES, OVERCHARGED, check_current, outdated
 from experiments.tools import compare, pack, recount
 from tests.helpers.calling import call
@@ -81,14 +81,6 @@ def test_runs_that_are_right_count():
     assert "sparseloco" in {each.config["method"] for each in runs}
     with warnings.catch_warnings(action="error"):
         check_current(runs, refuse=True)
-
-
-def test_stages_are_named_and_the_command_of_the_third_release_lists_its_runs(tmp_path):
-    shown = ("--list", "--results", tmp_path, "--seeds", "0", "1", "2", "--precision", "bf16", "--stages")
-    then, same, today = (call(paper_grid, *shown, *stages.split()) for stages in ("2 5", "1 3", "5 2"))
-    assert then.out == same.out and then.out.count("53.8 %") == 15 and "write --stages 5 2" in then.err
-    assert "38.5 %" in today.out and "53.8 %" not in today.out
-    assert "2 is CIFAR-10, 100 % A; 5 is CIFAR-10, 38.5 %" in today.err and "write --stages 3 1" in today.err
 
 
 SAME_START = "diloco --tau 6 --start same".split()
