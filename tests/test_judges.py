@@ -163,6 +163,7 @@ def test_unknown_judges_are_refused():
         Step(judge="second")
 
 
+@pytest.mark.filterwarnings("ignore:.*is more than")
 def test_a_wrapper_judges_as_what_it_wraps():
     """A second draw inside local steps and below a merge: the trainer draws it, and the last step still goes by it."""
     inner = ALDSGD(DPSGD(GRAPH), judge="second", c1=0.9, c2=0.4)

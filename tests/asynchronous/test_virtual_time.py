@@ -293,6 +293,7 @@ def test_the_same_seed_gives_the_same_events_also_after_a_crash(tmp_path, change
     assert torch.equal(again.state.x, unhit.state.x) and again.stepper.account() == unhit.stepper.account()
 
 
+@pytest.mark.filterwarnings("ignore:.*a worker leaves for good")
 def test_faults_are_what_the_record_says():
     run = trainer(**FAULTY)
     rows = run.run().rows

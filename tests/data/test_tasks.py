@@ -305,6 +305,7 @@ def test_more_scores_than_classes_are_allowed():
     assert 0 <= train(Single(2), wide, data, epochs=1).final["worst_accuracy"] <= 1
 
 
+@pytest.mark.filterwarnings("ignore:.*took samples more than once in")
 def test_floats_that_look_like_classes_need_a_loss():
     """As labels are once a column had gaps."""
     inputs, labels = torch.randn(12, 2), torch.arange(12.0) % 3

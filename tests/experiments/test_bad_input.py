@@ -317,6 +317,7 @@ def test_a_run_that_another_process_has_just_completed_is_not_trained_again(tmp_
     assert files(tmp_path) == states[0] and len(store.runs()) == 1
 
 
+@pytest.mark.filterwarnings("ignore:.*is damaged or gone")
 @pytest.mark.parametrize("place", ["", "runs", "checkpoints", "csv", "json", "part"])
 def test_something_in_the_place_of_what_is_to_be_written(tmp_path, place):
     results, options = tmp_path / "results", (*SHORT, "--epochs", "2", "--lr", "0.1", "--checkpoint-every", "1")

@@ -304,6 +304,7 @@ def test_preset_long_is_printed_without_data_and_trained_only_when_asked(tmp_pat
     assert "long: 9 runs" in said
 
 
+@pytest.mark.filterwarnings("ignore:.*is damaged or gone")
 def test_there_is_no_verdict_before_all_runs_are_complete(tmp_path):
     for name, changes in {
         "few": {"seeds": 4},

@@ -565,6 +565,7 @@ def later(separator=";", **cells):
     return "".join(separator.join(row) + "\n" for row in ([*rows[0]], *(row.values() for row in rows)))
 
 
+@pytest.mark.filterwarnings("ignore:.*of the rows of")
 @pytest.mark.parametrize(
     ("content", "asked", "said"),
     [

@@ -51,7 +51,7 @@ included, because we could not find its complete update rule.
 
 #: Heading -> the names under it. A name without a module is imported from ``aldsgd``.
 SECTIONS = {
-    "Training": "train extend Settings Result Trainer load_model workers.saved_models.Saved ConfigError",
+    "Training": "train extend Settings Result Trainer read_results load_model workers.saved_models.Saved ConfigError",
     "Data": "load Data",
     "Graphs": "Topology Rotation graphs.ring graphs.line graphs.star graphs.complete graphs.exponential graphs.torus "
     "graphs.erdos_renyi graphs.geometric graphs.paper_graph graphs.paper_set graphs.matcha_graph graphs.dynamic_set "

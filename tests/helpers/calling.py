@@ -62,7 +62,7 @@ def call(module, *arguments) -> Ended:
         patch.object(one_run, "environment", surroundings),
         contextlib.redirect_stdout(out),
         contextlib.redirect_stderr(err),
-        warnings.catch_warnings(),
+        warnings.catch_warnings(action="default", category=UserWarning),  # a command prints them
     ):
         try:
             command(module.main)

@@ -293,6 +293,7 @@ def test_records_of_runs_without_faults_are_as_they_were():
     assert from_record(record).record() == record and not {"fault_from", "trim", "radius"} & set(record)
 
 
+@pytest.mark.filterwarnings("ignore:.*the run diverged")
 def test_a_record_says_the_fault_the_honest_and_who_led(tmp_path):
     config = BASE.but(fault="nan", faulty=(1,), lies=True)
     with pytest.warns(

@@ -247,6 +247,7 @@ def test_a_method_keeps_what_stays_right_beside_other_workers(counted):
             assert before["y"].any() and not now.y.any()
 
 
+@pytest.mark.filterwarnings("ignore:.*you should call them in the")
 def test_a_slow_worker_leaves_out_local_steps_but_no_exchange(counted):
     for method, expected in (
         (lambda n: LocalSGD(n, 8), 7),

@@ -274,6 +274,7 @@ TestStore.settings = settings(
 )
 
 
+@pytest.mark.filterwarnings("ignore:.*no longer holds the numbers that")
 def test_a_clock_that_jumps_changes_nothing(tmp_path, monkeypatch):
     now = time.time_ns
     for number, jump in enumerate((0, 10**17, -(10**17), 0)):

@@ -59,6 +59,7 @@ def test_trainers_that_share_a_method_keep_their_seeds():
     assert torch.equal(first.run().workers.parameters, trained(MATCHA(ring(4), seed=1), seed=1))
 
 
+@pytest.mark.filterwarnings("ignore:.*no model was exchanged")
 @pytest.mark.parametrize(
     "wrap",
     [

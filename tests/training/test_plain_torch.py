@@ -319,6 +319,7 @@ def test_a_method_may_change_its_tensors_or_give_others():
     assert_same(model, expected)
 
 
+@pytest.mark.filterwarnings("ignore:.*no model was exchanged")
 def test_a_method_that_remembers_without_a_word_is_told_of():
     class Heavy(Algorithm):
         n, memory = 2, 0
@@ -530,6 +531,7 @@ def test_a_seed_fixes_all_that_a_model_draws(draw):
     assert before == (random.getstate(), np.random.get_state()[2])
 
 
+@pytest.mark.filterwarnings("ignore:.*changes its own while it trains")
 def test_a_method_that_follows_from_more_than_t_is_told_of():
     class Pairwise(Algorithm):
         def __init__(self, n, own=None):

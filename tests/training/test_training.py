@@ -241,6 +241,7 @@ def test_workers_that_never_meet_are_said_unless_they_are_to_train_alone():
         assert [text.partition(",")[0] for text in undone(trainer, trainer.run())] == said
 
 
+@pytest.mark.filterwarnings("ignore:.*sent values that are not finite")
 def test_a_diverged_run_is_recorded_as_such():
     with pytest.warns(UserWarning, match="the run diverged: a loss was 10000 or more, or no number, at step"):
         result = train(ALDSGD(DPSGD(ring(4))), digits_mlp, small_digits(), epochs=2, lr=1e12)

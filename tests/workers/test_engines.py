@@ -115,6 +115,7 @@ def test_what_vmap_can_run_can_be_compiled():
     assert engine_class("stacked").obstacle(model) and engine_class("compiled").obstacle(model) is None
 
 
+@pytest.mark.filterwarnings("ignore:.*is deprecated in favor of")
 def test_each_engine_runs_several_models_of_the_zoo():
     for engine in ENGINES:
         ran = [name for name, (build, _) in zoo.MODELS.items() if engine_class(engine).obstacle(build()) is None]
@@ -379,6 +380,7 @@ def test_models_that_cannot_be_trained_are_refused_before_the_first_step(build, 
     assert "\n" not in str(caught.value) and not steps
 
 
+@pytest.mark.filterwarnings("ignore:.*a target size")
 @pytest.mark.parametrize(
     ("loss", "words"),
     [

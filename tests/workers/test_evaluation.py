@@ -252,6 +252,7 @@ def test_statistics_of_a_layer_used_twice_are_the_mean_of_both_uses(monkeypatch)
     assert not workers.modules[0].norm._forward_pre_hooks and workers.modules[0].norm.momentum == 0.1
 
 
+@pytest.mark.filterwarnings("ignore:.*took samples more than once in")
 @pytest.mark.parametrize("policy", ["augmented", "reestimated"])
 @pytest.mark.parametrize("images", [1, 2, 257])
 def test_any_number_of_training_images_is_enough(policy, images):

@@ -315,6 +315,7 @@ def test_weights_of_classes_and_other_constants_are_floats_of_32_bits():
             train(Single(1), lambda: nn.Linear(4, 2), DATA, loss=loss, epochs=1)
 
 
+@pytest.mark.filterwarnings("ignore:.*and rmse compare the raw outputs")
 def test_a_loss_may_change_its_targets_in_place():
     def loss(outputs, targets):
         return F.mse_loss(outputs, targets.sub_(2).div_(3))
@@ -384,6 +385,7 @@ def test_a_momentum_waits_for_the_next_gradient():
         torch.testing.assert_close(own, expected, rtol=0, atol=1e-6)
 
 
+@pytest.mark.filterwarnings("ignore:.*another thread is training")
 def test_runs_in_several_threads_are_those_of_their_seeds():
     def trained(seed):
         model = lambda: nn.Sequential(nn.Linear(4, 8), nn.Dropout(0.5), nn.Linear(8, 2))  # noqa: E731

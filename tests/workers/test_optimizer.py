@@ -383,6 +383,7 @@ def test_the_state_goes_on_where_it_was_kept(settings, apart):
     assert torch.equal(models, x)
 
 
+@pytest.mark.filterwarnings("ignore:.*tuple sequence for multidimensional indexing is")
 @pytest.mark.parametrize(
     "bad, message",
     [

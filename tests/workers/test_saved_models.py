@@ -195,6 +195,7 @@ def test_saved_models_can_be_read_by_others(tmp_path):
     assert (tmp_path / "a.safetensors").stat().st_mode == (tmp_path / "plain").stat().st_mode
 
 
+@pytest.mark.filterwarnings("ignore:.*a tensor with")
 def test_builders_compose():
     state = {name: torch.full_like(value, 0.5) for name, value in cnn().state_dict().items()}
     path = ROOT / ".cache" / "test_saving.safetensors"
