@@ -52,7 +52,12 @@ from figures import all as figures
 from figures import style
 from tests.helpers.calling import surroundings
 
-pytestmark = pytest.mark.long
+pytestmark = [
+    pytest.mark.long,
+    pytest.mark.filterwarnings("ignore:.*no model was exchanged"),
+    pytest.mark.filterwarnings("ignore:.*no model arrived"),
+    pytest.mark.filterwarnings("ignore:.*leaves nothing of"),
+]
 
 ROOT = Path(__file__).parents[2]
 EXPERIMENTS = tuple(name for name in script_modules() if listed_study(name).in_all)

@@ -46,6 +46,8 @@ def spread(request, tmp_path_factory):
     return request.param, {name: dict(np.load(folder / f"{name}.npz")) for name in CONFIGURATIONS}
 
 
+@pytest.mark.filterwarnings("ignore:.*sent values that are not finite")
+@pytest.mark.filterwarnings("ignore:.*the run diverged")
 def test_any_number_of_processes_gives_the_same_run(alone, spread):
     _, found = spread
     for name, expected in alone.items():

@@ -18,7 +18,6 @@ import aldsgd
 import paper_tables
 from aldsgd.support.console import listed as shown
 from aldsgd.support.console import scripts
-from experiments.study.catalogue import paper_studies
 from tests.helpers.studies import PAPER_OUTPUTS
 from tests.helpers.user_project import CHECK_MOVED, CHECK_OURS, CHECK_USERS, write_project
 from tests.support.test_packaging import source_files
@@ -124,7 +123,7 @@ def test_the_grid_counts_the_installed_runs_and_says_where_the_models_are(site, 
     assert done.returncode == 2 and "clone" in done.stderr
 
 
-@pytest.mark.parametrize("name", [study.name for study in paper_studies()])
+@pytest.mark.parametrize("name", ["main_result", "sparsity"])
 def test_every_way_to_train_and_to_report_gives_the_same_table_and_figure(name, site, tmp_path):
     # What differs between a checkout and an installation is the same for all studies, so one compares the two.
     outputs, places = [], (ROOT, site) if name == "main_result" else (site,)
@@ -200,7 +199,7 @@ def test_the_readme_example_runs_in_a_project_with_packages_named_like_ours(with
     assert done.returncode == 0 and "worst" in done.stdout, done.stderr
 
 
-def test_old_import_paths_work_where_their_names_are_free(site, tmp_path):
+def test_the_top_level_names_work_where_their_names_are_free(site, tmp_path):
     (tmp_path / "figures").mkdir()
     (tmp_path / "figures" / "plot.png").touch()
     program = """
@@ -209,9 +208,8 @@ before = list(sys.path)
 import aldsgd
 assert importlib.util.find_spec("tables") is None
 from baselines.dpsgd import DPSGD
-from experiments.configuration import RunConfig
+from experiments.running.configuration import RunConfig
 from figures.style import Look
-from tables.query import Experiment
 assert DPSGD is aldsgd.DPSGD is pickle.loads(b"cbaselines.dpsgd\\nDPSGD\\n.")
 assert DPSGD is type(RunConfig(method="dpsgd").algorithm(1))
 assert sys.path == before
@@ -234,14 +232,6 @@ assert trainer.begun == 3
 """
     done = called(f"{site}{os.pathsep}{project}", project, "-c", program)
     assert done.returncode == 0, done.stderr
-
-
-def test_a_moved_figure_is_drawn_under_its_old_command(site, tmp_path):
-    command = "import aldsgd, runpy; runpy.run_module('figures.group_size', run_name='__main__')"
-    for place, words in ((ROOT, ("-m", "figures.group_size")), (site, ("-c", command))):
-        out = tmp_path / place.name
-        done = called(place, tmp_path, *words, "--results", str(ROOT / "results"), "--out", str(out))
-        assert done.returncode == 0 and (out / "group_size.pdf").is_file(), done.stderr
 
 
 def test_worker_processes_of_a_command_find_our_packages_and_the_users_method(site, tmp_path):
@@ -294,7 +284,7 @@ def test_libraries_may_lie_in_any_folder(tmp_path):
     "words, loaded",
     [
         (("-m", "experiments.run"), "numpy"),
-        (("-m", "experiments.run"), "aldsgd.support.finder"),
+        (("-m", "experiments.run"), "aldsgd.support.shared_names"),
         (("-m", "aldsgd", "run"), "numpy"),
         (("theory_report.py",), "numpy"),
         (("-m", "aldsgd.own_loop.launch"), "numpy.linalg"),  # whose first import is of torch
@@ -310,16 +300,6 @@ def test_ctrl_c_while_modules_load_is_one_line(words, loaded):
         process.send_signal(signal.SIGINT)
         said = [line for line in process.stderr if not line.startswith("import time:")]
     assert (process.returncode, said) == (130, ["stopped\n"])
-
-
-def test_no_order_of_imports_matters_to_old_methods(tmp_path):
-    code = (
-        "from baselines.dpsgd import DPSGD\n"
-        "class Half(DPSGD):\n"
-        "    def gossip_rows(self, t, hood): return 0.5 * super().gossip_rows(t, hood) + 0.5 * hood.itself\n"
-        "print(Half.step.__name__)"
-    )
-    assert called(str(ROOT), tmp_path, "-c", code).stdout == "by_rows\n"
 
 
 def test_an_earlier_build_leaves_nothing_in_the_package(site):

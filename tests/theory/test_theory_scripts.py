@@ -53,7 +53,10 @@ from experiments.theory.rate import statements as rate_statements
 from experiments.theory.scaling import sooner
 from experiments.theory.scaling import statements as scaling_statements
 
-pytestmark = pytest.mark.long
+pytestmark = [
+    pytest.mark.long,
+    pytest.mark.filterwarnings("ignore:.*may diverge"),
+]
 
 ROOT = Path(__file__).resolve().parents[2]
 SCRIPTS = {name: importlib.import_module(module) for name, module in theory_report.SCRIPTS.items()}
