@@ -88,9 +88,7 @@ _USER_SETTINGS: ContextVar[Mapping[str, Any] | None] = ContextVar("user_settings
 def _parse_style(path: Path) -> dict[str, Any]:
     if not os.path.isfile(path):
         raise ConfigError(f"--style {path} is neither a file nor a built-in style, such as seaborn-v0_8-talk")
-    content = content_of(path, _MOST_BYTES + 1)
-    if len(content) > _MOST_BYTES:
-        raise ConfigError(f"--style {path} is larger than 1 MB, so it is no matplotlib style file")
+    content = content_of(path, _MOST_BYTES)
     logger, problems = logging.getLogger("matplotlib"), BufferingHandler(_MOST_BYTES)
     with tempfile.TemporaryDirectory() as folder:
         copy = Path(folder, "style")  # matplotlib reads only UTF-8, and only logs what it cannot read

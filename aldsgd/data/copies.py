@@ -2,14 +2,13 @@
 
 import os
 import re
-import zipfile
 from collections import deque
 from collections.abc import Callable, Iterator
 from contextlib import suppress
 from dataclasses import dataclass, replace
 from functools import partial
 from itertools import islice
-from pathlib import Path, PurePosixPath
+from pathlib import Path
 
 from aldsgd.data import formats
 from aldsgd.data.formats import Samples
@@ -82,7 +81,7 @@ def _usual_copies(name: str, source: Source, root: Path, unreadable: list[Path])
         if name in formats.BATCHES:
             yield Copy(torchvision, partial(formats.read_batch_folder, name, source, torchvision, ""), usual=True)
         else:
-            yield Copy(torchvision, partial(from_torchvision, source, root, False), usual=True)
+            yield Copy(torchvision, partial(from_torchvision, source, root), usual=True)
     folder = root / name
     if os.path.isdir(folder / "train") or os.path.isdir(folder / "test"):
         if not _table_files(folder, *_entries(folder, unreadable))[0]:
@@ -94,8 +93,7 @@ def _usual_copies(name: str, source: Source, root: Path, unreadable: list[Path])
 def _copies_in(name: str, source: Source, folder: Path, folders: list[str], files: list[str]) -> Iterator[Copy]:
     """Yield the copies that lie directly in a folder. ``named`` says whether their file names identify the set."""
     for suffix in ("", ".bin"):
-        present = set(formats.batch_files(name, suffix)) & set(files)
-        if present:
+        if set(formats.batch_files(name, suffix)) & set(files):
             # CIFAR-100's files are called train and test, which says nothing.
             yield Copy(folder, partial(formats.read_batch_folder, name, source, folder, suffix), name == "cifar10")
     if source.shape[0] == 1 and any(re.fullmatch(r"(train|t10k)-images.idx3-ubyte(\.gz)?", file) for file in files):
@@ -112,7 +110,9 @@ def _copies_in(name: str, source: Source, folder: Path, folders: list[str], file
         parts = splits["train"], splits.get("test", splits.get("validation", "test"))
         yield Copy(folder, partial(_read_image_folders, name, source, folder, parts), named=False)
     for file in files:
-        if file.lower().endswith(ARCHIVES) and (named_set(file) == name or _zip_has(folder / file, name, source)):
+        if (
+            file.lower().endswith(ARCHIVES) and named_set(file) == name or file.lower().endswith(".zip")
+        ):  # Kaggle's is archive.zip
             yield Copy(folder / file, partial(formats.read_archive, name, source, folder / file), named=False)
 
 
@@ -157,17 +157,6 @@ def _table_files(folder: Path, folders: list[str], files: list[str]) -> list[lis
 def _has_class_folders(folder: Path) -> bool:
     children = _entries(folder, [])[0][:3]
     return any(file.lower().endswith(IMAGES) for child in children for file in _entries(folder / child, [])[1])
-
-
-def _zip_has(path: Path, name: str, source: Source) -> bool:
-    """Check whether a zip archive with any name, such as Kaggle's archive.zip, has files of a data set."""
-    if path.suffix.lower() == ".zip":
-        with suppress(*formats.ARCHIVE_ERRORS):
-            if path.stat().st_size <= formats.MAX_FILE_BYTES:
-                with zipfile.ZipFile(path) as zipped:
-                    members = {PurePosixPath(info.filename).name for info in zipped.infolist() if not info.is_dir()}
-                return bool(members & formats.sample_files(name, source))
-    return False
 
 
 def _walk(root: Path, unreadable: list[Path]) -> Iterator[tuple[Path, list[str], list[str]]]:

@@ -6,23 +6,21 @@ Every reader returns the samples in the order of the files. Nothing is unpacked 
 import hashlib
 import io
 import json
-import lzma
 import math
 import os
 import pickle
 import tarfile
 import zipfile
-import zlib
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
-from functools import partial
 from pathlib import Path, PurePosixPath
 from typing import Any
 
 import numpy as np
 
 from aldsgd.data.torchvision_sets import Source
-from aldsgd.files.idx import IDX_FILES, idx_array
+from aldsgd.files.encodings import reading
+from aldsgd.files.idx import IDX_NAMES, parse_idx
 from aldsgd.files.images import state_of
 from aldsgd.files.pixels import Sent, decoded
 from aldsgd.support.cache import cache_dir, replace_file
@@ -40,7 +38,6 @@ META = {"cifar10": ("batches.meta", "label_names"), "cifar100": ("meta", "fine_l
 #: No file of these data sets is larger; the largest has 155 MB.
 MAX_FILE_BYTES = 400_000_000
 ADVICE = "replace it, or download the data set with --download"
-ARCHIVE_ERRORS = (OSError, EOFError, RuntimeError, tarfile.TarError, zipfile.BadZipFile, zlib.error, lzma.LZMAError)
 
 
 class ArrayUnpickler(pickle.Unpickler):
@@ -69,12 +66,10 @@ def batch_files(name: str, suffix: str = "") -> list[str]:
 
 def read_file(path: Path) -> bytes:
     """Read one file of a data set. Raises ConfigError."""
-    try:
+    with reading(path, ADVICE):
         if path.stat().st_size > MAX_FILE_BYTES:
             raise ConfigError(f"{path} is larger than any file of this data set: {ADVICE}")
         return path.read_bytes()
-    except OSError as error:
-        raise ConfigError(f"{path} cannot be read ({error.strerror}): {ADVICE}") from None
 
 
 def read_batch_folder(name: str, source: Source, folder: Path, suffix: str) -> Samples:
@@ -133,29 +128,17 @@ def _parse_binary(content: bytes, source: Source) -> tuple[np.ndarray, np.ndarra
     return records[:, label_bytes:].reshape(-1, *source.shape), records[:, label_bytes - 1].astype(np.int64)
 
 
-def sample_files(name: str, source: Source) -> set[str]:
-    """Return the names of all files in an archive that can hold samples of a data set."""
-    if name in BATCHES:
-        return {*batch_files(name), *batch_files(name, ".bin")}
-    return {file + suffix for file in IDX_FILES for suffix in ("", ".gz")} if source.shape[0] == 1 else set()
-
-
 def read_archive(name: str, source: Source, path: Path) -> Samples:
     """Read a tar or zip archive of CIFAR's Python or binary version, or of MNIST's files."""
-    wanted = sample_files(name, source) | ({META[name][0]} if name in META else set())
-    try:
+    wanted = {*batch_files(name), *batch_files(name, ".bin"), META[name][0]} if name in META else IDX_NAMES
+    with reading(path, ADVICE):
         files = _members(path, wanted)
-    except ARCHIVE_ERRORS as error:
-        raise ConfigError(f"the archive {path} cannot be read ({one_line(error)}): {ADVICE}") from None
     for suffix in ("", ".bin"):
         if files.keys() & set(batch_files(name, suffix)):
             return _read_batches(name, source, path, files, suffix)
-    contents = [files.get(file, files.get(f"{file}.gz")) for file in IDX_FILES]
-    arrays = [idx_array(content) for content in contents if content is not None]
-    whole = [array for array in arrays if array is not None]
-    if len(whole) < len(IDX_FILES):
+    if not files.keys() & IDX_NAMES:
         raise ConfigError(f"the archive {path} does not contain the original files of {name}: unpack it")
-    return [whole[0][:, None], whole[1].astype(np.int64), whole[2][:, None], whole[3].astype(np.int64)], None
+    return parse_idx(files, path, ADVICE), None
 
 
 def _members(path: Path, wanted: set[str]) -> dict[str, bytes]:
@@ -197,31 +180,20 @@ def read_tables(name: str, source: Source, folder: Path, splits: Sequence[Sequen
     tables = [[_read_table(path, source) for path in paths] for paths in splits]
     source.check_sizes(folder, *(sum(len(labels) for _, labels, _ in split) for split in tables))
     arrays = []
-    for paths, split in zip(splits, tables, strict=True):
-        images = [_decode(path, files, source) for path, (files, _, _) in zip(paths, split, strict=True)]
-        arrays += [np.concatenate(images), np.concatenate([labels for _, labels, _ in split])]
+    for split in tables:
+        images = decoded([Sent(file, folder) for files, _, _ in split for file in files], source.shape)
+        arrays += [images, np.concatenate([labels for _, labels, _ in split])]
     class_names = tables[0][0][2]
     with suppress(OSError):  # without a cache, the next run decodes them again
-        replace_file(cached, partial(_save_decoded, arrays=arrays, class_names=class_names))
+        replace_file(cached, lambda path: np.savez(path, *arrays, class_names=np.array(class_names, dtype=str)))
     return arrays, class_names or None
-
-
-def _save_decoded(path: Path, arrays: list[np.ndarray], class_names: tuple[str, ...]) -> None:
-    np.savez(path, *arrays, class_names=np.array(class_names, dtype=str))
-
-
-def _decode(path: Path, files: list[bytes], source: Source) -> np.ndarray:
-    try:
-        return decoded([Sent(content) for content in files], source.shape)
-    except ConfigError as error:
-        raise ConfigError(f"{path}: {error}") from None
 
 
 def _read_table(path: Path, source: Source) -> tuple[list[bytes], np.ndarray, tuple[str, ...]]:
     """Return the encoded images, the labels and the class names (empty if unknown) of one Parquet or Arrow file."""
     arrow = package("pyarrow", "reading Parquet files")
     content = arrow.BufferReader(read_file(path))
-    try:
+    with reading(path, ADVICE):
         if path.suffix == ".arrow":
             table = arrow.ipc.open_stream(content).read_all()
         else:
@@ -234,8 +206,6 @@ def _read_table(path: Path, source: Source) -> tuple[list[bytes], np.ndarray, tu
         if not all(isinstance(file, bytes) for file in files):
             raise ValueError(f"its column {image_column} does not contain image files")
         labels = np.array(table[label_column].to_pylist(), dtype=np.int64)
-    except (arrow.ArrowException, OSError, ValueError, TypeError, KeyError) as error:
-        raise ConfigError(f"{path} cannot be read ({one_line(error)}): {ADVICE}") from None
     with suppress(LookupError, TypeError, ValueError):
         names = json.loads(table.schema.metadata[b"huggingface"])["info"]["features"][label_column]["names"]
         if len(names) == source.classes:

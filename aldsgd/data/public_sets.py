@@ -11,7 +11,7 @@ from aldsgd.data import formats, hub
 from aldsgd.data.copies import Copy, find_copies
 from aldsgd.data.formats import ADVICE, Samples
 from aldsgd.data.sample_order import SPLITS, Split, in_standard_order, reference_of, standard_labels
-from aldsgd.data.torchvision_sets import Source, fetching, from_torchvision
+from aldsgd.data.torchvision_sets import Source, fetch, fetching
 from aldsgd.support.errors import ConfigError
 
 
@@ -60,11 +60,11 @@ def obtain(name: str, source: Source, root: Path, download: bool) -> CheckedCopy
                 hub_error = error
                 warnings.warn(f"the download from {error}; trying torchvision's source instead", stacklevel=2)
     try:
-        samples = from_torchvision(source, root, download=True)
+        fetch(source, root)
     except ConfigError as error:
         raise ConfigError(f"{error}; before that, the download from {hub_error}") if hub_error else error from None
     hub.discard_partial(name, root)
-    return check(name, source, root / source.torchvision_folder, samples)
+    return find(name, source, root)
 
 
 def _verify_download(name: str, source: Source, folder: Path) -> None:
@@ -130,15 +130,11 @@ def check(name: str, source: Source, path: Path, samples: Samples) -> CheckedCop
     source.check_sizes(path, len(arrays[0]), len(arrays[2]))
     for split, images, labels in zip(SPLITS, arrays[::2], arrays[1::2], strict=True):
         present, counts = np.unique(labels, return_counts=True)
-        if len(present) != source.classes or images.shape[1:] != source.shape or labels.shape != images.shape[:1]:
+        fits = images.shape[1:] == source.shape and labels.shape == images.shape[:1]
+        if not fits or present.tolist() != [*range(source.classes)]:
             raise ConfigError(
-                f"the {split} set in {path} has {len(present)} classes of images {images.shape[1:]}, but {name} has "
-                f"{source.classes} classes of {source.shape}: {ADVICE}"
-            )
-        if present[0] != 0 or present[-1] != source.classes - 1:
-            raise ConfigError(
-                f"the {split} set in {path} has labels {present[0]} to {present[-1]} instead of 0 to "
-                f"{source.classes - 1}: {ADVICE}"
+                f"the {split} set in {path} has {len(present)} classes of images {images.shape[1:]} with labels "
+                f"{present[0]} to {present[-1]}, but {name} has {source.classes} classes of {source.shape}: {ADVICE}"
             )
         if reference and counts.min() != counts.max():  # the data sets with a reference are all balanced
             raise ConfigError(

@@ -63,20 +63,6 @@ class Reference:
     permutations: list[np.ndarray]
 
 
-def write_reference(path: Path, splits: Sequence[Split], class_names: Sequence[str]) -> None:
-    """Write the file that makes the present order of ``splits`` the standard order of a data set."""
-    train, test = (np.argsort(split.content_order()).astype(np.min_scalar_type(len(split.labels))) for split in splits)
-    checksums = [split.class_checksums(len(class_names)) for split in splits]
-    np.savez_compressed(
-        path,
-        class_names=np.array(class_names),
-        images_checksums=np.array([split.images_checksum() for split in splits]),
-        class_checksums=np.array(checksums),
-        train=train,
-        test=test,
-    )
-
-
 def reference_of(name: str) -> Reference | None:
     """Return the reference of a data set, or None if the package has none."""
     path = ORDERS / f"{name}.npz"

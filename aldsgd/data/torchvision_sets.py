@@ -4,7 +4,6 @@ import os
 from collections.abc import Iterator
 from contextlib import contextmanager, nullcontext
 from dataclasses import dataclass
-from functools import partial
 from pathlib import Path
 
 import numpy as np
@@ -71,40 +70,30 @@ def _lock_file(name: str, root: Path) -> Path:
     return path
 
 
-def from_torchvision(source: Source, root: Path, download: bool) -> tuple[list[np.ndarray], tuple[str, ...] | None]:
-    """Train images, train labels, test images, test labels from torchvision's own layout, and the names of classes."""
+def fetch(source: Source, root: Path) -> None:
+    """Download a data set with torchvision, which checks the files. Raises ConfigError."""
     from torchvision import datasets
-    from torchvision.datasets.utils import check_integrity
+
+    with fetching(source.torchvision_class, root):
+        if source.torchvision_class == "SVHN":
+            for split in ("train", "test"):
+                datasets.SVHN(root / source.torchvision_folder, split, download=True)
+        else:
+            getattr(datasets, source.torchvision_class)(root, download=True)
+
+
+def from_torchvision(source: Source, root: Path) -> tuple[list[np.ndarray], tuple[str, ...] | None]:
+    """Return the four arrays and the class names of SVHN, MNIST or Fashion-MNIST in torchvision's layout."""
+    from torchvision import datasets
 
     from aldsgd.files.idx import from_idx
 
-    dataset = getattr(datasets, source.torchvision_class)
-    folder, svhn = root / source.torchvision_folder, source.torchvision_class == "SVHN"
-    if svhn:  # whose two files go by name, into the very folder that it is given
-        parts = [partial(dataset, folder, split=name) for name in ("train", "test")]
-    else:
-        parts = [partial(dataset, root, train=train) for train in (True, False)]
-    if download:
-        with fetching(source.torchvision_class, root):
-            for make in parts if svhn else parts[:1]:  # the files of other sets come all at once
-                make(download=True)
-    again = "remove it and fetch it again with --download"
-    if svhn:
-        files = [dataset.split_list[name][1:] for name in ("train", "test")]
-    elif hasattr(dataset, "train_list"):
-        files = [*dataset.train_list, *dataset.test_list, (dataset.meta["filename"], dataset.meta["md5"])]
-    else:
-        return from_idx(folder, again), tuple(name.partition(" - ")[0] for name in dataset.classes)
-    for file, md5 in files:
-        if not check_integrity(str(folder / file), md5):
-            raise ConfigError(f"{folder / file} is missing or damaged (MD5 sum is not {md5}): {again}")
-    arrays = []
-    for make in parts:
-        try:
-            part = make()
-        except Exception as error:
-            raise ConfigError(f"torchvision cannot read {folder} ({one_line(error)}): {again}") from error
-        pixels, labels = (part.data, part.labels) if svhn else (part.data.transpose(0, 3, 1, 2), part.targets)
-        arrays += [np.ascontiguousarray(pixels), np.asarray(labels, dtype=np.int64)]
-    names = getattr(part, "classes", None)
-    return arrays, names and tuple(names)
+    folder, again = root / source.torchvision_folder, "remove it and fetch it again with --download"
+    if source.torchvision_class != "SVHN":
+        names = getattr(datasets, source.torchvision_class).classes
+        return from_idx(folder, again), tuple(name.partition(" - ")[0] for name in names)
+    try:
+        parts = [datasets.SVHN(folder, split) for split in ("train", "test")]
+    except (RuntimeError, OSError):
+        raise ConfigError(f"a file in {folder} is missing or damaged: {again}") from None
+    return [array for part in parts for array in (part.data, part.labels)], None

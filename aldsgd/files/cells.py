@@ -22,6 +22,13 @@ GAPS = frozenset(
 )
 #: The same in a column of text, where "None" and "NA" may be a kind and a country.
 BLANKS = frozenset(("", "?", "nan", "NaN", "null", "NULL", "<NA>", "NaT", "#N/A", "\\N"))
+#: Beginnings of a last or first row that is none of the table, in lower case.
+TOTALS = frozenset(
+    "total|totals|grand total|total general|totale|totaal|sum|summe|suma|gesamt|insgesamt|итого|合计|合計|average|mean"
+    "|gesamtergebnis|total général|totale complessivo|eindtotaal"
+    "|avg|mittelwert|durchschnitt|moyenne|promedio|median|minimum|maximum|std dev|std. dev|stdev|stddev"
+    "|standard deviation|standardabweichung|variance|points possible".split("|")
+)  # fmt: skip
 CURRENCY = (
     r"(?:US\$|R\$|A\$|C\$|[$€£¥₹₽₩₺₪₫฿₦₴]|Rs\.?|kr\.?|zł|Kč|Fr\.|USD|EUR|GBP|CHF|JPY|CNY|INR|AUD|CAD|SEK|NOK|DKK|PLN|CZK|HUF"
     r"|BRL|MXN|ZAR|TRY|KRW|RUB)"

@@ -15,7 +15,7 @@ PACKED: dict[bytes, Callable] = {b"\x1f\x8b": gzip.open, b"BZh": bz2.open, b"\xf
 
 
 @contextmanager
-def reading(path: Path) -> Iterator[None]:
+def reading(path: Path, advice: str = "name a whole file, such as a CSV") -> Iterator[None]:
     """Inside, what a file raises that is damaged, or needs a package, becomes a ConfigError that names it."""
     try:
         yield
@@ -25,12 +25,14 @@ def reading(path: Path) -> Iterator[None]:
         raise ConfigError(f"{path} needs another package ({one_line(error)}): install it, or save as CSV") from None
     except Exception as error:  # each format has errors of its own
         reason = getattr(error, "strerror", None) or one_line(error)
-        raise ConfigError(f"{plain(str(path))} cannot be read ({reason}): name a whole file, such as a CSV") from None
+        raise ConfigError(
+            f"{plain(str(getattr(error, 'filename', None) or path))} cannot be read ({reason}): {advice}"
+        ) from None
 
 
-def content_of(path: Path, most: int = -1) -> bytes:
-    """The bytes of a file, or at ``most`` so many, unpacked by what it begins with. Raises ConfigError."""
-    path = user_path(path)
+def content_of(path: Path, most_bytes: int | None = None) -> bytes:
+    """Return the bytes of a file, which may be compressed. Raises ConfigError if there are more than ``most_bytes``."""
+    path, stream = user_path(path), None
     with reading(path):
         if path.exists() and not path.is_file():  # a pipe or a device might never end
             raise OSError("it is not a file")
@@ -43,9 +45,13 @@ def content_of(path: Path, most: int = -1) -> bytes:
                 if not {"[Content_Types].xml", "mimetype"} & set(names):  # no workbook
                     if len(names) != 1:
                         raise ConfigError(f"{path} holds {len(names)} files: unpack it, and name one")
-                    return packed.open(names[0]).read(most)
-        with next((unpack for mark, unpack in PACKED.items() if start.startswith(mark)), open)(path, "rb") as file:
-            return file.read(most)
+                    stream = packed.open(names[0])
+        unpack = next((unpack for mark, unpack in PACKED.items() if start.startswith(mark)), open)
+        with stream or unpack(path, "rb") as file:
+            content = file.read(most_bytes + 1 if most_bytes else -1)
+    if most_bytes and len(content) > most_bytes:
+        raise ConfigError(f"{path} is too large: the limit is {most_bytes // 2**20} MiB")
+    return content
 
 
 def check_not_pointer(start: bytes, path: Path | str) -> None:
@@ -73,7 +79,4 @@ def text_of(content: bytes, path: Path) -> tuple[str, tuple[str, ...]]:
 
 def read_text(path: Path, most_bytes: int) -> str:
     """Return the text of a file, which may be compressed. Raises ConfigError if it is larger than ``most_bytes``."""
-    content = content_of(path, most_bytes + 1)
-    if len(content) > most_bytes:
-        raise ConfigError(f"{path} is too large: the limit is {most_bytes // 2**20} MiB")
-    return text_of(content, path)[0]
+    return text_of(content_of(path, most_bytes), path)[0]

@@ -1,10 +1,8 @@
 """Graphs in files, as users, networkx and public collections write them: GML, GraphML, GEXF, Pajek, JSON, Matrix Market
 and the like, or rows in a layout of ``aldsgd.files.graph_layouts``. Read whole, or refused in a sentence."""
 
-import csv
 import gc
 import io
-import json
 import re
 import warnings
 from collections.abc import Callable
@@ -16,17 +14,16 @@ import numpy as np
 import pandas as pd
 
 from aldsgd.files import encodings, table_formats
-from aldsgd.files.cells import same
 from aldsgd.files.data_names import Asked
 from aldsgd.files.encodings import content_of, text_of
 from aldsgd.files.graph_layouts import read_table
-from aldsgd.files.graph_matrix import Weights, parse_weights, weights_of_printed, weights_of_text
+from aldsgd.files.graph_matrix import Weights, parse_weights, weights_of_text
 from aldsgd.files.graph_printed import holds_groups, parse_printed, read_matchings
-from aldsgd.files.graph_reading import MISSING, NONE, Reading, as_number, check_size, graph_of
-from aldsgd.files.graph_table import BY_LINE_HEADING, HEADING, NoLinkError, table_of, table_of_items
-from aldsgd.files.rows import ERROR_CELL, SEPARATORS
+from aldsgd.files.graph_reading import Reading, check_size, graph_of
+from aldsgd.files.graph_table import BY_LINE_HEADING, HEADING, table_of, table_of_items, table_of_neighbours
+from aldsgd.files.named_arrays import choose_matrices
 from aldsgd.files.stored_arrays import NPY, load_archive, load_npy, to_numpy
-from aldsgd.support.errors import ConfigError, brief, one_line, plain
+from aldsgd.support.errors import ConfigError, one_line, plain
 from aldsgd.support.graph_limits import MOST_EDGES, edge_count, worker_count
 
 MOST_BYTES = 32 * MOST_EDGES
@@ -39,21 +36,14 @@ def read_graph(path: str | Path) -> Reading:
 
     Raises ConfigError for a file that cannot be read, holds no graph, or can be read as two different graphs.
     """
-    shown, content = plain(str(path)), _load(Path(path))
+    shown, content = plain(str(path)), _load(Path(path), MOST_BYTES)
     text = content if isinstance(content, str) else _as_rows(content, shown)
     was_collecting = gc.isenabled()
     gc.disable()  # a large file makes a million small lists, and looking for cycles among them doubles the time
     try:
-        reading = _read_printed(text, shown) or _read_text(text, shown)
+        reading = _read_printed(text, shown) or _read_format(text) or read_table(table_of(text, shown))
     except ConfigError:
         raise
-    except (NoLinkError, csv.Error) as error:
-        odd = error if isinstance(error, NoLinkError) else NoLinkError(1)
-        line = next(iter(text.split("\n")[odd.line - 1 :]), text)
-        problem = f"is not {odd.wanted}"
-        if ERROR_CELL.search(line) or not MISSING.isdisjoint(re.split(r"[\s,;:|]+", line)):
-            problem = "holds a spreadsheet error or a missing value; correct it, or rename the worker"
-        raise ConfigError(f"line {odd.line} of {shown} {problem}: {brief(line.strip())}") from None
     except Exception as error:  # each format has errors of its own
         raise ConfigError(f"cannot read the graph in {shown} ({one_line(error)}): give 'i j' lines") from None
     finally:
@@ -75,7 +65,7 @@ def read_weights(path: str | Path, key: str | None = None, on_note: Callable[[st
 
     Raises ConfigError for a file that cannot be read, or holds something other than numbers and labels.
     """
-    shown, content = plain(str(path)), _load(Path(path), of_weights=True)
+    shown, content = plain(str(path)), _load(Path(path), MOST_WEIGHT_BYTES)
     with encodings.reading(Path(path)):
         if isinstance(content, str):
             if re.match(r"\s*%%matrixmarket", content, re.I):
@@ -86,8 +76,10 @@ def read_weights(path: str | Path, key: str | None = None, on_note: Callable[[st
             raise ConfigError(f"{shown} has no named arrays: leave out :{plain(key)}")
         if isinstance(content, str):
             return weights_of_text(content, shown)
-        if isinstance(content, list | dict):
-            return weights_of_printed(content, shown, key, on_note)
+        if isinstance(content, dict):
+            content, notes = choose_matrices(content, shown, key)
+            for note in notes:
+                on_note(note)
         return Weights(content)
 
 
@@ -100,52 +92,35 @@ def _read_printed(text: str, shown: str) -> Reading | None:
     if value is None:
         return None
     if isinstance(value, dict):
-        return _of_json(json.dumps(value))
+        return _of_node_links(value) if "nodes" in value else read_table(table_of_neighbours(value, shown))
     if holds_groups(value):
         return read_matchings(value, shown)
-    table = table_of_items(value, shown, heading.strip())
-    try:
-        return read_table(table)
-    except NoLinkError as error:
-        number = max(error.line, 1)
-        raise ConfigError(
-            f"item {number} of the list in {shown} is neither an edge (i, j) nor a row like the other items: "
-            f"{brief(value[number - 1])}"
-        ) from None
+    return read_table(table_of_items(value, shown, heading.strip()))
 
 
-def _read_text(text: str, shown: str) -> Reading:
-    """Read one of ``FORMATS``, or else rows of cells."""
+def _read_format(text: str) -> Reading | None:
+    """Read one of ``FORMATS``. Return None for any other text."""
     read = next((FORMATS[form] for form in FORMATS if re.search(form, text[:10_000], re.I | re.M)), None)
     if isinstance(read, str):
         raise ValueError(read)
-    if read and (reading := read(text)):
-        return reading
-    return read_table(table_of(text, shown))
+    return read(text) if read else None
 
 
-def _as_rows(array: np.ndarray, shown: str) -> str:
-    if array.ndim != 2 or array.dtype.kind not in "biuf":
+def _as_rows(stored: Any, shown: str) -> str:
+    """Return the only array of a binary file as CSV."""
+    arrays = [*stored.values()] if isinstance(stored, dict) else [stored]
+    if len(arrays) != 1:
+        raise ConfigError(f"{shown} holds {len(arrays)} arrays: keep one graph per file")
+    if (array := np.asarray(arrays[0])).ndim != 2 or array.dtype.kind not in "biuf":
         raise ConfigError(f"{shown} holds an array of {array.dtype} {array.shape}, which is not a table of one graph")
     return pd.DataFrame(array + 0).to_csv(index=False, header=False)
 
 
-def _load(path: Path, *, of_weights: bool = False) -> Any:
-    """Return the array in a binary file, or the text of a file. A table in another format becomes CSV.
-
-    A file of weights may be larger than a graph's, may be a pipe, and may give a dictionary of named arrays.
-    """
-    most_bytes = MOST_WEIGHT_BYTES if of_weights else MOST_BYTES
-    if (stored := load_archive(path, most_bytes, keep_names=of_weights)) is not None:
+def _load(path: Path, most_bytes: int) -> Any:
+    """Return the array or the named arrays in a binary file, or its text. A table in another format becomes CSV."""
+    if (stored := load_archive(path, most_bytes)) is not None:
         return stored
-    if of_weights and path.is_fifo():
-        with encodings.reading(path), open(path, "rb") as pipe:
-            content = pipe.read(most_bytes + 1)
-    else:
-        content = content_of(path, most_bytes + 1)
-    if len(content) > most_bytes:
-        limit = f"{most_bytes // 2**20} MB" + ("" if of_weights else f" and {MOST_EDGES} edges")
-        raise ConfigError(f"{path} is too large: {limit} are supported")
+    content = content_of(path, most_bytes)
     if content.startswith(NPY):
         return load_npy(content, path)
     if not content.startswith(tuple(table_formats.FORMATS)):
@@ -191,8 +166,6 @@ def _of_graph6(text: str) -> Reading:
 def _of_gml(text: str) -> Reading:
     """By the labels of its nodes, which networkx takes for their names; by their ids where not all have their own."""
     text = re.sub(r"^\s*multigraph\s+\d", "", text, flags=re.M)
-    # 10G has no quotes.
-    text = re.sub(r"^(\s*\w+\s+)(\d[\d.]*[a-df-z]\w*|[-+]?inf|nan)\s*$", r'\1"\2"', text, flags=re.M | re.I)
     # Not all say so whose links are there in both directions.
     text = re.sub(r"^\s*graph\s*\[", "graph [\n multigraph 1\n", text, count=1, flags=re.M | re.I)
     try:
@@ -212,13 +185,8 @@ def _of_xml(text: str) -> Reading:
         return _of_networkx(read(io.BytesIO(text.encode())))
 
 
-def _of_json(text: str) -> Reading:
-    """Read nodes and links, as networkx and D3 write them, or the neighbours of each worker by its name."""
-    found = json.loads(text)
-    if "adjacency" in found:
-        return _of_networkx(nx.adjacency_graph(found))
-    if "nodes" not in found:
-        return _of_names(found)
+def _of_node_links(found: dict) -> Reading:
+    """Read nodes and links, as networkx and D3 write them."""
     edges = "links" if "links" in found else "edges"
     edge_count(len(found[edges]) // 2)
     for name in ("id", "name"):  # without either, nodes are known by their places
@@ -226,27 +194,6 @@ def _of_json(text: str) -> Reading:
         if len(graph) == len(found["nodes"]):
             return _of_networkx(graph)
     raise ValueError("its edges name workers that are not among its nodes")
-
-
-def _of_names(found: dict) -> Reading:
-    """The neighbours of each worker by its name: one, a list, or each with what its link weighs, 0 for none."""
-    check_size((name, str(other)) for name, near in found.items() if isinstance(near, list) for other in near)
-    names, links = {same(name): name for name in found}, []  # "Gate" and "gate" are one
-    odd = ValueError("it has neither nodes and links nor the neighbours of each worker")
-    for name, near in found.items():
-        others = near if isinstance(near, list) else [near]
-        for other, weight in near.items() if isinstance(near, dict) else [(other, 1) for other in others]:
-            if isinstance(other, dict | list) or isinstance(weight, list):
-                raise odd
-            if (
-                None not in (other, weight)
-                and str(weight).lower() not in NONE
-                and (isinstance(weight, dict) or as_number(weight) != 0)
-            ):
-                links.append((names[same(name)], names.setdefault(same(str(other)), str(other)), {"weight": weight}))
-    if len(found) > 1 and {*map(same, found)}.isdisjoint(same(other) for _, other, _ in links):
-        raise odd
-    return graph_of(names.values(), links)
 
 
 def _of_pajek(text: str) -> Reading:
@@ -267,7 +214,7 @@ def _of_dimacs(text: str) -> Reading:
     rows = [line.split() for line in text.splitlines() if line.strip() and not line.startswith("c")]
     if odd := {row[0] for row in rows} - {*"pnea"}:
         raise ValueError(f"lines that begin with {min(odd)} are not read")
-    links = [(int(row[1]), int(row[2]), {"weight": row[3:]}) for row in rows if row[0] in "ea"]
+    links = [(int(row[1]), int(row[2]), {"weight": row[-1] if row[3:] else 1}) for row in rows if row[0] in "ea"]
     return graph_of(range(1, 1 + worker_count(next(int(row[2]) for row in rows if row[0] == "p"))), links)
 
 
@@ -286,29 +233,15 @@ def _of_metis(text: str) -> Reading | None:
     return graph_of(range(1, n + 1), [(int(i), int(j), {}) for i, j in pairs])
 
 
-def _of_adjacency(text: str) -> Reading:
-    """A worker and its neighbours a line, or a neighbour a line with its data."""
-    lines = [line for line in text.split("\n") if not line.startswith("#")]
-    read = nx.parse_multiline_adjlist if any(line.endswith("}") for line in lines) else nx.parse_adjlist
-    return _of_networkx(read(iter(lines), delimiter=next((mark for mark in SEPARATORS if mark in text), None)))
-
-
 #: How files of other formats look, and what reads them, or what to do instead.
 FORMATS: dict[str, Callable[[str], Reading | None] | str] = {
     r"\A\s*%%matrixmarket": _of_matrix,
-    r"\A\s*(?:<[^\n]*\bsparse (?:array|matrix)\b|\(\d+, \d+\)[ \t]+[-\d])": (
-        "a printed sparse matrix may lack lines; scipy.io.mmwrite writes all"
-    ),
-    r"\A(?:\d+[ \t]+[^\d\s#][^\n]*\n)+#[ \t]*\n": "TGF is not read; yEd saves GraphML, too",
     r"\A\s*<(?!NA>)": _of_xml,
-    r"\A\s*\{": _of_json,
+    r"\A\s*\{": "it is not valid JSON or Python",
     r"^\s*\*vertices": _of_pajek,
     r"\A>>(?:graph|sparse)6<<": _of_graph6,
     r"^\s*graph\s*\[": _of_gml,
     r"^\s*(?:strict\s+)?(?:di)?graph\b[^\n]*\{": "DOT is not read; Graphviz's gv2gml makes GML of it",
-    r"\A\s*dl\s+(?:n|nr|nm|format)\s*=": "UCINET's DL is not read; keep only the links or the matrix below DATA",
-    r"^mpc\.\w+\s*=": "cases of MATPOWER are not read; keep the first two columns of mpc.branch",
-    r"^# GMT ": _of_adjacency,
     r"^p\s+\w+\s+\d+\s+\d+\s*$": _of_dimacs,
     r"\A(?:%.*\n)*[ \t]*[1-9]\d*[ \t]+\d+(?:[ \t]+[01]{1,3}(?:[ \t]+\d)?)?[ \t]*\n": _of_metis,
 }

@@ -6,81 +6,50 @@ If the rows fit several layouts, the error asks for a heading.
 import math
 import re
 from collections import Counter
-from collections.abc import Collection, Mapping, Sequence
+from collections.abc import Collection, Sequence
 from dataclasses import replace
 from itertools import chain
+from operator import ne
 
 import numpy as np
 
 from aldsgd.files import graph_reading as said
-from aldsgd.files.cells import GAPS, is_date, number, same
-from aldsgd.files.graph_lines import ambiguity, may_be_directed, read_by_line
-from aldsgd.files.graph_matrix import MARKS, labelled
-from aldsgd.files.graph_reading import FLAGS, LINK, NONE, ZERO, Edge, Reading, ends_of, graph_of, is_name, worker_number
-from aldsgd.files.graph_table import BY_LINE, NEAR, PAIR, NoLinkError, Table
+from aldsgd.files.cells import is_date, same
+from aldsgd.files.graph_lines import ambiguity, read_by_line
+from aldsgd.files.graph_matrix import MARKS, labelled, labels_first
+from aldsgd.files.graph_reading import DOWN, UP, Edge, Reading, ends_of, graph_of, is_name, worker_number
+from aldsgd.files.graph_table import BY_LINE, Table
 from aldsgd.files.headings import counts_up
 from aldsgd.files.rows import ERROR_CELL, parse_number
 from aldsgd.support.errors import ConfigError, amount, brief
 from aldsgd.support.graph_limits import MOST_WORKERS, edge_count, is_number
 
-ARROWS = frozenset("-- -> --> <-> => → ↔".split())
-WRITE_ENDS = "write 'source' and 'target' above the two that hold the ends of a link"
 #: Headings of columns that hold weights; other columns, such as a loss rate, may well hold tiny numbers.
 WEIGHT_COLUMNS = frozenset("weight weights w wij w_ij value val data x".split())
 NEIGHBOUR = re.compile(r"neighbou?rs?[ _]?\d*", re.I)
-#: Entries of a matrix with the workers' names above and beside it.
-LETTERS = {"x": 1.0, "y": 1.0, "t": 1.0, "n": 0.0, "f": 0.0}
 
 
 def read_table(table: Table) -> Reading:
-    """Return the graph of a table.
-
-    Raises NoLinkError for a line that does not fit the others, and ConfigError if the table can be read in two ways.
-    """
-    table = _below_titles(table)
+    """Return the graph of a table. Raises ConfigError for a row that does not fit, and for two possible readings."""
     if not table.cells:
         return Reading(table.n, {})
-    if table.by_line:
-        reading = read_by_line(table)
-        if reading is None:
-            raise ConfigError(
-                f"below '{BY_LINE}' in {table.place}, every edge must be listed on the lines of both its workers: "
-                "correct the lines, or remove the heading and begin each line with its worker, as in '0: 1 2 4'"
-            )
-    elif table.lists or table.n is not None and max(map(len, table.cells)) == 2:
-        reading = neighbours(table) or links(table)
-    else:
-        reading = _unless_by_line(table)
+    is_stated = table.lists or table.n is not None and max(map(len, table.cells)) == 2
+    by_line = None if is_stated and not table.by_line else read_by_line(table)
+    if table.by_line and by_line is None:
+        raise ConfigError(
+            f"below '{BY_LINE}' in {table.place}, every edge must be listed on the lines of both its workers: "
+            "correct the lines, or remove the heading and begin each line with its worker, as in '0: 1 2 4'"
+        )
+    # Printed lists that are no pairs can hardly be anything else.
+    is_by_line = table.by_line or table.counted == "item" and {*map(len, table.cells)} != {2}
+    try:
+        reading = is_by_line and by_line or neighbours(table) or matrix(table) or links(table)
+    except ConfigError as error:
+        raise ambiguity(table) if by_line else error from None
+    if by_line and by_line.links() != reading.links():
+        raise ambiguity(table)
     skipped = f"{amount(table.skipped, 'line')} of text left out" * (table.skipped > 0)
     return reading._replace(notes=(*table.notes, skipped, *reading.notes))
-
-
-def _unless_by_line(table: Table) -> Reading:
-    """Read rows that name their workers. Raises ConfigError if line i may instead list the neighbours of worker i."""
-    by_line = read_by_line(table)
-    try:
-        reading = neighbours(table) or matrix(table) or links(table)
-    except (NoLinkError, ConfigError):
-        if by_line is None and not may_be_directed(table):
-            raise
-        raise ambiguity(table, symmetric=by_line is not None) from None
-    if by_line.links() != reading.links() if by_line else not reading.sure and may_be_directed(table):
-        raise ambiguity(table, symmetric=by_line is not None)
-    return reading
-
-
-def _below_titles(table: Table) -> Table:
-    """Remove what stands above a heading with 'source' and 'target', and its repetitions in files that were joined."""
-    for i, heading in enumerate(table.cells[:10]):
-        if {"source", "target"} <= (names := {*map(str.lower, heading)}) or {"from", "to"} <= names:
-            full = [words for words in table.cells[:i] if len(words) == len(heading) and all(words)]
-            above = {words[end] for words in full for end in ends_of(heading)[0]}
-            if above and any(not above.isdisjoint(words) for words in table.cells[i:]):  # they are edges
-                raise NoLinkError(table.lines[i])
-            kept = [i, *(k for k in range(i, len(table.cells)) if table.cells[k] != heading)]
-            lines, cells = [table.lines[k] for k in kept], [table.cells[k] for k in kept]
-            return replace(table, lines=lines, cells=cells, skipped=table.skipped + i)
-    return table
 
 
 def neighbours(table: Table) -> Reading | None:
@@ -88,7 +57,7 @@ def neighbours(table: Table) -> Reading | None:
     if len(table.cells) > MOST_WORKERS + 1 and not table.lists:
         return None
     headed = len(table.cells[0]) > 1 and all(NEIGHBOUR.fullmatch(name) for name in table.cells[0][1:])
-    table, told = table.below(headed), table.lists or headed
+    table, told = table.without(table.cells[0]) if headed else table, table.lists or headed
     if headed and {*map(len, table.cells)} == {2}:  # one cell holds all neighbours
         table = replace(table, cells=[[worker, *re.split(r" ?[,;|] ?", others)] for worker, others in table.cells])
     padding = said.MISSING - {words[0] for words in table.cells} | {""}  # pandas and R fill short rows
@@ -109,39 +78,36 @@ def neighbours(table: Table) -> Reading | None:
         repeats = worker in place or worker in others or len(widths) == 1 and len({*others}) < len(others)
         if worker is None or None in others or repeats and not told:
             if told:
-                raise NoLinkError(line, NEAR if len(place) > 1 else PAIR)
+                raise table.misfit(line)
             return None
         place.setdefault(worker, line)
         pairs += [(worker, other) for other in others]
     said.check_size(pairs)
     del names[None]
     if not are_numbers and table.n not in (None, len(names)):  # some have no name
-        raise NoLinkError(table.lines[0])
+        raise table.misfit(table.lines[0])
     known, distinct = place.keys() >= {*names.values()}, {*pairs}
     # Most edges are there from both sides, or each from the worker that comes first, as networkx writes them.
     back = sum(pair[::-1] in distinct for pair in distinct)
     if not told and not (known and (2 * back > len(distinct) or all(place[a] < place[b] for a, b in distinct))):
         if known or len(widths) > 1 or len(rows) == 1 and not are_numbers:
-            raise ConfigError(
-                f"{table.place} may hold links with weights, or a worker and its neighbours in each row: write "
-                "'source,target,weight' or 'worker,neighbour1,neighbour2' above"
-            )
+            raise ambiguity(table)
         return None
-    return graph_of(names.values(), [(a, b, {}) for a, b in pairs], back > 0, table.n)._replace(sure=True)
+    return graph_of(names.values(), [(a, b, {}) for a, b in pairs], back > 0, table.n)
 
 
 def matrix(table: Table) -> Reading | None:
     """Read a row and a column for each worker, with or without their names. Return None for another layout."""
-    top, shown = table.cells[0], table.place
-    is_square = abs(len(table.cells[-1]) - len(table.cells)) < 2 and len(table.cells) <= MOST_WORKERS + 1
-    if table.n is not None or not is_square or any(_entry(word, table, True) is None for word in table.cells[-1][1:]):
+    if table.n is not None or len(table.cells) > MOST_WORKERS + 1:
         return None
-    side = [same(row[0]) for row in table.cells[1:]]
-    has_labels = len({*side}) == len(side) and {*side} <= {*map(same, top[len(top) > len(side) :])}
+    table = replace(table, cells=labels_first(table.cells))
+    top, side = table.cells[0], [same(row[0]) for row in table.cells[1:]]
+    has_labels = len({*side}) == len(side) > 1 and {*side} <= {*map(same, top[len(top) > len(side) :])}
     # A heading such as "source,target,weight" stands above a few edges, and their first ends are no labels.
-    has_ends = ends_of(top)[1] and not said.are_alike({*top} - {""})
+    has_ends = ends_of(top) and not said.are_alike({*top} - {""})
     has_ends = has_ends or is_name(top[0]) and len(top) == len(table.cells) and not any(map(is_name, side))
-    if has_ends and not has_labels:
+    is_square = abs(len(table.cells[-1]) - len(table.cells)) < 2
+    if not is_square or not has_labels and (has_ends or None in map(_entry, table.cells[-1][1:])):
         return None
     names, cells = labelled(table)
     if names and len(cells) == len(table.cells) and (len(cells) < 3 or not is_name(names[0])):
@@ -149,42 +115,30 @@ def matrix(table: Table) -> Reading | None:
     named = has_labels and len(cells[0]) < len(table.cells[-1])
     if not 1 < len(cells) or any(len(row) != len(cells) for row in cells):
         return None
-    if damaged := [line for line, words in table.rows if ERROR_CELL.search(",".join(words))]:
-        raise NoLinkError(damaged[0])
-    says = {word: _entry(word, table, named) for word in {*chain(*cells)}}
-    if unclear := [word for word, value in says.items() if value is None]:
-        if named:
-            raise ConfigError(f"{brief(min(unclear))} in the matrix in {shown} may or may not be an edge: write 1 or 0")
+    value_of = {word: _entry(word) for word in {*chain(*cells)}}
+    if unclear := [word for word, value in value_of.items() if value is None or not np.isfinite(value)]:
+        if named or len(cells) > 3 or ERROR_CELL.search(unclear[0]):
+            raise table.misfit(next(line for line, words in table.rows if unclear[0] in words))
         return None
-    entries = np.nan_to_num(np.array([[*map(says.get, row)] for row in cells], dtype=float), posinf=0, neginf=0)
+    entries = np.array([[*map(value_of.get, row)] for row in cells], dtype=float)
     edge_count(np.triu((entries != 0) | (entries.T != 0), 1).sum())
-    if not named and not _is_matrix(entries, cells, shown):
+    if not named and not _is_matrix(entries, cells, table.place):
         return None
     if named and entries[-1].any() and (entries[-1] == entries[:-1].sum(axis=0)).all():
-        raise ConfigError(
-            f"the last row of the matrix in {shown}, {brief(names[-1])}, is the sum of the others: remove it"
-        )
+        raise ConfigError(f"the last row of {table.place}, {brief(names[-1])}, is the sum of the others: remove it")
     np.fill_diagonal(entries, 0)
-    values = np.unique(entries)
-    said.check_weights(values, f"the matrix in {shown}")
-    if re.fullmatch("9{3,}|10{8,}", largest := f"{values[-1]:.0f}") and values[-1] > 10 * values[-2]:
-        raise ConfigError(f"{largest} in the matrix in {shown} may be an edge weight, or mean no edge: write 1 or 0")
-    if np.count_nonzero(entries) == len(cells) * (len(cells) - 1) and values[0] < 0 < values[-1]:
-        raise ConfigError(f"numbers below 0 in the matrix in {shown} may or may not be edges: write 0 for no edge")
+    if np.count_nonzero(entries) == entries.size - len(cells):  # no zero says which edges are missing
+        for code in (word for word in value_of if re.fullmatch("9{3,}|10{8,}|-1", word) and entries.max() > 0):
+            raise ConfigError(f"{code} in the matrix in {table.place} may be a weight, or mean no edge: write 1 or 0")
     names = names or tuple(map(str, range(len(cells))))
     ends = [(names[i], names[j], {"weight": entries[i, j]}) for i, j in np.argwhere(entries)]
     directed = bool(np.tril(entries).any() and np.triu(entries).any())  # some write one half alone
-    return graph_of(names, ends, directed)._replace(sure=True)
+    return graph_of(names, ends, directed)
 
 
-def _entry(word: str, table: Table, named: bool) -> float | None:
-    """Return the value of a cell of an adjacency matrix. Its unit is ignored, since weights are."""
-    for mark in table.decimal or ".,":
-        if found := number(word, mark):
-            return found[0]
-        if (fraction := parse_number(word, mark)) is not None:
-            return fraction
-    return (MARKS | LETTERS if named else MARKS).get(word.lower())
+def _entry(word: str) -> float | None:
+    """Return the value of a cell of an adjacency matrix. Either decimal sign gives the same edges."""
+    return MARKS.get(word.lower(), parse_number(word, "," if word.rfind(",") > word.rfind(".") else "."))
 
 
 def _is_matrix(entries: np.ndarray, cells: list[list[str]], shown: str) -> bool:
@@ -210,16 +164,17 @@ def _is_matrix(entries: np.ndarray, cells: list[list[str]], shown: str) -> bool:
 
 def links(table: Table) -> Reading:
     """Read an edge from each row. Its ends are in the columns that the heading names, or else in the first two."""
-    heading, ((one, other), known) = table.heading, table.ends
-    table = table.below(bool(heading))
+    heading, known = table.heading, ends_of(table.heading)
+    table = table.without(heading) if heading else table
     if not table.cells:
         return Reading(table.n, {})
     width = len(heading) or Counter(map(len, table.cells)).most_common(1)[0][0]
     if odd := [line for line, words in table.rows if len(words) != width or width < 2]:
-        raise NoLinkError(odd[0])
-    columns = {j: [words[j] for words in table.cells] for j in range(width)}
-    if not known and (one, other) == (0, 1):
-        one, other = _unnamed_ends(columns, table, heading)
+        raise table.misfit(odd[0])
+    columns = [[words[j] for words in table.cells] for j in range(width)]
+    one, other = known or ((1, 2) if heading[:1] == [""] and width > 2 else (0, 1))  # behind pandas' row numbers
+    if not known:
+        _check_ends(table, columns[one:], is_headed=bool(heading))
     # Where a heading says that these are the ends, some may have numbers as names.
     named = table.n is None and (any if known else all)(is_name(table.cells[0][end]) for end in (one, other))
     called: dict[str, tuple[int, str]] = {}  # numbered, as first written; "Gate" and "gate" are one
@@ -230,118 +185,80 @@ def links(table: Table) -> Reading:
 
     in_order = dict.fromkeys(chain.from_iterable(zip(columns[one], columns[other], strict=True)))
     number_of = {word: (place if named else worker_number)(word) for word in in_order}
-    if None in number_of.values() or not ARROWS.isdisjoint(table.words):
-        for line, words in table.rows:  # "a b -> c" is no edge between a and b
-            if None in (number_of[words[one]], number_of[words[other]]) or not ARROWS.isdisjoint(words[2:-1]):
-                raise NoLinkError(line)
     ends: list = [*zip(map(number_of.get, columns[one]), map(number_of.get, columns[other]), strict=True)]
-    beside = _beside(columns, (one, other), heading)
     pairs: dict[int, Edge] = dict(zip(table.lines, ends, strict=True))
-    missing, notes = _missing(beside, pairs, table.place)
-    said.check_size(pair for line, pair in pairs.items() if line not in missing)
+    if None in number_of.values():
+        raise table.misfit(next(line for line, pair in pairs.items() if None in pair))
+    if {"source", "target"} <= called.keys():  # a heading between the rows
+        raise table.misfit(table.lines[[*map(same, columns[one] + columns[other])].index("source") % len(pairs)])
     for word in number_of if named else ():
         if len(parts := re.split(r"[\s,;|]+", word)) > 1 and all(part in number_of for part in parts):
             raise ConfigError(f"{brief(word)} in {table.place} may be one worker or several: give each its own cell")
-    if not known:
-        _check_others(columns, (one, other), heading, table.place)
-    for column, cells in columns.items():
-        if column > max(one, other) and (not heading or heading[column].lower() in WEIGHT_COLUMNS):
-            said.check_weights({*cells}, table.place)
-    n, workers, names = len(called) or table.n, {*chain(*pairs.values())}, tuple(name for _, name in called.values())
-    alone = missing or any(i == j for i, j in pairs.values())
-    if alone and n is None and len(workers) > 1 and (base := min(workers)) < 2 and max(workers) < len(workers) + base:
-        n = len(workers)  # those that have no link are there, too
-        pairs = {line: (i - base, j - base) for line, (i, j) in pairs.items()}
-    there = {line: pair for line, pair in pairs.items() if line not in missing}
-    edges, more = said.once(there)
-    one_way = not {pairs[line][::-1] for line in missing}.isdisjoint(there.values())
-    return Reading(n, edges, names, (said.in_order(names), *notes, said.ONE_WAY * one_way, *more))
+    down, notes = set[int](), []
+    for j in sorted({*range(width)} - {one, other}):
+        if not heading or heading[j].lower() in WEIGHT_COLUMNS:
+            said.check_weights({*columns[j]}, table.place)
+        off = _off(table, columns[j], ends, is_headed=bool(heading), is_behind=j > max(one, other))
+        down |= {line for line, cell in zip(pairs, columns[j], strict=True) if cell in off}
+        notes.append(f"rows with {' or '.join(sorted(cell or 'a blank' for cell in off))} are no links" * bool(off))
+        notes.append(said.WEIGHTS * (len({*map(said.as_number, {*columns[j]} - off)}) > 1 and heading[j:][:1] != [""]))
+    there = {line: pair for line, pair in pairs.items() if line not in down} if down else pairs
+    said.check_size(there.values())
+    is_directed = "Directed" in table.words or not {pairs[line][::-1] for line in down}.isdisjoint(there.values())
+    edges, more = said.once(there, is_directed)
+    n, workers, names = len(called) or table.n, {*chain(*ends)}, tuple(name for _, name in called.values())
+    if n is None and edges and workers != {*chain(*edges.values())} and _are_numbered({*map(str, workers)}):
+        n, base = len(workers), min(workers)  # those that have no edge are there, too
+        edges = {line: (i - base, j - base) for line, (i, j) in edges.items()}
+    return Reading(n, edges, names, (said.in_order(names), *dict.fromkeys(notes), *more))
 
 
-def _unnamed_ends(columns: Mapping[int, Sequence[str]], table: Table, heading: list[str]) -> Edge:
-    """Return the columns of the ends if no heading names them. Raises ConfigError if other cells may be the ends."""
-    first, second, third = ({*columns.get(j, ())} for j in range(3))
+def _check_ends(table: Table, columns: Sequence[Sequence[str]], *, is_headed: bool) -> None:
+    """Raise ConfigError if no heading names the ends of the edges, and other cells than the first two may be ends."""
     top, below = table.cells[0], table.cells[1:]
-    may_count = len(below) > 1 and table.n is None and not heading and top[1:] == [str(len(below))]
+    may_count = len(below) > 1 and table.n is None and not is_headed and top[1:] == [str(len(below))]
     if may_count and is_number(top[0]) and int(top[0]) >= len({*chain(*below)}):
         raise ConfigError(
             f"line {table.lines[0]} of {table.place} is an edge, or the numbers of workers and edges below: remove it, "
             "or write 'source,target' above it"
         )
-    if not third or len(table.cells) < 2:
-        return 0, 1
-    if all(map(is_date, first)):
-        return 1, 2
-    # The number of an edge may stand before its ends, its kind between them, and all first ends may fill one row.
+    if len(columns) < 3 or not below:
+        return
+    first, second, third, *more = ({*map(same, {*column})} for column in columns)
+    only_workers = not is_headed and _are_numbered(table.words)
+    may_be_lines = only_workers and len(table.words) == len(table.cells) and len(third) > 2
+    if may_be_lines and all(str(i) not in row for i, row in enumerate(table.cells, start="0" not in table.words)):
+        raise ambiguity(table)
+    # The number or date of an edge may stand before its ends, its kind between them, and all first ends in one row.
     are_numbers = len(third) > 1 < len(first) and all(map(is_number, second | third))
-    is_counter = are_numbers and counts_up(columns[0]) and _are_edges(columns[1], columns[2])
+    is_counter = counts_up(columns[0]) and _are_numbered(second | third) and all(map(ne, columns[1], columns[2]))
+    is_later = are_numbers and (is_counter or len(second & third) > max(1, 2 * len(first & second)))
     is_kind = len(second) == 1 and is_name(columns[1][0]) and is_name(columns[0][0]) == is_name(columns[2][0])
-    in_two_rows = len(table.cells) == 2 and not heading and _are_edges(*table.cells)
-    if is_counter or is_kind or in_two_rows or are_numbers and len(second & third) > max(1, 2 * len(first & second)):
-        raise ConfigError(f"the first two columns of {table.place} may or may not be the ends: {WRITE_ENDS}")
-    return 0, 1
+    has_workers = any(map(is_name, (first | second) & third.union(*more)))
+    if is_later or is_kind or only_workers and len(below) == 1 or has_workers or is_date(columns[0][0]):
+        raise ConfigError(
+            f"the first two columns of {table.place} may or may not be the ends of edges: write 'source' and 'target' "
+            "above the two that are"
+        )
 
 
-def _are_edges(ones: Sequence[str], others: Sequence[str]) -> bool:
-    """Whether these can be the ends of all edges between workers that are numbered from 0 or 1."""
-    workers = {*ones, *others}
-    are_numbered = any(workers == {*map(str, range(base, base + len(workers)))} for base in (0, 1))
-    return are_numbered and all(one != other for one, other in zip(ones, others, strict=True))
+def _are_numbered(workers: Collection[str]) -> bool:
+    return any({*workers} == {*map(str, range(base, base + len(workers)))} for base in (0, 1))
 
 
-def _check_others(columns: Mapping[int, Sequence[str]], ends: Edge, heading: list[str], shown: str) -> None:
-    """Raise ConfigError where no heading says which columns hold the ends of links, and others name workers, too, as
-    weights do not."""
-    workers = {same(word) for end in ends for word in columns[end]}
-    for place in sorted(columns.keys() - ends):
-        values = {*map(same, {*columns[place]})} - {""}
-        both = values & workers
-        if any(map(is_name, both)) or heading and heading[place] and values == both and 2 * len(both) > len(workers):
-            told = f"columns {min(ends) + 1}, {max(ends) + 1} and {place + 1} of {shown} name workers"
-            raise ConfigError(f"{told}: {WRITE_ENDS}")
-        values -= LINK | NONE | GAPS
-        words = [] if heading else [word for word in values if not re.search(r"\d", word) and is_name(word)]
-        if words and not all(map(is_name, values)):  # "broken" beside weights
-            raise ConfigError(f"{brief(min(words))} beside numbers in {shown} may or may not be an edge: write 1 or 0")
-
-
-def _beside(columns: Mapping[int, Sequence[str]], ends: Edge, heading: list[str]) -> list[Sequence[str]]:
-    """The columns that may say of a link whether it is there, or what it weighs: those after its ends, and before them
-    those of yes and no, or of numbers other than those of rows. What is said of an end is nothing of the link."""
-    found = []
-    for place, column in columns.items():
-        if place not in ends and not (heading and said.is_of_end(heading[place])):
-            words = {cell.lower() for cell in {*column} if is_name(cell)}
-            rows = counts_up(column) or heading and not heading[place] or {*column} <= FLAGS  # or layers 0 and 1
-            found += [column] if place > max(ends) or (words <= LINK | NONE if words else not rows) else []
-    return found
-
-
-def _missing(beside: list[Sequence[str]], pairs: Mapping[int, Edge], shown: str) -> tuple[set[int], list[str]]:
-    """The lines that say of a pair that it has no link: as "down", 0 beside 1, or 0 in a list of all pairs; and what is
-    told of that. Raises ConfigError where it is "up" or "down" in some and another word in others."""
-    missing, notes = set(), []
-    for column in beside:
-        # "0.000000e+00" and "-0.0" are 0, too.
-        numbers = {cell: said.as_number(cell) for cell in {*column}}
-        spelled = {cell: str(int(value or 0)) if value in (0, 1) else cell.lower() for cell, value in numbers.items()}
-        cells = [*map(spelled.__getitem__, column)]
-        values, none = {*cells}, {*cells} & NONE
-        notes.append(said.ONE_WAY * ("directed" in values))
-        clear = values & (LINK | NONE - ZERO)
-        if any(map(ERROR_CELL.search, spelled)) and all(cell in FLAGS or cell[0] in "#e" for cell in values):
-            raise NoLinkError(next(line for line, cell in zip(pairs, column, strict=True) if ERROR_CELL.search(cell)))
-        if clear and (odd := values - clear - FLAGS):
-            told = f"{brief(min(odd))} beside {brief(min(clear))} in {shown}"
-            raise ConfigError(f"{told} may or may not be an edge: write 1 or 0")
-        if len(values) > 1 and none and (not none <= ZERO or values <= FLAGS or _lists_every_pair(pairs.values())):
-            if not counts_up(cells):
-                missing |= {line for line, cell in zip(pairs, cells, strict=True) if cell in none}
-                notes.append(f"rows with {' or '.join(sorted(word or 'a blank' for word in none))} are no links")
-        notes.append(said.WEIGHTS * (len(values - none if missing else values) > 1))
-    return missing, [*dict.fromkeys(notes)]
-
-
-def _lists_every_pair(pairs: Collection[Edge]) -> bool:
-    count = math.comb(len({*chain.from_iterable(pairs)}), 2)
-    return len(pairs) >= count and len({(i, j) if i < j else (j, i) for i, j in pairs if i != j}) == count
+def _off(table: Table, column: Sequence[str], ends: list[Edge], *, is_headed: bool, is_behind: bool) -> set[str]:
+    """Return the cells of a column that mean no edge: "down" and the like, and 0 beside 1 or in a list of all pairs."""
+    numbers = {cell: said.as_number(cell) for cell in {*column}}
+    values = {*numbers.values()} - {None}
+    states = {cell for cell in numbers if cell.lower() in UP | DOWN}
+    words = {cell for cell in numbers.keys() - states if cell and numbers[cell] is None}
+    # Beside "up" or 0 and 1, another word may mean anything. So may an arrow, or a name among weights.
+    names = {word for word in words if word.isalpha() and is_name(word)} if values and not is_headed else set()
+    if odd := words if states or values == {0, 1} else names | {word for word in words if re.search("--|->", word)}:
+        raise table.misfit(table.lines[column.index(min(odd))])
+    off = {cell for cell in states if cell.lower() in DOWN}
+    zeros = {cell for cell in numbers if numbers[cell] == 0 or not cell}
+    if zeros and values and is_behind and not counts_up(column):
+        lists_all = len({frozenset(pair) for pair in ends if pair[0] != pair[1]}) == math.comb(len({*chain(*ends)}), 2)
+        off |= zeros if lists_all or values <= {0, 1} else set()
+    return off if len(off) < len(numbers) else set()

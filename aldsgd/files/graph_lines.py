@@ -28,27 +28,12 @@ def read_by_line(table: Table) -> Reading | None:
     return None
 
 
-def may_be_directed(table: Table) -> bool:
-    """Return whether the lines could list outgoing neighbours. Two numbers a line are always taken as an edge."""
-    for neighbours, _ in _interpretations(table):
-        listed = {j for others in neighbours.values() for j in others}
-        wide = max(map(len, neighbours.values())) > 2
-        if wide and listed == neighbours.keys() and not any(i in others for i, others in neighbours.items()):
-            return True
-    return False
-
-
-def ambiguity(table: Table, *, symmetric: bool) -> ConfigError:
-    """Return the error that names the readings of such a file and says how to choose one."""
-    if max(len(words) for words in table.cells) == 2:
-        other, headings = "an edge", "'source,target' for the second"
-    else:
-        other = "an edge with weights, or a worker followed by its neighbours"
-        headings = "'source,target,weight' or 'worker,neighbour1,neighbour2' for the others"
-    first = f"write '{BY_LINE}' above the rows" if symmetric else "begin each line with its worker, as in '0: 1 2 4',"
+def ambiguity(table: Table) -> ConfigError:
+    """Return the error for rows that fit several layouts."""
     return ConfigError(
-        f"line i of {table.place} may list the neighbours of worker i, or each line may hold {other}: {first} for the "
-        f"first reading, or the heading {headings}" + ", and remove 'n COUNT'" * (table.n is not None)
+        f"line i of {table.place} may list the neighbours of worker i, or each line may hold an edge, perhaps with "
+        f"weights, or a worker and its neighbours: write '{BY_LINE}', 'source,target', 'source,target,weight' or "
+        "'worker,neighbour1,neighbour2' above the rows" + ", and remove 'n COUNT'" * (table.n is not None)
     )
 
 

@@ -1,22 +1,21 @@
 """The labels and the entries of a matrix in a file, which may be used as a graph or as mixing weights."""
 
 import re
-import warnings
-from collections.abc import Callable
+from dataclasses import replace
 from typing import Any, NamedTuple
 
 import numpy as np
 
-from aldsgd.files.cells import GAPS, is_value, same
+from aldsgd.files.cells import GAPS, TOTALS, is_value, same
 from aldsgd.files.graph_printed import START, parse_printed
-from aldsgd.files.graph_reading import LINK, NONE
-from aldsgd.files.named_arrays import choose_matrices
+from aldsgd.files.graph_reading import DOWN, UP
 from aldsgd.files.rows import Rows, plain_numbers, split_rows, without_comments
 from aldsgd.files.stored_arrays import MOST_ENTRIES
 from aldsgd.support.errors import ConfigError, brief
 
 #: The entries of an adjacency matrix that are no numbers.
-MARKS = dict.fromkeys(NONE | GAPS | {"inf", "infinity", "∞"}, 0.0) | dict.fromkeys(LINK | {"✓", "✔"}, 1.0)
+MARKS = dict.fromkeys(DOWN | {"", "-"}, 0.0) | dict.fromkeys(UP | {"x"}, 1.0)
+_NO_NAMES = DOWN | UP | GAPS | {"inf"}
 #: The limit for all layouts other than plain numbers and JSON. It allows 1,024 labelled workers at full precision.
 _LONGEST_OTHER_TEXT = 2**25
 #: Python's syntax tree takes several hundred bytes for each entry.
@@ -47,24 +46,63 @@ def weights_of_text(text: str, shown: str) -> Weights:
     rows = split_rows(text, shown)
     if not rows.cells:
         raise ConfigError(f"{shown} contains no numbers")
-    names, cells = labelled(rows)
-    lines = rows.lines[-len(cells) :]
-    numbers = rows.numbers(lines, cells, blank=0)
-    for row, column in np.argwhere(~np.isfinite(numbers))[:1]:
-        raise ConfigError(f"line {lines[row]} of {shown}: {brief(cells[row][column])} is not a number")
-    return Weights(numbers, names)
+    names: tuple[str, ...] = ()
+    matrices = []
+    for block in _blocks(rows):
+        labels, cells = labelled(replace(block, cells=labels_first(block.cells)))
+        lines, names = block.lines[-len(cells) :], names or labels
+        numbers = rows.numbers(lines, cells, blank=0)
+        for row, column in np.argwhere(~np.isfinite(numbers))[:1]:
+            raise ConfigError(f"line {lines[row]} of {shown}: {brief(cells[row][column])} is not a number")
+        if len(labels) != len(names):
+            raise ConfigError(f"the matrix in line {lines[0]} of {shown} lacks rows or labels")
+        order = _match_labels([*labels], [*names], shown)[0]
+        matrices.append(numbers[np.ix_(order, order)] if names else numbers)
+    return Weights(np.concatenate(matrices), names)
+
+
+def _blocks(rows: Rows) -> list[Rows]:
+    """Split labelled matrices that stand below each other. Each has the first row above it, or one like it."""
+    top, *body = rows.cells
+    has_side = not top[0] or _are_names([row[0] for row in body[:1]])
+    if not 1 < len(top) < len(body) or not (_are_names(top[1:]) or not top[0] and _are_row_numbers(top[1:])):
+        return [rows]
+    blocks: list[Rows] = []
+    for line, row in rows.rows:
+        is_full = not blocks or len(blocks[-1].cells) > len(top) - has_side
+        if is_full and {*row[has_side:]} == {*top[has_side:]}:
+            blocks.append(replace(rows, lines=[line], cells=[row]))
+        elif is_full and (any(row[1:]) or is_value(row[0])):
+            blocks.append(replace(rows, lines=[line, line], cells=[blocks[-1].cells[0], row]))
+        elif not is_full:  # which leaves out a title, such as "Step 2"
+            blocks[-1].lines.append(line)
+            blocks[-1].cells.append(row)
+    return blocks
+
+
+def labels_first(cells: list[list[str]]) -> list[list[str]]:
+    """If one column repeats the names in the first row, move it to the front, and drop columns of remarks."""
+    top, *body = cells
+    if not 1 < len(body) < len(top) or any(len(row) != len(top) for row in body):
+        return cells
+    for j in (j for j, cell in enumerate(body[0]) if cell and cell in top and not is_value(cell)):
+        labels = {same(row[j]) for row in body}
+        kept = [k for k, name in enumerate(top) if k != j and name and (same(name) in labels or is_value(body[0][k]))]
+        if len(labels) == len(body) and labels <= {same(top[k]) for k in kept}:
+            return [[row[k] for k in (j, *kept)] for row in cells]
+    return cells
 
 
 def labelled(rows: Rows) -> tuple[tuple[str, ...], list[list[str]]]:
     """Return the workers' labels, if there are any, and the entries with their columns in the order of their rows."""
     top, *body = rows.cells
     n, side = len(body), [row[0] for row in rows.cells]
-    # Before the entries of a row stand its label, its number as pandas writes it, or both. R leaves out the corner.
+    # Before the entries of a row stands its label or its number, if anything. R leaves out the corner.
     leading = len(rows.cells[-1]) - n
     fits = n > 1 and len(top) in (n, n + leading) and all(len(row) == n + leading for row in body)
-    if fits and (leading in (0, 1) or leading == 2 and _are_row_numbers(side[1:])):
+    if fits and leading in (0, 1):
         columns = top[-n:]
-        labels = [row[leading - 1] for row in body] if leading else columns
+        labels = side[1:] if leading else columns
         has_corner = not leading or len(top) == n or not top[0] or _are_names(top[:1])
         are_alike = has_corner and len({*columns}) == n and {*columns} == {*labels} and "" not in columns
         is_hollow = len(top) == n + 1 and not any(row[i] for i, row in enumerate(rows.cells))
@@ -80,6 +118,10 @@ def labelled(rows: Rows) -> tuple[tuple[str, ...], list[list[str]]]:
             and _are_names(labels)
         ):
             order, labels = _match_labels(columns, labels, rows.place)
+            if labels[-1].casefold() in TOTALS:
+                raise ConfigError(
+                    f"{brief(labels[-1])} in {rows.place} may be a worker or a total: rename or remove it"
+                )
             return tuple(labels), [[row[leading + j] for j in order] for row in body]
     if all(len(row) == n + 2 for row in rows.cells) and (_are_names(side) or _are_row_numbers(side)):
         return tuple(side), [row[1:] for row in rows.cells]
@@ -90,7 +132,7 @@ def labelled(rows: Rows) -> tuple[tuple[str, ...], list[list[str]]]:
 
 
 def _are_names(cells: list[str]) -> bool:
-    return not any(cell.lower() in MARKS or all(map(is_value, cell.split("/"))) or cell[0] == "#" for cell in cells)
+    return not any(cell.lower() in _NO_NAMES or all(map(is_value, cell.split("/"))) or cell[0] == "#" for cell in cells)
 
 
 def _are_row_numbers(cells: list[str]) -> bool:
@@ -134,34 +176,3 @@ def _check_length(text: str, shown: str, most_cells: int) -> None:
         raise ConfigError(
             f"{shown} is too large for its layout: write it as plain numbers, as JSON, or with numpy.save"
         )
-
-
-def weights_of_printed(
-    value: list | dict, shown: str, key: str | None = None, on_note: Callable[[str], object] = warnings.warn
-) -> Weights:
-    """Read nested lists, a dictionary of rows or matrices, or what pandas writes with orient="split".
-
-    ``key`` chooses an entry of the dictionary. If another was chosen without it, ``on_note`` gets a sentence on that.
-    """
-    if isinstance(value, list):
-        return Weights(value)
-    if key is None and value.keys() >= {"columns", "data"}:
-        return _weights_of_split_table(value)
-    if key is None and value and all(isinstance(column, dict) for column in value.values()):
-        raise ConfigError(
-            f"the outer keys of {shown} may be rows or columns: save a list of rows, or use to_json(orient='split')"
-        )
-    matrices, notes = choose_matrices(value, shown, key)
-    for note in notes:
-        on_note(note)
-    return Weights(matrices)
-
-
-def _weights_of_split_table(table: dict) -> Weights:
-    """Read what pandas writes with orient="split". Its rows may be in another order than its columns."""
-    names, rows = tuple(map(str, table["columns"])), table["data"]
-    index = [str(label) for label in table.get("index", ())]
-    if len(index) == len(rows) and sorted(index) == sorted(names):
-        by_label = dict(zip(index, rows, strict=True))
-        rows = [by_label[name] for name in names]
-    return Weights(rows, names)

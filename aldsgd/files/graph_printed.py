@@ -13,7 +13,7 @@ from itertools import chain
 from typing import Any
 
 from aldsgd.files.graph_reading import Reading
-from aldsgd.support.errors import ConfigError, brief
+from aldsgd.support.errors import ConfigError
 from aldsgd.support.graph_limits import edge_count
 
 #: Comments, then perhaps "name =" and a call such as "array(", then a bracket that does not open a single printed pair.
@@ -52,10 +52,7 @@ def parse_printed(text: str, shown: str, check_size: Callable[[], object] | None
         if any(isinstance(statement, ast.Assign) for statement in statements):
             raise ConfigError(f"{shown} defines several variables: keep only the one that holds the graph")
         return [value[0] if isinstance(value, tuple) and len(value) == 1 else value for value in values]
-    value = values[0]
-    if isinstance(value, dict) and value and all(isinstance(key, tuple) for key in value):  # edge -> weight
-        return [(*edge, weight) for edge, weight in value.items()]
-    return value if isinstance(value, dict) else list(value)
+    return values[0] if isinstance(values[0], dict) else list(values[0])
 
 
 def _value_of(node: ast.AST) -> Any:
@@ -89,22 +86,13 @@ def read_matchings(groups: list, shown: str) -> Reading:
 
     Raises ConfigError if the groups are not the matchings of one graph.
     """
-    advice = "give the matchings of one graph, or all of its edges in one flat list"
-    seen: set[frozenset[int]] = set()
-    for number, group in enumerate(groups, start=1):
-        busy: set[int] = set()
-        for edge in group:
-            where = f"{brief(edge)} in group {number} of {shown}"
-            if len(edge) != 2 or not all(type(end) is int and end >= 0 for end in edge) or edge[0] == edge[1]:
-                raise ConfigError(f"{where} is not a pair of two worker numbers: {advice}")
-            if frozenset(edge) in seen:
-                raise ConfigError(f"{where} appears twice, so this may be a list of several graphs: {advice}")
-            if busy.intersection(edge):
-                raise ConfigError(
-                    f"{where} shares a worker with another edge, so the group is not a matching and may be a whole "
-                    f"graph: {advice}"
-                )
-            busy.update(edge)
-            seen.add(frozenset(edge))
-    edges = {number: (i, j) for number, (i, j) in enumerate(chain(*groups), start=1)}
+    pairs = [*chain(*groups)]
+    are_pairs = all(len(pair) == 2 and all(type(end) is int and end >= 0 for end in pair) for pair in pairs)
+    are_matchings = are_pairs and all(len({*chain(*group)}) == 2 * len(group) for group in groups)
+    if not are_matchings or len({*map(frozenset, pairs)}) < len(pairs):
+        raise ConfigError(
+            f"{shown} may hold several graphs, since its groups are not matchings (pairs of worker numbers that share "
+            "no worker) of different edges: give the matchings of one graph, or all of its edges in one flat list"
+        )
+    edges = {number: (i, j) for number, (i, j) in enumerate(pairs, start=1)}
     return Reading(None, edges, matching_sizes=tuple(len(group) for group in groups if group))

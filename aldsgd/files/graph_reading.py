@@ -6,33 +6,28 @@ import re
 import textwrap
 from collections.abc import Iterable, Mapping, Sequence
 from contextlib import suppress
-from itertools import chain, product
+from itertools import chain
 from typing import Any, NamedTuple
 
-from aldsgd.files.cells import same
+from aldsgd.files.cells import is_date, same
 from aldsgd.files.rows import ERROR_CELL
 from aldsgd.support.errors import ConfigError, amount
 from aldsgd.support.graph_limits import edge_count, is_number, worker_count
 
-#: What says of a pair that it has no link: in numbers, also in words.
-ZERO = frozenset(("0", "0.0", "", "nan"))
-NONE = ZERO.union("false no off down inactive disabled".split())
-#: Numbers that mean no or yes of a link, and words that mean yes.
-FLAGS = ZERO.union(("1", "1.0"))
-LINK = frozenset("true yes on up active enabled".split())
+#: Words that say of an edge that it is down, and that it is there.
+DOWN = frozenset("false no off down inactive disabled".split())
+UP = frozenset("true yes on up active enabled".split())
 #: How programs write a missing value. In other letter cases these are ordinary names, such as "Nan".
 MISSING = frozenset("nan NaN NAN NA N/A n/a <NA> NaT None none null NULL nil undefined missing ? (blank) \\N".split())
 MISSING |= {"inf", "Inf", "-inf", "Infinity", "-Infinity"}
 #: A weight below both limits, the second relative to the largest weight, may be a solver's approximation of zero.
 TINY_WEIGHT, TINY_SHARE = 1e-4, 1e-3
-#: Names of the columns that hold the one and the other end of a link, or words in them, in lower case, clearest first;
-#: those below each other go together.
+#: Names of the two columns that hold the ends of an edge, clearest first.
 ENDS = (
-    "source from fromnodeid src origin sender ego citing follower node1 node_1 i u a start hostname".split(),
-    "target to tonodeid dst destination receiver alter cited followee node2 node_2 j v b end neighbour".split(),
-)
-#: What stands for a node in names such as "id1" and "person 2".
-NODE = re.compile(r"(?:id|person|user|name|site|station|agent|actor|vertex|city|gene|protein)[ _]?(?=[12]$)")
+    "source-target source-destination src-dst src-dest sender-receiver origin-destination 1-2 a-b u-v i-j from-to"
+).split()
+#: What may stand beside such a name, as in "source_id", "FromNodeId" and "Site A".
+NODE = re.compile(r"node|vertex|worker|host|site|sensor|station|device|id|[\W_]")
 #: What is said of links from one worker to another, and of weights that differ.
 ONE_WAY = "some links have one direction, and are taken in both"
 WEIGHTS = "it has weights, which are left out: each method weighs links by its own rule"
@@ -52,8 +47,6 @@ class Reading(NamedTuple):
     names: tuple[str, ...] = ()
     #: What is said of it before training; an empty note is none.
     notes: tuple[str, ...] = ()
-    #: Whether the rows fit their layout too well for chance.
-    sure: bool = False
     #: If the file groups its edges into matchings, the number of edges in each, in the order of ``edges``.
     matching_sizes: tuple[int, ...] = ()
 
@@ -65,10 +58,12 @@ class Reading(NamedTuple):
 
 
 def is_name(word: str) -> bool:
-    """Whether a word can name a worker, as an address does, too; a number, a link or a missing value does not."""
-    if re.search(r"--|->", word) or word.count("(") != word.count(")") or word in MISSING or ERROR_CELL.search(word):
+    """Whether a word can name a worker, as an address does, too; a number, a date or a missing value does not."""
+    if re.search(r"--|[-=]>|[→↔]|: ", word) or word.count("(") != word.count(")") or ERROR_CELL.search(word):
         return False
-    return bool(re.search(r"\w", word)) and not re.fullmatch(r"[-+]?\d*\.?\d*(e[-+]?\d+)?", word, re.I)
+    if word in MISSING or word[:1].isdecimal() and is_date(word):
+        return False
+    return bool(re.search(r"\w", word)) and not re.fullmatch(r"[-+]?\d*+\.?\d*+(e[-+]?\d+)?", word, re.I)
 
 
 def worker_number(word: str) -> int | None:
@@ -79,34 +74,17 @@ def worker_number(word: str) -> int | None:
     return int(written) if written < 2**53 and written.is_integer() else None
 
 
-def is_of_end(name: str) -> bool:
-    """Whether a column of this name is of one end of a link, as "target_id" is."""
-    known = {word for side in ENDS for word in side if len(word) > 2}  # "a" and "to" are other words, too
-    return not known.isdisjoint(re.split(r"[\W_]+", name.lower()))
-
-
 def is_off(attributes: Mapping) -> bool:
     """Whether a link says that it is none, as by "status": "down" or "enabled": false."""
     said = ((str(key).lower(), str(value).lower()) for key, value in attributes.items())
-    return any(
-        word in (NONE if key in LINK else NONE - ZERO - {"false", "no"}) and not is_of_end(key) for key, word in said
-    )
+    return any(word in (DOWN | {"0", "0.0"} if key in UP else DOWN - {"false", "no"}) for key, word in said)
 
 
-def ends_of(heading: Sequence[str]) -> tuple[tuple[int, int], bool]:
-    """The columns that hold the two ends of a link, and whether their names, or words of these, say so; else the first
-    two that have a name."""
-    names = [NODE.sub("node", word.lower().replace("neighbor", "neighbour")) for word in heading]
-    for words in ([[name] for name in names], [re.split(r"[\W_]+", name) for name in names]):
-        place = {word: i for i, own in reversed([*enumerate(words)]) for word in own}
-        # "start" may be a time, and "from" beside other ends, too.
-        pairs = [pair for pair in zip(*ENDS, strict=False) if {*pair} <= place.keys()]
-        pairs.sort(key=lambda pair: (pair[0] != "source", pair[0] == "start", place[pair[0]]))
-        for one, other in (*pairs, *product(*ENDS)):
-            if one in place and other in place and place[one] != place[other]:
-                return (place[one], place[other]), True
-    named = [i for i, name in enumerate(names) if name]  # pandas' row numbers have none
-    return (named[0], named[1]) if len(named) > 1 else (0, 1), False
+def ends_of(heading: Sequence[str]) -> Edge | None:
+    """Return the two columns that a heading names as the ends of an edge, if it does."""
+    names = [NODE.sub("", word.lower()) if is_name(word) else "" for word in heading]
+    pairs = (pair.split("-") for pair in ENDS)
+    return next(((names.index(one), names.index(other)) for one, other in pairs if {one, other} <= {*names}), None)
 
 
 def are_alike(names: set[str]) -> bool:
@@ -139,13 +117,11 @@ def has_weights(links: Iterable[Link]) -> bool:
 
 
 def as_number(value: Any) -> float | None:
-    """Return the finite number that a weight spells, or None. Some formats wrap it in a list or a dictionary."""
+    """Return the finite number that a weight spells, or None. Some formats wrap it in a dictionary."""
     while isinstance(value, Mapping):
         value = value.get("weight", value.get("value"))
-    if isinstance(value, list) and value:
-        value = value[0]
     with suppress(ValueError, TypeError, OverflowError):
-        number = float(re.sub(r"^\{'weight'|\}$", "", value).replace(",", ".") if isinstance(value, str) else value)
+        number = float(value.replace(",", ".") if isinstance(value, str) else value)
         return number if math.isfinite(number) else None
     return None
 

@@ -3,17 +3,14 @@
 import re
 from dataclasses import dataclass, replace
 from functools import cached_property
-from itertools import islice, takewhile
 
-from aldsgd.files.cells import same, when
-from aldsgd.files.graph_reading import ENDS, MISSING, WEIGHTS, Edge, are_alike, check_weights, ends_of, is_name
-from aldsgd.files.rows import ERROR_CELL, HEAD, SEPARATORS, Rows, split_rows, without_comments
-from aldsgd.support.errors import ConfigError
-from aldsgd.support.graph_limits import MOST_EDGES, MOST_WORKERS
+from aldsgd.files import graph_reading as said
+from aldsgd.files.cells import same
+from aldsgd.files.graph_reading import MISSING, WEIGHTS, are_alike, as_number, check_weights, ends_of, is_name, is_off
+from aldsgd.files.rows import ERROR_CELL, SEPARATORS, Rows, split_rows, without_comments
+from aldsgd.support.errors import ConfigError, brief
+from aldsgd.support.graph_limits import MOST_EDGES
 
-#: What a line may be.
-PAIR = "'i j', two worker numbers with a space between them (or first 'n COUNT')"
-NEAR = "'i j k', a worker and its neighbours, as those above it are"
 #: An edge has one row, or one for each direction.
 MOST_LINES = 2 * MOST_EDGES + 1000
 #: The heading that says that line i lists the neighbours of worker i.
@@ -21,24 +18,15 @@ BY_LINE = "neighbours by line"
 BY_LINE_HEADING = re.compile(r"^[ \t\"]*+neighbou?rs by line[ \t\",;]*+$", re.I | re.M)
 #: Names of columns with commas, as messages ask for them, whatever separates the cells below.
 HEADING = re.compile(r"[^\W\d]\w*(?:,[^\W\d]\w*)+")
-#: What stands behind a neighbour for its weight, as in "b:2" and "b (2)".
-WEIGHT = r"(?<!\s)\s*[:=(]\s*[-+]?(?:\d+(?:\.\d*)?|\.\d+)(?:e[-+]?\d+)?\)?(?=[\s,;|]|$)"
-#: Lines that by their signs hold a worker and what it is linked to: neighbours that each have a weight, neighbours
-#: behind a colon or in brackets, and another worker behind an arrow or a dash.
-WEIGHED = re.compile(rf"([^\s:=,;|()]+)(?:\s*:(?=\s|$)|[\s,;|]|$)((?:[\s,;|]*[^\s:=,;|()]+{WEIGHT})*)[\s,;|]*", re.I)
+#: A worker and an arrow, or a dash between two workers.
+ARROW = re.compile(r"^[ \t]*([^\s,;|]{1,200}?)(?: *+(?:<?[-=]{1,2}>|--|[→↔]) *| [-–] (?=\S+$)|(?<=\d)-(?=\d+$))", re.M)
+#: The weight of a neighbour, as in "b:2", and a line whose neighbours all have one.
+WEIGHT = re.compile(r"(?<=\w):([-+]?[\d.]++(?:e[-+]?\d+)?)(?=[\s,;|]|$)", re.I)
+WEIGHTED = re.compile(rf"([^\s:,;|]++):?((?:[\s,;|]++[^\s:,;|]++{WEIGHT.pattern})*+)[\s,;|]*+", re.I)
+#: A worker with its neighbours behind a colon or in brackets.
 LIST = re.compile(
-    r"(?!\d+:\d\d(?::\d\d)?\s+\S)([^\s:,;|]+|[^:,;|\t]*[^:,;|\s](?=\s*:(?:\s|$)))"
-    r"(?:\s*:|(?=\s+[\[({][^\[\](){}]*[\])}][,;]?$))([^:]*)"
+    r"""([^\s:,;|\[']++|[^:,;|\t\[']{1,200}?(?=: |:$| \[))(?::(?!\d\d\b) *+\[?| \[)([^:\[\](){}']*)\]?,?"""
 )
-ARROW = re.compile(r"([^\s,;|]+?)(?:\s*(?:<?[-=]{1,9}>|--|[→↔])\s*|\s+[-–—]\s+|(?<=\d)-(?=\d+$))((?:(?!--|->|[→↔]).)+)")
-
-
-class NoLinkError(Exception):
-    """The line of this number, from 1, does not fit a layout, which has other lines."""
-
-    def __init__(self, line: int, wanted: str = PAIR):
-        super().__init__(line)
-        self.line, self.wanted = line, wanted
 
 
 @dataclass(frozen=True)
@@ -50,29 +38,40 @@ class Table(Rows):
         lists: Whether its signs say that each row holds a worker and its neighbours.
         notes: What is reported about it before training.
         by_line: Whether it has the heading ``BY_LINE``.
+        counted: What its ``lines`` count.
     """
 
     n: int | None = None
     lists: bool = False
     notes: tuple[str, ...] = ()
     by_line: bool = False
+    counted: str = "line"
 
-    def below(self, count: int) -> "Table":
-        """Return the table without its first rows."""
-        return replace(self, lines=self.lines[count:], cells=self.cells[count:])
+    def without(self, heading: list[str]) -> "Table":
+        """Return the table without its heading, which files that were joined repeat."""
+        kept = [i for i, row in enumerate(self.cells) if row != heading]
+        return replace(self, lines=[self.lines[i] for i in kept], cells=[self.cells[i] for i in kept])
+
+    def misfit(self, line: int) -> ConfigError:
+        """Return the error for a row that does not fit the layout of the others."""
+        row = self.cells[self.lines.index(line)]
+        problem = "is not 'i j', an edge between two workers, or a row like the others (or first 'n COUNT')"
+        if any(cell in MISSING or ERROR_CELL.search(cell) for cell in row):
+            problem = "holds a spreadsheet error or a missing value; correct it, or rename the worker"
+        shown = brief(self.separator.replace("\t", " ").join(row))
+        return ConfigError(f"{self.counted} {line} of {self.place} {problem}: {shown}")
 
     @cached_property
     def heading(self) -> list[str]:
         """The first row, where it names columns and not two workers, whose names would stand below as well. Raises
         ConfigError where it may be either."""
         words = self.cells[0] if self.cells and self.n is None else []
-        if len(words) < 2 or any(re.fullmatch(r"[-+]?\d[\d.,]*(e[-+]?\d+)?|.*(--|->).*", word, re.I) for word in words):
+        if len(words) < 2 or not all(is_name(word) or word in ("", "#") for word in words):
             return []
-        if any(word in MISSING or ERROR_CELL.search(word) for word in words):
-            return []
-        ends, known = ends_of(words)
+        known = ends_of(words)
+        ends = known or (0, 1)
         below = {*map(same, {row[end] for row in self.cells[1:] for end in ends if end < len(row)})}
-        if below.intersection(same(words[end]) for end in ends):
+        if below.intersection(same(words[end]) for end in ends) and not (known and words in self.cells[1:]):
             return []
         clear = known and not are_alike(below.union(same(words[end]) for end in ends))
         if len(self.cells) == 1 and not clear:  # the only link of two workers
@@ -85,17 +84,6 @@ class Table(Rows):
             )
         return words
 
-    @cached_property
-    def ends(self) -> tuple[Edge, bool]:
-        """The columns that hold the ends of an edge, and whether the heading says so."""
-        plain, below = {*ENDS[0], *ENDS[1]} - {"start", "end"}, self.cells[1:HEAD]
-        # "valid from" names no end.
-        names = [*self.heading]
-        for j, name in enumerate(names):
-            if name.lower() not in plain and all(when(cell) for row in below for cell in row[j : j + 1] if cell):
-                names[j] = ""
-        return ends_of(names)
-
 
 def table_of_items(items: list, shown: str, heading: str = "") -> Table:
     """Return a table with one row for each item of a list. ``heading`` is a line that stood above the list."""
@@ -105,13 +93,23 @@ def table_of_items(items: list, shown: str, heading: str = "") -> Table:
     rows = [[*map(_as_cell, item if isinstance(item, list | tuple) else [item])] for item in items]
     by_line = BY_LINE_HEADING.fullmatch(heading) is not None
     header = [heading.split(",")] if heading and not by_line else []
-    table = Table(shown, [*range(1 - len(header), len(rows) + 1)], header + rows, by_line=by_line)
-    # Lists of other workers that cannot be edges hold the neighbours of worker 0, of worker 1, and so on.
-    if not heading and {*map(len, rows)} - {2} and table.words <= {*map(str, range(min(len(rows), MOST_WORKERS)))}:
-        pairs = {(str(i), j) for i, row in enumerate(rows) for j in row}
-        if all(i != j for i, j in pairs) and (min(map(len, rows)) < 2 or pairs == {(j, i) for i, j in pairs}):
-            return replace(table, cells=[[str(i), *row] for i, row in enumerate(rows)], lists=True)
-    return table
+    return Table(shown, [*range(1 - len(header), len(rows) + 1)], header + rows, by_line=by_line, counted="item")
+
+
+def table_of_neighbours(neighbours: dict, shown: str) -> Table:
+    """Return a table with a row for each worker of a dictionary. Its neighbours may have weights, with 0 for none."""
+    rows, weights = [], set()
+    for worker, others in neighbours.items():
+        if isinstance(others, dict):
+            weights |= {*map(as_number, others.values())} - {0}
+            data = {other: own if isinstance(own, dict) else {"on": own or 0} for other, own in others.items()}
+            others = [other for other in data if not is_off(data[other])]
+        rows.append([str(worker), *map(_as_cell, others if isinstance(others, list | tuple) else [others])])
+    if len(rows) > 1 and {same(row[0]) for row in rows}.isdisjoint(same(cell) for row in rows for cell in row[1:]):
+        raise ConfigError(f"{shown} has neither nodes and links nor the neighbours of each worker: give 'i j' lines")
+    check_weights(weights)
+    notes = (WEIGHTS * (len(weights) > 1),)
+    return Table(shown, [*range(1, len(rows) + 1)], rows, lists=True, notes=notes, counted="item")
 
 
 def _as_cell(value: object) -> str:
@@ -122,57 +120,44 @@ def table_of(text: str, shown: str) -> Table:
     """Split the text of a graph into rows."""
     if text.count("\n") > MOST_LINES and len(re.findall(r"\n[^\n]", text)) > MOST_LINES:
         raise ConfigError(f"{shown} has too many lines: the limit is {MOST_EDGES} edges, each on one or two lines")
+    if text.count(">") > MOST_EDGES:  # before the arrows are replaced, which takes seconds
+        said.check_size(re.findall(r"^(\w++) *+[-=]++> *+(\w++)$", text.lower(), re.M))
+    is_adjlist = "\n# GMT " in f"\n{text[:1000]}"  # networkx.write_adjlist says so
     text, by_line = BY_LINE_HEADING.subn("", without_comments(text), count=1)
     if count := re.match(r"(\s*)n[ \t,;]+([0-9]{1,30})[ \t,;]*$", text, re.M):
         text = count[1] + text[count.end() :]
-    # What networkx writes of an edge's data is one cell.
-    text = re.sub(r"\{(?:[^{}\n]*:[^{}\n]*)?\}", lambda data: re.sub(r"[\s:,;|\"]", "", data[0]), text)
+    # Of what networkx writes about an edge, only the weight is kept.
+    text = re.sub(r"\{(?:(?:[^{}\n]*'weight': ([^,{}\n]+)|'\w+':)[^{}\n]*)?\}", lambda data: data[1] or "1", text)
     text = re.sub(r"^[ \t]*\((.*)\)[ \t]*$", r"\1", text, flags=re.M) if "(" in text else text  # printed pairs
-    lines, lists, weighed = _by_signs(text.split("\n"))
-    rows = split_rows("\n".join(lines), shown, titles=not lists)
-    n = int(count[2]) if count else None
-    return Table(**vars(rows), n=n, lists=lists, notes=(WEIGHTS * weighed,), by_line=bool(by_line))
+    top, _, below = text.lstrip().partition("\n")
+    mark = _first_separator(below.strip() or top)
+    if HEADING.fullmatch(top) and "," not in below:
+        text = text.replace(top, top.replace(",", mark), 1)
+    lists, weights = _lists_of_neighbours(text) if ":" in text or "[" in text else ("", set())
+    check_weights(weights)
+    text = lists or (ARROW.sub(lambda found: found[1] + mark, text) if re.search("[-–=→↔]", text) else text)
+    rows = split_rows(text, shown, titles=not lists)
+    n, notes = int(count[2]) if count else None, (WEIGHTS * (len(weights) > 1),)
+    return Table(**vars(rows), n=n, lists=bool(lists) or is_adjlist, notes=notes, by_line=bool(by_line))
 
 
-def _by_signs(lines: list[str]) -> tuple[list[str], bool, bool]:
-    """The same lines, or, where signs tell in each what a worker is linked to, without these signs and weights; whether
-    that is a list of its neighbours; and whether the weights differed."""
-    head = dict(islice(((i, line.strip()) for i, line in enumerate(lines) if line.strip()), HEAD))
-    first, above = next(iter(head.items()), (0, ""))
-    named = HEADING.fullmatch(above) is not None
-    below = " ".join(line for i, line in head.items() if i > first)
-    titled = below and re.fullmatch(r"[^\W\d][\w,.]*(?: [\w,.]+)+", above) and above.split()[0] not in below.split()
-    text = below if below and (named or titled) else above + below
-    mark = next((mark for mark in SEPARATORS if mark in text), " ")
-    if named and "," not in text:
-        lines[first] = above.replace(",", mark)
-    if not re.search(r"[-:=(\[{–—→↔]", text):
-        return lines, False, False
-    rows = {i: line.strip() for i, line in enumerate(lines) if line.strip()}
-    headed = named and ends_of(above.split(","))[1]
-    if headed or titled:
-        del rows[first]
-    for form in (WEIGHED, LIST, ARROW):
-        matches = [*takewhile(bool, map(form.fullmatch, rows.values()))]
-        if len(matches) < len(rows):
-            continue
-        workers, near = ([found[part].strip() for found in matches] for part in (1, 2))
-        workers, weights = [worker.strip(" \"'") for worker in workers], set()
-        fits = any(near)
-        if fits and form is WEIGHED:
-            weights = {*re.findall(WEIGHT, " ".join(near), re.I)}
-            near = [re.sub(WEIGHT, "", others, flags=re.I) for others in near]
-            each = [re.split(r"[\s,;|]+", others) for others in near]
-            # "gate host:80" has a name with a colon, and "hub Pump(1) Pump(2)" has two with brackets.
-            clear = any(re.match(r"[^\s,;|(]+:", line) for line in rows.values()) or "(" not in "".join(weights)
-            fits = clear and max(map(len, each)) > 1 or any(map({*workers}.intersection, each))
-        if form is LIST:  # as Python has them, too: in brackets and quotes
-            near = [re.sub(r"^[\[({]|[\])}][,;]?$", "", others) for others in near]
-            near = [re.sub(r"(?<!\w)'([^']*)'(?!\w)", r'"\1"', others) for others in near]
-        if fits:
-            check_weights(weight.strip(" :=()") for weight in weights)
-            lines[first] = "" if titled else lines[first]
-            for i, worker, others in zip(rows, workers, near, strict=True):
-                lines[i] = (f'"{worker}"' if " " in worker else worker) + mark + others
-            return lines, form is not ARROW and not headed, len(weights) > 1
-    return lines, False, False
+def _lists_of_neighbours(text: str) -> tuple[str, set[str]]:
+    """If colons or brackets show that each line lists neighbours, return the text without them, and the weights."""
+    lines = [line.strip() for line in text.split("\n")]
+    first = next(i for i, line in enumerate(lines) if line)
+    if re.fullmatch(r"[^\W\d][\w,. ]+", lines[first]) and lines[first].split()[0] not in re.split(r"\W+", text)[2:]:
+        lines[first] = ""  # a title
+    mark = _first_separator("".join(lines))
+    for form in (WEIGHTED, LIST):
+        if all(map(form.fullmatch, filter(None, lines))):
+            parts = [found and (found[1].strip(' "'), found[2].strip(" ,;|\t")) for found in map(form.fullmatch, lines)]
+            workers = {part[0] for part in parts if part}
+            # In "gate host:80", the colon may belong to a name.
+            if form is LIST or any(re.split("[: ]", part[1])[0] in workers for part in parts if part):
+                rows = (f'"{part[0]}"{mark}{WEIGHT.sub("", part[1])}' if part else "" for part in parts)
+                return "\n".join(rows), {*WEIGHT.findall(text)} if form is WEIGHTED else set()
+    return "", set()
+
+
+def _first_separator(text: str) -> str:
+    return next((mark for mark in SEPARATORS if mark in text), " ")

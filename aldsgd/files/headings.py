@@ -2,8 +2,8 @@
 
 import re
 from collections import Counter
-from collections.abc import Iterable, Mapping, Sequence
-from itertools import chain, pairwise
+from collections.abc import Mapping, Sequence
+from itertools import chain
 from pathlib import Path
 
 from aldsgd.files.cells import UNMARKED, filled, is_date, is_value
@@ -12,7 +12,7 @@ from aldsgd.support.errors import ConfigError, brief
 
 #: Names of columns in a file that has no heading.
 NUMBERED = re.compile(r"column \d+", re.I)
-YEAR = re.compile(r"(?:18|19|20)\d\d").fullmatch
+YEAR = re.compile(r"(?:1[5-9]|20)\d\d").fullmatch
 #: What makes a comment look like a sentence, and not like the names of columns.
 PROSE = re.compile(r"\b(?:an|and|are|at|by|for|from|in|is|of|on|the|to|was|with)\b|\S \S+ \S|[.:!]$", re.I)
 #: Names of columns, with ``str`` for one whose cells are text, even where all look like numbers.
@@ -42,21 +42,17 @@ def heading(
     elif not above:
         named = sum(cell in cells for cell, cells in zip(row, columns, strict=True)) < len(row) / 2
     else:
-        # Of a workbook decimals come without a point.
+        # Of a workbook, decimals come without a point.
         points = any("." in cell or UNMARKED.fullmatch(cell) for cells in columns for cell in cells)
-        up = counts_up(values) or are_years(values) and not are_years(chain(*(columns[j] for j in of_values)), 0.5)
-        named = len(values) < len(above) or up and len(above) > (1 if points else 3)
-        unclear = bool(values) and not up
-        if len(values) == len(above):  # 2018,2019 may be names, and 1.1,1.2 above whole numbers
-            names = up and int(above[0]) > 1800 or not points and all("." in cell for cell in above)
-            if len(above) == 1:  # a year above other numbers
-                names = bool(YEAR(above[0])) and not are_years(columns[row.index(above[0])], 0.5)
-            # So may be any number beside words that stand nowhere below, where others come again.
-            texts = [j for j, cells in enumerate(columns) if cells and j not in of_values and row[j]]
-            again = [row[j] in columns[j] for j in texts if len({*columns[j]}) < len(columns[j]) / 2]
-            unclear = not named and (names or bool(again) and not any(again))
-        if unclear and not marked:
-            shown = f"{brief(','.join(row))} in {path}, {'some ' * named}numbers above numbers"
+        up = counts_up(values) and len(above) > (1 if points else 3)  # as pandas names columns
+        named = up or len(values) < len(above)
+        # Numbers may be names if they stand beside words, or differ in kind from the cells below them.
+        years = any(YEAR(row[j]) and 2 * sum(map(bool, map(YEAR, columns[j]))) < len(columns[j]) for j in of_values)
+        texts = [j for j, cells in enumerate(columns) if j not in of_values and len({*cells}) < len(cells) / 2]
+        is_new = bool(texts) and not any(row[j] in columns[j] or not row[j] for j in texts)
+        is_odd = years and all(map(YEAR, values)) or not points and all("." in cell for cell in above)
+        if values and not up and (named or is_new or is_odd) and not marked:
+            shown = f"{brief(','.join(row))} in {path}, with numbers above numbers"
             raise ConfigError(f"{shown}, may be a heading or a row: say --no-header, or --header")
     if not named:
         is_asked = asked.no_header is False or known and {*known} <= {*marked}
@@ -89,14 +85,6 @@ def top(rows: Sequence[Sequence[str]]) -> int:
     counts = [sum(map(bool, row)) + corner for row, corner in zip(rows, corners, strict=True)]
     usual = Counter(counts).most_common(1)[0][0] if rows else 0
     start = next((i for i, count in enumerate(counts) if count >= max(usual - 1, min(usual, 2))), 0)
-    # A logger says more of itself than it has columns, of which the next line has the names.
-    if (
-        len(rows) > 2
-        and len(filled(rows[0])) > len(rows[1]) == len(rows[-1]) == len(filled(rows[1]))
-        and not any(map(is_value, rows[1]))
-        and sum(any(map(is_value, row)) for row in rows[2:]) > len(rows) / 2
-    ):
-        start = max(start, 1)
     # Of words with more cells than all before them, directly below, or above numbers.
     while more := next((i for i in range(start + 1, len(rows)) if counts[i] > counts[start]), 0):
         if any(map(is_value, rows[more])) or more > start + 1 and not any(map(is_value, chain(*rows[more + 1 :][:1]))):
@@ -111,14 +99,6 @@ def counts_up(row: Sequence[str]) -> bool:
         return False
     steps = {int(b) - int(a) for a, b in zip(row, row[1:], strict=False)}
     return steps <= {1} or len(steps) == 1 and {1800 < int(cell) < 2100 for cell in row} == {True}
-
-
-def are_years(cells: Iterable[str], share: float = 1) -> bool:
-    """Whether so many of the cells are years; if all, in their order or the opposite one, as those of a census are."""
-    cells = [*cells]
-    years = [int(cell) for cell in cells if re.fullmatch(r"(?:1[5-9]|20)\d\d", cell)]
-    steps = {b > a for a, b in pairwise(years)} if len({*years}) == len(years) else {True, False}
-    return bool(years) and len(years) >= share * len(cells) and (share < 1 or len(steps) < 2)
 
 
 def are_names_of_rows(rows: Sequence[Sequence[str]]) -> bool:

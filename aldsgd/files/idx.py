@@ -3,25 +3,25 @@
 import gzip
 import struct
 import zlib
+from collections.abc import Mapping
 from pathlib import Path
 
 import numpy as np
 
+from aldsgd.files.encodings import reading
 from aldsgd.support.errors import ConfigError
 
 #: The four files of MNIST and Fashion-MNIST.
 IDX_FILES = [f"{part}-{what}-ubyte" for part in ("train", "t10k") for what in ("images-idx3", "labels-idx1")]
+IDX_NAMES = {name + suffix for name in IDX_FILES for suffix in ("", ".gz")}
 
 
 def from_idx(folder: Path, again: str = "bring them whole") -> list[np.ndarray]:
-    """Images (N, 1, H, W) and labels of each part, as MNIST's files hold them, packed or not. Raises ConfigError."""
-    arrays = []
-    for part in ("train", "t10k"):
-        images, labels = (_idx(folder, f"{part}-{what}-ubyte", again) for what in ("images-idx3", "labels-idx1"))
-        if len(images) != len(labels):
-            raise ConfigError(f"{folder} has {len(images)} {part} images but {len(labels)} {part} labels: {again}")
-        arrays += [images[:, None], labels.astype(np.int64)]
-    return arrays
+    """Return the images (N, 1, H, W) and labels of each part, from MNIST's files in a folder. Raises ConfigError."""
+    # Some programs unpack them with a point before "idx".
+    paths = {path.name.replace(".idx", "-idx"): path for path in folder.glob("*-ubyte*") if path.is_file()}
+    with reading(folder, again):
+        return parse_idx({name: path.read_bytes() for name, path in paths.items() if name in IDX_NAMES}, folder, again)
 
 
 def idx_files(folder: Path) -> bool:
@@ -29,28 +29,20 @@ def idx_files(folder: Path) -> bool:
     return any(folder.glob("train-images*idx3-ubyte*"))
 
 
-def _idx(folder: Path, name: str, again: str) -> np.ndarray:
-    """What an idx file of bytes holds, whose length must be what its header says."""
-    dotted = name.replace("-idx", ".idx")  # as some programs unpack them
-    found = [folder / each for each in (name, f"{name}.gz", dotted, f"{dotted}.gz") if (folder / each).is_file()]
-    if not found:
-        raise ConfigError(f"{folder / name} is missing: {again}")
-    try:
-        array = idx_array(found[0].read_bytes())
-    except OSError as error:
-        raise ConfigError(f"{found[0]} cannot be read ({error.strerror}): {again}") from None
-    if array is None:
-        raise ConfigError(f"{found[0]} is damaged (not the idx file of bytes its header promises): {again}")
-    return array
-
-
-def idx_array(content: bytes) -> np.ndarray | None:
-    """Parse an idx file of bytes, which may be compressed with gzip. Returns None if it is damaged."""
-    try:
-        content = gzip.decompress(content) if content.startswith(b"\x1f\x8b") else content
-        start = 4 + 4 * content[3]
-        sizes = struct.unpack(f">{content[3]}I", content[4:start])
-    except (OSError, EOFError, zlib.error, IndexError, struct.error):
-        return None
-    whole = content[:3] == b"\0\0\x08" and len(content) - start == np.prod(sizes, dtype=np.int64) > 0
-    return np.frombuffer(content, np.uint8, offset=start).reshape(sizes) if whole else None
+def parse_idx(files: Mapping[str, bytes], place: Path, again: str) -> list[np.ndarray]:
+    """Return the arrays of ``from_idx``, given the content of each file. ``again`` says how to replace one."""
+    arrays = []
+    for name in IDX_FILES:
+        if (content := files.get(name, files.get(f"{name}.gz"))) is None:
+            raise ConfigError(f"{place / name} is missing: {again}")
+        try:
+            content = gzip.decompress(content) if content.startswith(b"\x1f\x8b") else content
+            start, dimensions = 4 + 4 * content[3], 3 if "images" in name else 1
+            magic, *sizes = struct.unpack(f">{dimensions + 1}I", content[:start])
+            array = np.frombuffer(content, {0x800: np.uint8}[magic - dimensions], offset=start).reshape(sizes)
+        except (OSError, EOFError, zlib.error, LookupError, ValueError, struct.error):
+            raise ConfigError(f"{place / name} is damaged (not the idx file its header promises): {again}") from None
+        arrays.append(array[:, None] if dimensions == 3 else array.astype(np.int64))
+        if dimensions == 1 and len(array) != len(arrays[-2]):
+            raise ConfigError(f"{place / name} has {len(array)} labels for {len(arrays[-2])} images: {again}")
+    return arrays

@@ -1,13 +1,4 @@
-"""Data of one's own from files: a text, a folder of images, a table.
-
-text:PATH: character language modelling; each window of ``CONTEXT`` characters predicts the next ones; the last tenth is
-the test set. folder:PATH: PATH/{train,test}/<class>/*, or PATH/<class>/*, of which a fixed fifth of each class is the
-test set, or MNIST's files; images of several sizes are scaled; of 16 bits a pixel the upper 8 count. table:PATH
-or table:PATH,TARGET: any file of rows and columns (``aldsgd.files.table_formats``), the target the last column if none
-is named; a fixed fifth of the rows is the test set. Text and whole numbers that come again are classes, other numbers
-are regressed on. Numbers and dates are standardised by the training rows, text has an input for each value
-(``aldsgd.files.tables``).
-"""
+"""Read text:PATH, folder:PATH and table:PATH into training and test arrays. docs/data.md describes the formats."""
 
 from collections.abc import Sequence
 from typing import TYPE_CHECKING

@@ -42,17 +42,17 @@ def choose_matrices(
             raise ConfigError(f"{shown} has no array {plain(key)}; it has {_listed(list(by_name))}")
         return by_name[key], ()
     matrices = {name: array for name, value in by_name.items() if (array := _as_matrices(value)) is not None}
-    if not matrices:
-        return _as_rows(by_name), ()
+    # The rows and columns of a DataFrame have labels, and may be in different orders.
+    if not matrices or by_name.keys() >= {"columns", "data"}:
+        raise ConfigError(f"{shown or 'the dictionary'} has no square matrix of numbers: save a list of rows, or CSV")
     candidates = _group_steps(matrices)
     chosen = candidates[0] if len(candidates) == 1 else _only_mixing_matrix(candidates, matrices, shown)
     if len(chosen) > 1:  # a step that is not a valid matrix must cause an error, instead of being left out
         chosen = _numbered(by_name)[_step_number(chosen[0])[0]]
-    unread = [name for name, value in by_name.items() if name not in matrices and _is_nested(value)]
-    if unread and all(_is_graph(matrices[name]) for name in chosen if name in matrices):
+    if len(by_name) > len(chosen) and all(_is_graph(matrices[name]) for name in chosen if name in matrices):
         raise ConfigError(
-            f"in {shown or 'the dictionary'}, {_listed(chosen)} looks like an adjacency matrix, and {_listed(unread)} "
-            "is not a square matrix of numbers: save the weights as one"
+            f"in {shown or 'the dictionary'}, {_listed(chosen)} looks like an adjacency matrix, and no other entry is "
+            "a square matrix of numbers: save the weights as one"
         )
     values = [matrices.get(name, by_name[name]) for name in chosen]
     others = [name for name in matrices if name not in chosen]
@@ -72,19 +72,6 @@ def _as_matrices(value: Any) -> np.ndarray | None:
         if array.dtype.kind in "biuf" and array.ndim in (2, 3) and array.shape[-1] == array.shape[-2] > 1:
             return array
     return None
-
-
-def _is_nested(value: Any) -> bool:
-    if isinstance(value, list | tuple):
-        return any(isinstance(item, list | tuple | dict) for item in value)
-    return isinstance(value, dict) or np.ndim(value) > 1
-
-
-def _as_rows(by_name: Mapping[str, Any]) -> Any:
-    """Take the lists of a dictionary as the rows of one matrix. Single values such as "n" or "name" are left out."""
-    lists = {name: value for name, value in by_name.items() if isinstance(value, list | tuple) or np.ndim(value)}
-    names = sorted(lists, key=int) if all(name.isdecimal() for name in lists) else list(lists)
-    return lists[names[0]] if len(names) == 1 else [lists[name] for name in names]
 
 
 def _step_number(name: str) -> tuple[str, int | None]:

@@ -1,7 +1,7 @@
 """The one reader of rows of text. Tables, graphs, matrices, traces and logs are all split here.
 
-The separator and the decimal sign are decided once per file. Comments, titles, empty rows and the separators at the
-ends of rows are skipped. A cell that is not a number, or that could be two different numbers, raises an error.
+The separator and the decimal sign are decided once per file. Comments, titles, empty rows, a last row of totals and
+separators at the ends of rows are skipped. A cell that is no number, or could be two numbers, raises an error.
 """
 
 import csv
@@ -17,7 +17,7 @@ from pathlib import Path
 
 import numpy as np
 
-from aldsgd.files.cells import is_value, number, tidy
+from aldsgd.files.cells import TOTALS, is_value, number, tidy
 from aldsgd.files.encodings import read_text
 from aldsgd.files.headings import are_names_of_rows, top
 from aldsgd.support.errors import ConfigError, brief, plain
@@ -148,14 +148,16 @@ def split_rows(text: str, place: str, *, separators: str = SEPARATORS, titles: b
     cells = [*csv.reader((lines[number - 1] for number in numbers), delimiter=separator, skipinitialspace=True)]
     if " " in text or not text.isascii():
         cells = [[*map(tidy, row)] for row in cells]
-        # A row that was added by hand may have spaces between its numbers.
-        cells = [row[0].split() if len(row) == 1 and _holds_several(row[0]) else row for row in cells]
     first, last = 0, len(cells)
     if titles and cells:
         first = next((i for i, row in enumerate(cells[:HEAD]) if any(row[1:])), 0)
         first = min(first + top(cells[first:HEAD]), _count_prose(cells))
         notes = takewhile(lambda row: " " in row[0] and not any(row[1:]), reversed(cells[first:]))
         last -= min(len([*notes]), _count_prose(cells[first:][::-1]))
+        label, *sums = cells[last - 1]
+        last -= label.strip(":").casefold() in TOTALS.difference(map(str.casefold, cells[first])) and all(
+            map(is_value, filter(None, sums))
+        )
     skipped = len(cells) - (last - first)
     return Rows(place, numbers[first:last], _without_margins(cells[first:last]), separator, skipped)
 
@@ -165,7 +167,11 @@ def plain_numbers(text: str) -> np.ndarray | None:
     with suppress(ValueError):
         head = split_rows("\n".join(_head(text)), "")
         if head.cells and head.decimal == ".":
-            return np.loadtxt(text.split("\n"), delimiter=head.separator.strip() or None, ndmin=2)
+            distinct: dict[str, int] = {}  # the steps of a schedule repeat most rows
+            lines = (line for line in text.split("\n") if line.lstrip()[:1] not in "#")
+            order = [distinct.setdefault(line, len(distinct)) for line in lines]
+            numbers = np.loadtxt([*distinct], delimiter=head.separator.strip() or None, ndmin=2)
+            return numbers[order] if len(distinct) < len(order) else numbers
     return None
 
 
@@ -300,30 +306,19 @@ def _without_margins(rows: list[list[str]]) -> list[list[str]]:
 
 
 def _join_quoted(text: str, separator: str, place: str) -> str:
-    """Join the lines of a row whose quoted cell contains line breaks. A quote that is never closed is removed."""
-
-    def is_closed(row: str) -> bool:
-        with suppress(csv.Error):
-            return bool([*csv.reader([row], delimiter=separator, skipinitialspace=True, strict=True)])
-        return False
-
-    if '"' not in text:
+    """Join the lines of a row whose quoted cell contains line breaks."""
+    if '"' not in text or not any(line.count('"') % 2 for line in text.split("\n")):
         return text
-    lines = text.split("\n", text.count("\n", 0, text.rfind('"')) + 1)  # the lines after the last quote stay together
-    odd = [i for i, line in enumerate(lines) if line.count('"') % 2][::-1]
-    while odd:
-        if is_closed(lines[first := odd.pop()]):
-            continue
-        last = min(odd.pop() if odd else first, first + 1000)
-        part, row = lines[first : last + 1], " ".join(lines[first : last + 1])
-        usual = lines[first - 1].count(separator)
-        if not is_closed(row):
-            lines[first : last + 1] = [line.replace('"', "") if line.count('"') % 2 else line for line in part]
-        elif usual > (separator != "\t") and all(line.count(separator) == usual for line in part):
+    lines, first = text.split("\n"), 0
+    reader = csv.reader([*lines, ""], delimiter=separator, skipinitialspace=True)
+    for _ in reader:
+        part, usual = lines[first : reader.line_num], lines[first - 1].count(separator)
+        are_rows = usual > (separator != "\t") and all(line.count(separator) == usual for line in part)
+        if len(part) > 1 and (are_rows or '"' not in part[-1]):
             raise ConfigError(
-                f"lines {first + 1} to {last + 1} of {place} are one row by their quotes, and several by their "
-                "separators: remove the quotes, or double those within a cell"
+                f"lines {first + 1} to {first + len(part)} of {place} are one row by their quotes, and several by "
+                "their separators: remove the quotes, or double those within a cell"
             )
-        else:
-            lines[first : last + 1] = [row, *[""] * (len(part) - 1)]
+        lines[first : reader.line_num] = [" ".join(part), *[""] * len(part)][: len(part)]
+        first = reader.line_num
     return "\n".join(lines)

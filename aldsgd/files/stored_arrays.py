@@ -79,23 +79,14 @@ def _check_declared_size(file: IO[bytes], path: Path) -> None:
         raise ConfigError(f"{path} holds an array of shape {shape}, which is too large: the limit is {_ENTRIES}")
 
 
-def load_archive(path: Path, most_bytes: int, *, keep_names: bool = False) -> Any:
-    """Return the array of an .npz or .pt file, or its arrays stacked in their stored order. None for other files.
-
-    With ``keep_names``, arrays that have names are returned as a dictionary instead of being stacked.
-    """
+def load_archive(path: Path, most_bytes: int) -> Any:
+    """Return the array, the list of arrays or the named arrays of an .npz or .pt file, and None for other files."""
     path = user_path(path)
     with reading(path):
         value = _load_zipped(path, most_bytes)
-        if value is None:
-            return None
-        arrays = to_numpy(list(value.values()) if isinstance(value, dict) else value)
-        if keep_names and isinstance(value, dict):
-            return dict(zip(value, arrays, strict=True))
-        if isinstance(arrays, list) and len({np.shape(item) for item in arrays}) > 1:
-            raise ConfigError(f"{path} holds arrays of different shapes: save only the matrices")
-        array = np.asarray(arrays)
-        return array[0] if array.ndim > 2 and len(array) == 1 else array
+        if isinstance(value, dict):
+            return dict(zip(value, to_numpy([*value.values()]), strict=True))
+        return to_numpy(value)
 
 
 def _load_zipped(path: Path, most_bytes: int) -> Any:

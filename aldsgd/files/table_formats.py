@@ -26,7 +26,7 @@ from aldsgd.support.errors import ConfigError, brief
 FORMATS = {
     b"PAR1": "read_parquet", b"ARROW1": "read_feather", b"\xff\xff\xff\xff": "read_stream",
     b"<stata_d": "read_stata", b"PK\3\4": "workbook",
-    b"\xd0\xcf\x11\xe0": "workbook", b"\x93NUMPY": "array", b"\x89HDF": "HDF5", b"MATLAB 5": "MATLAB",
+    b"\xd0\xcf\x11\xe0": "workbook", b"\x93NUMPY": "NumPy", b"\x89HDF": "HDF5", b"MATLAB 5": "MATLAB",
     b"SQLite f": "SQLite", b"RDX": "R", b"X\n\0": "R", b"$FL": "SPSS", b"%PDF": "PDF", b"\x80\x04": "pickle",
     b"\x80\x05": "pickle", b"{\\rtf": "RTF",
 } | {bytes((version, order, 1, 0)): "read_stata" for version in range(102, 116) for order in (1, 2)}  # fmt: skip
@@ -35,8 +35,6 @@ LIBSVM = re.compile(r"[-+\d.,eE]+(?:[ \t]+(?:qid|\d+):[-+\d.eE]+)*[ \t]*(?:#.*)?
 #: A word of ARFF, or several in quotes, in which a backslash keeps the next sign.
 WORD = r"""('(?:[^'\\]|\\.)*'|"(?:[^"\\]|\\.)*"|[^\s{,]++)"""
 ATTRIBUTE = re.compile(rf"\s*@attribute\s+{WORD}\s*+(.+)", re.I)
-#: How Java writes the parts of a date, and how Python does.
-DATES = {"yyyy": "%Y", "yy": "%y", "MM": "%m", "dd": "%d", "HH": "%H", "mm": "%M", "ss": "%S", "Z": "%z", "'": ""}
 
 
 def read_cells(path: Path, known: Columns, asked: Asked) -> Sheet:
@@ -47,7 +45,7 @@ def read_cells(path: Path, known: Columns, asked: Asked) -> Sheet:
     if asked.sheet is not None and form != "workbook":
         raise ConfigError(f"{path} is not a workbook, so it has no sheet {asked.sheet!r}: leave the sheet out")
     with reading(path):
-        if form == "array" or form.startswith("read_"):
+        if form.startswith("read_"):
             return Sheet(of_format(io.BytesIO(content), form))
         if form not in ("", "workbook"):
             raise ConfigError(f"{path} is a file of {form}, which is not read: save the table as CSV or Parquet")
@@ -59,12 +57,7 @@ def read_cells(path: Path, known: Columns, asked: Asked) -> Sheet:
 
 def of_format(file: IO, form: str) -> pd.DataFrame:
     """A frame of another format, which says itself what its columns are."""
-    if form == "array":
-        array = np.load(file, allow_pickle=False)
-        if array.ndim != 2 or array.dtype.kind not in "biuf":
-            raise ValueError(f"an array of {array.dtype} {array.shape} is not a table")
-        frame = pd.DataFrame(array + 0).rename(columns=lambda j: f"column {j + 1}")  # yes and no as 1 and 0
-    elif form == "read_stream":  # as Hugging Face's datasets keep theirs
+    if form == "read_stream":  # as Hugging Face's datasets keep theirs
         frame = pyarrow.ipc.open_stream(file).read_pandas()
     else:
         frame = getattr(pd, form)(file)
@@ -82,8 +75,6 @@ def of_text(path: Path, text: str, known: Columns, asked: Asked) -> Sheet:
     start = begin.lstrip().lower()
     if start.startswith(("<!", "<html", "<?xml", "<table")):
         raise ConfigError(f"{path} is a web page or XML, whatever its name says: save the table as CSV or .xlsx")
-    if re.match(r"(?:---\s+)?- \w+:\s", start):
-        raise ConfigError(f"{path} is YAML, which is not read: save the table as CSV or JSON")
     if re.search(r"^\s*@relation\s", begin, re.I | re.M):
         return Sheet(of_arff(text), spelt=Spelling("."))
     records = [line for line in f"{begin.strip()}\n".split("\n")[:20] if line and line[0] != "#"]
@@ -124,10 +115,7 @@ def of_json(text: str, path: Path) -> pd.DataFrame:
                 raise ConfigError(f"{said}: correct it, or save the table as CSV") from None
     if isinstance(found, dict):
         if {"columns", "data"} <= found.keys() <= {"columns", "index", "data"}:
-            return pd.DataFrame(**found)  # as pandas can write it; and so is the next
-        if found.keys() == {"schema", "data"}:
-            own = found["schema"].get("primaryKey") == ["index"]
-            return pd.DataFrame(found["data"]).drop(columns=["index"] * own)
+            return pd.DataFrame(**found)  # as pandas can write it
         kinds = {*map(type, found.values())}
         if kinds == {dict} and all(key.isdecimal() and not all(map(str.isdecimal, found[key])) for key in found):
             found = [*found.values()]  # records by their numbers
@@ -143,8 +131,8 @@ def of_json(text: str, path: Path) -> pd.DataFrame:
 
 
 def of_arff(text: str) -> pd.DataFrame:
-    """The rows below ``@data`` in ARFF, the format of Weka, which says itself what its columns are: numbers, dates, and
-    texts with ``?`` for gaps. Raises ValueError for what is none."""
+    """The rows below ``@data`` in ARFF, the format of Weka, which says itself which of its columns are numbers.
+    Other cells stay texts, with ``?`` for gaps. Raises ValueError for what is none."""
     above, _, below = re.split(r"^\s*(@data\b.*\n)", text, maxsplit=1, flags=re.I | re.M)
     found = [part.groups() for part in map(ATTRIBUTE.match, above.split("\n")) if part]
     names, kinds = [arff_cells(name)[0] for name, _ in found], [kind.strip() for _, kind in found]
@@ -157,12 +145,6 @@ def of_arff(text: str) -> pd.DataFrame:
     for j, kind in enumerate(kinds):
         if re.match(r"(?:numeric|real|integer)\b", kind, re.I):  # "real[0, 9]", too
             frame[j] = [np.nan if cell in ("?", "") else float(cell) for cell in frame[j]]
-        elif re.match(r"date\b", kind, re.I):
-            form = arff_cells(kind[4:].strip() or "yyyy-MM-dd'T'HH:mm:ss")[0]
-            form = re.sub("|".join(DATES), lambda part: DATES[part[0]], form)
-            frame[j] = pd.to_datetime(frame[j].mask(frame[j] == "?"), format=form)
-        elif re.match(r"relational\b", kind, re.I):
-            raise ValueError(f"attributes such as {brief(kind)} hold tables of their own, which are not read")
     return frame.set_axis(names, axis=1)
 
 

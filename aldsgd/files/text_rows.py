@@ -165,8 +165,6 @@ def only_rows(
             empty += [number] * (separator in line or len(names) == 1)
         elif wanted > 2 and filled[0] and not any(filled[1:]):
             left.append(number)
-        elif separator == "\t" and len(own) > len(names) == sum(map(bool, filled)) and '"' not in line:
-            more[number] = [*filter(None, own)]  # a second tab to put a number below the others
         elif len(own) < wanted or any(filled[len(names) :]):
             short[number] = len(own)
         elif line != title:

@@ -6,16 +6,9 @@ from collections.abc import Iterator
 import numpy as np
 import pandas as pd
 
-from aldsgd.files.cells import number, tidy
+from aldsgd.files.cells import TOTALS, number, tidy
 from aldsgd.support.errors import amount
 
-#: Beginnings of a last or first row that is none of the table, in lower case.
-TOTALS = frozenset(
-    "total|totals|grand total|total general|totale|totaal|sum|summe|suma|gesamt|insgesamt|итого|合计|合計|average|mean"
-    "|gesamtergebnis|total général|totale complessivo|eindtotaal"
-    "|avg|mittelwert|durchschnitt|moyenne|promedio|median|minimum|maximum|std dev|std. dev|stdev|stddev"
-    "|standard deviation|standardabweichung|variance|points possible".split("|")
-)  # fmt: skip
 #: How spreadsheets call the total of a group, by its name.
 OF_GROUP = re.compile(r"(?i:(?P<name>.+) (?:total|totale|ergebnis)|total(?:e|aal)? (?P<other>.+))")
 #: The same without a name, wherever it begins a row.

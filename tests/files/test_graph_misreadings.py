@@ -82,8 +82,8 @@ def test_an_empty_line_is_a_worker_without_neighbours(read):
 
 def test_lines_of_outgoing_neighbours_are_not_read_as_weighted_edges(read):
     lines = [" ".join(str((i + k) % 8) for k in (1, 2, 4)) for i in range(8)]
-    for heading in ("", "neighbours by line\n"):
-        with pytest.raises(ConfigError, match="begin each line with its worker"):
+    for heading, advice in (("", "neighbours by line"), ("neighbours by line\n", "begin each line with its worker")):
+        with pytest.raises(ConfigError, match=advice):
             read(heading + "\n".join(lines))
     assert len(read("\n".join(f"{i}: {line}" for i, line in enumerate(lines))).edges) == 20
 
@@ -206,11 +206,11 @@ PRINTED = {
     "dictionary of lists": nx.to_dict_of_lists(RING),
     "dictionary of sets": {i: set(RING[i]) for i in RING},
     "defaultdict": defaultdict(list, nx.to_dict_of_lists(RING)),
-    "weights by edge": dict.fromkeys(RING.edges, 0.5),
     "array of edges": np.array(RING.edges),
     "NumPy's integers": [tuple(edge) for edge in np.array(RING.edges)],
     "matrix": nx.to_numpy_array(RING),
     "matrix of float32": nx.to_numpy_array(RING, dtype=np.float32) / 3,
+    "Laplacian": nx.laplacian_matrix(RING).toarray(),
     "matrix of booleans": nx.to_numpy_array(RING) > 0,
 }
 
@@ -224,12 +224,12 @@ def test_a_graph_as_python_prints_it(value, read):
 @pytest.mark.parametrize(
     "text, message",
     [
-        ("[[(0, 1), (1, 2)], [(2, 0)]]", "is not a matching and may be a whole graph"),
-        ("[[(0, 1)], [(1, 2)], [(1, 0)]]", "appears twice, so this may be a list of several graphs"),
-        ("[[[(0, 1)], [(1, 2)]], [[(0, 2)]]]", "not a pair of two worker numbers: give the matchings of one graph"),
+        ("[[(0, 1), (1, 2)], [(2, 0)]]", "may hold several graphs"),
+        ("[[(0, 1)], [(1, 2)], [(1, 0)]]", "may hold several graphs"),
+        ("[[[(0, 1)], [(1, 2)]], [[(0, 2)]]]", "give the matchings of one graph"),
         ("a = [(0, 1)]\nb = [(1, 2)]\n", "defines several variables"),
         (str(np.eye(40)), "stands for entries that were not printed"),
-        ("[(0, 1), (1, 2), (2, None)]", "item 3 of the list"),
+        ("[(0, 1), (1, 2), (2, None)]", "item 3 of"),
         ("[print(0), (1, 2)]", "line 1 of"),
     ],
 )

@@ -106,11 +106,11 @@ def test_masks_are_no_images_of_a_class(tmp_path):
         load(f"folder:{tmp_path / 'faces'}")
 
 
-def test_images_of_several_pages_are_said(tmp_path):
+def test_an_image_of_several_pages_gives_its_first(tmp_path):
     pictures(tmp_path, ("day", "night"))
     pages = [Image.new("L", (8, 8), light) for light in (40, 80, 120)]
     pages[0].save(tmp_path / "day" / "stack.tif", save_all=True, append_images=pages[1:])
-    assert "1 image of several pages, of which the first counts" in repr(load(f"folder:{tmp_path}"))
+    assert (decoded(tmp_path / "day" / "stack.tif", (1, 8, 8)) == 40).all()
 
 
 def test_a_folder_of_later_images_is_read_as_one_of_training(tmp_path):

@@ -250,7 +250,7 @@ def test_idx_files_that_do_not_belong_together(tmp_path):
     write_idx(tmp_path / "b", train=30)
     name = "FashionMNIST/raw/train-labels-idx1-ubyte"
     (tmp_path / "b" / name).replace(tmp_path / "a" / name)
-    damaged(tmp_path / "a", "fashionmnist", "20 train images but 30 train labels")
+    damaged(tmp_path / "a", "fashionmnist", "30 labels for 20 images")
     write_idx(tmp_path / "c", classes=9)
     damaged(tmp_path / "c", "fashionmnist", "9 classes")
     write_idx(tmp_path / "d", size=(28, 27))

@@ -152,7 +152,7 @@ def test_photographs_of_any_size_kind_and_orientation(tmp_path):
         data = load(f"folder:{tmp_path}", image_size=size)
         assert data.shape == (3, expected, expected) and data.class_names == ("cat", "dog")
         assert f"scaled and cut to {expected}x{expected} (--image-size)" in repr(data)
-        assert "1 other files in the folders of classes left out, such as cat" in repr(data)
+        assert "1 other file left out, such as cat" in repr(data)
         every = torch.cat([data.train_inputs, data.test_inputs]).float()
         assert len(every) == 16
         assert every[:, :, : expected // 2 - 1].min() > 200 and every[:, :, expected // 2 + 1 :].max() < 50

@@ -37,7 +37,7 @@ BLANKS = "kind  size  rain  wind\n" + "".join(
 HEADLESS = rows(lambda i: i / 3, lambda i: i / 7, lambda i: i, lambda i: i / 2)
 PRICES = "price;kind\n" + rows(price, separator=";")
 TABLES = {
-    "quotes that do not close": (STRAY, {}, "24 training and 6 test .* size: numbers from 0 to 14.5"),
+    "quotes that do not close": (STRAY, {}, "lines 6 to 11 .* are one row by their quotes"),
     "comments above columns": (
         "# measured in May by us\n# at noon\n" + "".join(f" {i:4} {i / 7:9.3f} {i % 3}\n" for i in range(30)), {},
         "column 2: numbers from 0 to 4.143 no heading target column 3: 3 classes",
@@ -318,9 +318,6 @@ TABLES = {
         pd.DataFrame({"x": range(30), "kind": KINDS * 10}).to_json(orient="split", index=False), {},
         "x: numbers .* 3 classes",
     ),
-    "a frame with its schema": (
-        pd.DataFrame({"x": range(30), "kind": KINDS * 10}).to_json(orient="table"), {}, " 1 inputs x: .* 3 classes"
-    ),
     "LIBSVM with comments": (
         "# made by us\n" + "".join(f"{i % 2} 1:{i}  3:0.5 # {i}\n" for i in range(30)) + "1 # all zero\n", {},
         "3: .* target: 2 classes: 0",
@@ -435,15 +432,6 @@ TABLES = {
     "a separator at the end of each line": (
         "".join(f"{i / 7:.2f},{KINDS[i % 3]},\n" for i in range(30)), {}, "column 1: .* target column 2: 3 classes"
     ),
-    "two tabs that put numbers below each other": (
-        "".join(f"{i / 7:.2f}\t{i}\t{'' if i % 9 else chr(9)}{KINDS[i % 3]}\n" for i in range(30)), {},
-        "24 training and 6 test .* column 2: numbers from 0 to 29, .* column 3: 3 classes",
-    ),
-    "a logger with more to say than columns": (
-        "TOA5,tower,CR1000,1234\nTIME,WIND,RAIN\nTS,m/s,mm\n,Avg,Tot\n"
-        + "".join(f"2019-06-{1 + i:02},{i / 7:.2f},{i / 3:.1f}\n" for i in range(30)), {},
-        "TIME: dates .* WIND: numbers .* 3 lines above the table left out target RAIN: numbers from 0 to 9.7",
-    ),
     "a comma at the end of the heading alone": (
         "name,state,size,\nann,late,new\n" + "".join(f"p{i},up,{i}\n" for i in range(40)), {},
         "column 'size' .* holds numbers, but 'new' in line 2",
@@ -474,7 +462,8 @@ TABLES = {
     ),
     "years of a census above shares": (
         "Forest (%),1751,1990,2005\n" + "".join(f"land {i},{i / 7:.1f},{i / 6:.1f},{i / 5:.1f}\n" for i in range(30)),
-        {}, "24 training and 6 test .* 1751: numbers .* 1990: numbers .* target 2005: numbers from 0 to 5.8",
+        {"no_header": False},
+        "24 training and 6 test .* 1751: numbers .* 1990: numbers .* target 2005: numbers from 0 to 5.8",
     ),
     "years above hardly any numbers": (
         "Out of school,2000,2001,2002\n"
@@ -507,7 +496,7 @@ TABLES = {
         "100 rows without vote left out target vote: 3 classes",
     ),
     "HTML": ("<table><tr><td>1</td></tr></table>", {}, "is a web page or XML"),
-    "YAML": ("- x: 1\n  kind: oak\n- x: 2\n  kind: elm\n" * 20, {}, "is YAML, which is not read"),
+    "YAML": ("- x: 1\n  kind: oak\n- x: 2\n  kind: elm\n" * 20, {}, "line . of .* cells"),
     "a pickle": (b"\x80\x04\x95", {}, "is a file of pickle, which is not read"),
 }  # fmt: skip
 

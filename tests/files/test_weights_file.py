@@ -1,7 +1,6 @@
 """Mixing matrices as programs and people write them."""
 
 import json
-import os
 import zipfile
 from functools import partial
 
@@ -50,7 +49,6 @@ ONE_MATRIX = {
     "no header": frame("to_csv", header=False),
     "decimal commas": frame("to_csv", sep=";", decimal=","),
     "printed frame": frame("to_string"),
-    "json split": frame("to_json", orient="split"),
     "sparse": lambda file, matrix: sparse.save_npz(file, sparse.csr_array(matrix)),
     "matrix market": scipy.io.mmwrite,
 }
@@ -100,13 +98,11 @@ def test_the_same_file_gives_its_edges_as_a_graph(tmp_path, name):
         "0.75, 0.25,\n0, 1,\n",
         '"0.75","0.25"\n"0","1"\n',
         "  .75   .25 # first\n−0  1.#second",
-        "#2 workers\n0.75, 0.25\n0 1",
         "W = [0.75 0.25; 0 1];",
         "[0.75, 0.25;\n 0, 1]",
         "75%,25%\n0%,100%",
         ",b,a\na,0.25,0.75\nb,1,0",
         "%%MatrixMarket matrix coordinate real general\n2 2 3\n1 1 0.75\n1 2 0.25\n2 2 1 ",
-        '{"columns": ["a", "b"], "index": ["b", "a"], "data": [[0, 1], [0.75, 0.25]]}',
     ],
 )
 def test_typed_matrices(tmp_path, content, encoding):
@@ -122,12 +118,18 @@ def test_files_are_matched_by_their_labels(tmp_path):
     assert sequence.names == ("a", "b", "c") and np.array_equal(*sequence.matrices)
 
 
-def test_a_matrix_is_read_from_a_pipe():
-    reader, writer = os.pipe()
-    os.write(writer, b"1 0\n0 1\n")
-    os.close(writer)
-    assert np.array_equal(as_sequence(f"/dev/fd/{reader}").matrices[0], np.eye(2))
-    os.close(reader)
+@pytest.mark.parametrize("style", ["corners", "titles", "one header", "no side", "numbers"])
+def test_labelled_matrices_below_each_other(tmp_path, style):
+    names = [0, 1, 2] if style == "numbers" else ["gate", "roof", "yard"]
+    steps = [directed_ring(3), np.array([[0.5, 0.5, 0], [0.5, 0.5, 0], [0, 0, 1]]), np.eye(3)]
+    content = ""
+    for t, matrix in enumerate(steps):
+        table = pd.DataFrame(matrix, names, names).rename_axis(f"Step {t}" if style == "corners" else None)
+        table = table.iloc[::-1, ::-1] if t and style != "one header" else table
+        content += f"Step {t},,,\n" * (style == "titles")
+        content += table.to_csv(header=not t or style != "one header", index=style != "no side") + "\n"
+    (tmp_path / "w").write_text(content)
+    assert np.array_equal(as_sequence(tmp_path / "w").matrices, steps)
 
 
 @pytest.mark.parametrize(
@@ -143,13 +145,13 @@ def test_a_matrix_is_read_from_a_pipe():
         ("", "no numbers"),
         ("worker,gate,roof\ngate,1,0\nrofo,0,1", "'rofo' labels a row .* 'roof' labels a column"),
         (",gate,gate\ngate,1,0\ngate,0,1", "have the label 'gate'"),
-        ('{"columns": ["a", "b", "c"], "data": [[1, 0], [0, 1]]}', "2 workers, but 3 different labels"),
-        ('{"links": [[1, 1], [1, 1]], "W": [[1, null], [0, 1]]}', "'W' is not a square matrix"),
+        ('{"columns": ["a", "b", "c"], "data": [[1, 0], [0, 1]]}', "save a list of rows"),
+        ('{"links": [[1, 1], [1, 1]], "W": [[1, null], [0, 1]]}', "'links' looks like an adjacency matrix"),
         ("[" * 100 + "1" + "]" * 100, "nested too deeply"),
         ("[" * 5000 + "1" + "]" * 5000, "nested too deeply"),
         ("%%MatrixMarket matrix coordinate real general\n99999999 99999999 1\n1 2 1", "limit is 4096"),
         ("%%MatrixMarket matrix coordinate real general\n2 2 99999999999\n1 2 1", "fewer lines"),
-        ('{"a": {"a": 0.75, "b": 0}, "b": {"a": 0.25, "b": 1}}', "rows or columns"),
+        ('{"a": {"a": 0.75, "b": 0}, "b": {"a": 0.25, "b": 1}}', "save a list of rows"),
         ("1,000;0\n0;1,000\n", "line 1 .*'1,000' could be 1 or 1000"),
     ],
     ids=lambda text: text[:30],
@@ -176,6 +178,9 @@ def test_the_cause_of_a_rejection_is_named(tmp_path, content, message):
         ",0,1\n{a},0.75,0.25\n{b},0,1\n",
         ",worker,{a},{b}\n0,{a},0.75,0.25\n1,{b},0,1\n",
         "{a},0.75,0.25\n{b},0,1\n",
+        "{b},{a},site\n0.25,0.75,{a}\n1,0,{b}\n",
+        "site,{a},{b},Remarks\n{a},0.75,0.25,\n{b},0,1,checked\n",
+        "site,{a},{b}\n{a},0.75,0.25\n{b},0,1\nTotal,0.75,1.25\n",
         ",{B},{A}\n{a},0.25,0.75\n{b},1,0\n",
     ],
 )
@@ -245,6 +250,11 @@ def test_the_user_chooses_among_several_possible_matrices(with_names, arrays):
 def test_a_long_text_gives_the_same_matrix(tmp_path, name):
     matrix = np.random.default_rng(0).integers(1, 64, (220, 220)) / 64
     assert np.array_equal(as_sequence(written(tmp_path, name, matrix)).matrices, [matrix])
+
+
+def test_a_long_schedule_with_repeated_rows_keeps_their_order(tmp_path):
+    steps = np.array([np.roll(directed_ring(20), t * t, 0) for t in range(40)])
+    assert np.array_equal(as_sequence(written(tmp_path, "savetxt", steps)).matrices, steps)
 
 
 def test_declared_sizes_are_rejected_before_they_are_allocated(tmp_path):

@@ -16,8 +16,22 @@ from PIL import Image
 
 from aldsgd.data import formats, sample_order
 from aldsgd.data.datasets import SOURCES
-from aldsgd.data.sample_order import Split, write_reference
+from aldsgd.data.sample_order import Split
 from aldsgd.files.idx import IDX_FILES
+
+
+def write_reference(path, splits, class_names):
+    """Write the file that makes the present order of ``splits`` the standard order of a data set."""
+    train, test = (np.argsort(split.content_order()).astype(np.min_scalar_type(len(split.labels))) for split in splits)
+    checksums = [split.class_checksums(len(class_names)) for split in splits]
+    np.savez_compressed(
+        path,
+        class_names=np.array(class_names),
+        images_checksums=np.array([split.images_checksum() for split in splits]),
+        class_checksums=np.array(checksums),
+        train=train,
+        test=test,
+    )
 
 
 def accept_any_images(monkeypatch, folder):

@@ -14,7 +14,6 @@ from PIL import Image
 from torch import nn
 
 from aldsgd import ConfigError, Data, load, load_model, train
-from aldsgd.files.tables import frame_of
 from aldsgd.workers import models
 from aldsgd.workers.saved_models import Saved, describe, save_models
 from baselines.single import Single
@@ -58,14 +57,6 @@ def test_a_model_of_a_table_takes_rows_as_they_came(tmp_path):
                            ({"size": "large", "city": "Oslo"}, "'size' of the rows must hold numbers")):  # fmt: skip
         with pytest.raises(ConfigError, match=message):
             saved(given)
-
-
-def test_rows_of_itertuples_lack_names_with_blanks():
-    frame = pd.DataFrame({"floor area": [70.5, 80], "rooms": [2, 3], "age": [30, 4]})
-    for rows in (frame.itertuples(), frame.itertuples(index=False)):
-        assert frame_of([*rows], [*frame])[0].equals(frame)
-    moved = frame[["rooms", "floor area", "age"]]
-    assert "floor area" not in frame_of([*moved.itertuples()], [*frame])[0]
 
 
 def test_a_saved_model_says_names(tmp_path):
