@@ -15,7 +15,7 @@ PACKED: dict[bytes, Callable] = {b"\x1f\x8b": gzip.open, b"BZh": bz2.open, b"\xf
 
 
 @contextmanager
-def reading(path: Path, advice: str = "name a whole file, such as a CSV") -> Iterator[None]:
+def reading(path: object, advice: str = "name a whole file, such as a CSV") -> Iterator[None]:
     """Inside, what a file raises that is damaged, or needs a package, becomes a ConfigError that names it."""
     try:
         yield

@@ -68,7 +68,8 @@ def neighbours(table: Table) -> Reading | None:
     are_numbers = worker_number(rows[0][0]) is not None
     names: dict[str | int | None, str | None] = {None: None}  # as first written; "Gate" and "gate" are one
     name_of = {}
-    for word in dict.fromkeys(chain(*rows)):
+    keys = [row[0] for row in rows if table.lists and table.counted == "item"]  # a dictionary orders its workers
+    for word in dict.fromkeys(chain(keys, *rows)):
         key = worker_number(word) if are_numbers else same(word) if is_name(word) else None
         name_of[word] = names.setdefault(key, str(key) if are_numbers else word)
     place: dict[str | None, int] = {}

@@ -87,7 +87,8 @@ def labels_first(cells: list[list[str]]) -> list[list[str]]:
         return cells
     for j in (j for j, cell in enumerate(body[0]) if cell and cell in top and not is_value(cell)):
         labels = {same(row[j]) for row in body}
-        kept = [k for k, name in enumerate(top) if k != j and name and (same(name) in labels or is_value(body[0][k]))]
+        named = [k for k, name in enumerate(top) if k != j and name]
+        kept = [k for k in named if same(top[k]) in labels or any(is_value(row[k]) or row[k] == "x" for row in body)]
         if len(labels) == len(body) and labels <= {same(top[k]) for k in kept}:
             return [[row[k] for k in (j, *kept)] for row in cells]
     return cells

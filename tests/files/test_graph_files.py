@@ -131,6 +131,7 @@ def test_any_table_is_a_graph_or_one_sentence(tmp_path_factory, text, workers):
         ("   (2,1)     1\n   (1,2)     1\n   (3,2)     1\n", "line . of .* is not 'i j'"),
         ("+ edges (vertex names):\n[1] a--b b--c c--a\n", "line 1 of .* is not 'i j'"),
         ('{"source": ["a", "b"], "target": ["b", "c"]}', "neither nodes and links"),
+        (",A,B,C\nA,0,1,\nB,1,0,1\n", "has 'C' only above or only beside it"),
         ("n 3\nn 3\n", "line 2 of .* is not 'i j'"),
         ("  (0, 1)\t1.0\n  (1, 0)\t1.0\n", "line 1 of .* is not 'i j'"),
         ("0 1 2 3\n1 2 3 0\n", "first two columns"),
@@ -409,6 +410,12 @@ def test_names_in_json_are_one_whatever_their_case(tmp_path):
     (tmp_path / "g.json").write_text('{"Gate": ["Roof"], "Roof": ["gate", "Tower"], "Tower": ["roof"]}')
     with pytest.warns(UserWarning, match="order of Gate, Roof, Tower$"):
         assert {*Topology.from_file(tmp_path / "g.json").edges} == {(0, 1), (1, 2)}
+
+
+def test_the_keys_of_a_dictionary_order_its_workers(tmp_path):
+    (tmp_path / "g.json").write_text('{"gate": ["yard"], "roof": ["yard"], "yard": ["gate", "roof"]}')
+    with pytest.warns(UserWarning, match="order of"):
+        assert Topology.from_file(tmp_path / "g.json").workers == ("gate", "roof", "yard")
 
 
 def test_a_link_of_no_delay_is_one(tmp_path):

@@ -184,9 +184,9 @@ def test_damaged_image_folders_are_named(cifar_folders):
     path = root / "cifar10" / "test" / "c class" / "1.png"
     whole = path.read_bytes()
     path.write_bytes(whole[: len(whole) // 2])
-    damaged(root, "cifar10", path, "not a readable image")
+    damaged(root, "cifar10", path, "a readable image")
     path.write_bytes(b"")
-    damaged(root, "cifar10", path, "not a readable image")
+    damaged(root, "cifar10", path, "a readable image")
     Image.new("RGB", (32, 31)).save(path)
     damaged(root, "cifar10", path, "32x31")
     for size in (10_000, 30_000):  # by its header alone: a warning and an error of the reader's

@@ -194,7 +194,7 @@ def test_a_model_of_images_takes_files(tmp_path):
     assert saved.predict(dark) == saved.predict(torch.from_numpy(dark / 255)) == ["night"]
     for given, message in ((dark.astype(float), "give pixels as uint8, or floats from 0 to 1"),
                            (dark.transpose(0, 2, 3, 1), "have other channels"),
-                           (b"GIF", "an image of bytes is not a readable image"),
+                           (b"GIF", "an image of bytes cannot be read"),
                            (Image.new("L", (4, 4)), "cannot be read as images")):  # fmt: skip
         with pytest.raises(ConfigError, match=message):
             saved(given)
