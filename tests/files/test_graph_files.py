@@ -269,6 +269,7 @@ WRITTEN = {
 }
 
 
+@pytest.mark.filterwarnings("ignore:.*it has weights")
 @pytest.mark.parametrize("content", WRITTEN.values(), ids=WRITTEN)
 def test_a_ring_written_in_another_way(content, tmp_path):
     path = tmp_path / "ring.txt"
@@ -308,6 +309,7 @@ def test_a_matrix_whose_diagonal_differs(kind, tmp_path):
     assert {*Topology.from_file(tmp_path / "m.txt").edges} == {(min(edge), max(edge)) for edge in CHORD.edges}
 
 
+@pytest.mark.filterwarnings("ignore:.*are no links")
 @pytest.mark.filterwarnings("ignore:.*numbered")
 @pytest.mark.parametrize(
     "text",
@@ -325,6 +327,7 @@ def test_a_worker_without_neighbours_is_one(text, tmp_path):
     assert graph.n == 4 and {*graph.edges} == {(0, 1), (0, 2)}
 
 
+@pytest.mark.filterwarnings("ignore:.*it has weights")
 @pytest.mark.parametrize("form", ["GML", "GraphML", "GEXF", "Pajek", "JSON", "matrix", "Matrix Market", "Gephi"])
 def test_links_of_one_direction_are_taken_in_both_and_said(form, tmp_path):
     way = nx.DiGraph([(0, 1), (1, 2), (2, 0), (0, 2)])
@@ -387,6 +390,7 @@ def test_a_link_that_is_down_is_none(form, tmp_path):
     assert {frozenset((names[i], names[j])) for i, j in found.edges} == links
 
 
+@pytest.mark.filterwarnings("ignore:.*are no links")
 def test_pairs_of_one_direction_are_links(tmp_path):
     """Whichever of the two stands first."""
     way = {(0, 1), (2, 1), (3, 2), (3, 0)}
@@ -498,6 +502,7 @@ def test_edges_of_networkx_that_are_down_are_left_out(off):
     assert (graph.n, graph.edges) == (3, ((1, 2),))
 
 
+@pytest.mark.filterwarnings("ignore:.*it has weights")
 @pytest.mark.filterwarnings("ignore:.*numbered")
 @pytest.mark.parametrize("text", ["gate roof", "gate,roof,3", "0 1", "0 6\n6 0", "0.5 0.5\n0.5 0.5", "1 2\n2 1", "a b"])
 def test_two_workers(text, tmp_path):
