@@ -144,7 +144,7 @@ def test_a_method_of_ones_own_is_one_file(trained):
         shares = (int(look(name).color[i : i + 2], 16) / 255 for i in (1, 3, 5))
         assert all(f"{share:.10f}".rstrip("0").encode()[:7] in drawn for share in shares), f"{name} has its colour"
 
-    (folder / "easgd.py").write_text(EASGD.replace("def step(self, t):", "def step(self, t):  # another source"))
+    (folder / "easgd.py").write_text(EASGD.replace("def step(self, t):", "def step(self, t, unused=None):"))
     assert "0 already complete" in trains(folder, "easgd:METHOD", "--alpha", "0.1")
     assert len(RunStore(folder / "mine").runs()) == 6  # one of the experiment's runs was there already
 

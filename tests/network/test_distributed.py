@@ -26,7 +26,11 @@ from tests.helpers import warm
 from tests.helpers.compared import CONFIGURATIONS, GOSSIP, METHODS, trained
 from tests.helpers.processes import ROOT, graph_algorithm, launch, walk
 
-pytestmark = pytest.mark.long
+pytestmark = [
+    pytest.mark.long,
+    pytest.mark.filterwarnings("ignore:.*sent values that are not finite"),
+    pytest.mark.filterwarnings("ignore:.*the run diverged"),
+]
 
 STEPS, EDGES, PARAMETERS = 10, 7, 650  # 53.8 % graph A; the logistic model on digits, 64 x 10 + 10
 
@@ -46,8 +50,6 @@ def spread(request, tmp_path_factory):
     return request.param, {name: dict(np.load(folder / f"{name}.npz")) for name in CONFIGURATIONS}
 
 
-@pytest.mark.filterwarnings("ignore:.*sent values that are not finite")
-@pytest.mark.filterwarnings("ignore:.*the run diverged")
 def test_any_number_of_processes_gives_the_same_run(alone, spread):
     _, found = spread
     for name, expected in alone.items():

@@ -306,12 +306,12 @@ def test_recorded_tables_are_only_replaced_by_those_of_the_same_options(monkeypa
 @pytest.mark.parametrize("script, preset, arguments, folder", [
     ("theory_rate", "smoke", [], "cache/smoke"),
     ("theory_rate", "smoke", ["--seeds", "1"], "cache/smoke"),
-    ("theory_rate", "cpu", [], "results"),
+    ("theory_rate", "cpu", [], "my_results"),
     ("theory_rate", "cpu", ["--seeds", "1"], "my_results"),
-    ("theory_spectrum", "cpu", [], "results"),
+    ("theory_spectrum", "cpu", [], "my_results"),
     ("theory_leader_mixing", "cpu", ["--graph", "file:edges.txt"], "my_results"),
 ])  # fmt: skip
-def test_only_what_is_committed_goes_to_results_unasked(monkeypatch, tmp_path, script, preset, arguments, folder):
+def test_nothing_goes_to_the_committed_results_unasked(monkeypatch, tmp_path, script, preset, arguments, folder):
     monkeypatch.chdir(tmp_path)
     monkeypatch.setenv("ALDSGD_CACHE", str(tmp_path / "cache"))
     no_work(monkeypatch, script)

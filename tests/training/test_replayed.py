@@ -42,7 +42,10 @@ from baselines.single import Single
 from experiments.cli.paper_plan import SMOKE
 from tests.helpers.pretended_gpu import GPU, aside
 
-pytestmark = pytest.mark.long
+pytestmark = [
+    pytest.mark.long,
+    pytest.mark.filterwarnings("ignore:.*do not connect all workers"),
+]
 
 ALGORITHMS = {
     "single": lambda: Single(8),
@@ -221,7 +224,7 @@ class Alternating(DPSGD):
 RULES = {
     "momentum": (ALGORITHMS["al-dsgd"], dict(momentum=0.9, nesterov=True)),
     "adam": (ALGORITHMS["al-dsgd"], dict(optimizer="adamw")),
-    "a rate for each step": (ALGORITHMS["al-dsgd"], dict(schedule="cosine")),
+    "a rate for each step": (ALGORITHMS["al-dsgd"], dict(schedule="cosine", lr_drops=())),
     "a rate for each worker": (
         ALGORITHMS["al-dsgd on momentum"],
         dict(lr=tuple(0.001 * (i + 1) for i in range(8)), epochs=3),

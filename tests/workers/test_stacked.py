@@ -218,7 +218,8 @@ def frozen():
 
 
 class Own(nn.Sequential):
-    """Its ``forward`` could be anything."""
+    def forward(self, inputs):
+        return super().forward(inputs if inputs.sum() > 0 else -inputs)
 
 
 @pytest.mark.parametrize(

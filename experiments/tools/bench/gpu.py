@@ -71,7 +71,7 @@ PATHS = {
 }
 MODELS = (
     "resnet50_narrow", "mlp", "mlp_narrow", "logistic", "cnn", "resnet_small", "resnet_small_gn", "vgg16_bn",
-    "wrn28_10",
+    "wrn28_10", "wrn28_10_authors",
 )  # fmt: skip
 LONGEST_FLOOR = 1.0
 
