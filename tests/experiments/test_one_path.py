@@ -49,7 +49,8 @@ def test_the_studies_declare_the_runs_of_the_stored_lists():
         study = study_named(name)
         undeclared |= set() if study.seeds else {name}
         for preset in lists(results, name) if study.seeds else ():
-            stored = {tuple(entry.values()) for entry in read_experiment(results, f"{name}.{preset}")["runs"]}
+            entries = read_experiment(results, f"{name}.{preset}")["runs"]
+            stored = {(entry["label"], entry["seed"], entry["key"], entry["condition"]) for entry in entries}
             (plan,) = plan_command([study], preset, str(results))
             assert {(label, seed, c.key, plan.conditions.get(label)) for label, seed, c in plan.runs} == stored, name
     assert undeclared == {"paper_grid", "referee"}
