@@ -217,6 +217,7 @@ def test_every_script_has_help(monkeypatch, capsys, name):
 def test_a_smoke_preset_never_touches_the_results(monkeypatch, capsys, tmp_path, name):
     """Its runs and its list are in a folder of the cache, unless it is told another; nothing appears elsewhere."""
     monkeypatch.setenv("ALDSGD_CACHE", str(tmp_path / "cache"))
+    monkeypatch.setenv("ALDSGD_DATA", str(tmp_path))
     (tmp_path / "work").mkdir()
     monkeypatch.chdir(tmp_path / "work")
     made = []
