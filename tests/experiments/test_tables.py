@@ -380,6 +380,7 @@ def test_out_is_what_is_printed(small, tmp_path, capsys):
     assert capsys.readouterr().out == "" and out.read_bytes().decode() == printed
 
 
+@pytest.mark.filterwarnings("ignore:.*is damaged or gone")
 def test_errors_take_one_line(small, tmp_path, capsys):
     empty, blocked = str(tmp_path / "empty"), str(small / "experiments" / "quickstart.json" / "x")
     (tmp_path / "empty").mkdir()

@@ -31,6 +31,8 @@ from tests.files.test_graph_input import WORDS, shortened
 from tests.graphs.test_graphs import assert_matchings
 from tests.helpers.calling import SHORT, call
 
+pytestmark = pytest.mark.filterwarnings("ignore:the graph's file")
+
 LINES = st.lists(WORDS | st.integers(0, 12).map(str) | st.just(" "), max_size=5).map("".join)
 EDGES = st.tuples(st.integers(0, 12), st.integers(0, 12)).map(lambda edge: f"{edge[0]} {edge[1]}")
 FILES = st.lists(EDGES, min_size=1, max_size=8) | st.lists(EDGES | LINES, max_size=6)
@@ -269,7 +271,6 @@ WRITTEN = {
 }
 
 
-@pytest.mark.filterwarnings("ignore:.*it has weights")
 @pytest.mark.parametrize("content", WRITTEN.values(), ids=WRITTEN)
 def test_a_ring_written_in_another_way(content, tmp_path):
     path = tmp_path / "ring.txt"
@@ -309,7 +310,6 @@ def test_a_matrix_whose_diagonal_differs(kind, tmp_path):
     assert {*Topology.from_file(tmp_path / "m.txt").edges} == {(min(edge), max(edge)) for edge in CHORD.edges}
 
 
-@pytest.mark.filterwarnings("ignore:.*are no links")
 @pytest.mark.filterwarnings("ignore:.*numbered")
 @pytest.mark.parametrize(
     "text",
@@ -327,7 +327,6 @@ def test_a_worker_without_neighbours_is_one(text, tmp_path):
     assert graph.n == 4 and {*graph.edges} == {(0, 1), (0, 2)}
 
 
-@pytest.mark.filterwarnings("ignore:.*it has weights")
 @pytest.mark.parametrize("form", ["GML", "GraphML", "GEXF", "Pajek", "JSON", "matrix", "Matrix Market", "Gephi"])
 def test_links_of_one_direction_are_taken_in_both_and_said(form, tmp_path):
     way = nx.DiGraph([(0, 1), (1, 2), (2, 0), (0, 2)])
@@ -390,7 +389,6 @@ def test_a_link_that_is_down_is_none(form, tmp_path):
     assert {frozenset((names[i], names[j])) for i, j in found.edges} == links
 
 
-@pytest.mark.filterwarnings("ignore:.*are no links")
 def test_pairs_of_one_direction_are_links(tmp_path):
     """Whichever of the two stands first."""
     way = {(0, 1), (2, 1), (3, 2), (3, 0)}
@@ -502,7 +500,6 @@ def test_edges_of_networkx_that_are_down_are_left_out(off):
     assert (graph.n, graph.edges) == (3, ((1, 2),))
 
 
-@pytest.mark.filterwarnings("ignore:.*it has weights")
 @pytest.mark.filterwarnings("ignore:.*numbered")
 @pytest.mark.parametrize("text", ["gate roof", "gate,roof,3", "0 1", "0 6\n6 0", "0.5 0.5\n0.5 0.5", "1 2\n2 1", "a b"])
 def test_two_workers(text, tmp_path):

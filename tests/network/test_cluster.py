@@ -151,7 +151,7 @@ def test_every_option_of_a_run_has_a_name_that_torchrun_passes_on():
 
 WINDOWS = """
 import importlib, mmap, multiprocessing.context, os, runpy, signal, sys, warnings
-import matplotlib.pyplot, scipy.stats  # third-party packages choose by platform themselves
+import matplotlib.pyplot, psutil, scipy.stats  # third-party packages choose by platform themselves
 
 for module, names in {
     signal: "SIGKILL SIGSTOP SIGCONT SIGHUP SIGALRM SIGUSR1 SIGPIPE pthread_sigmask",

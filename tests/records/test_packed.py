@@ -18,6 +18,10 @@ from tests.helpers.calling import call
 from tests.helpers.faulty_disk import failing
 from tests.records.test_records import CONFIG, ENVIRONMENT, record, snapshot
 
+pytestmark = pytest.mark.filterwarnings(
+    "ignore:.*no longer holds the numbers", "ignore:.*is damaged or gone", "ignore:.*is not read without"
+)
+
 ROOT = Path(__file__).parents[2]
 OTHER, SHARED, TASK = (CONFIG | {"seed": seed} for seed in (1, 2, 3))
 

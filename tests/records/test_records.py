@@ -24,6 +24,10 @@ from aldsgd.training.migrations import exchanges_hash
 from baselines import dpsgd
 from experiments.running.configuration import from_record
 
+pytestmark = pytest.mark.filterwarnings(
+    "ignore:.*no longer holds the numbers", "ignore:.*is damaged or gone", "ignore:.*is not read without"
+)
+
 ROOT = Path(__file__).resolve().parents[2]
 CONFIG = {"dataset": "digits", "method": "dpsgd", "lr": 0.4, "lr_drops": [[100, 0.1]], "augment": False,
           "graph": "paper:53.8", "budget": None, "seed": 0}  # fmt: skip

@@ -36,6 +36,10 @@ from figures import style
 from tests.helpers.calling import SHORT, call, files
 from tests.helpers.faulty_disk import failing
 
+pytestmark = pytest.mark.filterwarnings(
+    "ignore:.*no longer holds the numbers", "ignore:.*is damaged or gone", "ignore:.*is not read without"
+)
+
 ROOT = Path(__file__).parents[2]
 FULL, FORBIDDEN = errno.ENOSPC, errno.EACCES
 
@@ -119,7 +123,7 @@ def test_tables_reports_and_figures_are_whole_or_as_they_were(tmp_path, monkeypa
         return paper_tables.main(arguments)
 
     def figure():
-        fig = style.empty(1)
+        fig, _ = style.grid(1, 1, 1.0)
         try:
             style.save(fig, out / "figure")
         except ConfigError:
