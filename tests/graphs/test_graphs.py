@@ -169,7 +169,7 @@ def test_permuted_moves_workers_to_places(graph, random):
     assert [len(matching) for matching in moved.matchings] == [len(matching) for matching in topology.matchings]
 
 
-@pytest.mark.filterwarnings("ignore:.*have no edge")
+@pytest.mark.filterwarnings("ignore:.*have no edge", "ignore:the graph's file")
 def test_file_round_trip(tmp_path):
     path = tmp_path / "graph.txt"
     path.write_text("# a comment\nn 5\n0 1  # another\n\n3 1\n")

@@ -62,8 +62,9 @@ def call(module, *arguments) -> Ended:
         patch.object(one_run, "environment", surroundings),
         contextlib.redirect_stdout(out),
         contextlib.redirect_stderr(err),
-        warnings.catch_warnings(action="default", category=UserWarning),  # a command prints them
+        warnings.catch_warnings(),
     ):
+        warnings.filters[:] = [each for each in warnings.filters if each[0] != "error"]  # a command prints warnings
         try:
             command(module.main)
         except SystemExit as stop:

@@ -121,9 +121,11 @@ def trained(config: RunConfig, world: World) -> dict:
     hosting = ProcessNetwork(n, world, centres) if world.size > 1 else LocalNetwork(n, centres=centres)
     build = config.build(data)
     trainer = Trainer(algorithm, build, data, config.settings(), network=hosting)
-    result = trainer.run()
-    for kind, rows in selected.items():
-        kind.rows = rows
+    try:
+        result = trainer.run()
+    finally:
+        for kind, rows in selected.items():
+            kind.rows = rows
     parameters = [hosting.bring(i, [trainer.stepper.tensors(i)["x"]])[0].clone() for i in range(n + centres)]
     found = {"parameters": torch.stack(parameters).numpy(), "wire_bytes": hosting.total_wire_bytes()}
     if leaders:

@@ -22,8 +22,8 @@ def test_a_closed_pipe_ends_the_command_quietly(unbuffered):
 
 
 @pytest.mark.long
-def test_outside_a_checkout_a_script_says_where_the_recorded_runs_are(tmp_path):
+def test_outside_a_checkout_a_script_shows_the_recorded_runs(tmp_path):
     command = [sys.executable, "-m", "aldsgd", "non_iid"]
     environment = ENVIRONMENT | {"ALDSGD_DATA": str(tmp_path / "missing")}
     done = subprocess.run(command, cwd=tmp_path, env=environment, capture_output=True, text=True)
-    assert done.stderr.startswith("note: the recorded runs are not here")
+    assert done.returncode == 0 and "| D-PSGD" in done.stdout and not (tmp_path / "my_results").exists()

@@ -57,11 +57,11 @@ def test_no_class_exists_twice(first, tmp_path):
     (tmp_path / "baselines").mkdir()  # a folder without code does not take the name
     (tmp_path / "baselines" / "scores.csv").touch()
     program = f"""
-import {first}, aldsgd.baselines.dpsgd, baselines.dpsgd, baselines.registry, pickle
+import {first}, aldsgd.baselines.dpsgd, baselines.dpsgd, baselines.discovery, pickle
 from baselines import dpsgd
-assert baselines.dpsgd is aldsgd.baselines.dpsgd is dpsgd and dpsgd.DPSGD is aldsgd.DPSGD is aldsgd.baselines.DPSGD
+assert baselines.dpsgd is aldsgd.baselines.dpsgd is dpsgd and dpsgd.DPSGD is aldsgd.DPSGD
 assert pickle.loads(b"cbaselines.dpsgd\\nDPSGD\\n.") is aldsgd.DPSGD
-assert baselines.registry.METHODS["dpsgd"] is dpsgd.METHOD
+assert baselines.discovery.METHODS["dpsgd"] is dpsgd.METHOD
 """
     python(tmp_path, "-c", program)
 
