@@ -10,7 +10,8 @@ from aldsgd.network.one_process import LocalNetwork
 from aldsgd.support.choices import ENGINES
 from aldsgd.support.errors import ConfigError, amount
 from aldsgd.workers import long_runs
-from aldsgd.workers.engines import Loop, engine_class, known, obstacle_to
+from aldsgd.workers.engine_names import engine_class, obstacle_to
+from aldsgd.workers.engines import Loop, known
 from aldsgd.workers.faster_layers import LARGE_PRODUCT, onednn_is_faster
 from aldsgd.workers.flat_models import lent
 from aldsgd.workers.virtual_workers import Workers, forked

@@ -19,8 +19,7 @@ from torch import Tensor
 from aldsgd.support.errors import one_line
 from aldsgd.support.streams import torch_seed
 from aldsgd.training.gradients import Passes
-from aldsgd.training.stepper import WARM_UP
-from aldsgd.workers.engines import Loop
+from aldsgd.workers.engines import WARM_UP, Loop
 from aldsgd.workers.flat_models import assign, remembered, running_statistics, same_modes
 from aldsgd.workers.virtual_workers import Workers, forked
 

@@ -34,15 +34,13 @@ from aldsgd.training.gradients import Passes
 from aldsgd.training.repeatable import warn_of_draws
 from aldsgd.training.settings import Settings
 from aldsgd.training.watching import divergence
-from aldsgd.workers.engines import beside
+from aldsgd.workers.engines import WARM_UP, beside
 from aldsgd.workers.flat_models import remembered, trainable
 from aldsgd.workers.optimizer import LocalRule
 
 if TYPE_CHECKING:
     from aldsgd.network.faulty_network import FaultyNetwork
 
-#: Plain runs before a capture: libraries choose their kernels and allocate their workspaces in them.
-WARM_UP = 3
 #: Replays of each update graph that are compared with the plain update. The second exposes values frozen at capture.
 CHECKED_REPLAYS = 2
 #: Recorded updates that are kept; further kinds of step run plainly.

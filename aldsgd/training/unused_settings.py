@@ -3,7 +3,7 @@
 import math
 from collections import Counter
 from collections.abc import Callable, Iterator, Mapping
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from torch import optim
 
@@ -16,9 +16,6 @@ from aldsgd.support.errors import ConfigError
 from aldsgd.training.options import TrainingOptions
 from aldsgd.training.result import Result
 
-if TYPE_CHECKING:
-    from aldsgd.training.trainer import Trainer
-
 #: So many steps without an exchange come up by chance, where links are drawn.
 FEW = 3
 
@@ -26,7 +23,7 @@ FEW = 3
 RISE = 0.02
 
 
-def check_new_run(trainer: "Trainer") -> None:
+def check_new_run(trainer: Any) -> None:
     """Raise ConfigError if a custom optimizer or schedule would drop a setting, or get a default that does not fit."""
     settings, local = trainer.settings, trainer.local
     own = local.own[0]
@@ -46,7 +43,7 @@ def check_new_run(trainer: "Trainer") -> None:
         raise ConfigError(f"{shortfall}, one per epoch; give schedule_per='step', or 'epoch' if that is intended")
 
 
-def _unfinished_schedule(trainer: "Trainer") -> str:
+def _unfinished_schedule(trainer: Any) -> str:
     """Say by how much a scheduler is too long, if the run takes at most half of its steps."""
     schedule = trainer.local.own[0].schedule
     length = max(getattr(schedule, name, 0) for name in ("total_steps", "T_max", "total_iters"))
@@ -54,7 +51,7 @@ def _unfinished_schedule(trainer: "Trainer") -> str:
     return f"the schedule has {length} steps, and this run takes {taken}" if length >= 2 * taken else ""
 
 
-def passed_over(trainer: "Trainer", given: Mapping[str, Any]) -> Iterator[str]:
+def passed_over(trainer: Any, given: Mapping[str, Any]) -> Iterator[str]:
     """What to say of settings that a run does not reach; given: those that the caller passed."""
     settings = trainer.settings
     for name, epoch in settings.unreached.items():
@@ -72,7 +69,7 @@ def check_task(data: Data, loss: Loss | None) -> None:
         )
 
 
-def undone(trainer: "Trainer", result: Result, option: Callable[[str], str] = str) -> Iterator[str]:
+def undone(trainer: Any, result: Result, option: Callable[[str], str] = str) -> Iterator[str]:
     """What a run that has ended was asked for, and was too short or had no occasion to do; option: how the name of a
     setting is written."""
     algorithm, settings = trainer.algorithm, trainer.settings

@@ -19,7 +19,8 @@ from torch import Tensor, nn
 from aldsgd.support.choices import STARTS
 from aldsgd.support.errors import ConfigError, checked_choice, one_line
 from aldsgd.support.streams import torch_seed
-from aldsgd.workers.engines import Loop, Loss, choose, path_of
+from aldsgd.workers.engine_names import choose, path_of
+from aldsgd.workers.engines import Loop, Loss
 from aldsgd.workers.flat_models import (
     asleep,
     assign,

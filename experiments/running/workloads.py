@@ -15,7 +15,7 @@ from aldsgd.records.store import RunStore
 from aldsgd.support.errors import ConfigError
 from aldsgd.training.engine_choice import count_operations
 from aldsgd.training.gradients import batch_of
-from aldsgd.workers.engines import obstacle_to
+from aldsgd.workers.engine_names import obstacle_to
 from aldsgd.workers.evaluation import STATISTICS_BATCH
 from aldsgd.workers.fused.compiler import load_library
 from aldsgd.workers.fused.trial import run_trial

@@ -45,6 +45,7 @@ REMEMBERING = {
     [dict(eval_every=1), dict(eval_every=3)]
     + [dict(model="mlp", method=name, **options) for name, options in REMEMBERING.items()],
 )
+@pytest.mark.filterwarnings("ignore:.*has a momentum of its own")
 def test_a_run_that_crashed_goes_on_bit_for_bit(tmp_path, changes):
     changes = dict(epochs=5, momentum=0.9) | changes
     unhit = trainer(**changes)
@@ -84,6 +85,7 @@ def test_a_run_that_crashed_goes_on_bit_for_bit(tmp_path, changes):
     ],
     ids=lambda changes: changes["method"],
 )  # fmt: skip
+@pytest.mark.filterwarnings("ignore:.*has a momentum of its own")
 def test_what_a_method_remembers_is_in_its_checkpoint(tmp_path, method):
     momentum = 0.0 if method["method"] == "demo" else 0.5  # DeMo replaces the local optimizer
     changes = dict(model="logistic", epochs=4, lr=0.05, schedule="cosine", momentum=momentum, eval_every=4, **method)

@@ -17,7 +17,8 @@ from aldsgd.support.errors import ConfigError
 from aldsgd.training.settings import Settings
 from aldsgd.training.start_run import train
 from aldsgd.training.trainer import Trainer
-from aldsgd.workers.engines import engine_class, known
+from aldsgd.workers.engine_names import engine_class
+from aldsgd.workers.engines import known
 from aldsgd.workers.evaluation import POLICIES
 from aldsgd.workers.flat_models import untrained
 from aldsgd.workers.virtual_workers import Workers, initial_model

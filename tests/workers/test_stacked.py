@@ -28,7 +28,7 @@ from aldsgd.training.settings import Settings
 from aldsgd.training.start_run import train
 from aldsgd.training.trainer import Trainer
 from aldsgd.workers import models
-from aldsgd.workers.engines import choose
+from aldsgd.workers.engine_names import choose
 from aldsgd.workers.evaluation import POLICIES, Evaluator, mean_statistics
 from aldsgd.workers.precision import Arithmetic, tf32_switches
 from aldsgd.workers.stacked import obstacle

@@ -47,8 +47,9 @@ from aldsgd.support.errors import ConfigError, one_line
 from aldsgd.training.gradients import Passes
 from aldsgd.training.samples import Samples
 from aldsgd.training.settings import Settings
-from aldsgd.training.stepper import WARM_UP, Stepper
-from aldsgd.workers.engines import obstacle_to
+from aldsgd.training.stepper import Stepper
+from aldsgd.workers.engine_names import obstacle_to
+from aldsgd.workers.engines import WARM_UP
 from aldsgd.workers.evaluation import Evaluator, mean_statistics
 from aldsgd.workers.precision import Arithmetic, prepare_device
 from aldsgd.workers.virtual_workers import Workers

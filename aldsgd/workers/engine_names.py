@@ -1,0 +1,81 @@
+"""From the name of an engine to the class that runs it, and which engine "auto" is."""
+
+from typing import Any
+
+import torch
+import torch.nn.functional as F
+from torch import nn
+
+from aldsgd.data.tasks import Loss
+from aldsgd.support.choices import ENGINES
+from aldsgd.support.errors import ConfigError, checked_choice
+from aldsgd.workers.engines import Loop, OneDNN, Vmap, known
+from aldsgd.workers.tracing import as_sequential
+
+
+def engine_class(name: str) -> Any:
+    """Return the engine with this name. A run imports only the engines that it considers."""
+    if name in ("loop", "onednn", "vmap"):
+        return {"loop": Loop, "onednn": OneDNN, "vmap": Vmap}[name]
+    if name == "fused":
+        from aldsgd.workers.fused.engine import Fused
+
+        return Fused
+    from aldsgd.workers.stacked_engines import CompiledStack, Stacked, Streams
+
+    return {"stacked": Stacked, "compiled": CompiledStack, "streams": Streams}[name]
+
+
+def obstacle_to(name: str, model: nn.Module) -> str | None:
+    """Return what in ``model`` the named engine cannot run, or None."""
+    engine = engine_class(name)
+    found = engine.obstacle(model)
+    if found and name in ("vmap", "stacked") and not engine.obstacle(as_sequential(model)):
+        return None
+    return found
+
+
+def path_of(workers: Any) -> Loop:
+    """What runs the passes of ``workers``, by the name of their engine."""
+    model, on_cpu = workers.modules[0], workers.device.type == "cpu"
+    if workers.engine == "vmap" and on_cpu and workers.arithmetic.precision != "bf16":
+        from aldsgd.workers.products import Products
+
+        if Products.fits(as_sequential(model)):
+            return Products(workers)
+    if workers.engine in ("compiled", "stacked"):
+        from aldsgd.workers.stacked_engines import CompiledVmap, StackedGroups
+
+        if workers.engine == "compiled" and Vmap.obstacle(model) is None:
+            return CompiledVmap(workers)
+        grouped = on_cpu or len(workers.modules) > StackedGroups.GROUP
+        if workers.engine == "stacked" and grouped and any(isinstance(m, nn.Conv2d) for m in model.modules()):
+            return StackedGroups(workers)
+    return engine_class(workers.engine)(workers)
+
+
+def choose(engine: str, model: nn.Module, device: torch.device, loss: Loss = F.cross_entropy) -> tuple[str, str]:
+    """(name, why) of the engine that runs ``model`` with ``loss``.
+
+    "auto" on a CPU is vmap where it can be, else loop. On a GPU it is stacked where every module is known, then vmap,
+    then loop.
+
+    Raises:
+        ConfigError: an unknown name, or a model or a loss that the named engine cannot run.
+    """
+    checked_choice("engine", engine, ENGINES)
+    if engine not in ("loop", "onednn", "fused") and not known(loss):
+        if engine != "auto":
+            raise ConfigError(f"the {engine} engine takes losses of torch.nn, not custom ones; use engine='loop'")
+        return "loop", "the loss is one's own"
+    if engine != "auto":
+        found = obstacle_to(engine, model)
+        if found is not None:
+            verb = "run" if engine == "fused" else "stack"
+            raise ConfigError(f"the {engine} engine cannot {verb} {found}; use engine='loop'")
+        return engine, "asked for"
+    names = ("stacked", "vmap") if device.type == "cuda" else ("vmap",)
+    for name in names:
+        if engine_class(name).obstacle(model) is None:
+            return name, "every layer can be stacked"
+    return "loop", f"the model holds {engine_class(names[0]).obstacle(model)}"
