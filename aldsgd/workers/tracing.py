@@ -63,7 +63,9 @@ def _hidden_state(model: nn.Module) -> list[object]:
         torch.get_rng_state().numpy().tobytes(),
         [(id(value), len(value) if isinstance(value, list | dict) else 0) for value in attributes],
         [repr(value) for value in attributes if isinstance(value, int | float)],
-        [(id(buffer), buffer.is_meta or repr(buffer.double().sum().item())) for buffer in buffers],
+        [id(buffer) for buffer in buffers],
+        # A buffer that the forward method assigns is a proxy after tracing, and has no values.
+        [repr(buffer.double().sum().item()) for buffer in buffers if torch.is_tensor(buffer) and not buffer.is_meta],
     ]
 
 
