@@ -241,6 +241,7 @@ def _separator_of(lines: list[str], separators: str) -> str:
     lines = [line for line in lines if line.strip(DRAWN)] or lines
     unquoted = re.sub(r'"[^"\n]*"', "", "\n".join(lines))
     spaced = sum(len(line.split()) > 1 for line in lines)
+    without_tabs = [line for line in lines if "\t" not in line]
 
     def fit(separator: str) -> float:
         rows = [row for row in split(lines, separator) if len(row) > 1] if separator in unquoted else []
@@ -250,6 +251,8 @@ def _separator_of(lines: list[str], separators: str) -> str:
         cells = [cell for row in rows if len(row) == width for cell in row]
         if 3 * sum(map(_holds_several, cells)) >= len(cells):
             return 0
+        if separator == "\t" and any(_holds_several(line) and len(line.split()) == width for line in without_tabs):
+            return 0  # some rows were typed with tabs and some with spaces
         # Text between tabs may contain any other separator.
         others = set() if separator == "\t" and count == len(lines) else {*SEPARATORS} - {separator}
         return count / len(lines) + sum(others.isdisjoint(cell) or is_value(cell) for cell in cells) / len(cells)

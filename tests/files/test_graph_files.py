@@ -46,7 +46,7 @@ def node_links(graph: nx.Graph) -> dict:
 
 
 @pytest.mark.long
-@pytest.mark.filterwarnings("ignore:the graph's file", "ignore:.*have no edge")
+@pytest.mark.filterwarnings("ignore:the graph's file", "ignore:.*any.txt", "ignore:.*have no edge")
 @given(ENCODED.map(lambda t: t[1].join(t[0]).encode(t[2])) | st.binary(max_size=40), st.none() | st.integers(1, 13))
 @settings(max_examples=500, deadline=None, derandomize=True)
 def test_any_file_is_a_graph_or_one_sentence(tmp_path_factory, content, workers):

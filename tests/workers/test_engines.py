@@ -28,6 +28,11 @@ from tests.helpers import zoo
 from tests.helpers.processes import launch
 
 # To compile each model takes long, and the fused engine, which has no float64, is tested in test_fused.py.
+# What torch says about the unusual models and losses of these tests.
+pytestmark = pytest.mark.filterwarnings(
+    "ignore:Full backward hook is firing", "ignore:There is a performance drop", "ignore:The .grad attribute"
+)
+
 QUICK = ["loop", "onednn", "vmap", "stacked", "streams"]
 ENGINES = [name for name in QUICK if name != "loop"]
 
@@ -284,7 +289,7 @@ def test_losses_give_the_same_on_every_engine(loss, engine):
         trainer.run()
         return trainer.workers.parameters
 
-    if engine not in ("auto", "loop") and not known(loss):
+    if engine not in ("auto", "loop", "onednn") and not known(loss):
         with pytest.raises(ConfigError, match="custom ones; use engine='loop'"):
             run(engine)
         return

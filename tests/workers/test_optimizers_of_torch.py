@@ -53,6 +53,7 @@ def moved(info, options, sparse, method):
 @pytest.mark.long
 @pytest.mark.parametrize("method", METHODS)
 @pytest.mark.parametrize("info", listed.optim_db, ids=lambda info: info.name)
+@pytest.mark.filterwarnings("ignore:Sparse invariant checks")
 def test_wrapped_is_what_it_is_alone(info, method):
     layouts = [True] if info.only_supports_sparse_grads else [False, True] if info.supports_sparse else [False]
     if method == "direction" and info.step_requires_closure:

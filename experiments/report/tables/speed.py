@@ -11,7 +11,7 @@ def speed_table(root: Path) -> Table:
     """Return one row per interface and case."""
     path = root / "bench" / "speed.csv"
     if not path.exists():
-        return Table.of(f"Not measured; `{call('bench', results=root)}` measures it.", [])
+        return Table.of(f"Not measured; `{call('bench', results='FOLDER')}` measures it.", [])
     with path.open(encoding="utf-8-sig", newline="") as file:
         rows = list(csv.DictReader(file))
     lines = [
