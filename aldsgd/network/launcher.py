@@ -100,7 +100,10 @@ def _open_store(limit: timedelta) -> dist.Store:
             # The port may belong to an earlier store of this process, which torch shares. It reports any other owner.
             if error.errno != errno.EADDRINUSE:
                 raise RuntimeError(f"cannot listen at port {port} ({error.strerror})") from None
-    return dist.TCPStore(LOOPBACK, port, size, rank == 0, limit, multi_tenant=True, master_listen_fd=listening)
+    libuv = torch.__version__ >= "2.7"  # before, its server cannot take a socket that already listens
+    return dist.TCPStore(
+        LOOPBACK, port, size, rank == 0, limit, multi_tenant=True, master_listen_fd=listening, use_libuv=libuv
+    )
 
 
 def meet(
