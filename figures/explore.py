@@ -169,8 +169,9 @@ def workers_on_graph(axes: Axes, run: Run, unit: float, scale: Mapping[str, floa
     degrees, place = np.array([graph.degree[worker] for worker in graph]), nx.circular_layout(graph)
     results = final_results(run)[list(graph)]
     nx.draw_networkx_edges(graph, place, ax=axes, edge_color="0.7")
-    nodes = nx.draw_networkx_nodes(graph, place, ax=axes, node_size=40 + 30 * degrees,
-                                   node_color=unit * results, cmap="viridis", **scale)  # fmt: skip
+    nodes = nx.draw_networkx_nodes(
+        graph, place, ax=axes, node_size=40 + 30 * degrees, node_color=unit * results, cmap="viridis", **scale
+    )
     for worker, at in place.items():  # beside its place, where every colour lets it be read
         axes.annotate(str(worker), at * 1.32, ha="center", va="center", fontsize=style.small())
     axes.set(xticks=[], yticks=[], xlim=(-1.5, 1.5), ylim=(-1.5, 1.5))

@@ -116,7 +116,7 @@ from experiments.report.claimed import (
 from experiments.report.gains import in_short, table
 from experiments.report.layouts import print_table
 from experiments.report.runs import Experiment, experiment
-from experiments.report.verdicts import CONFIRMED, best, decisions, difference, main_parameter  # fmt: skip
+from experiments.report.verdicts import CONFIRMED, best, decisions, difference, main_parameter
 from experiments.running.command import Session, command
 from experiments.running.configuration import RunConfig
 from experiments.running.options import OWN, RECORDED, Execution, add_wide, execution, launched, parser
