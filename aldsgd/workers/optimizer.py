@@ -12,7 +12,7 @@ import warnings
 from collections.abc import Callable, Hashable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from functools import cached_property, partial
-from inspect import signature
+from inspect import signature, unwrap
 
 import torch
 from torch import Tensor, nn, optim
@@ -28,6 +28,14 @@ ELEMENTWISE = (
     optim.SGD, optim.Adam, optim.AdamW, optim.ASGD, optim.Adadelta, optim.Adagrad, optim.Adamax, optim.NAdam,
     optim.RAdam, optim.RMSprop, optim.Rprop,
 )  # fmt: skip
+
+
+class EagerSGD(optim.SGD):
+    """torch's SGD without its wrappers for ``torch.compile``, whose import takes longer than a short run."""
+
+    add_param_group = unwrap(optim.SGD.add_param_group)
+    state_dict = unwrap(optim.SGD.state_dict)
+    step = torch.no_grad()(unwrap(optim.SGD.step))
 
 
 def remembered(optimizer: optim.Optimizer, p: Tensor) -> Iterator[Tensor]:
@@ -157,7 +165,8 @@ class LocalRule:
         """All that a step depends on until the epoch ends, beside tensors that stay where they are. None where a step
         cannot be recorded, since the rate changes, or the optimizer takes numbers from the host."""
         replayable = all(
-            type(own.optimizer) is optim.SGD or own.optimizer.param_groups[0].get("capturable") for own in self.own
+            type(own.optimizer) in (optim.SGD, EagerSGD) or own.optimizer.param_groups[0].get("capturable")
+            for own in self.own
         )
         if not self.constant or self.whole or not replayable:
             return None
@@ -298,9 +307,9 @@ def optimizer_factory(settings, device) -> tuple[Callable, float]:
     if callable(settings.optimizer):
         asked = "lr" not in settings.left_to_optimizer
         return partial(at_rate, settings.optimizer, asked), settings.weight_decay
-    kind = OPTIMIZERS[settings.optimizer]
     if settings.optimizer == "sgd":
-        return partial(kind, momentum=settings.momentum, nesterov=settings.nesterov), settings.weight_decay
+        return partial(EagerSGD, momentum=settings.momentum, nesterov=settings.nesterov), settings.weight_decay
+    kind = OPTIMIZERS[settings.optimizer]
     if settings.optimizer == "muon":
         return partial(kind, weight_decay=settings.weight_decay, betas=tuple(settings.betas)), 0.0
     options = {"betas": tuple(settings.betas), "capturable": torch.device(device).type == "cuda"}
