@@ -2,6 +2,7 @@
 project's modules compiled, also where Python is told to write none, and those of the longest files start first."""
 
 import contextlib
+import gc
 import os
 import signal
 import sys
@@ -54,6 +55,10 @@ def pytest_configure(config):
 def pytest_collection_modifyitems(items):
     order = {f"test_{name}": place for place, name in enumerate(LONGEST)}
     items.sort(key=lambda item: order.get(item.path.stem, len(order)))
+
+
+def pytest_collection_finish():
+    gc.freeze()  # all modules are imported by now, and searching them for garbage takes a second each time
 
 
 def pytest_addoption(parser):

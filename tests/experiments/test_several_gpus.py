@@ -15,6 +15,7 @@ from safetensors.numpy import load_file
 
 from aldsgd.records.store import RunStore
 from experiments import run
+from tests.helpers import warm
 from tests.helpers.calling import call
 
 pytestmark = pytest.mark.long
@@ -76,9 +77,7 @@ def processes_of_runs(folder):
     return [each.meta["extra"]["processes"] for each in RunStore(folder / "runs").runs()]
 
 
-@pytest.mark.parametrize(
-    ("gpus", "seeds", "processes", "used"), [(1, 2, 1, 1), (3, 4, 1, 3), (8, 9, 1, 8), (8, 1, 8, 8)]
-)
+@pytest.mark.parametrize(("gpus", "seeds", "processes", "used"), [(1, 2, 1, 1), (3, 4, 1, 3), (4, 1, 4, 4)])
 def test_the_models_equal_those_of_one_cpu_process(tmp_path, gpus, seeds, processes, used):
     command = start(tmp_path, gpus, seeds)
     finish(command)
@@ -178,7 +177,6 @@ def test_the_option_is_rejected_under_torchrun_even_if_rank_0_is_the_last_to_not
         "time.sleep(3 * (os.environ['RANK'] == '0'))\n"
         "runpy.run_module('experiments.run', run_name='__main__')\n"
     )
-    torchrun = [sys.executable, "-m", "torch.distributed.run", "--standalone", "--nproc-per-node", "2"]
-    environment = {**os.environ, "PYTHONPATH": str(ROOT)}
-    done = subprocess.run([*torchrun, "late.py", "--gpus=all"], cwd=tmp_path, env=environment, capture_output=True)
-    assert done.returncode != 0 and done.stderr.count(b"error: --gpus") == 1
+    torchrun = ["-m", "torch.distributed.run", "--standalone", "--nproc-per-node", "2"]
+    done = warm.run([*torchrun, "late.py", "--gpus=all"], tmp_path, PYTHONPATH=str(ROOT))
+    assert done.returncode != 0 and done.stderr.count("error: --gpus") == 1

@@ -2,8 +2,6 @@
 
 import re
 import shutil
-import subprocess
-import sys
 from pathlib import Path
 
 import pytest
@@ -15,6 +13,7 @@ from experiments import run
 from experiments.running.configuration import RunConfig, from_record
 from experiments.running.present import present
 from experiments.tools import check
+from tests.helpers import warm
 from tests.helpers.calling import SHORT, call
 
 ROOT = Path(__file__).parents[2]
@@ -147,8 +146,7 @@ def test_an_edited_checkout_trains_the_edited_code(tmp_path):
         shutil.copytree(ROOT / package, tmp_path / package)
 
     def losses():
-        command = [sys.executable, "-m", "experiments.run", *SHORT, "--epochs", "2"]
-        done = subprocess.run(command, cwd=tmp_path, capture_output=True, text=True)
+        done = warm.run(["-m", "experiments.run", *SHORT, "--epochs", "2"], tmp_path)
         assert done.returncode == 0, done.stderr
         return {each.final["train_loss"] for each in RunStore(tmp_path / "my_results").runs()}
 
