@@ -16,7 +16,7 @@ figures.all draws the figures.
 
 import sys
 from argparse import Namespace
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from functools import partial
 from pathlib import Path
@@ -30,13 +30,10 @@ from aldsgd.support.errors import ConfigError
 from experiments.cli import training
 from experiments.cli.heading import print_edits, print_heading
 from experiments.running.command import Session, command
-from experiments.running.configuration import RunConfig
-from experiments.running.estimate import roughly
 from experiments.running.forecast import Forecast, missing_runs
 from experiments.running.gpus import with_working_gpus
 from experiments.running.options import execution, launched, parser
 from experiments.running.present import present
-from experiments.running.recorded_times import Clock
 from experiments.shared.rates import NoRate
 from experiments.study.catalogue import default_folder, paper_studies, studies_of
 from experiments.study.definition import Study
@@ -94,18 +91,13 @@ def not_recorded(run_list: training.RunList, study: Study, recorded: str) -> tra
     return replace(run_list, runs=training.lacking_runs(run_list.runs, [recorded]))
 
 
-def summary(
-    totals: Mapping[str, int], entries: Mapping[str, Runs], tasks: Runs, clock: Callable[[RunConfig], float], jobs: int
-) -> str:
-    """Return a line per experiment: how many of its runs are complete, and the time that its ``tasks`` will take."""
-    lines, missing = [], {config.key for _, _, config in tasks}
-    for name, runs in entries.items():
-        left = sum(config.key in missing for _, _, config in runs)
-        seconds = sum(clock(config) for label, _, config in tasks if label.startswith(f"{name}: "))
-        share = f"{totals[name] - left} of {totals[name]} runs"
-        needed = f"about {roughly(seconds / jobs)} to go" if seconds else "  trained with those above"
-        lines.append(f"  {name:20s} {share:>18s}   " + (needed if left else ""))
-    return "\n".join(line.rstrip() for line in lines)
+def summary(totals: Mapping[str, int], run_lists: Sequence[training.RunList], missing: Runs) -> list[str]:
+    """Return a line per experiment that says how many of its runs are complete."""
+    keys, lines = {config.key for _, _, config in missing}, []
+    for each in run_lists:
+        left = len(keys & {config.key for _, _, config in each.runs})
+        lines.append(f"  {each.name:20s} {totals[each.name] - left:5} of {totals[each.name]} runs")
+    return lines
 
 
 def main(session: Session) -> None:
@@ -126,7 +118,6 @@ def main(session: Session) -> None:
     how = how if options.list else with_working_gpus(how)
     if not how.all_cores:
         how = replace(how, threads=how.threads or 1)  # its runs are in a pool even with --jobs 1
-    store = RunStore(how.results)
     commands = select_commands(options.only, paper=options.paper)
     plans, notes = plan_commands(commands, options, str(how.results))
     paper = {study.output for study in paper_studies()}
@@ -142,19 +133,16 @@ def main(session: Session) -> None:
         studies = {study.output: study for own in commands.values() for study in own}
         run_lists = [not_recorded(each, studies[each.name], folders[0]) for each in run_lists]
     runs = labelled({each.name: each.runs for each in run_lists})
-    missing, clock = missing_runs(store, runs), Clock(RunStore(folders[0]), replace(how, threads=how.threads or 1))
-    entries = {each.name: training.distinct(each.runs) for each in run_lists}
-    forecast = Forecast(missing, how, prior=clock)
-    lines = summary(totals, entries, missing, forecast.expected, forecast.execution.jobs)
-    print(*notes, f"Results in {' and '.join(folders)}:", lines, sep="\n")
+    missing = missing_runs(RunStore(how.results), runs)
+    print(*notes, f"Results in {' and '.join(folders)}:", *summary(totals, run_lists, missing), sep="\n")
     if options.list or not missing:
-        forecast.announce()
+        Forecast(missing, how).announce()
     if options.list or not runs:
         return
     # The paper's tables find their runs without a list, so a command that trains nothing does not add one.
     last = {own[-1].name for own in plans.values()}
     lists = [each for each in run_lists if each.name in last and (missing or each.name not in paper)]
-    training.train(session, "all", runs, how, lists=lists, list_if_interrupted=True, isolate=True, prior=clock)
+    training.train(session, "all", runs, how, lists=lists, list_if_interrupted=True, isolate=True)
 
 
 if __name__ == "__main__":

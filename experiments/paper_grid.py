@@ -18,25 +18,27 @@ Training needs torch and NumPy, and torchvision or Pillow to read the images. MA
 unless you have computed its weights with --prepare and copied the cache folder to the training machine.
 """
 
-import argparse
 import sys
 from pathlib import Path
 
 if not __package__:  # started by its path instead of with python -m
     sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
 
-from aldsgd.records.store import RunStore
 from aldsgd.support.errors import ConfigError
 from experiments.cli import training
-from experiments.cli.grid import comparison, listing
 from experiments.cli.heading import print_edits, print_heading
+from experiments.cli.output import format_plan
 from experiments.cli.paper_plan import PRESETS, SCRIPT_STAGES, SCRIPTS, STAGES, Line, grid, prepare_weights
 from experiments.running.command import Session, command
 from experiments.running.gpus import with_working_gpus
 from experiments.running.options import Execution, Parser, execution, parser
 from experiments.running.present import present
+from experiments.shared.trials import Trial
 from experiments.study.catalogue import default_folder
-from experiments.study.lookup import Planned, as_stored
+from experiments.study.lookup import Planned, as_stored, load_rows
+
+COMPARED = ("worst", "mean", "averaged")
+MIN_PAIRS = 3
 
 
 def make_parser() -> Parser:
@@ -48,7 +50,7 @@ def make_parser() -> Parser:
         default="float32",
         help="floating-point precision of all runs (default: float32, the reference)",
     )
-    arguments.add_argument("--list", action="store_true", help="list the runs and their results; train nothing")
+    arguments.add_argument("--list", action="store_true", help="list the runs and their status; train nothing")
     arguments.add_argument(
         "--prepare",
         action="store_true",
@@ -78,19 +80,32 @@ def grid_runs(lines: list[Line], folder: str) -> list[Planned]:
     return as_stored([(label, config.seed, config) for _, label, config in lines], folder)
 
 
-def grid_list(options: argparse.Namespace, folder: str) -> training.RunList:
-    """Return the list from which the table `paper_grid` is made, and by which ``pack`` finds these runs."""
-    runs = grid_runs(of_present_code(grid(options.preset, link=options.link), folder), folder)
-    return training.RunList("paper_grid", options.preset, runs, only_complete=True)
+def listing(lines: list[Line], preset: str, folders: list[str]) -> str:
+    """Return the runs of each stage, and whether one of the folders has them."""
+    sections: dict[str, list[Planned]] = {}
+    for stage, label, config in lines:
+        title = f" ({SCRIPT_STAGES[stage]})" if stage in SCRIPT_STAGES else ""
+        sections.setdefault(f"Stage {stage}{title}", []).append((label, config.seed, config))
+    missing = training.lacking_runs([run for runs in sections.values() for run in runs], folders)
+    return format_plan(f"Preset {preset}", sections, [], {config.key for _, _, config in missing})
 
 
-def train(
-    session: Session, lines: list[Line], options: argparse.Namespace, how: Execution, recorded: list[str]
-) -> None:
-    """Train the runs that neither the results folder nor the ``recorded`` folders have."""
-    runs = training.lacking_runs(grid_runs(lines, str(how.results)), recorded)
-    lists = [grid_list(options, str(how.results))]
-    training.train(session, "paper_grid", runs, how, lists=lists, list_if_interrupted=True, skip_absent_data=True)
+def comparison(lines: list[Line], precision: str, folder: str) -> str:
+    """Return the final accuracies in ``precision`` minus those in float32, paired by seed, for each configuration."""
+    printed = []
+    for label, config in {label: config for _, label, config in lines}.items():
+        seeds = [each.seed for _, name, each in lines if name == label]
+        trials = [Trial(label, config.but(precision=name), "") for name in ("float32", precision)]
+        reference, other = load_rows([(trial, seeds) for trial in trials], [folder])
+        pairs = len(reference.runs.keys() & other.runs.keys())
+        if 0 < pairs < MIN_PAIRS:
+            printed.append(f"{label}: {pairs} pairs of seeds, {MIN_PAIRS} are needed")
+        for measure in COMPARED if pairs >= MIN_PAIRS else ():
+            if gain := other.minus(reference, measure):
+                inside = "contains 0" if abs(gain.mean) <= gain.half_width else "EXCLUDES 0"
+                difference = f"{gain.mean:+.4f} ± {gain.half_width:.4f}"
+                printed.append(f"{label}: {measure}_accuracy {difference} ({pairs} seeds) {inside}")
+    return "\n".join(printed) or f"no run of the grid exists in float32 and in {precision} with the same seed"
 
 
 def main(session: Session) -> None:
@@ -103,18 +118,23 @@ def main(session: Session) -> None:
         lines = [line for line in lines if line[2].seed in options.seeds]
     if not lines:
         raise ConfigError("no run of the grid has these stages and seeds; see --list")
-    lines = of_present_code(lines, str(how.results))
+    folder = str(how.results)
+    lines = of_present_code(lines, folder)
     if options.prepare:
         return prepare(lines, how)
     if options.compare:  # runs from another machine would differ in more than their precision
-        return print(comparison(lines, options.compare, RunStore(how.results)))
+        return print(comparison(lines, options.compare, folder))
     recorded = [default_folder()] if training.reuses_recorded_runs(options, how) else []
     how = how if options.list else with_working_gpus(how)
     print_heading(options.preset, [config for _, _, config in lines], SCRIPTS)
     print_edits(sorted({file for _, _, config in lines for file in config.edited_files}))
     if not options.list:
-        train(session, lines, options, how, recorded)
-    print(listing(lines, [str(how.results), *recorded], options))
+        runs = training.lacking_runs(grid_runs(lines, folder), recorded)
+        # The table `paper_grid` is made from this list, and ``pack`` finds the runs by it.
+        whole = grid_runs(of_present_code(grid(options.preset, link=options.link), folder), folder)
+        lists = [training.RunList("paper_grid", options.preset, whole, only_complete=True)]
+        training.train(session, "paper_grid", runs, how, lists=lists, list_if_interrupted=True, skip_absent_data=True)
+    print(listing(lines, options.preset, [folder, *recorded]))
 
 
 if __name__ == "__main__":

@@ -18,7 +18,7 @@ from experiments.cli.request import Request, read_request
 from experiments.cli.showing import show_request
 from experiments.cli.training import RunList, asks_for_more_than_logs, complete_runs, distinct, lacking_runs, train
 from experiments.report.captions import listed
-from experiments.running.command import Session, command
+from experiments.running.command import NOTHING_TO_TRAIN, Session, command
 from experiments.running.configuration import named_code
 from experiments.running.options import launched
 from experiments.running.wrapping import wrapped
@@ -26,8 +26,6 @@ from experiments.study.catalogue import extended_studies
 from experiments.study.definition import Study
 from experiments.study.lookup import Planned, hashing_once
 from figures.options import PAGE_WIDTH
-
-NOTHING_TO_TRAIN = "nothing is trained: all runs are recorded; use a new --results DIR to retrain"
 
 
 def main(study: Study, description: str | None) -> None:
@@ -165,8 +163,6 @@ def train_request(session: Session, request: Request) -> None:
             f"No --data was given, so this trains on the bundled digits, with {seeds} (--seeds chooses others).\n"
             "For CIFAR-10, add --data DIR, and --download if DIR does not have it yet."
         )
-    # The runner suggests a smaller preset if this one takes too long.
-    session.presets = {preset: partial(runs_to_store, replace(request, preset=preset)) for preset in study.seeds}
     check_data_folder(runs, request.execution)
     of_table = {config.key for *_, config in request.run_lists[0].runs}
     extended = [run for run in runs if run[2].key not in of_table]

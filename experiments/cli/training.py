@@ -1,7 +1,7 @@
 """Train the missing runs of some studies, and store the lists of runs from which their tables are made."""
 
 from argparse import Namespace
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any
 
@@ -10,7 +10,6 @@ from aldsgd.records.store import RunStore
 from experiments.cli.absent_data import without_absent_datasets
 from experiments.report.paper.wording import group_name
 from experiments.running.command import Session
-from experiments.running.configuration import RunConfig
 from experiments.running.options import OWN, Execution
 from experiments.study.definition import Study
 from experiments.study.lookup import Planned, as_stored, find_runs, list_entries
@@ -118,20 +117,15 @@ def train(
     list_if_interrupted: bool = False,
     skip_absent_data: bool = False,
     isolate: bool = False,
-    prior: Callable[[RunConfig], float] | None = None,
 ) -> None:
     """Train the runs that the results folder lacks, each once, and then write the lists.
 
+    The other arguments are those of ``runner.train_missing``.
+
     Args:
-        session: The call of the script.
-        name: What the progress messages call this work.
-        runs: The runs, in the order in which to train them.
-        execution: How to train them, and the results folder.
         lists: The lists of runs to store.
         list_if_interrupted: Also write the lists if the command ends early, provided that it completed a run.
         skip_absent_data: If only some of the datasets can be loaded, skip the runs on the others.
-        isolate: Train in worker processes even with ``--jobs 1``, so that a failed run does not stop the others.
-        prior: Returns the expected seconds of a run.
     """
     from experiments.running import runner  # only here, so that printing a recorded table does not load it
 
@@ -150,7 +144,6 @@ def train(
             listed=[(run_list.stored_name, run_list.preset) for run_list in lists],
             select=without_absent_datasets if skip_absent_data else None,
             isolate=isolate,
-            prior=prior,
         )
         should_list = True
     finally:

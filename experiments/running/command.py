@@ -6,7 +6,7 @@ import signal
 import sys
 import time
 import warnings
-from collections.abc import Callable, Mapping
+from collections.abc import Callable
 from contextlib import suppress
 from dataclasses import dataclass, field
 from typing import Any, TextIO
@@ -19,17 +19,16 @@ from aldsgd.training.signals import Stopped, TimeUp, has_hung_up, signals_as_exc
 from experiments.running.wrapping import wrapped
 
 _SPEAKER_SECONDS = 10.0
+NOTHING_TO_TRAIN = "nothing is trained: all runs are recorded; use a new --results DIR to retrain"
 RESUME = "complete runs are kept; run the same command again to continue"
 
 
 @dataclass
 class Session:
-    """One call of a script. started: from when ``--time-limit`` counts. world: its processes, once they have met.
-    presets: the name of each preset of the script -> a function that returns its runs, to suggest cheaper ones."""
+    """One call of a script. started: from when ``--time-limit`` counts. world: its processes, once they have met."""
 
     started: float = field(default_factory=attempt.started)
     world: Any = None
-    presets: Mapping[str, Callable[[], Any]] = field(default_factory=dict)
 
     @property
     def shared(self) -> bool:

@@ -401,6 +401,8 @@ def _by_option(made: Callable) -> Callable:
 
 
 RunConfig.__init__ = _by_option(RunConfig.__init__)
+#: One run of a command: the label of its curve or table row, its seed, and its configuration.
+Planned = tuple[str, int, RunConfig]
 
 
 def linked(config: RunConfig, link: str | None) -> RunConfig:

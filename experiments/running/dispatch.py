@@ -9,9 +9,8 @@ from typing import TYPE_CHECKING, Any
 from aldsgd.records.store import RunStore
 from aldsgd.support.errors import ConfigError
 from aldsgd.training.signals import StopRequest, TimeUp, deferred_signals
-from experiments.running.configuration import RunConfig
+from experiments.running.configuration import Planned, RunConfig
 from experiments.running.estimate import SETUP_SECONDS
-from experiments.running.forecast import Planned
 from experiments.running.options import Execution
 
 if TYPE_CHECKING:

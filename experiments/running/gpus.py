@@ -99,9 +99,13 @@ def expected_gpu_count(execution: Execution) -> int:
     return execution.gpus if isinstance(execution.gpus, int) else len(allowed_gpus(machine_gpu_count())) or 1
 
 
-def idle_gpus_note(execution: Execution) -> str:
-    """Return a line about the GPUs that a command without ``--gpus`` leaves idle, or "" if there are none."""
-    if execution.gpus is not None or (on_gpu(execution) and launched() > 1):
+def idle_gpus_note(execution: Execution, *, used: int) -> str:
+    """Return a line about the GPUs that a command leaves idle, or "". With ``--gpus``, it has ``used`` so many."""
+    if execution.gpus is not None:
+        count = expected_gpu_count(execution)
+        cause = "a run's workers are divided evenly among GPUs, and custom or asynchronous runs stay on one"
+        return f"note: this command uses only {used} of the {count} GPUs, because {cause}" if used < count else ""
+    if on_gpu(execution) and launched() > 1:
         return ""
     count = len(allowed_gpus(machine_gpu_count()))
     if on_gpu(execution):

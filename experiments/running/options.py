@@ -6,7 +6,6 @@ import os
 import sys
 import textwrap
 import types
-import warnings
 from collections.abc import Collection, Sequence
 from dataclasses import MISSING, Field, dataclass, fields, replace
 from importlib.util import find_spec
@@ -194,11 +193,7 @@ class HelpFormatter(argparse.RawDescriptionHelpFormatter):
 
 
 class Parser(argparse.ArgumentParser):
-    """Options in kebab-case, written out; the older spelling with underscores is still read. Bad use is one line and
-    exit code 2."""
-
-    #: The words that were typed.
-    given: Sequence[str] = ()
+    """Options are written out in full. Bad use is one line and exit code 2."""
 
     def __init__(self, **settings: Any):
         settings = {"prog": called(), "formatter_class": HelpFormatter, **settings}
@@ -207,16 +202,7 @@ class Parser(argparse.ArgumentParser):
             self.description = self.description.replace(f"python -m {module()}", self.prog)
 
     def parse_args(self, args: Any = None, namespace: Any = None) -> Any:
-        given = sys.argv[1:] if args is None else args
-        spelled = (word.partition("=") for word in given)
-        given = [
-            (name.replace("_", "-") if name.startswith("--") else name) + equals + value
-            for name, equals, value in spelled
-        ]
-        # torch.distributed.launch adds this option, and also sets the variable LOCAL_RANK, which is read instead.
-        given = [word for word in given if not word.startswith("--local-rank=")]
-        self.given = given
-        return super().parse_args(expand_arguments(given), namespace)
+        return super().parse_args(expand_arguments(sys.argv[1:] if args is None else args), namespace)
 
     def format_help(self) -> str:
         self.explain()
@@ -229,13 +215,6 @@ class Parser(argparse.ArgumentParser):
                 action.help = escaped(describe(described))
 
     def error(self, message: str) -> NoReturn:
-        _, unknown, words = message.partition("unrecognized arguments: ")
-        word = words.partition(" ")[0]
-        if unknown and word in self.given and not word.startswith("-"):
-            before = [one.partition("=")[0] for one in self.given[: self.given.index(word)] if one.startswith("--")]
-            action = self._option_string_actions.get(before[-1]) if before else None
-            if action is not None:
-                message = f"{before[-1]} takes {'no' if action.nargs == 0 else 'one'} value: leave out {word!r}"
         raise ConfigError(f"{' '.join(message.split())}; --help lists the options")
 
 
@@ -289,11 +268,7 @@ def execution(options: argparse.Namespace, folder: str | None = None) -> Executi
     for seed in options.seeds or ():
         if not 0 <= seed < 2**32:
             raise ConfigError(f"--seeds {seed} must not be negative, and must be below 2^32")
-    if len(set(options.seeds or ())) < len(options.seeds or ()):
-        warnings.warn(
-            f"--seeds {' '.join(map(str, options.seeds))} holds a seed twice, which counts once", stacklevel=2
-        )
-        options.seeds = list(dict.fromkeys(options.seeds))
+    options.seeds = options.seeds and list(dict.fromkeys(options.seeds))
     if folder is None:  # smoke runs would take the place of real ones in the lists of the experiments
         folder = str(cache_dir() / "smoke") if options.preset == "smoke" else OWN
     return found if found.results else replace(found, results=folder)

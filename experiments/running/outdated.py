@@ -9,14 +9,11 @@ from collections.abc import Iterable
 from functools import partial
 from typing import TYPE_CHECKING
 
-from aldsgd.graphs.links import Link
-from aldsgd.method.algorithm import set_same_start
-from aldsgd.method.step import Meter
 from aldsgd.records.runs import Run
 from aldsgd.support.errors import ConfigError
 from baselines import discovery
-from experiments.running.configuration import RunConfig, from_record, named_code
-from experiments.running.first_exchange import has_outer_step_from_one_model, overcharged
+from experiments.running.configuration import RunConfig, named_code
+from experiments.running.first_exchange import costs_after, has_outer_step_from_one_model, overcharged
 from experiments.running.model_builders import gets_data_by_position
 
 if TYPE_CHECKING:
@@ -98,21 +95,13 @@ def outdated_without_version(run: Run) -> str | None:
 def sent_plainly(run: Run) -> bool:
     """Whether the bytes of a run are those of its steps with each message sent once, and with a model as one block,
     which it is to a method that has not begun."""
-    from aldsgd.method.iteration import widths  # only now, since tables load no torch
-
-    extra = run.meta["extra"]
     if "method" in named_code(run.config):  # reading a record must not import what it names
         return False
     try:
-        method = from_record(run.config).algorithm(extra["steps_per_epoch"])
+        [(sent, _, _)] = costs_after(run, [int(run.final["step"])], same_start=False)  # as those versions took it
     except ConfigError:  # the file of its graph is gone
         return False
-    set_same_start(method, False)  # as those versions took it
-    row, size = extra["parameters"], 8 if run.config["precision"] == "float64" else 4
-    meter = Meter({name: (width, size) for name, width in widths(method, row).items()}, method.n, Link())
-    for t in range(int(run.final["step"])):
-        meter.count(method.step(t))
-    return meter.bytes == run.final["logical_bytes"]
+    return sent == run.final["logical_bytes"]
 
 
 def check_current(runs: Iterable[Run], refuse: bool = False) -> None:

@@ -7,7 +7,8 @@ import hashlib
 import json
 import sys
 import tempfile
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Sequence
+from contextlib import suppress
 from dataclasses import replace
 from functools import partial
 from pathlib import Path
@@ -17,7 +18,7 @@ from typing import TYPE_CHECKING
 from aldsgd.files.data_names import own_data
 from aldsgd.graphs import parse
 from aldsgd.network.cluster import independence_hint
-from aldsgd.records.listings import check_experiment, write_experiment
+from aldsgd.records.listings import check_experiment
 from aldsgd.records.provenance import environment
 from aldsgd.records.store import RunStore, check_folder
 from aldsgd.records.writer import Busy
@@ -28,8 +29,8 @@ from aldsgd.support.errors import ConfigError, package
 from aldsgd.support.pool import avoid_tqdm_semaphore
 from aldsgd.training.signals import signals_as_exceptions
 from aldsgd.training.watching import bar
-from experiments.running.command import Session
-from experiments.running.configuration import RunConfig
+from experiments.running.command import NOTHING_TO_TRAIN, Session
+from experiments.running.configuration import Planned
 from experiments.running.dispatch import (
     SKIPPED,
     named,
@@ -41,10 +42,10 @@ from experiments.running.dispatch import (
 from experiments.running.estimate import cores
 from experiments.running.exports import check_kept, export_curves
 from experiments.running.extending import start_from_kept_states
-from experiments.running.forecast import Forecast, Planned, announce
+from experiments.running.forecast import Forecast, announce
 from experiments.running.gpus import with_working_gpus
 from experiments.running.options import Execution, launched
-from experiments.running.placement import Placement, place
+from experiments.running.placement import place
 from experiments.running.present import present
 from experiments.running.same_source import agree_on_source
 from experiments.running.side_by_side import train_in_pool
@@ -54,57 +55,37 @@ if TYPE_CHECKING:
     from aldsgd.network.world import World
 
 
-NOTHING_TO_TRAIN = "nothing is trained: all runs are recorded; use a new --results DIR to retrain"
-
-
-def run_experiment(
-    session: Session,
-    name: str,
-    entries: list[Planned],
-    execution: Execution,
-    preset: str,
-    conditions: Mapping[str, str] | None = None,
-) -> RunStore:
-    """Train what the store lacks of ``entries``, and list the runs for tables; the store then has all.
-
-    Between processes the ranks above 0 end here, because the tables that follow are rank 0's.
-    Raises ConfigError before any training where a configuration, the data or the results folder cannot be used.
-    """
-    entries = as_present(entries, execution)
-    store = train_missing(session, name, entries, execution, preset)
-    listed = [(label, seed, config.record()) for label, seed, config in entries]
-    write_experiment(execution.results, name, preset, listed, conditions)
-    return store
-
-
 def train_missing(
     session: Session,
     name: str,
     entries: list[Planned],
     execution: Execution,
-    preset: str | None = None,
     *,
     select: Callable[[list[Planned], Execution], list[Planned]] | None = None,
     listed: Sequence[tuple[str, str]] = (),
     isolate: bool = False,
-    prior: Callable[[RunConfig], float] | None = None,
 ) -> RunStore:
-    """Train every entry that the store lacks; returns the store, which then has all. See ``run_experiment``.
+    """Train every entry that the store lacks, and return the store. Under a launcher, the ranks above 0 end here.
 
-    preset: of the list that will be written of them, None where none will.
-    select: returns the entries to keep. It is called after the time has been announced, so it may load torch.
-    listed: the name and the preset of each further list that will be written.
-    isolate: use a worker process even for one job, so that a failed run does not stop the others.
-    prior: returns the expected seconds of a run.
+    Args:
+        session: The call of the script.
+        name: What the progress messages call this work.
+        entries: The runs, in the order in which to train them.
+        execution: How to train them, and the results folder.
+        select: Returns the entries to keep. It is called after the time has been announced, so it may load torch.
+        listed: The name and the preset of each list of runs that the caller will write.
+        isolate: Use a worker process even for one job, so that a failed run does not stop the others.
+
+    Raises:
+        ConfigError: A configuration, the data or the results folder cannot be used. Nothing was trained.
     """
     environment()  # notes the commit now, before the user edits the checkout
     execution, entries = with_working_gpus(execution), as_present(entries, execution)
-    listed = [*listed, (name, preset)] if preset is not None else listed
-    store, forecast = RunStore(execution.results), announce(name, entries, execution, session.presets, prior)
+    store, forecast = RunStore(execution.results), announce(name, entries, execution)
     if select is not None and len(selected := select(entries, execution)) < len(entries):
         entries = selected
         attempt.record_exit_code(2)  # a job that leaves runs out has not succeeded
-        forecast = announce(name, entries, execution, session.presets, prior)
+        forecast = announce(name, entries, execution)
 
     def lacking() -> str:
         for each in listed:
@@ -148,11 +129,11 @@ def train_missing(
             placement = place(jobs, execution)
             forecast.revise(jobs, placement)
             if (isolate or execution.gpus or placement.common.jobs > 1) and world.size == 1:
-                train_in_pool(missing, placement.common, forecast, started=session.started, placement=placement)
+                train_in_pool(missing, forecast, started=session.started)
             else:
                 with stop_requests(execution):
                     shared = world.size == 1 and len(entries) > 1
-                    train_in_turn(session, store, missing, execution, forecast, skip_busy=shared, placement=placement)
+                    train_in_turn(session, store, missing, forecast, skip_busy=shared)
     if world.rank > 0:
         session.end(0)
     return store
@@ -191,19 +172,11 @@ def describe_work(missing: list[Planned], execution: Execution) -> None:
 
 
 def train_in_turn(
-    session: Session,
-    store: RunStore,
-    entries: list[Planned],
-    execution: Execution,
-    forecast: Forecast,
-    *,
-    skip_busy: bool,
-    placement: Placement | None = None,
+    session: Session, store: RunStore, entries: list[Planned], forecast: Forecast, *, skip_busy: bool
 ) -> None:
     """Train ``entries`` one after another. ``skip_busy``: come back later to a run that another command is training."""
-    placement = placement or Placement(execution, {})
-    world, elsewhere = session.world, []
-    shown = world.rank == 0 and not execution.quiet and sys.stderr.isatty()
+    world, placement, elsewhere = session.world, forecast.placement, []
+    shown = world.rank == 0 and not placement.common.quiet and sys.stderr.isatty()
     apart = 60.0 if len(entries) > 1 else 0.0  # of many runs a line each tells enough
     with bar(len(entries), "run", shown and len(entries) > 1) as runs:
 
@@ -225,27 +198,12 @@ def train_in_turn(
                     raise
                 say(SKIPPED)
                 forecast.finished(config)
-                elsewhere.append(entry)
+                elsewhere.append(config)
             runs.update()
-        finish_others(store, elsewhere, execution, session, placement=placement)
-
-
-def finish_others(
-    store: RunStore,
-    entries: list[Planned],
-    execution: Execution,
-    session: Session,
-    *,
-    placement: Placement | None = None,
-) -> None:
-    """Train what other processes began and left. Raises TimeUp where they are still at it."""
-    placement, left = placement or Placement(execution, {}), 0
-    for _, _, config in entries:
-        try:
+    for config in elsewhere:
+        with suppress(Busy):
             train_as_placed(store, config, placement.of(config), started=session.started)
-        except Busy:
-            left += 1
-    stop_for_others(left)
+    stop_for_others(sum(store.load(config.record()) is None for config in elsewhere))
 
 
 def digest(entries: list[Planned]) -> dict:

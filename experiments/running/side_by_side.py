@@ -25,7 +25,7 @@ from aldsgd.support.terminal import survive_closed_terminal
 from aldsgd.support.visible_gpus import VISIBLE
 from aldsgd.training.signals import Stopped, TimeUp, has_hung_up, raise_stop, signals_as_exceptions
 from aldsgd.training.watching import WIDTH, duration
-from experiments.running.configuration import RunConfig
+from experiments.running.configuration import Planned, RunConfig
 from experiments.running.dispatch import (
     SKIPPED,
     named,
@@ -35,7 +35,7 @@ from experiments.running.dispatch import (
     training_seconds,
 )
 from experiments.running.estimate import cores
-from experiments.running.forecast import Forecast, Pace, Planned
+from experiments.running.forecast import Forecast, Pace
 from experiments.running.gpu_schedule import GpuSchedule, is_gpu_failure
 from experiments.running.options import Execution
 from experiments.running.placement import Placement
@@ -80,61 +80,43 @@ class PoolProgress:
             self.bar.close()
 
 
-def train_in_pool(
-    entries: list[Planned],
-    execution: Execution,
-    forecast: Forecast,
-    *,
-    started: float | None,
-    placement: Placement | None = None,
-) -> None:
-    """Train ``entries`` in worker processes. Raises ConfigError at the end if any of them failed."""
-    ended = []
-    with closing(PoolProgress(forecast, len(entries), quiet=execution.quiet)) as progress:
+def train_in_pool(entries: list[Planned], forecast: Forecast, *, started: float | None) -> None:
+    """Train ``entries`` in worker processes, as the forecast has placed them.
+
+    Raises ConfigError at the end if any of them failed.
+    """
+    failed = []
+    with closing(PoolProgress(forecast, len(entries), quiet=forecast.execution.quiet)) as progress:
         forecast.say = progress.say
-        runs = pooled(
-            entries, execution, started=started, forecast=forecast, placement=placement, on_progress=progress.update
-        )
-        for entry, _, error in runs:
-            ended.append((entry, error))
-            progress.report_finished(len(ended))
-    refuse_failed(ended, execution)
+        for count, (entry, error) in enumerate(_pooled(entries, forecast, started, progress.update), start=1):
+            failed += [f"{named(entry)} ({error})"] if error else []
+            progress.report_finished(count)
+    if not failed:
+        return
+    advice = ""
+    if any(KILLED in run for run in failed):
+        advice = f", with {'--gpus' if forecast.execution.gpus else '--jobs'} 1 to use less memory"
+    elif any("OutOfMemoryError" in run for run in failed):
+        advice = ". Leave full GPUs out of CUDA_VISIBLE_DEVICES, or use a smaller --batch or --engine loop"
+    raise ConfigError(
+        f"{len(failed)} of {len(entries)} runs failed; first {failed[0]}. All others are complete; run the same "
+        f"command again to retry the failed ones{advice}"
+    )
 
 
-def refuse_failed(ended: list[tuple[Planned, str | None]], execution: Execution | None = None) -> None:
-    """Raise ConfigError where one of the runs that ended has an error."""
-    failed = [f"{named(entry)} ({error})" for entry, error in ended if error]
-    if failed:
-        advice = ""
-        if any(KILLED in run for run in failed):
-            advice = f", with {'--gpus' if execution and execution.gpus else '--jobs'} 1 to use less memory"
-        elif any("OutOfMemoryError" in run for run in failed):
-            advice = ". Leave full GPUs out of CUDA_VISIBLE_DEVICES, or use a smaller --batch or --engine loop"
-        raise ConfigError(
-            f"{len(failed)} of {len(ended)} runs failed; first {failed[0]}. All others are complete; run the same "
-            f"command again to retry the failed ones{advice}"
-        )
-
-
-def pooled(
-    entries: list[Planned],
-    execution: Execution,
-    *,
-    started: float | None = None,
-    forecast: Forecast | None = None,
-    placement: Placement | None = None,
-    on_progress: Callable[[], None] = lambda: None,
-) -> Iterator[tuple[Planned, float, str | None]]:
-    """Train ``entries`` in worker processes, and yield (entry, seconds, error or None) as each one ends.
+def _pooled(
+    entries: list[Planned], forecast: Forecast, started: float | None, on_progress: Callable[[], None]
+) -> Iterator[tuple[Planned, str | None]]:
+    """Train ``entries`` in worker processes, and yield (entry, error or None) as each one ends.
 
     After a signal, or at the time limit counted from ``started``, every run under way writes a checkpoint. Then
     ``Stopped`` or ``TimeUp`` is raised.
     """
     from experiments.running.samples import content
 
+    placement, execution = forecast.placement, forecast.placement.common
     own = {config.dataset for *_, config in entries if ":" in config.dataset and not own_data(config.dataset)}
     tasks = [(*entry, content(entry[2], execution) if entry[2].dataset in own else None) for entry in entries]
-    forecast = forecast or Forecast([], execution)
     stop: Stopped | TimeUp | None = None
     refusals: Counter[str] = Counter()
 
@@ -152,14 +134,14 @@ def pooled(
         def signalled() -> int:
             return request.pending() or (stop.number if isinstance(stop, Stopped) else 0)
 
-        groups = placement.gpu_groups() if placement else []
-        pool = Pool(0 if groups else min(execution.jobs, len(entries)), work, execution, started, placement)
+        groups = placement.gpu_groups()
+        pool = Pool(0 if groups else min(execution.jobs, len(entries)), work, placement, started)
         try:
             gpus = GpuSchedule(pool, groups) if groups else None
             take = gpus.take if gpus else None
             for task, seconds, error in pool.run(tasks, on_note=on_note, cancelled=signalled, take=take):
                 entry, config = task[:3], task[2]
-                where = f" on {gpus.describe(task, placement.of(config).processes)}" if gpus and placement else ""
+                where = f" on {gpus.describe(task, placement.of(config).processes)}" if gpus else ""
                 retry = gpus.finish(task, error, may_retry=not (stop or signalled())) if gpus else ""
                 if isinstance(error, Stopped | TimeUp):
                     stop = stop if isinstance(stop, Stopped) else error
@@ -177,7 +159,7 @@ def pooled(
                     outcome = f"FAILED{where}: {error}" if error else f"{seconds:.1f} s{where}"
                     forecast.say(f"{named(entry)} ({outcome})")
                     forecast.finished(config, None if error else training_seconds(forecast.store, config))
-                    yield entry, seconds, error
+                    yield entry, error
             pool.close(patience=30)
         except BaseException:
             pool.close(patience=0)
@@ -189,9 +171,7 @@ def pooled(
         stop_for_others(sum(count > 1 for count in refusals.values()))
 
 
-def work(
-    connection: Connection, execution: Execution, started: float | None = None, placement: Placement | None = None
-) -> None:
+def work(connection: Connection, placement: Placement, started: float | None) -> None:
     """What a process of the pool does: train one entry after another, until told to stop or left alone."""
     import torch
 
@@ -201,6 +181,7 @@ def work(
     signal.signal(signal.SIGINT, signal.SIG_IGN)  # Ctrl-C reaches the whole group; the runner stops its workers
     survive_closed_terminal(has_hung_up)
     avoid_tqdm_semaphore()
+    execution = placement.common
     alone = execution.all_cores and execution.jobs == 1
     torch.set_num_threads(min(torch.get_num_threads(), cores()) if alone else execution.threads or 1)
     store, sending = RunStore(execution.results), threading.Lock()
@@ -222,7 +203,7 @@ def work(
         os._exit(1)
 
     def placed(config: RunConfig) -> Execution:
-        planned = placement.of(config) if placement else execution
+        planned = placement.of(config)
         if planned.gpus and "," not in os.environ[VISIBLE]:  # after a failure, a group of GPUs is split
             planned = replace(planned, processes=1)
         return replace(planned, quiet=quiet)
@@ -240,7 +221,7 @@ def work(
                         f"{name} gives other samples in each process; seed the random numbers in its module"
                     )
                 prepare_device(execution.device, execution.deterministic)
-                apart = LINE_SECONDS if placement and len(placement.by_key) > 1 else 0.0
+                apart = LINE_SECONDS if len(placement.by_key) > 1 else 0.0
                 display: dict[str, Any] = {"on_pace": report, "say": report, "apart": apart}
                 train_as_placed(store, config, placed(config), started=started, give_up=give_up, **display)
             except (Stopped, TimeUp, Busy) as stop:

@@ -9,12 +9,10 @@ from aldsgd.records.listings import lists, read_experiment
 from aldsgd.records.runs import Run
 from aldsgd.records.same_data import check_same_data
 from aldsgd.records.store import RunStore
-from experiments.running.configuration import RunConfig
+from experiments.running.configuration import Planned, RunConfig
 from experiments.shared.trials import Trial, equivalent_configs
 from experiments.study.results import Row
 
-#: (label, seed, configuration) of a run, as the runner takes it.
-Planned = tuple[str, int, RunConfig]
 _KEYS: ContextVar[dict[str, list[str]] | None] = ContextVar("keys", default=None)
 
 

@@ -26,11 +26,11 @@ from aldsgd.support.pool import KILLED, Pool
 from baselines.discovery import VARIANTS
 from experiments import all as runner
 from experiments.running.configuration import RunConfig
-from experiments.running.estimate import run_seconds
 from experiments.running.forecast import Forecast
 from experiments.running.one_run import check
 from experiments.running.options import Execution
-from experiments.running.side_by_side import refuse_failed, train_in_pool, work
+from experiments.running.placement import Placement
+from experiments.running.side_by_side import train_in_pool, work
 from experiments.shared.scales import CPU_CIFAR10, EVERY
 from experiments.shared.setups.heterogeneous import spread_rates
 from experiments.study.catalogue import listed_study
@@ -106,7 +106,7 @@ def test_a_worker_process_that_dies_costs_one_run(tmp_path):
     short = RunConfig(train_images=128, test_images=32, epochs=1, lr=0.1)
     configs = [short.but(seed=i, epochs=100000 if i == 1 else 1) for i in range(4)]
     tasks = [("run", i, config, None) for i, config in enumerate(configs)]
-    pool = Pool(1, work, execution(tmp_path))
+    pool = Pool(1, work, Placement(execution(tmp_path), {}), None)
 
     def kill_once_it_trains():
         while not list(tmp_path.glob(f"runs/*-{configs[1].key}.csv.part")):
@@ -135,17 +135,8 @@ def test_a_failing_run_is_reported_and_the_others_go_on(tmp_path):
     how = execution(tmp_path)
     tasks = [("bad", 0, good.but(graph="no such graph")), ("good", 0, good)]
     with pytest.raises(ConfigError, match=r"1 of 2 runs failed; first bad, seed 0 \(ConfigError: unknown graph"):
-        train_in_pool(tasks, how, Forecast(tasks, how), started=None)
+        train_in_pool(tasks, Forecast(tasks, how), started=None)
     assert RunStore(tmp_path).load(good.record()) is not None
-
-
-def test_the_estimate_is_the_median_of_runs_of_the_same_kind(tmp_path):
-    clock = runner.Clock(RunStore(tmp_path))
-    config = CPU_CIFAR10
-    assert clock(config) == run_seconds(config, Execution())
-    for seconds in (10.0, 50.0, 20.0):
-        clock.add(config.record(), seconds)
-    assert clock(config.but(method="matcha", seed=7)) == 20.0
 
 
 def test_experiments_share_runs_and_labels_are_the_methods():
@@ -259,9 +250,3 @@ def test_a_check_builds_no_workers(monkeypatch, own):
     monkeypatch.setattr("baselines.discovery.imported", lambda name: build)
     check(RunConfig(model="own:build" if own else "mlp", train_images=128, test_images=32), Execution())
     assert [device.type for device in built] == ["cpu" if own else "meta"]
-
-
-def test_failed_runs_are_one_sentence():
-    refuse_failed([(("a", 0, None), None), (("b", 1, None), None)])
-    with pytest.raises(ConfigError, match=r"^1 of 2 runs failed; first b, seed 1 \(lost\)"):
-        refuse_failed([(("a", 0, None), None), (("b", 1, None), "lost")])

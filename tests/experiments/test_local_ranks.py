@@ -17,9 +17,10 @@ from aldsgd.records.writer import Busy
 from aldsgd.support.machine import available_cores
 from experiments.running.configuration import RunConfig
 from experiments.running.dispatch import train_as_placed
+from experiments.running.forecast import Forecast
 from experiments.running.options import Execution
 from experiments.running.placement import Placement
-from experiments.running.side_by_side import pooled
+from experiments.running.side_by_side import train_in_pool
 
 pytestmark = pytest.mark.long
 needs_two_cores = pytest.mark.skipif(available_cores() < 2, reason="needs two cores")
@@ -57,9 +58,11 @@ def test_a_spread_run_saves_the_models_of_all_workers(tmp_path):
 
 def test_a_run_in_a_pool_can_be_spread_too(tmp_path):
     common = Execution(results=str(tmp_path), jobs=2)
-    placement = Placement(common, {CONFIG.key: Execution(processes=2, threads=1)})
-    [(_, _, error)] = pooled([("run", 0, CONFIG)], common, placement=placement)
-    assert error is None and outcome(tmp_path)[0] == 2
+    runs = [("run", 0, CONFIG)]
+    forecast = Forecast(runs, common)
+    forecast.placement = Placement(common, {CONFIG.key: Execution(processes=2, threads=1)})
+    train_in_pool(runs, forecast, started=None)
+    assert outcome(tmp_path)[0] == 2
 
 
 def test_a_run_that_another_command_trains_is_reported_as_busy(tmp_path):

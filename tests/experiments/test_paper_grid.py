@@ -18,7 +18,6 @@ from aldsgd.support.errors import ConfigError
 from aldsgd.training.trainer import Trainer
 from aldsgd.workers import models
 from experiments import paper_grid
-from experiments.cli import grid as grid_report
 from experiments.cli import paper_plan
 from experiments.running.command import Session
 from experiments.study.catalogue import load_study
@@ -89,7 +88,7 @@ def test_runs_that_earlier_versions_of_the_grid_stored_count_and_are_not_trained
     for _, _, config in lines:
         write_run(tmp_path, config.but(eval_every=1, disconnected=True), [0.9] * 8)
     ended = call(paper_grid, "--stages", "5", "--seeds", "0", "--results", tmp_path)
-    assert ended.code == 0 and "5 runs: 5 recorded, 0 missing" in ended.out, ended.err
+    assert ended.code == 0 and "5 runs, 0 missing" in ended.out, ended.err
     assert len(read_experiment(tmp_path, "paper_grid")["runs"]) == len(RunStore(tmp_path).runs()) == 5
     found = [row for row in load_study("sparsity").load(tmp_path, "paper").rows if row.runs]
     assert {(row.config.method, row.config.graphs) for row in found} == {
@@ -107,7 +106,7 @@ def test_runs_on_an_absent_dataset_are_skipped_unless_every_dataset_is_absent(tm
         write_run(tmp_path, config, [0.7] * 8)
     ended = call(paper_grid, *words)
     assert ended.code == 0 and "skipping 21 runs on cifar100" in ended.err, ended.err
-    assert "24 runs: 3 recorded, 21 missing" in ended.out
+    assert "24 runs, 21 missing" in ended.out
 
 
 def test_the_runs_that_preset_mid_lacks_fit_into_ten_hours():
@@ -135,15 +134,8 @@ def test_it_goes_on_after_its_time_limit_and_lists_what_it_knows(tmp_path, monke
     whole = call(paper_grid, *words)
     assert whole.code == 0, whole.err
     runs = RunStore(tmp_path).runs()
-    assert len(runs) == 6 and whole.out.count("not measured") == 6
+    assert len(runs) == 6 and "6 runs, 0 missing" in whole.out
     assert "6 already complete" in call(paper_grid, *words).out
-
-    # On a GPU the minutes are those of the run's own clocks.
-    run = runs[0]
-    assert grid_report.minutes(run) is None and grid_report.minutes(None) is None
-    run.meta["environment"]["hardware"]["device"] = "some GPU"
-    clocks = [run.network[name].iloc[-1] for name in run.network if name.startswith("seconds_")]
-    assert len(clocks) == 3 and grid_report.minutes(run) == pytest.approx(sum(clocks) / 60)
 
 
 #: A run of the grid's MATCHA through the same parts as the script, on random images.
@@ -198,17 +190,17 @@ def test_a_run_needs_torch_and_numpy_alone(tmp_path):
 def test_comparison_of_precisions_needs_three_pairs(tmp_path):
     lines = [line for line in paper_grid.grid("smoke") if line[2].method == "dpsgd"][:1]
     store = RunStore(tmp_path)
-    assert "no run" in paper_grid.comparison(lines, "bf16", store)
+    assert "no run" in paper_grid.comparison(lines, "bf16", tmp_path)
     lines = [(1, lines[0][1], lines[0][2].but(seed=seed)) for seed in range(3)]
     for _, _, config in lines:
         for precision, shift in (("float32", 0.0), ("bf16", 0.2)):
-            row = {name: 0.5 + shift + 0.01 * config.seed * (1 + shift) for name in grid_report.COMPARED}
+            row = {f"{name}_accuracy": 0.5 + shift + 0.01 * config.seed * (1 + shift) for name in paper_grid.COMPARED}
             with store.writer(config.but(precision=precision).record(), {"hardware": {"device": None}}) as writer:
                 writer.append([{"epoch": 1, "step": 1, "worker": None, **row}])
                 writer.finish({})
-    text = paper_grid.comparison(lines, "bf16", store)
+    text = paper_grid.comparison(lines, "bf16", tmp_path)
     assert text.count("EXCLUDES 0") == 3 and "+0.20" in text
-    assert "3 are needed" in paper_grid.comparison(lines[:2], "bf16", store)
+    assert "3 are needed" in paper_grid.comparison(lines[:2], "bf16", tmp_path)
 
 
 def test_bench_counts_operations_and_bytes():

@@ -345,29 +345,6 @@ def test_an_experiment_without_preset_cpu_asks_what_to_train(monkeypatch, capsys
     assert not files(tmp_path)
 
 
-def test_options_of_the_older_spelling_are_read():
-    old = [
-        "--train_images",
-        "100",
-        "--lr_drops",
-        "1:0.5",
-        "2:0.1",
-        "--force_scale=lr",
-        "--order=printed",
-        "--checkpoint_every",
-        "3",
-    ]
-    new = [word.replace("_", "-") if word.startswith("--") else word for word in old]
-    parsed = [run_parser("").parse_args(words) for words in (old, new)]
-    assert (
-        configuration(parsed[0])
-        == configuration(parsed[1])
-        == RunConfig(train_images=100, lr_drops=((1, 0.5), (2, 0.1)), options={"order": "printed", "force_scale": "lr"})
-    )
-    old, new = (execution(options, OWN) for options in parsed)
-    assert old == new and old.checkpoint_every == 3
-
-
 def test_optimizers_and_schedules_by_option():
     words = "--optimizer adamw --betas 0.8 0.99 --schedule cosine --warmup 2.5"
     config = configuration(run_parser("").parse_args(words.split()))

@@ -12,10 +12,10 @@ from dataclasses import replace
 from aldsgd.asynchronous.events import Events
 from aldsgd.network.world import launched
 from aldsgd.workers.virtual_workers import Workers
+from experiments.cli.training import RunList, train
 from experiments.running.command import Session, command
 from experiments.running.configuration import RunConfig
 from experiments.running.options import execution, parser
-from experiments.running.runner import run_experiment
 
 RUN = RunConfig(
     model="mlp", graph="paper:100", graphs=2, lr=0.1, epochs=6, momentum=0.9, nesterov=True, precision="float64",
@@ -66,9 +66,8 @@ def main(session: Session) -> None:
 
         setattr(Workers, name, deadly)
     options = parser("a run that is killed", (0,)).parse_args()
-    run_experiment(
-        session, "killed", [("run", 0, RUNS[os.environ.get("ALDSGD_RUN", "aldsgd")])], execution(options), "cpu"
-    )
+    runs = [("run", 0, RUNS[os.environ.get("ALDSGD_RUN", "aldsgd")])]
+    train(session, "killed", runs, execution(options), lists=[RunList("killed", "cpu", runs)])
     print("done")
 
 

@@ -130,11 +130,6 @@ def test_a_checkout_with_autocrlf_has_no_crlf_in_what_a_shell_reads(tmp_path):
     assert len(texts) == len(files) and not any(b"\r" in text for text in texts)
 
 
-def test_the_option_of_torch_distributed_launch_is_accepted():
-    for option in ("--local-rank=1", "--local_rank=1"):
-        assert run_parser("", []).parse_args([option, "--epochs", "3"]).epochs == "3"
-
-
 def test_every_option_of_a_run_has_a_name_that_torchrun_passes_on():
     torchrun = get_args_parser()
 

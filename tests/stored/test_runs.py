@@ -53,7 +53,7 @@ STORED = {
 COMMITS = (*STORED,)
 DATA = load("digits").subset(128, 32)
 LINE = (
-    "--graph ring --workers 4 --model logistic --train_images 128 --test_images 32 --batch 8 --lr 0.1 --epochs 5 "
+    "--graph ring --workers 4 --model logistic --train-images 128 --test-images 32 --batch 8 --lr 0.1 --epochs 5 "
     "--checkpoint-every 3 --seeds 0 --threads 1 --quiet"
 )
 #: (commit, method and key, options beside LINE); the first commit tested with re-estimated statistics by default.
