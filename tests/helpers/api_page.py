@@ -179,7 +179,8 @@ def render() -> str:
         listed.update(qualified_names)
     parts.append(f"## Variants of AL-DSGD\n\n```text\n{inspect.getdoc(leader_variants)}\n```\n")
     parts.append("## Other methods\n\n[The table of methods](#methods) links to the equation and source of each.\n")
-    parts += [describe(f"aldsgd.{name}", whole=False) for name in aldsgd._METHODS if f"aldsgd.{name}" not in listed]
+    methods = sorted((name for name, home in aldsgd._homes().items() if ".baselines." in home), key=str.lower)
+    parts += [describe(f"aldsgd.{name}", whole=False) for name in methods if f"aldsgd.{name}" not in listed]
     parts.append("## Other names that the examples use\n")
     parts += map(describe, sorted(imported_in_the_manual() - listed))
     return "\n".join(parts)
