@@ -7,12 +7,10 @@ Whole sets are held as uint8; ``aldsgd.data.shards`` normalises and augments a b
 import hashlib
 import os
 from collections.abc import Sequence
-from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from functools import cache
 from pathlib import Path
 from typing import TYPE_CHECKING
-from zipfile import BadZipFile
 
 import numpy as np
 import torch
@@ -26,7 +24,7 @@ from aldsgd.data.summary import summary
 from aldsgd.data.torchvision_sets import Source
 from aldsgd.files.data_names import FILES, Asked, own_data
 from aldsgd.files.holdout import first_copies, held_out, turns
-from aldsgd.support.cache import cache_dir, replace_file
+from aldsgd.support.cache import cached_arrays
 from aldsgd.support.choices import OF_TABLES
 from aldsgd.support.errors import ConfigError, brief, whole
 from aldsgd.support.paths import user_path
@@ -354,26 +352,20 @@ def in_file_order(data: Data) -> Data | None:
 def _digits() -> tuple[np.ndarray, ...]:
     """1,797 handwritten digits 8x8 (scikit-learn), split 80/20 within each class, always the same way. Once a process:
     many short runs follow each other."""
-    pixels, labels = _read_digits()
+    stored = cached_arrays("digits", "", _read_digits, warn=False)  # scikit-learn takes a second to load
+    pixels, labels = stored["pixels"], stored["labels"]
     images = np.rint(pixels.reshape(-1, 1, 8, 8) * (255 / 16)).astype(np.uint8)
     test = held_out(labels)
     return images[~test], labels[~test], images[test], labels[test]
 
 
-def _read_digits() -> tuple[np.ndarray, np.ndarray]:
-    """Return the pixels and labels of ``load_digits``. They are cached, because scikit-learn takes a second to load."""
-    path = cache_dir() / "decoded" / "digits.npz"
-    with suppress(OSError, ValueError, KeyError, EOFError, BadZipFile), open(path, "rb") as file:
-        stored = np.load(file)
-        return stored["pixels"], stored["labels"]
+def _read_digits() -> dict[str, np.ndarray]:
     try:
         from sklearn.datasets import load_digits
     except ImportError:
         raise ConfigError("the digits come with scikit-learn: pip install scikit-learn") from None
     pixels, labels = load_digits(return_X_y=True)
-    with suppress(OSError):
-        replace_file(path, lambda temporary: np.savez(temporary, pixels=pixels, labels=labels))
-    return pixels, labels
+    return {"pixels": pixels, "labels": labels}
 
 
 def content_hash(data: Data) -> str:

@@ -3,7 +3,6 @@
 Every reader returns the samples in the order of the files. Nothing is unpacked onto the disk.
 """
 
-import hashlib
 import io
 import json
 import math
@@ -23,7 +22,7 @@ from aldsgd.files.encodings import reading
 from aldsgd.files.idx import IDX_NAMES, parse_idx
 from aldsgd.files.images import state_of
 from aldsgd.files.pixels import Sent, decoded
-from aldsgd.support.cache import cache_dir, replace_file
+from aldsgd.support.cache import cached_arrays
 from aldsgd.support.errors import ConfigError, one_line, package
 
 #: Training images, training labels, test images and test labels, and the class names if the files have them.
@@ -171,22 +170,20 @@ def read_tables(name: str, source: Source, folder: Path, splits: Sequence[Sequen
         folder: the folder that contains all files.
         splits: the files of the training set and those of the test set.
     """
+
+    def decode() -> dict[str, Any]:
+        tables = [[_read_table(path, source) for path in paths] for paths in splits]
+        source.check_sizes(folder, *(sum(len(labels) for _, labels, _ in split) for split in tables))
+        arrays = []
+        for split in tables:
+            images = decoded([Sent(file, folder) for files, _, _ in split for file in files], source.shape)
+            arrays += [images, np.concatenate([labels for _, labels, _ in split])]
+        return dict(zip("0123", arrays, strict=True), class_names=tables[0][0][2])
+
     # Without the folder's path, so that the entry stays valid when a finished download is moved into place.
     state = state_of([path for paths in splits for path in paths], folder, source.shape)
-    cached = cache_dir() / "decoded" / f"{name}-{hashlib.sha256(state.encode()).hexdigest()[:12]}.npz"
-    with suppress(OSError, ValueError, KeyError, EOFError, zipfile.BadZipFile), np.load(cached) as stored:
-        return [stored[f"arr_{i}"] for i in range(4)], tuple(stored["class_names"].tolist()) or None
-
-    tables = [[_read_table(path, source) for path in paths] for paths in splits]
-    source.check_sizes(folder, *(sum(len(labels) for _, labels, _ in split) for split in tables))
-    arrays = []
-    for split in tables:
-        images = decoded([Sent(file, folder) for files, _, _ in split for file in files], source.shape)
-        arrays += [images, np.concatenate([labels for _, labels, _ in split])]
-    class_names = tables[0][0][2]
-    with suppress(OSError):  # without a cache, the next run decodes them again
-        replace_file(cached, lambda path: np.savez(path, *arrays, class_names=np.array(class_names, dtype=str)))
-    return arrays, class_names or None
+    stored = cached_arrays(f"{name}-{state[:12]}", state, decode)
+    return [stored[field] for field in "0123"], tuple(stored["class_names"].tolist()) or None
 
 
 def _read_table(path: Path, source: Source) -> tuple[list[bytes], np.ndarray, tuple[str, ...]]:

@@ -4,7 +4,13 @@ import contextlib
 import errno
 import os
 import uuid
+import warnings
+from collections.abc import Callable
 from pathlib import Path
+from typing import Any
+from zipfile import BadZipFile
+
+import numpy as np
 
 from aldsgd.support.installation import INSTALLED
 from aldsgd.support.paths import user_path
@@ -22,6 +28,27 @@ def cache_dir() -> Path:
     except ImportError:
         return Path.home() / ".cache" / "aldsgd"
     return Path(user_cache_dir("aldsgd"))
+
+
+def cached_arrays(
+    name: str, key: str, decode: Callable[[], dict[str, Any]], *, warn: bool = True
+) -> dict[str, np.ndarray]:
+    """Return the named arrays of ``decode()``, which is called only if the cache has none with this name and key.
+
+    ``warn``: whether decoding takes long enough to report a cache that cannot be written.
+    """
+    path = cache_dir() / "decoded" / f"{name}.npz"
+    with contextlib.suppress(OSError, ValueError, KeyError, EOFError, BadZipFile), open(path, "rb") as file:
+        stored = np.load(file)
+        if str(stored["key"]) == key:
+            return dict(stored)
+    arrays: dict[str, Any] = {field: np.asarray(value) for field, value in decode().items()}
+    try:
+        replace_file(path, lambda temporary: np.savez(temporary, key=key, **arrays))
+    except OSError as error:
+        if warn:
+            warnings.warn(f"decoded images are not kept for the next run: {error}", stacklevel=2)
+    return arrays
 
 
 def replace_file(path: Path, write) -> None:
