@@ -146,8 +146,8 @@ def test_parts_that_do_not_fit_are_refused():
     core = DPSGD(GRAPH)
     for parts, said in (
         (dict(selection="best"), "unknown selection 'best'"),
-        (dict(shift=-0.1), "shift = -0.1 is not a coefficient"),
-        (dict(sharpness=float("nan"), selection="soft"), "sharpness = nan is not a coefficient"),
+        (dict(shift=-0.1), "shift = -0.1 must be a finite number"),
+        (dict(sharpness=float("nan"), selection="soft"), "sharpness = nan must be a finite number"),
         (dict(order="printed", shift=0.1), "need order='released'"),
         (dict(judge="shared", shared=0), "shared = 0 must be a whole number"),
     ):

@@ -302,9 +302,8 @@ class Batches:
     plan is a pure function of (seed, worker, epoch): there is no state, and it does not matter which workers
     are asked for, or in which order the epochs are.
 
-    shards: one int64 index array per worker, as from ``split``; batch: b; steps_per_epoch: K; pad: padding of
-    the crops; second: another walk over the same shards, independent of the first. Raises ConfigError for an empty
-    shard, a seed below zero, or b or K below one.
+    shards: one int64 index array per worker, as from ``split``; batch: b; steps_per_epoch: K; second: another walk
+    over the same shards, independent of the first.
     """
 
     def __init__(
@@ -314,19 +313,10 @@ class Batches:
         steps_per_epoch: int,
         seed: int,
         augment: bool = False,
-        pad: int = PAD,
         second: bool = False,
     ):
         self.shards = [np.asarray(shard, dtype=np.int64) for shard in shards]
-        for worker, shard in enumerate(self.shards):
-            if len(shard) == 0:
-                raise ConfigError(f"worker {worker} has no training samples: give every worker at least one")
-        if batch < 1 or steps_per_epoch < 1:
-            raise ConfigError(f"batch {batch} and steps per epoch {steps_per_epoch} must both be at least 1")
-        if seed < 0:
-            raise ConfigError(f"the seed must be zero or more, not {seed}")
-        self.batch, self.steps_per_epoch, self.seed = batch, steps_per_epoch, seed
-        self.augment, self.pad = augment, pad
+        self.batch, self.steps_per_epoch, self.seed, self.augment = batch, steps_per_epoch, seed, augment
         self.streams = ("second order", "second augmentation") if second else ("order", "augmentation")
 
     def epoch(self, epoch: int, workers: Sequence[int]) -> EpochPlan:
@@ -335,7 +325,7 @@ class Batches:
         index = torch.from_numpy(np.stack([self._walk(epoch, i) for i in workers])).view(shape)
         if not self.augment:
             return EpochPlan(index)
-        drawn = [augmentation(rng(self.streams[1], self.seed, w, epoch), shape[1:], self.pad) for w in workers]
+        drawn = [augmentation(rng(self.streams[1], self.seed, w, epoch), shape[1:]) for w in workers]
         return EpochPlan(index, *map(torch.stack, zip(*drawn, strict=True)))
 
     def _walk(self, epoch: int, worker: int) -> np.ndarray:

@@ -28,7 +28,7 @@ TOTALS = frozenset(
     "|gesamtergebnis|total général|totale complessivo|eindtotaal"
     "|avg|mittelwert|durchschnitt|moyenne|promedio|median|minimum|maximum|std dev|std. dev|stdev|stddev"
     "|standard deviation|standardabweichung|variance|points possible".split("|")
-)  # fmt: skip
+)
 CURRENCY = (
     r"(?:US\$|R\$|A\$|C\$|[$€£¥₹₽₩₺₪₫฿₦₴]|Rs\.?|kr\.?|zł|Kč|Fr\.|USD|EUR|GBP|CHF|JPY|CNY|INR|AUD|CAD|SEK|NOK|DKK|PLN|CZK|HUF"
     r"|BRL|MXN|ZAR|TRY|KRW|RUB)"

@@ -118,9 +118,9 @@ class Rows:
                 raise ConfigError(f"line {line} of {self.place} has {len(row)} entries instead of {len(cells[0])}")
 
 
-def read_rows(path: str | Path, most_bytes: int = 2**28) -> Rows:
+def read_rows(path: str | Path) -> Rows:
     """Read the rows of a text file, which may be compressed. Raises ConfigError."""
-    return split_rows(read_text(Path(path), most_bytes), plain(str(path)))
+    return split_rows(read_text(Path(path), 2**28), plain(str(path)))
 
 
 def read_column(text: str, place: str) -> np.ndarray:

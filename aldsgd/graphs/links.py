@@ -191,15 +191,6 @@ class AllReduce:
         rounds = 2 * (self.n - 1)
         return rounds * message, rounds * link.seconds(message / self.n)
 
-    def messages(self) -> list[list[tuple[int, int, int]]]:
-        """The ring itself: rounds of (sender, hearer, block), of n blocks of a row.
-
-        In the first n - 1 rounds the hearer adds the block to its own, in the others it takes it over; every block then
-        holds the sum everywhere.
-        """
-        n = self.n
-        return [[(i, (i + 1) % n, (i - k) % n) for i in range(n)] for k in range(2 * (n - 1))]
-
 
 @dataclass(frozen=True)
 class ServerReduce(AllReduce):

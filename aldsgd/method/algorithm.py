@@ -158,16 +158,6 @@ def is_plain(method: Algorithm) -> bool:
     return not method.state and getattr(method.update, "__func__", None) is Algorithm.update
 
 
-def check_core(wrapper: "Wrapper", core: Algorithm) -> None:
-    """Raise ConfigError if a wrapper would skip the way in which its core moves the workers, or overwrite its state."""
-    skipped = wrapper.moves and not is_plain(core)
-    if skipped or set(core.state) & set(wrapper.own):
-        raise ConfigError(
-            f"{type(core).__name__} has its own update rule, and so does {type(wrapper).__name__}; choose another base "
-            "algorithm"
-        )
-
-
 class Averaged(Algorithm):
     """Every worker takes the mean of all after each step."""
 
@@ -212,7 +202,11 @@ class Wrapper(Algorithm):
                 f"the base algorithm is a {type(core).__name__}; wrap a gossip method, as in {name}(DPSGD(graph))"
             )
         check_names(core)
-        check_core(self, core)
+        # It would skip the way in which its core moves the workers, or overwrite its state.
+        if self.moves and not is_plain(core) or set(core.state) & set(self.own):
+            raise ConfigError(
+                f"{type(core).__name__} has its own update rule, and so does {name}; choose another base algorithm"
+            )
         set_core(self, core, with_default_weights(core, "metropolis") if self.positive else core)
         self.n, self.centres = core.n, core.centres
         self.state = {**core.state, **self.own}

@@ -1,23 +1,15 @@
 """The annotations of AL-DSGD's arguments. Each makes its argument an option of the command line, checks its value, and
 decides whether it is part of a run's key."""
 
-import math
 from typing import Annotated, Any
 
 from aldsgd.method.catalogue import Option
-from aldsgd.support.errors import ConfigError, checked_counts
-
-
-def check_coefficient(given: dict[str, float]) -> None:
-    """Raise ConfigError unless each value is a finite number, zero or more."""
-    for name, value in given.items():
-        if not (isinstance(value, int | float) and math.isfinite(value) and value >= 0):
-            raise ConfigError(f"{name} = {value} is not a coefficient; give a finite number, zero or more")
+from aldsgd.support.errors import checked_counts, checked_numbers
 
 
 def check_schedulable(given: dict[str, Any]) -> None:
-    """Raise ConfigError unless each value is a coefficient or a function."""
-    check_coefficient({name: value for name, value in given.items() if not callable(value)})
+    """Raise ConfigError unless each value is a function, or a finite number that is not negative."""
+    checked_numbers({name: value for name, value in given.items() if not callable(value)})
 
 
 JUDGES = ("batch", "second", "average", "shared", "gradient", "receiver", "random", "none")
@@ -38,6 +30,6 @@ Period = Annotated[int, Option("number of steps between leader updates, counted 
 Candidates = Annotated[str, Option(_CANDIDATES, choices=("closed", "neighbours"))]
 Judge = Annotated[str, Option("the score by which the best worker is chosen", choices=JUDGES, recorded=False)]
 Selection = Annotated[str, Option("how the leader is selected from the scores", choices=SELECTIONS, recorded=False)]
-Sharpness = Annotated[float, Option(_SHARPNESS, check_coefficient, when=lambda o: o.selection != "argmin")]
-Shift = Annotated[float, Option(_SHIFT, check_coefficient, recorded=False)]
+Sharpness = Annotated[float, Option(_SHARPNESS, checked_numbers, when=lambda o: o.selection != "argmin")]
+Shift = Annotated[float, Option(_SHIFT, checked_numbers, recorded=False)]
 Shared = Annotated[int, Option(_SHARED, checked_counts, when=lambda o: o.judge == "shared")]

@@ -33,9 +33,8 @@ from typing import TYPE_CHECKING, Any
 
 from aldsgd.method.algorithm import Wrapper, warn_caller
 from aldsgd.method.defaults import keep_seed
-from aldsgd.method.leader_options import check_coefficient
 from aldsgd.method.step import DRAWS, Exchange, Rule, Step
-from aldsgd.support.errors import ConfigError
+from aldsgd.support.errors import ConfigError, checked_numbers
 from aldsgd.support.streams import rng
 
 if TYPE_CHECKING:
@@ -102,7 +101,7 @@ class Variants(Wrapper):
         """Return c1, c2, p1 and p2 at step t."""
         given = {name: getattr(self, name) for name in COEFFICIENTS}
         values = {f"{name}({t})": float(value(t) if callable(value) else value) for name, value in given.items()}
-        check_coefficient(values)
+        checked_numbers(values)
         return [self._share_at(t) * value for value in values.values()]
 
     def with_leaders(self, step: Step, t: int) -> Step:

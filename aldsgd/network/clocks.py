@@ -13,10 +13,9 @@ from functools import lru_cache
 
 from aldsgd.graphs.links import AllReduce, Broadcast, Link, ServerReduce
 from aldsgd.method.step import FORWARD, Step, costs
-from aldsgd.network.lost_messages import LostMessages
 from aldsgd.support.choices import TIMES
 from aldsgd.support.errors import ConfigError, brief, checked_counts, checked_numbers
-from aldsgd.support.streams import Draws, rng
+from aldsgd.support.streams import Draws, rng, uniform
 
 #: Shape of a distribution where none is given: sigma of the logarithm, and the exponent of the tail.
 SHAPES = {"lognormal": 0.5, "pareto": 2.5}
@@ -107,8 +106,7 @@ class ComputeTimes:
             seconds in a unit.
 
     Attributes:
-        unit: its seconds. lost: whether a message is. factors: (n,), how many times slower a worker is. faults: of each
-            worker, in units.
+        unit: its seconds. factors: (n,), how many times slower a worker is. faults: of each worker, in units.
 
     Raises:
         ConfigError: more stragglers than workers, a fault of none of them, or a trace that cannot be used.
@@ -129,7 +127,11 @@ class ComputeTimes:
         for faults in self.faults:
             faults.sort(key=lambda fault: fault.start)
         self.draw = self._drawn(clock, n, seed, compute_seconds)
-        self.unit, self.lost = compute_seconds, LostMessages(clock.message_loss, seed)
+        self.unit, self.message_loss, self.coin = compute_seconds, clock.message_loss, uniform("lost messages", seed)
+
+    def lost(self, sender: int, k: int) -> bool:
+        """Whether the k-th message of a sender is lost: each by a coin of its own, which follows from the seed."""
+        return self.message_loss > 0 and self.coin(sender, k) < self.message_loss
 
     @staticmethod
     def _drawn(clock: Clock, n: int, seed: int, compute_seconds: float) -> Callable[[int, int], float]:
@@ -270,7 +272,7 @@ class SynchronousClock:
         message = sent / max(1, hops * sum(map(len, groups)))
         for group in groups:
             rounds = hops
-            if self.times.lost.probability:
+            if self.times.message_loss:
                 rounds = sum(max(self._tries(found, worker, message) for worker in group) for _ in range(hops))
             last = max(found.ready[worker] for worker in group) + max(units[i] for i in group) * rounds / hops
             for worker in group:

@@ -106,9 +106,6 @@ class Fault:
 def fault_of(settings) -> Fault | None:
     """The fault that an ``aldsgd.Settings`` names. Raises ConfigError where its parts do not fit each other."""
     if settings.fault is None:
-        for name, unset in (("faulty", ()), ("lies", False), ("fault_strength", None), ("fault_from", 0)):
-            if getattr(settings, name) != unset:
-                raise ConfigError(f"{name} has no effect without fault; give one, such as fault='honest'")
         return None
     return Fault(settings.fault, tuple(settings.faulty), settings.lies, settings.fault_strength, settings.fault_from)
 

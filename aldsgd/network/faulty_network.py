@@ -57,7 +57,7 @@ class FaultyNetwork:
                 self._remember(name, getattr(self.state, name), self.network.step - 1)
             self.fault.disturb(models, gradients, self.faulty, self.network.step)
 
-    def post(self, models, hood, copied=False) -> None:
+    def post(self, models, hood) -> None:
         """Nothing is sent ahead, since what is sent is made when it is needed."""
 
     def exchange_losses(self, losses: Tensor, hood) -> Tensor:

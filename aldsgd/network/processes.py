@@ -73,7 +73,7 @@ class ProcessNetwork(LocalNetwork):
         return self._everyone(losses)
 
     @timed
-    def post(self, models, hood, copied=False):
+    def post(self, models, hood):
         if not isinstance(hood.links, Broadcast):  # those go along a tree, when they are mixed
             self._post(models, hood)
 

@@ -13,7 +13,7 @@ import sys
 import threading
 import time
 from collections.abc import Callable, Iterator
-from contextlib import contextmanager, nullcontext, suppress
+from contextlib import ExitStack, contextmanager, suppress
 from datetime import timedelta
 from itertools import count
 from typing import Any, TypeVar
@@ -26,7 +26,6 @@ from aldsgd.network.cluster import launched
 from aldsgd.network.interfaces import INTERFACE, Route, choose, loopback_interface, outward, route
 from aldsgd.network.launcher import first_line, in_words, launchers_store, meet, on_one_machine, own_device
 from aldsgd.network.patience import Patient, limit_of
-from aldsgd.network.watchdog import Watchdog
 from aldsgd.support.errors import ConfigError, amount, difference
 from aldsgd.support.gpu_build import check_gpu_build, working_gpu_count
 
@@ -34,7 +33,7 @@ T = TypeVar("T")
 TIMEOUT = 300.0
 # A process counts as silent when none of its beats arrives while another listens.
 BEAT, LISTEN = 0.5, 2.0
-# The watchdog fires so many seconds after the timeout, so that torch can raise an ordinary error first.
+# The timer fires so many seconds after the timeout, so that torch can raise an ordinary error first.
 _GRACE_SECONDS = 5.0
 # How gloo, NCCL and the store put it that the other end is gone.
 LOST = re.compile(
@@ -85,7 +84,6 @@ class World:
         self.hosts = list[str]()
         self.still: Callable[[], None] = lambda: None
         self.give_up: Callable[[Exception], None] = _exit_with
-        self._watchdog = Watchdog(self._left)
         self._beats = threading.Thread(target=self._beat, daemon=True)
         if size > 1:
             self._beats.start()
@@ -230,7 +228,11 @@ class World:
 
     @contextmanager
     def sending(self, peers: Callable[[], str], step: int | None = None) -> Iterator[None]:
-        """Like ``names``, for calls that start a message or a collective. NCCL may connect inside any of them."""
+        """Like ``names``, for calls that start a message or a collective.
+
+        NCCL may connect inside any of them. That blocks before there is anything to wait for, so the timeout of the
+        process group does not apply, and a timer has to end the process.
+        """
 
         def stuck() -> None:
             self._store.hurry()
@@ -242,9 +244,11 @@ class World:
                 )
             )
 
-        watched = self.device.startswith("cuda")
-        deadline = self._watchdog.deadline(self.timeout + _GRACE_SECONDS, stuck) if watched else nullcontext()
-        with self.names(peers, step), deadline:
+        with self.names(peers, step), ExitStack() as stack:
+            if self.device.startswith("cuda"):
+                timer = threading.Timer(self.timeout + _GRACE_SECONDS, stuck)
+                stack.callback(timer.cancel)
+                timer.start()
             yield
 
     def _beat(self) -> None:

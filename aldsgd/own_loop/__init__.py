@@ -37,8 +37,7 @@ from aldsgd.support.errors import ConfigError
 from aldsgd.support.source_digests import source_digests
 from aldsgd.training.identity import method_of
 from aldsgd.training.repeatable import attributes, warn_of_changed
-from aldsgd.workers.evaluation import Evaluation as Evaluation
-from aldsgd.workers.evaluation import said
+from aldsgd.workers.evaluation import Evaluation, said
 from aldsgd.workers.flat_models import unwrapped
 from aldsgd.workers.torch_optimizer import begin_second, followed, loading
 
@@ -199,11 +198,6 @@ class DecentralizedOptimizer(OptimizerProxy):
         """What is exchanged."""
         return self.exchanged.parameters
 
-    @property
-    def row(self) -> Tensor:
-        """A copy (1, P) of it."""
-        return torch.cat([p.detach().reshape(-1) for p in self.parameters])[None]
-
     def observe(self, loss: Tensor | float) -> None:
         """Report the mini-batch loss for the next step, if a framework calls ``step`` without it.
 
@@ -246,7 +240,7 @@ class DecentralizedOptimizer(OptimizerProxy):
             self.exchanged.give_back()
         self.observed = memory._look = None
         self.meter.count(step)
-        self.alone.count(self, step)
+        self.alone.count(self)
         if self.world.rank == 0:
             self.contact.observe(self.algorithm, step, self.taken)
         self.taken += 1

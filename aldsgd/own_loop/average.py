@@ -87,7 +87,6 @@ def in_place(owner: Any, calibration: Iterable | None) -> Iterator[nn.Module]:
         numbers = len(mean) + sum(value.numel() for value in kept.values())
         owner.evaluating += 2 * (owner.world.size - 1) * numbers * mean.element_size()
         owner.distance = network.consensus_distance(model.buffer, mean)
-        owner.alone.averaged = True
         if owner.members is None or not owner.members.again(owner):
             break
     taken = [name for name in real if name not in statistics and not DIRECTION.search(name)]

@@ -96,11 +96,7 @@ def run(script: str, arguments: list[str]) -> None:
 
 def environment(rank: int, size: int, address: str, port: int) -> dict[str, str]:
     """What a worker finds in its environment."""
-    found = {"RANK": str(rank), "WORLD_SIZE": str(size), "MASTER_ADDR": address, "MASTER_PORT": str(port)}
-    own = [name for _, name in socket.if_nameindex() if name.startswith("lo")]
-    if address in ("127.0.0.1", "localhost") and own:
-        found["GLOO_SOCKET_IFNAME"] = own[0]  # models too pass on this machine alone
-    return found
+    return {"RANK": str(rank), "WORLD_SIZE": str(size), "MASTER_ADDR": address, "MASTER_PORT": str(port)}
 
 
 def answers(address: str, port: int) -> bool:

@@ -16,48 +16,39 @@ import torch.distributed as dist
 from torch import Tensor
 
 from aldsgd.graphs.links import Broadcast
-from aldsgd.method.step import Codec, Step
+from aldsgd.method.step import Codec
 from aldsgd.network.nonfinite import all_finite, waits
 from aldsgd.network.one_process import timed
 from aldsgd.network.processes import ProcessNetwork
 from aldsgd.network.world import TIMEOUT, World, complete, join
 from aldsgd.own_loop.model_row import Gathered
 from aldsgd.support.errors import ConfigError
-from aldsgd.training.unused_settings import FEW
 from aldsgd.workers.flat_models import assign, check_sizes
 
 GO_ON = "restart all processes from your saved states"
+#: So many steps without an exchange come up by chance, where links are drawn.
+FEW = 3
 #: Process group -> device -> the job there. All its optimizers share one, so that rounds leave no threads behind.
 JOBS: WeakKeyDictionary[Any, dict[torch.device, World]] = WeakKeyDictionary()
 
 
 class Alone:
-    """Says once a ``model`` goes that the workers took the last steps, or all, each alone, which a loop never sees.
-
-    steps: how many since the last exchange here. ever: whether there was one. averaged: whether somebody
-    has asked for their average since.
-    """
+    """Warns once a ``model`` goes if its workers have never exchanged anything, which a loop would not see."""
 
     def __init__(self, model: Any):
-        self.steps, self.ever, self.averaged = 0, False, False
+        self.steps, self.has_exchanged = 0, False
         finalize(model, self.tell)
 
-    def count(self, owner: Any, step: Step) -> None:
+    def count(self, owner: Any) -> None:
         """Count a step of any of its optimizers, on rank 0, which speaks for all."""
-        apart = owner.world.size > 1 and owner.world.rank == 0 and not owner.algorithm.meets_nobody
-        self.steps = self.steps + 1 if apart and not step.exchanges else 0
-        self.ever, self.averaged = self.ever or owner.meter.bytes > 0, False
+        self.steps += owner.world.size > 1 and owner.world.rank == 0 and not owner.algorithm.meets_nobody
+        self.has_exchanged |= owner.meter.bytes > 0
 
     def tell(self) -> None:
-        if self.steps <= FEW or (self.ever and self.averaged) or hasattr(sys, "last_value"):  # an error ended the loop
-            return
-        said = f"no model was exchanged in {self.steps} steps, so every worker trained alone; exchange more often"
-        if self.ever:
-            said = (
-                f"the workers took the last {self.steps} steps without an exchange, and their models are apart; save "
-                "what optimizer.averaged() gives"
-            )
-        warnings.warn(said, stacklevel=1)
+        has_failed = hasattr(sys, "last_value")  # an error ended the loop
+        if self.steps > FEW and not self.has_exchanged and not has_failed:
+            said = f"no model was exchanged in {self.steps} steps, so every worker trained alone; exchange more often"
+            warnings.warn(said, stacklevel=1)
 
 
 class OneWorkerNetwork(ProcessNetwork):

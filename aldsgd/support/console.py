@@ -3,7 +3,6 @@
 import os
 import runpy
 import sys
-from difflib import get_close_matches
 
 from aldsgd.support.commands import find, topics
 from aldsgd.support.shared_names import claim_names
@@ -15,11 +14,6 @@ def listed() -> str:
     for topic, commands in topics().items():
         lines += ["", f"{topic}:", *(f"  {name:21s} {about}" for name, about in commands.items())]
     return "\n".join(lines)
-
-
-def scripts() -> list[str]:
-    """The names of every command."""
-    return [name for commands in topics().values() for name in commands]
 
 
 def main() -> None:
@@ -42,9 +36,7 @@ def run_command() -> None:
     elif name in ("--help", "-h"):
         print(listed())
     elif (script := find(name)) is None:
-        near = get_close_matches(name, scripts(), 1)
-        meant = f"did you mean {near[0]}? " if near else ""
-        print(f"error: there is no command {name!r}; {meant}aldsgd --help lists them", file=sys.stderr)
+        print(f"error: there is no command {name!r}; aldsgd --help lists them", file=sys.stderr)
         sys.exit(2)
     else:
         sys.argv, module = [f"aldsgd {name}", *sys.argv[2:]], script.module

@@ -1,39 +1,28 @@
-"""Write checkpoints at the right points of the training loop, and stop the run there if it has been asked to."""
+"""Decide when a run writes a checkpoint and when it stops, at the same step in every process."""
 
-from dataclasses import dataclass
+import math
+import time
+from collections.abc import Iterator
+from contextlib import contextmanager
 from functools import partial
-from pathlib import Path
-from typing import Any, Self
+from typing import Any, NoReturn
+
+import torch
 
 from aldsgd.support import attempt
-from aldsgd.support.errors import ConfigError, checked_numbers, whole
 from aldsgd.training.checkpoint import Checkpoints
 from aldsgd.training.mid_epoch import MidEpoch
-from aldsgd.training.repeatable import attributes, warn_of_changed
-from aldsgd.training.stopping import StopControl
+from aldsgd.training.signals import TimeUp, deferred_signals, raise_stop
+
+#: What a process wants, in order of urgency. A signal is SIGNAL plus its number.
+CONTINUE, SAVE, TIME_UP, SIGNAL = 0, 1, 2, 100
+#: Several processes vote about this often, and at least every so many steps. A vote makes all of them wait for the
+#: slowest, which a step of decentralized training otherwise does not.
+VOTE_SECONDS, VOTE_STEPS = 0.5, 50
 
 
-@dataclass(frozen=True)
-class CheckpointPolicy:
-    """Where and how often a run writes checkpoints. ``folder`` is None if it writes none."""
-
-    folder: str | Path | None
-    epochs: int
-    seconds: float
-    deadline: float | None
-
-    @classmethod
-    def checked(
-        cls, location: str | Path | Checkpoints | None, *, epochs: int, seconds: float, deadline: float | None
-    ) -> Self:
-        """Return the policy for the arguments of ``Trainer.run``. Raises ConfigError if they are invalid."""
-        if (epochs := whole(epochs, "checkpoint_every")) < 0:
-            raise ConfigError(f"checkpoint_every = {epochs} must be a number of epochs, or 0 for never")
-        checked_numbers({"checkpoint_seconds": seconds})
-        folder = location.folder if isinstance(location, Checkpoints) else location
-        if deadline is not None and (folder is None or epochs == 0):
-            raise ConfigError("a deadline needs checkpoints; name a folder for them, or leave it out")
-        return cls(folder if epochs else None, epochs, seconds, deadline)
+class Abandoned(BaseException):
+    """An evaluation was abandoned because the run has to stop."""
 
 
 class Checkpointer:
@@ -41,60 +30,118 @@ class Checkpointer:
 
     Args:
         trainer: The run.
-        store: Where the checkpoints go. None if the run has no checkpoints.
-        control: Decides when a signal or a clock requires a checkpoint. None if the run has no checkpoints.
+        store: Where the checkpoints go.
         rows: The run's log, to which the training loop appends.
         every: The number of epochs between regular checkpoints.
+        seconds: The longest time between two checkpoints; 0 for no limit.
+        deadline: The reading of ``time.perf_counter`` at which to stop; None for no limit.
     """
 
     def __init__(
-        self, trainer: Any, store: Checkpoints | None, control: StopControl | None, *, rows: list[dict], every: int
+        self, trainer: Any, store: Checkpoints, rows: list[dict], *, every: int, seconds: float, deadline: float | None
     ) -> None:
-        self.trainer, self.store, self.control = trainer, store, control
-        self.rows, self.every = rows, every
-        self._initial_attributes = attributes(trainer.algorithm)
+        self.trainer, self.network, self.store, self.rows = trainer, trainer.network, store, rows
+        self.every, self.seconds = every, seconds or math.inf
+        self.deadline = math.inf if deadline is None else deadline
+        self._decision, self._has_trained = CONTINUE, False
+        self._saved_at = self._voted_at = time.perf_counter()
+        self._interval = self._countdown = 1
 
-    def stop_if_requested(self) -> None:
-        """Stop before the first step, when there is nothing new to save."""
-        if self.control is not None and self.control.vote() and self.control.stopping:
-            self.control.stop()
+    @contextmanager
+    def watching(self) -> Iterator[None]:
+        """Watch signals and clocks within the block. A request that has come already stops the run at once."""
+        with deferred_signals() as self._request:
+            self._vote()
+            if self._decision >= TIME_UP:
+                self._stop()
+            self.trainer.checkpointer = self
+            try:
+                yield
+            finally:
+                self.trainer.checkpointer = self.trainer.stepper.between_steps = None
 
     def before_epoch(self, epoch: int, *, has_steps: bool) -> None:
         """Watch the steps of an epoch. It has none left if the run was interrupted during its evaluation."""
-        if self.control is not None:
-            self.control.trained = has_steps
-            self.trainer.stepper.between_steps = partial(self._between_steps, self.control, epoch)
+        self._has_trained = has_steps
+        self.trainer.stepper.between_steps = partial(self._between_steps, epoch)
 
-    def _between_steps(self, control: StopControl, epoch: int, position: int) -> None:
-        if control.vote_after_step():
+    def _between_steps(self, epoch: int, position: int) -> None:
+        if self._is_time_to_vote() and self._vote():
             with self.trainer.untimed():
-                self.save(epoch, MidEpoch.between_steps(position, self.trainer.passes, self.trainer.network))
+                self.save(epoch, MidEpoch.between_steps(position, self.trainer.passes, self.network))
 
-    def after_epoch(self, epoch: int) -> None:
-        """Write a checkpoint if one is due after this epoch, which is counted from 0."""
-        if epoch + 1 == self.trainer.settings.epochs:
-            self.warn_of_unsaved_state()  # the final state is a checkpoint too
-        elif self.control is not None and (self.control.vote() or (epoch + 1) % self.every == 0):
-            self.save(epoch + 1)
+    def after_epoch(self, complete_epochs: int) -> None:
+        """Write a checkpoint if one is due."""
+        if self._vote() or complete_epochs % self.every == 0:
+            self.save(complete_epochs)
+
+    def check_evaluation(self) -> None:
+        """Raise ``Abandoned`` if this process wants to stop.
+
+        The time limit counts only once this call has trained, or an evaluation that outlasts it would never finish.
+        """
+        if self._wish(time_limit=self._has_trained) >= TIME_UP:
+            raise Abandoned
+
+    @contextmanager
+    def evaluating(self) -> Iterator[None]:
+        """Wrap a part of an evaluation that exchanges nothing. If one process abandons it, all raise ``Abandoned``."""
+        abandoned = False
+        try:
+            yield
+        except Abandoned:
+            abandoned = True
+        if self._largest(abandoned):
+            self._vote()
+            raise Abandoned
 
     def save(self, complete_epochs: int, mid_epoch: MidEpoch | None = None) -> None:
         """Write a checkpoint, and then stop the run if the processes have voted to."""
-        assert self.control is not None
-        self.warn_of_unsaved_state()
-        write = partial(self.trainer.save, self.store, complete_epochs, self.rows)
-        if mid_epoch is not None:  # a subclass may override ``save`` without this argument
-            write = partial(write, mid_epoch)
+        self.trainer.warn_of_unsaved_state()
+        self.trainer.save(self.store, complete_epochs, self.rows, mid_epoch)
         position = self.trainer.describe_position(complete_epochs, mid_epoch)
+        if position != self.trainer.resumed:
+            attempt.record_progress()
+        self._saved_at = time.perf_counter()
+        if self._decision >= TIME_UP:
+            self.network.agree(0)  # a launcher kills rank 0, which writes, as soon as another rank has exited
+            self._stop(position)
 
-        def write_and_record() -> None:
-            write()
-            if position != self.trainer.resumed:
-                attempt.record_progress()
+    def _wish(self, *, time_limit: bool = True) -> int:
+        if number := self._request.pending():
+            return SIGNAL + number
+        now = time.perf_counter()
+        if time_limit and now >= self.deadline:
+            return TIME_UP
+        return SAVE if now - self._saved_at >= self.seconds else CONTINUE
 
-        self.control.checkpoint(write_and_record, position)
+    def _largest(self, own: int) -> int:
+        """Return the largest number of all processes."""
+        if self.network.size == 1:
+            return own
+        return int(self.network.gather(torch.full((len(self.network.workers),), own, dtype=torch.float64)).max())
 
-    def warn_of_unsaved_state(self) -> None:
-        """Warn once if the method has changed its own attributes, which a checkpoint does not hold."""
-        if self.trainer.network.rank == 0 and not self.trainer.has_unsaved_state:
-            method, state = self.trainer.algorithm, self.trainer.state
-            self.trainer.has_unsaved_state = warn_of_changed(method, self._initial_attributes, state)
+    def _vote(self) -> bool:
+        """Return whether any process wants a checkpoint now."""
+        self._decision = self._largest(self._wish())
+        return self._decision != CONTINUE
+
+    def _is_time_to_vote(self) -> bool:
+        """One process votes after every step, and several only after every few."""
+        if self.network.size == 1:
+            return True
+        self._countdown -= 1
+        if self._countdown:
+            return False
+        now = time.perf_counter()
+        step_seconds = max((now - self._voted_at) / self._interval, 1e-6)
+        interval = min(max(1, int(VOTE_SECONDS / step_seconds)), 2 * self._interval, VOTE_STEPS)
+        self._interval = self._countdown = self.network.agree(interval)
+        self._voted_at = now
+        return True
+
+    def _stop(self, saved: str = "") -> NoReturn:
+        """Raise the exception for the decision to stop. ``saved``: where a checkpoint was written, if one was."""
+        if self._decision >= SIGNAL:
+            raise_stop(self._decision - SIGNAL, saved)
+        raise TimeUp(saved=saved)

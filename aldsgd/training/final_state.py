@@ -6,7 +6,7 @@ other, or not at all, so that even its log equals that of an uninterrupted run.
 
 import math
 from collections import deque
-from dataclasses import dataclass
+from dataclasses import asdict, dataclass
 from typing import Any, Self
 
 from torch import Tensor
@@ -36,7 +36,7 @@ class FinalState:
         last = [row["train_loss"] for row in rows if row["epoch"] == epochs and row["worker"] in workers]
         unevaluated = MidEpoch(trainer.steps, train_loss=[math.nan if loss is None else loss for loss in last])
         progress = trainer.progress(epochs - 1, [row for row in rows if row["epoch"] < epochs])
-        progress |= {"step": epochs * trainer.steps, "mid_epoch": unevaluated.as_dict()}
+        progress |= {"step": epochs * trainer.steps, "mid_epoch": asdict(unevaluated)}
         hosted = {i: _on_cpu(stepper.tensors(i)) for i in stepper.hosted}
         tensors = [hosted.get(i) or _shapes_only(stepper.tensors(i)) for i in range(stepper.files)]
         return cls(progress, tensors)

@@ -6,7 +6,7 @@ method may draw. After the last step, when only the evaluation is missing, it is
 
 import base64
 import random
-from dataclasses import asdict, dataclass, field
+from dataclasses import dataclass, field
 from typing import Any
 
 import numpy as np
@@ -46,21 +46,6 @@ class MidEpoch:
             unsound=[count for part in parts for count in part[1]],
             generators=[part[2] for part in parts],
         )
-
-    @classmethod
-    def before_evaluation(cls, steps: int, train_loss: Tensor, network: LocalNetwork) -> "MidEpoch":
-        """Capture the state after all ``steps``, given the hosted workers' mean losses. Every process takes part."""
-        return cls(steps, train_loss=network.gather(train_loss).tolist())
-
-    @classmethod
-    def from_rank_0(cls, saved: dict[str, Any] | None, network: LocalNetwork) -> "MidEpoch | None":
-        """Return in every process what rank 0 has read from a checkpoint."""
-        saved = network.everyone(saved)[0]
-        return None if saved is None else cls(**saved)
-
-    def as_dict(self) -> dict[str, Any]:
-        """Return the fields, to be written as JSON."""
-        return asdict(self)
 
     def check(self, workers: int) -> None:
         """Raise ValueError, KeyError or TypeError unless this can belong to a run of so many workers."""

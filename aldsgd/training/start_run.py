@@ -75,23 +75,8 @@ def trainer_for(
     return Trainer(algorithm, build, data, settings, loss, network, stepper)
 
 
-#: Whose turn it is to train, among the threads of this process.
+#: Threads train one after another: torch's random numbers belong to the process, and a seed would fix nothing.
 TURN = threading.RLock()
-
-
-@contextmanager
-def alone() -> Iterator[None]:
-    """Train while no other thread does: torch's random numbers belong to the process, and a seed would fix nothing."""
-    if not TURN.acquire(blocking=False):
-        warnings.warn(
-            "another thread is training, so this run waits for it to finish; use processes to train in parallel",
-            stacklevel=4,
-        )
-        TURN.acquire()
-    try:
-        yield
-    finally:
-        TURN.release()
 
 
 @contextmanager
@@ -159,7 +144,7 @@ def train(
         result.about["model"] = build  # from which ``load_model`` builds it again
         return result
     if (dist.get_world_size() if dist.is_available() and dist.is_initialized() else launched()[1]) == 1:
-        with alone(), on_device(chosen.device):
+        with TURN, on_device(chosen.device):
             trainer = trainer_for(algorithm, build, data, chosen, loss)
             return watched(trainer, settings, everyone(on_record), progress)
     with _joined(algorithm, chosen.device) as (world, network):
@@ -206,7 +191,7 @@ def extend(result: Result, epochs: int, *, progress: bool = False, on_record: Wa
         return replace(longer, about=dict(result.about))
 
     if finished.network.size == 1:
-        with alone(), on_device(settings.device):
+        with TURN, on_device(settings.device):
             return resume(finished.with_settings(settings))
     with _joined(finished.algorithm, settings.device) as (world, network):
         longer = resume(world.together(lambda: finished.with_settings(settings, network)))

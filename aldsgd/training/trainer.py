@@ -6,7 +6,7 @@ from collections import deque
 from collections.abc import Callable, Iterator
 from contextlib import AbstractContextManager, contextmanager, nullcontext
 from copy import copy
-from dataclasses import replace
+from dataclasses import asdict, replace
 from functools import partial
 from pathlib import Path
 from typing import Any
@@ -23,23 +23,20 @@ from aldsgd.network.cluster import independence_hint
 from aldsgd.network.nonfinite import name_unsound
 from aldsgd.network.one_process import LocalNetwork
 from aldsgd.support.choices import ENGINES
-from aldsgd.support.errors import ConfigError
+from aldsgd.support.errors import ConfigError, checked_numbers, whole
 from aldsgd.support.source_digests import project_digest, source_digests
 from aldsgd.training.checkpoint import Checkpoints, Snapshot
-from aldsgd.training.checkpointer import Checkpointer, CheckpointPolicy
+from aldsgd.training.checkpointer import Abandoned, Checkpointer
 from aldsgd.training.engine_choice import estimate_seconds, fastest_engine, switch_engine
-from aldsgd.training.file_order import data_for_checkpoint
-from aldsgd.training.former_defaults import accept_unused_settings, adopt_former_defaults
+from aldsgd.training.former_defaults import accept_unused_settings, adopt_former_defaults, data_for_checkpoint
 from aldsgd.training.gradients import Passes, batch_of
 from aldsgd.training.identity import beginning, common_of, identity_of
 from aldsgd.training.mid_epoch import MidEpoch
+from aldsgd.training.repeatable import attributes, warn_of_changed
 from aldsgd.training.result import Result
 from aldsgd.training.samples import Samples
 from aldsgd.training.settings import Settings
-from aldsgd.training.signals import TimeUp as TimeUp
-from aldsgd.training.signals import deferred_signals
 from aldsgd.training.stepper import OnStep, Stepper, Steps
-from aldsgd.training.stopping import Abandoned, StopControl
 from aldsgd.training.unused_settings import check_new_run
 from aldsgd.training.watching import bar, metric_of, summary
 from aldsgd.workers import long_runs
@@ -47,12 +44,6 @@ from aldsgd.workers.evaluation import Evaluator, mean_statistics
 from aldsgd.workers.precision import check_rounding, keep_freed_memory
 from aldsgd.workers.saved_models import describe, in_units, out_of_units
 from aldsgd.workers.virtual_workers import Workers, forked
-
-
-def report_step(progress_bar: Any, on_step: OnStep | None, step: int, losses: Tensor | None) -> None:
-    progress_bar.update()
-    if on_step is not None:
-        on_step(step, losses)
 
 
 class Trainer:
@@ -131,7 +122,7 @@ class Trainer:
         self._checkpoint_engine: str | None = None
         #: A hash of this project's source for each earlier part of a resumed run; "unknown" if it was not noted.
         self.earlier_sources: list[str] = []
-        self._control: StopControl | None = None
+        self.checkpointer: Checkpointer | None = None
         self._timed_since = 0.0, 0.0
 
     def _load_samples(self, data: Data) -> None:
@@ -200,12 +191,8 @@ class Trainer:
 
     @property
     def batches(self) -> Batches:
-        """The mini-batches of each worker, which may be given anew before a run."""
+        """The mini-batches of each worker."""
         return self.samples.batches
-
-    @batches.setter
-    def batches(self, batches: Batches) -> None:
-        self.samples.batches = batches
 
     @property
     def diverged(self) -> int | None:
@@ -231,7 +218,6 @@ class Trainer:
             losses = self.stepper.train(epoch, on_step)
         if epoch + 1 == self.settings.epochs:
             self.stepper.contact.examine(self.algorithm)
-        vars(self.network).update(self.stepper.meter.state())  # where the first version counted
         name_unsound(self.network, len(self.workers.hosted), self.unsound, epoch + 1)
         self._count_compute_seconds()
         return losses
@@ -287,9 +273,9 @@ class Trainer:
     ) -> None:
         """Add to ``rows``, of the workers, the centres and the network, the results of a test under one policy."""
         evaluating: Callable[[], AbstractContextManager] = nullcontext
-        if self._control is not None:
-            evaluating, evaluator = self._control.evaluating, copy(evaluator)
-            evaluator.before_batch = self._control.check_evaluation
+        if self.checkpointer is not None:
+            evaluating, evaluator = self.checkpointer.evaluating, copy(evaluator)
+            evaluator.before_batch = self.checkpointer.check_evaluation
         with evaluating():
             hosted = evaluator.workers(self.workers, stats)
         results = {name: self.network.gather(each) for name, each in hosted.items()}
@@ -352,35 +338,45 @@ class Trainer:
         Raises:
             ConfigError: a negative interval, or a deadline without checkpoints.
         """
-        policy = CheckpointPolicy.checked(
-            checkpoints, epochs=checkpoint_every, seconds=checkpoint_seconds, deadline=deadline
-        )
-        store, rows = self._start_or_resume(policy)
+        if (every := whole(checkpoint_every, "checkpoint_every")) < 0:
+            raise ConfigError(f"checkpoint_every = {every} must be a number of epochs, or 0 for never")
+        checked_numbers({"checkpoint_seconds": checkpoint_seconds})
+        folder = checkpoints if every else None
+        if deadline is not None and folder is None:
+            raise ConfigError("a deadline needs checkpoints; name a folder for them, or leave it out")
+        self._follow_checkpoint(folder)
+        common = {"checkpoint_every": None if folder is None else every, "a deadline": deadline is not None}
+        self._check_processes_agree(common)
+        store = None if folder is None else Checkpoints(folder, self.identity())
+        rows = self._start_or_resume(store)
         self.choose_engine()
         if rows:
             on_record(rows)
-        with (
-            self._watching_for_stops(policy) as control,
-            forked(),
-            bar(self.settings.epochs * self.steps, "step", progress, place, self.begun_steps) as progress_bar,
-        ):
-            checkpointer = Checkpointer(self, store, control, rows=rows, every=policy.epochs)
-            after_step = partial(report_step, progress_bar, on_step)
-            checkpointer.stop_if_requested()
-            for epoch in range(self.begun, self.settings.epochs):
-                train_loss = self._train_with_checkpoints(epoch, after_step, checkpointer)
-                if new_rows := self._evaluate_if_due(epoch, train_loss, checkpointer):
+        self._initial_attributes = attributes(self.algorithm)
+        watching: AbstractContextManager = nullcontext()
+        if store is not None:
+            checkpointer = Checkpointer(self, store, rows, every=every, seconds=checkpoint_seconds, deadline=deadline)
+            watching = checkpointer.watching()
+        epochs = self.settings.epochs
+        with watching, forked(), bar(epochs * self.steps, "step", progress, place, self.begun_steps) as progress_bar:
+
+            def after_step(step: int, losses: Tensor | None) -> None:
+                progress_bar.update()
+                if on_step is not None:
+                    on_step(step, losses)
+
+            for epoch in range(self.begun, epochs):
+                train_loss = self._train_with_checkpoints(epoch, after_step)
+                if new_rows := self._evaluate_if_due(epoch, train_loss):
                     rows += new_rows
                     on_record(new_rows)
                     progress_bar.set_postfix_str(summary(new_rows[-1], metric_of(new_rows[-1])))
-                checkpointer.after_epoch(epoch)
+                if self.checkpointer is not None and epoch + 1 < epochs:
+                    self.checkpointer.after_epoch(epoch + 1)
             return self._finish(rows)
 
-    def _start_or_resume(self, policy: CheckpointPolicy) -> tuple[Checkpoints | None, list[dict]]:
-        """Restore the newest checkpoint, if there is one. Return the run's checkpoints and its log rows so far."""
-        self._follow_checkpoint(policy.folder)
-        self._check_processes_agree(policy)
-        store = None if policy.folder is None else Checkpoints(policy.folder, self.identity())
+    def _start_or_resume(self, store: Checkpoints | None) -> list[dict]:
+        """Restore the newest checkpoint, if there is one, and return the log rows so far."""
         self.workers.join()  # undoes ``_finish``, in case this trainer has run before
         for module in self.workers.modules:
             out_of_units(module)
@@ -392,7 +388,7 @@ class Trainer:
         self.resumed = self.describe_position(self.begun, self.unfinished) if self.begun_steps else ""
         if not self.begun_steps:
             check_new_run(self)
-        return store, rows
+        return rows
 
     def _describe_forgotten(self) -> str:
         return (
@@ -400,13 +396,9 @@ class Trainer:
             "itself; register it as a buffer of the model"
         )
 
-    def _check_processes_agree(self, policy: CheckpointPolicy) -> None:
-        """Raise ConfigError unless all processes have the same source, data, settings and model."""
+    def _check_processes_agree(self, common: dict[str, Any]) -> None:
+        """Raise ConfigError unless all processes have the same source, data, settings, model and ``common``."""
         self.network.compare_source(lambda: source_digests(self._users_code()))
-        common = {
-            "checkpoint_every": None if policy.folder is None else policy.epochs,
-            "a deadline": policy.deadline is not None,
-        }
         self.network.compare(
             lambda: common | common_of(self),
             "this process does not hold what the first does: {}; give all the same files, settings and seeds"
@@ -422,45 +414,36 @@ class Trainer:
         methods = [self.algorithm, *vars(self.algorithm).get("made_with", {}).values()]
         return [*methods, self.build, *self.workers.modules[0].modules(), self.task.loss, self.settings.schedule]
 
-    @contextmanager
-    def _watching_for_stops(self, policy: CheckpointPolicy) -> Iterator[StopControl | None]:
-        """Watch signals and clocks between steps and during evaluations, if the run has checkpoints."""
-        if policy.folder is None:
-            yield None
-            return
-        with deferred_signals() as request:
-            self._control = StopControl(
-                self.network, request, deadline=policy.deadline, checkpoint_seconds=policy.seconds
-            )
-            try:
-                yield self._control
-            finally:
-                self._control = self.stepper.between_steps = None
-
-    def _train_with_checkpoints(self, epoch: int, on_step: OnStep, checkpointer: Checkpointer) -> Tensor:
+    def _train_with_checkpoints(self, epoch: int, on_step: OnStep) -> Tensor:
         """Train what remains of an epoch, and return the workers' mean losses."""
         has_steps = self.unfinished is None or self.unfinished.train_loss is None
-        checkpointer.before_epoch(epoch, has_steps=has_steps)
+        if self.checkpointer is not None:
+            self.checkpointer.before_epoch(epoch, has_steps=has_steps)
         self.workers.reseed("method", self.network.rank, epoch)
         train_loss = self.train_epoch(epoch, on_step)
         if epoch == self.begun and has_steps:
             self.stepper.check_optimizer_is_used()
-            if self.network.rank == 0:
-                checkpointer.warn_of_unsaved_state()
+            self.warn_of_unsaved_state()
         return train_loss
 
-    def _evaluate_if_due(self, epoch: int, train_loss: Tensor, checkpointer: Checkpointer) -> list[dict]:
+    def warn_of_unsaved_state(self) -> None:
+        """Warn once if the method has changed its own attributes, which a checkpoint does not hold."""
+        if self.network.rank == 0 and not self.has_unsaved_state:
+            self.has_unsaved_state = warn_of_changed(self.algorithm, self._initial_attributes, self.state)
+
+    def _evaluate_if_due(self, epoch: int, train_loss: Tensor) -> list[dict]:
         """Return the log rows of an epoch (counted from 0), or none if it is not evaluated."""
         if (epoch + 1) % self.settings.eval_every and epoch + 1 < self.settings.epochs:
             return []
         try:
             return self.record(epoch + 1, train_loss)
         except Abandoned:
-            checkpointer.save(epoch, MidEpoch.before_evaluation(self.steps, train_loss, self.network))
+            self.checkpointer.save(epoch, MidEpoch(self.steps, train_loss=self.network.gather(train_loss).tolist()))
             raise  # not reached: the checkpoint stops the run
 
     def _finish(self, rows: list[dict]) -> Result:
         """Turn the workers into independent models that predict in the units of the data."""
+        self.warn_of_unsaved_state()  # the final state is a checkpoint too
         average, about = self.averaged_state(), describe(self.data, None)
         self.workers.part()
         self.workers.path.release_memory()
@@ -482,7 +465,7 @@ class Trainer:
         """
         progress = self.progress(epoch, rows)
         if mid_epoch is not None:
-            progress |= {"step": progress["step"] + mid_epoch.position, "mid_epoch": mid_epoch.as_dict()}
+            progress |= {"step": progress["step"] + mid_epoch.position, "mid_epoch": asdict(mid_epoch)}
         workers = ((i, self._brought(i)) for i in range(self.stepper.files))
         if self.network.rank == 0:
             checkpoints.of(self.identity).save(epoch, progress, workers)
@@ -526,7 +509,8 @@ class Trainer:
         snapshot = self.newest(checkpoints) if self.network.rank == 0 else None
         progress = snapshot.state if snapshot else {}
         epoch = self.network.agree(progress.get("epoch", 0))
-        self.unfinished = MidEpoch.from_rank_0(progress.get("mid_epoch"), self.network)
+        mid_epoch = self.network.everyone(progress.get("mid_epoch"))[0]
+        self.unfinished = None if mid_epoch is None else MidEpoch(**mid_epoch)
         if epoch == 0 and self.unfinished is None:
             return 0, []
         if self.workers.forgotten:
@@ -546,13 +530,9 @@ class Trainer:
         set_run_seed(self.algorithm, self.settings.seed)
         if has_changed := adopt_former_defaults(self, folder):
             self._prepare_steps()
-        return self._follow_file_order(folder) or has_changed
-
-    def _follow_file_order(self, folder: str | Path | None) -> bool:
-        """Switch to the samples in the order of their files, if the checkpoint was trained in that order."""
         data, loss, stepper = self._given
         if (data := data_for_checkpoint(self, data, folder)) is None:
-            return False
+            return has_changed
         if self.network.rank == 0:
             warnings.warn(
                 f"the checkpoint in {folder} was trained on {data.name} in the order of the files, so this run resumes "

@@ -10,17 +10,9 @@ from torch import optim
 from aldsgd.data.arrays import classes_in
 from aldsgd.data.datasets import Data
 from aldsgd.data.tasks import Loss
-from aldsgd.method.algorithm import Algorithm
-from aldsgd.support.as_python import ours
 from aldsgd.support.errors import ConfigError
 from aldsgd.training.options import TrainingOptions
 from aldsgd.training.result import Result
-
-#: So many steps without an exchange come up by chance, where links are drawn.
-FEW = 3
-
-#: Share by which a loss must have grown since the first test to be more than noise.
-RISE = 0.02
 
 
 def check_new_run(trainer: Any) -> None:
@@ -75,7 +67,6 @@ def undone(trainer: Any, result: Result, option: Callable[[str], str] = str) -> 
     algorithm, settings = trainer.algorithm, trainer.settings
     steps = result.final["step"] if result.rows else settings.epochs * trainer.steps
     distrusted = trainer.stepper.distrust
-    alone = 0 if settings.clock else steps_alone(algorithm, steps)
     if algorithm.n > 1 and not algorithm.meets_nobody and result.rows:
         kept, sent = trainer.state.x[0], result.final.get("rounds") != 0
         way, ran = settings.link.seconds(kept.nbytes), result.final.get("virtual_s", math.inf)
@@ -86,15 +77,9 @@ def undone(trainer: Any, result: Result, option: Callable[[str], str] = str) -> 
             )
         elif not sent:
             yield "no model was exchanged, so every worker trained alone; take more epochs, or exchange more often"
-    yield from amplified(algorithm, result, option)
     if settings.batch > (most := max(map(len, trainer.batches.shards))):
         twice = f"{option('batch')} {settings.batch} took samples more than once in a step"
         yield f"{twice}, since no worker has more than {most}"
-    if alone > FEW:
-        yield (
-            f"the last exchange was {alone} steps before the end, and the workers are tested as far apart as they are "
-            "then; end with one, by other epochs or another period"
-        )
     if settings.fault and settings.fault_from >= steps:
         yield f"{option('fault_from')} {settings.fault_from} was not reached in {steps} steps, so no worker was faulty"
     if settings.defence == "trimmed" and (exchanges := algorithm.step(0).exchanges):
@@ -106,24 +91,3 @@ def undone(trainer: Any, result: Result, option: Callable[[str], str] = str) -> 
         for name in ("lies", "lead_cap"):
             if getattr(settings, name):
                 yield f"{option(name)} had no effect, since no worker led another"
-
-
-def amplified(algorithm: Algorithm, result: Result, option: Callable[[str], str]) -> Iterator[str]:
-    """That an outer step may be why the loss rose. Its defaults suit many runs, so nothing is said of others."""
-    nu, mu = (getattr(algorithm, name, None) for name in ("nu", "mu"))
-    if not (ours(type(algorithm)) and nu and mu and nu > 1 - mu and result.rows):
-        return
-    first = next(row for row in result.rows if row["worker"] is None)
-    for name, column in (("training", "train_loss"), ("test", "averaged_loss")):
-        before, after = first.get(column), result.final.get(column)
-        if before and after and after - before > RISE * abs(before):
-            yield (
-                f"the {name} loss rose from {before:.3g} to {after:.3g}, and the outer step takes the workers up to "
-                f"{nu / (1 - mu):.2g} times as far as they went; try a smaller {option('lr')}, or {option('mu')}"
-            )
-            return
-
-
-def steps_alone(algorithm: Algorithm, steps: int) -> int:
-    """After how many steps without an exchange a run of so many ends; 0 where there was none at all."""
-    return next((steps - 1 - t for t in range(steps - 1, -1, -1) if algorithm.step(t).exchanges), 0)

@@ -93,4 +93,3 @@ METHOD = Method.of(
         "DSGD-AC, Metropolis": Variant({"method": "dsgd_ac", "weights": "metropolis"}, None, standard=False),
     },
 )
-AdaptiveOptions = AnnealedOptions = METHOD.options

@@ -15,7 +15,7 @@ from aldsgd.records.same_data import data_hash
 from aldsgd.records.store import RunStore
 from aldsgd.support.errors import ConfigError
 from aldsgd.support.streams import FIXED_SEED
-from aldsgd.training.file_order import checkpoint_data_hash
+from aldsgd.training.former_defaults import checkpoint_data_hash
 from aldsgd.workers.virtual_workers import drawing
 from baselines import discovery as registry
 from experiments.running.configuration import RunConfig, from_record

@@ -1,8 +1,5 @@
 """Local steps, outer steps, and when bytes are spent: against plain transcriptions, identities, and bytes by hand."""
 
-import copy
-import warnings
-
 import numpy as np
 import pytest
 
@@ -13,7 +10,6 @@ from aldsgd.graphs.links import Link
 from aldsgd.graphs.schedules import drawn, hypercube
 from aldsgd.method.step import ALONE, Meter
 from aldsgd.support.errors import ConfigError
-from aldsgd.training.start_run import train
 from aldsgd.training.trainer import Trainer
 from baselines.allreduce import AllReduce
 from baselines.dpsgd import DPSGD
@@ -24,7 +20,7 @@ from baselines.related.exact_diffusion import ExactDiffusion
 from baselines.related.kgt import KGT
 from baselines.related.local_sgd import LocalSteps
 from baselines.related.noloco import NoLoCo
-from baselines.related.outer_step import DiLoCo, OuterStep
+from baselines.related.outer_step import OuterStep
 from baselines.related.quasi_global import QuasiGlobal
 from baselines.single import Single
 from experiments import run
@@ -351,14 +347,10 @@ def test_what_makes_no_sense_is_one_sentence(make, message):
 
 
 @pytest.mark.filterwarnings("default::UserWarning")  # the command prints them
-def test_a_run_that_ends_amid_local_steps_says_so(tmp_path):
+def test_a_run_that_ends_before_its_first_exchange_says_so(tmp_path):
     words = (*SHORT, "--method", "local_sgd", "--workers", "2", "--results", tmp_path)  # four steps
     ended = call(run, *words, "--tau", "8")
     assert ended.code == 0 and ended.err.startswith("warning: no model was exchanged") and ended.err.count("\n") == 1
-    ended = call(run, *words, "--tau", "5", "--epochs", "2")
-    assert "warning: the last exchange was" not in ended.err  # three steps before the end
-    ended = call(run, *words, "--tau", "9", "--epochs", "4")
-    assert "warning: the last exchange was 7 steps before the end" in ended.err
 
 
 # One method inside another
@@ -391,13 +383,3 @@ def test_a_method_that_would_go_back_is_refused_inside_an_outer_step():
     for inner in (ExactDiffusion(core), KGT(core), LocalSteps(KGT(core)), NoLoCo(5)):
         with pytest.raises(ConfigError, match="keeps state about earlier models, which an outer step would invalidate"):
             OuterStep(inner)
-
-
-def test_an_outer_step_is_named_where_the_loss_rises_and_nowhere_else():
-    """Fine-tuning at a rate that suits all-reduce."""
-    data, how = load("digits").subset(512, 100), dict(epochs=3, optimizer="adamw", start="same")
-    trained = train(AllReduce(4), "mlp", data, epochs=5, lr=0.01, optimizer="adamw").workers.modules[0]
-    with pytest.warns(UserWarning, match=r"the training loss rose from .* up to 7 times as far .* a smaller lr, or mu"):
-        train(DiLoCo(4, 8, 3.5, 0.5), lambda: copy.deepcopy(trained), data, lr=0.02, **how)
-    with warnings.catch_warnings(action="error"):
-        train(DiLoCo(4, 8), lambda: copy.deepcopy(trained), data, lr=0.001, **how)

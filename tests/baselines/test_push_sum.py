@@ -89,25 +89,6 @@ def test_arcs_are_billed_once_and_one_number_travels_with_each_row():
 # One mean, three bills
 
 
-@pytest.mark.parametrize("n", [1, 2, 3, 5, 8])
-def test_the_ring_gives_the_mean_in_as_many_bytes_as_are_billed(n):
-    size = 3
-    rows = np.random.default_rng(n).normal(size=(n, n, size))  # worker, block, number
-    held, sent = rows.copy(), 0
-    rounds = Ring(n).messages()
-    for k, messages in enumerate(rounds):
-        blocks = {hearer: (block, held[sender, block].copy()) for sender, hearer, block in messages}
-        assert len(blocks) == n, "each may send at most once and receive at most once"
-        for hearer, (block, row) in blocks.items():
-            held[hearer, block] = row + held[hearer, block] if k < n - 1 else row
-            sent += row.nbytes
-    np.testing.assert_allclose(held / n, np.tile(rows.mean(axis=0), (n, 1, 1)), rtol=0, atol=1e-13)
-    row_bytes, link = n * size * 8, Link()
-    billed, seconds = Ring(n).cost(row_bytes, link)
-    assert billed == sent == 2 * (n - 1) * row_bytes
-    assert seconds == pytest.approx(len(rounds) * link.seconds(size * 8))
-
-
 def test_ways_to_a_mean_give_the_same_models_and_other_bills():
     problem, link, message = Quadratics(4), Link(1e-3, 1e6), 10**6
     for reduce in ("server", "naive"):

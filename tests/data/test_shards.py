@@ -149,28 +149,14 @@ def test_a_stream_does_not_depend_on_who_else_is_asked_for_or_when():
 
 
 def test_plans_have_the_promised_shapes_types_and_ranges():
-    plan = Batches([np.arange(9)] * 3, 16, 20, 0, augment=True, pad=2).epoch(0, [2, 0])
+    plan = Batches([np.arange(9)] * 3, 16, 20, 0, augment=True).epoch(0, [2, 0])
     assert plan.index.shape == plan.dy.shape == plan.dx.shape == plan.flip.shape == (2, 20, 16)
     assert plan.index.dtype == plan.dy.dtype == plan.dx.dtype == torch.int64 and plan.flip.dtype == torch.bool
-    assert plan.dy.unique().tolist() == plan.dx.unique().tolist() == [0, 1, 2, 3, 4]
+    assert plan.dy.unique().tolist() == plan.dx.unique().tolist() == [*range(9)]
     assert plan.flip.float().mean().item() == pytest.approx(0.5, abs=0.08)
     plain = Batches([np.arange(9)] * 3, 16, 20, 0).epoch(0, [2, 0])
     assert torch.equal(plain.index, plan.index)
     assert plain.dy is plain.dx is plain.flip is None
-
-
-@pytest.mark.parametrize(
-    ("shards", "batch", "steps", "seed", "words"),
-    [
-        ([[0], []], 1, 1, 0, "worker 1"),
-        ([[0]], 0, 1, 0, "batch 0"),
-        ([[0]], 1, 0, 0, "steps"),
-        ([[0]], 1, 1, -1, "seed"),
-    ],
-)
-def test_impossible_batches(shards, batch, steps, seed, words):
-    with pytest.raises(ConfigError, match=words):
-        Batches(shards, batch, steps, seed)
 
 
 # ---- pixels ----

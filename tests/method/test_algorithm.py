@@ -236,7 +236,7 @@ def test_threads_share_the_columns_of_large_models(monkeypatch, n):
         (dict(candidates="all"), "closed, neighbours"),
         (dict(period=0), "period = 0"),
         (dict(period=1.5), "period = 1.5"),
-        (dict(c1="much"), "c1 = much"),
+        (dict(c1="much"), "c1 = 'much'"),
     ],
 )
 def test_bad_coefficients_and_options_are_refused(arguments, message):

@@ -152,6 +152,6 @@ def test_a_loop_of_ones_own_keeps_and_resumes_a_run(tmp_path):
     rows = made[0].record(1, made[0].train_epoch(0))
     made[0].save(kept, 1, rows)
     assert made[1].resume(Checkpoints(tmp_path)) == (1, rows)
-    assert made[2].run(checkpoints=kept).rows[: len(rows)] == rows and made[2].begun == 1
+    assert made[2].run(checkpoints=tmp_path).rows[: len(rows)] == rows and made[2].begun == 1
     with pytest.raises(ConfigError, match="another run"):
         made[3].resume(Checkpoints(tmp_path))

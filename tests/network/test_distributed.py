@@ -378,7 +378,7 @@ def test_combine_while_adapt_is_under_way_during_the_gradient():
     calls = []
 
     class Watched(LocalNetwork):
-        def post(self, models, hood, copied=False):
+        def post(self, models, hood):
             calls.append("post")
 
         def mix(self, models, rows, hood, codec=None):

@@ -18,7 +18,6 @@ from aldsgd import (
     DecentralizedOptimizer,
 )
 from aldsgd.graphs import line
-from aldsgd.method.step import Exchange, Step
 from aldsgd.own_loop.frameworks import ToldOptimizer, told
 from aldsgd.own_loop.one_worker import Alone
 from aldsgd.workers.torch_optimizer import followed
@@ -112,15 +111,8 @@ def test_calibration_takes_batches_by_name_as_the_model_does():
     assert not model[0].running_mean.any()
 
 
-@pytest.mark.parametrize(
-    ("sent", "averaged", "said"),
-    [
-        (0, True, "no model was exchanged in 4 steps"),
-        (8, False, "the last 4 steps without an exchange"),
-        (8, True, None),
-    ],
-)
-def test_a_loop_whose_workers_end_alone_is_told_of(sent, averaged, said, monkeypatch, recwarn):
+@pytest.mark.parametrize(("sent", "said"), [(0, "no model was exchanged in 4 steps"), (8, None)])
+def test_a_loop_whose_workers_never_exchange_is_told_of(sent, said, monkeypatch, recwarn):
     class Owner:
         world, meter = SimpleNamespace(size=2, rank=0), SimpleNamespace(bytes=sent)
         algorithm = SimpleNamespace(meets_nobody=False)
@@ -128,9 +120,8 @@ def test_a_loop_whose_workers_end_alone_is_told_of(sent, averaged, said, monkeyp
     monkeypatch.delattr(sys, "last_value", raising=False)
     owner = Owner()
     alone = Alone(owner)
-    for step in (Step(after=Exchange(AllReduce(2))), *[Step()] * 4):
-        alone.count(owner, step)
-    alone.averaged = averaged
+    for _ in range(4):
+        alone.count(owner)
     del owner
     assert [said in str(warning.message) for warning in recwarn] == [True] * (said is not None)
 

@@ -16,8 +16,8 @@ import pytest
 
 import aldsgd
 import paper_tables
+from aldsgd.support.commands import registry
 from aldsgd.support.console import listed as shown
-from aldsgd.support.console import scripts
 from tests.helpers.studies import PAPER_OUTPUTS
 from tests.helpers.user_project import CHECK_MOVED, CHECK_OURS, CHECK_USERS, write_project
 from tests.support.test_packaging import source_files
@@ -262,7 +262,7 @@ def test_an_installation_brings_what_its_modules_import():
 
 
 def test_every_command_is_listed():
-    assert all(name in shown() for name in scripts())
+    assert all(name in shown() for name in registry())
     assert all(len(line) <= 100 for line in shown().splitlines())
 
 

@@ -16,9 +16,8 @@ from aldsgd import DPSGD, Settings, Trainer, load, train
 from aldsgd.graphs import ring
 from aldsgd.training import signals
 from aldsgd.training.checkpoint import Checkpoints
-from aldsgd.training.signals import STOP_SIGNALS, Interrupted, Stopped, deferred_signals
+from aldsgd.training.signals import STOP_SIGNALS, Interrupted, Stopped, TimeUp, deferred_signals
 from aldsgd.training.start_run import trainer_for
-from aldsgd.training.trainer import TimeUp
 from aldsgd.workers import models
 from aldsgd.workers.virtual_workers import Workers
 from experiments.running.configuration import RunConfig

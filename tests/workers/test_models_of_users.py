@@ -385,7 +385,6 @@ def test_a_momentum_waits_for_the_next_gradient():
         torch.testing.assert_close(own, expected, rtol=0, atol=1e-6)
 
 
-@pytest.mark.filterwarnings("ignore:.*another thread is training")
 def test_runs_in_several_threads_are_those_of_their_seeds():
     def trained(seed):
         model = lambda: nn.Sequential(nn.Linear(4, 8), nn.Dropout(0.5), nn.Linear(8, 2))  # noqa: E731
