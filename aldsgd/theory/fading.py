@@ -94,14 +94,6 @@ RULES = {
 }
 
 
-def exchange(y: np.ndarray, score: np.ndarray, graph: Topology, weights: tuple[float, float, float]) -> np.ndarray:
-    """C_s Y (R, n, d) for models y (R, n, d); score (R, n, n): [r, i, j] what i finds of j, the smallest leads.
-
-    Ties go to the smallest number.
-    """
-    return leader_mixer(dpsgd_schedule(graph), Leading(weights))(0, y, np.zeros(1), score, np.random.default_rng(0))
-
-
 def falling(
     problem, graph: Topology, coefficients: Sequence[float], rule: Rule, eta: float, shares: Sequence[float],
     units: float, runs: int, start: np.ndarray, seeds: Sequence[int] = (0,),

@@ -17,7 +17,7 @@ import numpy as np
 
 from aldsgd.graphs import Matching, Rotation, Topology, as_graphs
 from aldsgd.graphs.weights import check_gossip_matrix, equal_weight_alpha, matcha_weights
-from aldsgd.support.errors import ConfigError, brief
+from aldsgd.support.errors import ConfigError
 from aldsgd.theory.spectra import disagreement_basis
 
 #: c1, c2, p1 and p2 that the README of the released code names, which are the method's defaults here.
@@ -244,24 +244,6 @@ def mean_square_radius(operators: Sequence[np.ndarray]) -> float:
         product, scale = product / size, scale + math.log(size)  # the product of a whole epoch may be below any float
     radius = np.abs(np.linalg.eigvals(product)).max(initial=0)
     return float(radius ** (1 / len(operators)) * math.exp(scale / len(operators)))
-
-
-def agreement_rate(schedule: Sequence[GossipStep], weights: tuple[float, float, float] = (1.0, 0.0, 0.0)) -> float:
-    """``mean_square_radius`` of a schedule's period under random loss ranks: below one the workers agree.
-
-    schedule: such as ``dpsgd_schedule`` makes of graphs or of a W. weights: (a, b, c) of W, S_N and S_tau, such as
-    ``pulls(*README)``; by default there are no leaders. Raises ConfigError for others than three that sum to one.
-    """
-    check_weights(weights)
-    if not (isinstance(schedule, Sequence) and schedule and all(isinstance(step, GossipStep) for step in schedule)):
-        raise ConfigError(
-            f"{brief(schedule)} is not a schedule: give dpsgd_schedule(graph), or for your own W dpsgd_schedule(graph, "
-            "matrix=W), or take aldsgd.theory.spectra.period_contraction(W)"
-        )
-    check_workers(schedule[0].n, schedule)
-    steps = {id(step): step for step in schedule}  # few, also where an epoch has many
-    made = {key: operator(compress(combine(step_terms(step), step.alpha, weights))) for key, step in steps.items()}
-    return mean_square_radius([made[id(step)] for step in schedule])
 
 
 def one_step_norm(moment: np.ndarray) -> float:

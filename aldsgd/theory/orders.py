@@ -21,12 +21,13 @@ from typing import NamedTuple, TypeVar
 
 import numpy as np
 
-from aldsgd.support.errors import ConfigError
+from aldsgd.support.errors import ConfigError, brief
 from aldsgd.theory.adversary import MOST_ENUMERATED, loss_orders
 from aldsgd.theory.leaders import (
     Active,
     GossipStep,
     check_weights,
+    check_workers,
     closed_neighbourhoods,
     column_moments,
     combine,
@@ -147,16 +148,19 @@ def step_mean(step: GossipStep, leading: Leading) -> np.ndarray:
 
 def over_period(schedule: Sequence[GossipStep], leading: Leading, of: Callable[[GossipStep, Leading], T]) -> list[T]:
     """What ``of`` makes of every step of the joint period, each different one once; some are without leaders."""
-    turns = [(t % len(schedule), t % leading.period == 0) for t in range(math.lcm(len(schedule), leading.period))]
-    made = {(i, leads): of(schedule[i], leading if leads else CORE) for i, leads in dict.fromkeys(turns)}
+    if not (isinstance(schedule, Sequence) and schedule and all(isinstance(step, GossipStep) for step in schedule)):
+        raise ConfigError(f"{brief(schedule)} is not a schedule: use dpsgd_schedule(graph, matrix=W) for a custom W")
+    check_workers(schedule[0].n, schedule)
+    period = math.lcm(len(schedule), leading.period)
+    turns = [(schedule[t % len(schedule)], CORE if t % leading.period else leading) for t in range(period)]
+    made = {turn: of(*turn) for turn in dict.fromkeys(turns)}
     return [made[turn] for turn in turns]
 
 
 def led_rate(schedule: Sequence[GossipStep], leading: Leading) -> float:
     """Return the mean-square contraction rate per step when the losses are in random order.
 
-    The workers reach consensus if it is below one. This extends ``leaders.agreement_rate`` to both orders of the
-    update, and to leaders that act only at some steps.
+    The workers reach consensus if it is below one.
     """
     return mean_square_radius(
         over_period(schedule, leading, lambda step, how: operator(compress(step_moments(step, how).state)))

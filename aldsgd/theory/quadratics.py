@@ -168,8 +168,6 @@ class Logistic:
         samples = len(self.features)
         if not self.n >= 1 or samples % self.n:
             raise ConfigError(f"{samples} samples cannot be cut into {self.n} equal shards")
-        if np.shape(self.labels) != (samples,) or not np.isin(self.labels, (-1, 1)).all():
-            raise ConfigError("labels must be -1 and 1, one for each sample: for labels 0 and 1 give 2 * labels - 1")
 
     @classmethod
     def random(cls, n: int, d: int = 10, samples: int = 512, batch: int = 4, seed: int = 0):

@@ -73,17 +73,6 @@ def spectrum(topology: Topology) -> np.ndarray:
     return np.maximum(np.linalg.eigvalsh(topology.laplacian), 0)
 
 
-def circulant_spectrum(n: int, hops: Sequence[int]) -> np.ndarray:
-    """Laplacian eigenvalues (n,), ascending, of the circulant graph that joins i and i + h (mod n) for each hop h.
-
-    sum_h m_h (1 - cos(2 pi h k / n)), m_h = 2, or 1 where h = n/2 joins each pair once. Hops [1] are the ring, powers
-    of two the static exponential graph, 1..n/2 the complete graph. Davis, Circulant Matrices (1979).
-    """
-    distinct = sorted({min(hop % n, -hop % n) for hop in hops} - {0})
-    k = np.arange(n)
-    return np.sort(sum(((2 - (2 * h == n)) * (1 - np.cos(2 * np.pi * h * k / n)) for h in distinct), np.zeros(n)))
-
-
 def fastest_rho(eigenvalues: np.ndarray) -> float:
     """rho = ||W^T W - J|| of W = I - alpha L with the best alpha, ((l_max - l_2)/(l_max + l_2))^2.
 
@@ -91,12 +80,7 @@ def fastest_rho(eigenvalues: np.ndarray) -> float:
     """
     if len(eigenvalues) == 1:
         return 0.0
-    least, low, high = np.sort(eigenvalues)[[0, 1, -1]]
-    if abs(least) > TOLERANCE * max(high, 1):
-        raise ConfigError(
-            "these are not eigenvalues of a Laplacian, whose smallest is 0: for a mixing matrix W use "
-            "period_contraction"
-        )
+    low, high = np.sort(eigenvalues)[[1, -1]]
     return float(((high - low) / (high + low)) ** 2) if high > 0 else 1.0
 
 
@@ -145,14 +129,7 @@ def effective_neighbours(second_moment: np.ndarray, decay: float) -> float:
     second_moment: E[C (x) C] (n^2, n^2), the Kronecker square, so that random C_t are covered. decay in [0, 1).
     NaN where the variance grows without end.
     """
-    if not 0 <= decay < 1:
-        raise ConfigError(f"the decay must be at least 0 and below 1, not {decay}")
     n = math.isqrt(len(second_moment))
-    if second_moment.shape != (n * n, n * n):
-        raise ConfigError(f"a second moment must be (n^2, n^2), not {second_moment.shape}: of a fixed W, kron(W, W)")
-    entries = second_moment.reshape((n,) * 4).transpose(0, 2, 1, 3).reshape(n * n, n * n)  # E[C_ik C_jl], by ik and jl
-    if not np.allclose(entries, entries.T) or np.linalg.eigvalsh(entries)[0] < -TOLERANCE:
-        raise ConfigError("this is not a second moment of an (n, n) matrix: for a fixed W give kron(W, W)")
     if decay * np.abs(np.linalg.eigvals(second_moment)).max() >= 1 - 1e-12:
         return math.nan
     noise = second_moment @ np.eye(n).ravel()

@@ -30,8 +30,8 @@ if not __package__:  # started by its path instead of with python -m
 from aldsgd.graphs import Topology, complete, paper_graph
 from aldsgd.support.statistics import Interval
 from aldsgd.theory.fading import RULES, contraction_bound, drift_bound, faded, falling, safe_share, step_norms
-from aldsgd.theory.leaders import README, agreement_rate, compress, dpsgd_schedule, step_terms
-from aldsgd.theory.orders import Leading, described, period_moments
+from aldsgd.theory.leaders import README, compress, dpsgd_schedule, step_terms
+from aldsgd.theory.orders import Leading, described, led_rate, period_moments
 from aldsgd.theory.quadratics import Quadratics
 from aldsgd.theory.selection import RareClass, selection_floor, selection_weights
 from experiments.report.statements import (
@@ -81,7 +81,7 @@ def mixing(preset: str) -> list[dict]:
             lam, kappa = step_norms(terms, first.alpha, weights)
             rows.append({
                 "core": core, "level": level, "graphs": graphs, "s": s,
-                "rate": agreement_rate(steps, weights), "one_step": alone["one_step"],
+                "rate": led_rate(steps, Leading(weights)), "one_step": alone["one_step"],
                 "bound": contraction_bound(lam, kappa, weights[0]), "lead": 1 - weights[0],
                 "lam": lam, "kappa": kappa, "safe": safe_share(lam, kappa, README),
                 "drift": alone["drift"], "drift_bound": drift_bound(graph, README, s),

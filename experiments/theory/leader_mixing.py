@@ -28,8 +28,10 @@ import numpy as np
 if not __package__:  # started by its path instead of with python -m
     sys.path.insert(0, "")
 
-from aldsgd.graphs import Topology, parse_set
+from aldsgd.graphs import Topology, parse, parse_set
+from aldsgd.graphs.schedules import KINDS
 from aldsgd.graphs.weights import metropolis_matrix
+from aldsgd.support.errors import ConfigError
 from aldsgd.theory.adversary import (
     ellipsoid_rate,
     fixed_order_rate,
@@ -65,11 +67,10 @@ from experiments.report.statements import (
     label,
     named,
 )
-from experiments.shared.theory.graphs import MOST_NEIGHBOURS, add_graph, rates, usable
+from experiments.running.options import Parser
 from experiments.shared.theory.schedules import CORES, LEVELS, schedule_of
 from experiments.shared.theory_common import Frame, Frames, script
 
-OPTIONS = add_graph
 COEFFICIENTS = {
     "core alone": (0.0, 0.0, 0.0, 0.0),
     "README": README,
@@ -83,6 +84,30 @@ RUNS = {"smoke": (("53.8", 1, "dpsgd"),),
         "cpu": tuple((level, count, core) for core in ("dpsgd", "matcha")
                      for level, count in (("100", 1), ("53.8", 1), ("38.5", 3)))}  # fmt: skip
 MOST_PAIRS = 400_000
+MOST_WORKERS = 32  # of a custom graph, whose moments are matrices of n^2 x n^2
+
+
+def add_graph(p: Parser) -> None:
+    p.add_argument(
+        "--graph",
+        action="append",
+        default=[],
+        metavar="SPEC",
+        help="a custom graph, such as file:edges.txt; can be repeated",
+    )
+    p.add_argument("--workers", type=int, metavar="N", help="number of workers, if a graph's name does not fix it")
+
+
+OPTIONS = add_graph
+
+
+def check_graph(spec: str, workers: int | None) -> None:
+    """Raise ConfigError for a schedule, and for a graph without an edge or with too many workers."""
+    if spec.partition(":")[0] in KINDS:
+        raise ConfigError(f"--graph {spec} is a schedule, not one graph: use experiments.check_assumptions")
+    graph = parse(spec, workers)
+    if graph.n > MOST_WORKERS or not graph.edges:
+        raise ConfigError(f"--graph {spec} must have an edge, and at most {MOST_WORKERS} workers")
 
 
 def degree_leads(schedule: list[GossipStep]) -> float:
@@ -169,7 +194,7 @@ def tables(options) -> dict[str, list[dict]]:
     cells: list[dict] = []
     # First, so that a graph that cannot be used is noticed before any work.
     for spec in options.graph:
-        print(rates(spec, usable(spec, options.workers, MOST_NEIGHBOURS)), flush=True)
+        check_graph(spec, options.workers)
     sample, pairs = (200, 0) if smoke else (2000, MOST_PAIRS)
     for level in LEVELS[preset]:
         for count in (1,) if smoke else (1, 3):

@@ -25,7 +25,6 @@ from aldsgd.al_dsgd import ALDSGD
 from aldsgd.graphs import Topology, erdos_renyi, exponential, ring, torus
 from aldsgd.graphs.weights import metropolis_matrix
 from aldsgd.support.statistics import Interval, paired_interval
-from aldsgd.theory.spectra import circulant_spectrum
 from baselines.dpsgd import DPSGD
 from experiments.report.statements import (
     ADDITIVE,
@@ -62,22 +61,10 @@ def graphs(n: int) -> dict[str, Topology]:
     }
 
 
-def metropolis_rho(name: str, graph: Topology) -> float:
-    """rho of Metropolis weights by closed forms, which reach 4096 workers; NaN for random graphs above 1024."""
-    if name in ("ring", "exponential"):
-        hops = [1] if name == "ring" else [2**k for k in range((graph.n - 1).bit_length())]
-        eigenvalues = circulant_spectrum(graph.n, hops)
-    elif name == "torus" and min(torus_sides(graph.n)) > 2:
-        one, two = (circulant_spectrum(side, [1]) for side in torus_sides(graph.n))
-        eigenvalues = np.sort((one[:, None] + two[None]).ravel())
-    elif graph.n <= 1024:
-        values = np.linalg.eigvalsh(metropolis_matrix(graph))
-        return float(max(abs(values[0]), abs(values[-2])) ** 2)
-    else:
-        return math.nan
-    # Every degree is the same, so W = I - L / (1 + degree).
-    values = 1 - eigenvalues / (1 + graph.degrees[0])
-    return float(max(abs(values[1]), abs(values[-1])) ** 2)
+def metropolis_rho(graph: Topology) -> float:
+    """rho of Metropolis weights: the square of W's second largest eigenvalue in absolute value."""
+    values = np.linalg.eigvalsh(metropolis_matrix(graph))
+    return float(max(abs(values[0]), abs(values[-2])) ** 2)
 
 
 def tables(options) -> dict[str, list[dict]]:
@@ -87,10 +74,10 @@ def tables(options) -> dict[str, list[dict]]:
     k_max = K_MAX[options.preset]
     for n in WORKERS[options.preset]:
         for name, graph in graphs(n).items():
-            # A random graph above 1024 workers has no rho to compare with; a disconnected one cannot agree.
+            # A disconnected graph cannot reach consensus. Random graphs are measured up to 1024 workers.
             if not graph.is_connected or (name.startswith("erdos") and n > 1024):
                 continue
-            rho = metropolis_rho(name, graph)
+            rho = metropolis_rho(graph)
             core = DPSGD(graph, weights="metropolis")
             for method, algorithm in ((PLAIN, core), (LED, ALDSGD(core))):
                 label = {"graph": name, "method": method, "n": n, "edges": len(graph.edges)}

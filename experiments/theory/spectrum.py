@@ -4,14 +4,12 @@ The script covers the paper's graphs, MATCHA's graphs and common families. It co
 contraction rates of D-PSGD, of the authors' schedule and of rotating graphs, MATCHA's rho for budgets from 0.1 to 1,
 and the effective number of neighbours. If a schedule never reaches consensus, it lists the disconnected workers.
 
-With --graph, it only prints the contraction rates of D-PSGD and AL-DSGD, the best alpha and the spectral gap for
-your graphs, and for their rotation if they have the same number of workers. experiments.check_assumptions gives a
-fuller answer.
+To check a graph of your own, use experiments.check_assumptions.
 
 Expected result: the authors' schedule never reaches consensus on any of the paper's graphs without rotation, and the
 38.5 % graphs reach it only when they rotate.
 
-Command:  python -m experiments.theory.spectrum [--graph file:PATH --graph torus:4x4 ...]
+Command:  python -m experiments.theory.spectrum
 Hardware: one CPU core. Time: ten seconds, mostly to solve for MATCHA's probabilities.
 """
 
@@ -30,15 +28,13 @@ from aldsgd.theory.leaders import (
     matcha_schedule,
     released_schedule,
 )
-from aldsgd.theory.spectra import effective_neighbours, period_contraction, spectrum
+from aldsgd.theory.spectra import effective_neighbours, period_contraction, spectrum, union_components
 from experiments.report.statements import ANY, BELOW_ONE, Case, Statement, at_most, each, graph_name, label, named
-from experiments.running.command import Session, command
-from experiments.shared import theory_common
-from experiments.shared.theory.graphs import MOST_NEIGHBOURS, add_graph, cut_off, rates, usable
-from experiments.shared.theory_common import Frame, Frames
+from experiments.shared.theory.schedules import LEVELS
+from experiments.shared.theory_common import Frame, Frames, script
 
-LEVELS = ("100", "84.6", "69.2", "53.8", "38.5")
-PAPER = tuple(f"paper:{level}" for level in LEVELS)
+SEEDS = ()
+PAPER = tuple(f"paper:{level}" for level in LEVELS["cpu"])
 OTHERS = {"matcha:1": 16, "matcha:2": 16, "matcha:3": 16, "matcha:4": 16, "ring": 8, "line": 8, "star": 8,
           "complete": 8, "exponential": 8, "torus:4x4": 16}  # fmt: skip
 BUDGETS = {"smoke": (0.5, 1.0), "cpu": tuple(round(0.1 * k, 1) for k in range(1, 11))}
@@ -46,7 +42,10 @@ DECAY = 0.9  # of the noise, in the effective number of neighbours
 MOST_EVENTS = 10  # matchings whose subsets are all listed
 
 
-OPTIONS, SEEDS = add_graph, ()
+def cut_off(schedule: list[GossipStep]) -> str:
+    """The groups of workers between which no step of a schedule has a link; "" where all are joined."""
+    parts = union_components(schedule[0].n, [matching for step in schedule for matching in step.events[0][1]])
+    return " | ".join(" ".join(map(str, part)) for part in parts) if len(parts) > 1 else ""
 
 
 def gossip_square(step: GossipStep) -> np.ndarray:
@@ -69,8 +68,7 @@ def period_row(method: str, spec: str, graphs, schedule: list[GossipStep], order
         "alpha": schedule[0].alpha, "smallest_entry": min(w.min() for w in matrices),
         "row_error": max(abs(w.sum(axis=0) - 1).max() for w in matrices),
         "norm": found["norm"], "rate": found["rate"], "rho": found["radius"],
-        "neighbours": effective_neighbours(np.kron(matrices[0], matrices[0]), DECAY)
-        if static and n <= MOST_NEIGHBOURS else np.nan,
+        "neighbours": effective_neighbours(np.kron(matrices[0], matrices[0]), DECAY) if static else np.nan,
         "cut_off": cut_off(schedule),
     }  # fmt: skip
 
@@ -100,7 +98,7 @@ def budget_rows(spec: str, base: Topology, budgets) -> list[dict]:
     rows = []
     for budget in budgets:
         weights = matcha_weights(base, budget)
-        events = len(base.matchings) <= MOST_EVENTS and base.n <= MOST_NEIGHBOURS
+        events = len(base.matchings) <= MOST_EVENTS
         square = gossip_square(matcha_schedule([base], budget)[0]) if events else None
         rows.append(
             {
@@ -188,16 +186,5 @@ def statements(frames: Frames) -> list[Statement]:
     ]
 
 
-def main(_session: Session) -> None:
-    options = theory_common.parser(globals()).parse_args()
-    if not options.graph:
-        return theory_common.main(globals())
-    own = {spec: usable(spec, options.workers or OTHERS.get(spec)) for spec in options.graph}
-    for spec, graph in own.items():
-        print(rates(spec, graph), flush=True)
-    if len(own) > 1 and len({graph.n for graph in own.values()}) == 1:
-        print(rates("these graphs in rotation", *own.values()))
-
-
 if __name__ == "__main__":
-    command(main)
+    script(globals())

@@ -77,11 +77,6 @@ def store_worst_worker(store: RunStore, saved_models: Path) -> Path:
     return path
 
 
-def measure_accuracy(model: "nn.Module", data: "Data") -> float:
-    """Return the fraction of the test samples that the model classifies correctly."""
-    return float(score_samples(model, data).mean())
-
-
 def score_samples(model: "nn.Module", data: "Data") -> "Tensor":
     """Return 1 for each test sample that the model classifies correctly, and 0 for the others."""
     import torch
@@ -95,11 +90,6 @@ def score_samples(model: "nn.Module", data: "Data") -> "Tensor":
             inputs = (inputs - data.mean.float().view(per_channel)) / data.std.float().view(per_channel)
         correct.append(model(inputs).argmax(dim=1) == labels)
     return torch.cat(correct).double()
-
-
-def verify(store: RunStore, path: Path, execution: Execution) -> bool:
-    """Evaluate one stored model, print its line, and tell whether it agrees with the record."""
-    return evaluate(store, path, execution).agrees
 
 
 def evaluate(store: RunStore, path: Path, execution: Execution) -> Evaluation:

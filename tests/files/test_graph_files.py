@@ -23,7 +23,8 @@ from aldsgd.graphs import (
 from aldsgd.method.catalogue import Setting
 from aldsgd.records.store import RunStore
 from aldsgd.support.errors import ConfigError
-from aldsgd.theory.leaders import agreement_rate, dpsgd_schedule
+from aldsgd.theory.leaders import dpsgd_schedule
+from aldsgd.theory.orders import CORE, led_rate
 from aldsgd.training.samples import Samples
 from experiments import run
 from experiments.running.configuration import RunConfig, graph_of
@@ -520,7 +521,7 @@ def test_graphs_in_turn_are_of_the_same_workers_by_name():
     _, first, second = DPSGD([ring(4), one, other]).graphs
     assert first.workers == second.workers == ("oslo", "bonn", "rome", "paris")
     assert {*second.edges} == {(0, 2), (1, 3)}
-    assert agreement_rate(dpsgd_schedule([one, other])) < 1e-6  # J after two steps
+    assert led_rate(dpsgd_schedule([one, other]), CORE) < 1e-6  # J after two steps
 
 
 def test_graphs_in_turn_that_name_other_workers_are_rejected():

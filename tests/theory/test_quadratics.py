@@ -202,10 +202,3 @@ def test_a_quadratic_is_given_by_eigenvalues():
     values, q = np.linalg.eigh(h)
     problem = Quadratics(values, np.array([[1.0, 0.0], [-1.0, 0.0]]) @ q, 0.0)
     assert problem.gradient_norm2(np.ones(2) @ q) == pytest.approx(18)
-
-
-def test_labels_of_logistic_regression_are_signs():
-    features, labels = np.ones((6, 2)), np.array([0, 1, 1, 0, 1, 0])
-    with pytest.raises(ConfigError, match=r"give 2 \* labels - 1"):
-        Logistic(features, labels, 2)
-    assert Logistic(features, 2 * labels - 1, 2).gap(np.zeros(2)) == pytest.approx(math.log(2))

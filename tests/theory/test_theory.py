@@ -15,19 +15,16 @@ from aldsgd.graphs import (
     Topology,
     complete,
     erdos_renyi,
-    exponential,
     line,
     paper_graph,
     paper_set,
     ring,
     star,
-    torus,
 )  # fmt: skip
 from aldsgd.graphs.weights import equal_weight_alpha, gossip_matrix, matcha_weights, metropolis_matrix, rho
 from aldsgd.support.errors import ConfigError
 from aldsgd.theory import bounds, spectra
 from aldsgd.theory.leaders import (
-    agreement_rate,
     combine,
     dpsgd_schedule,
     matcha_schedule,
@@ -35,7 +32,7 @@ from aldsgd.theory.leaders import (
     released_schedule,
     step_terms,
 )  # fmt: skip
-from aldsgd.theory.orders import CORE, period_moments
+from aldsgd.theory.orders import CORE, Leading, led_rate, period_moments
 from aldsgd.theory.quadratics import exact_trajectory
 from baselines.dpsgd import DPSGD, ReleasedDPSGD
 from tests.helpers.reference import consensus_recursion
@@ -48,10 +45,6 @@ def test_spectra_in_closed_form(n):
     assert np.allclose(spectra.spectrum(complete(n)), [0] + [n] * (n - 1))
     assert np.allclose(spectra.spectrum(line(n)), 2 - 2 * np.cos(np.pi * k / n))
     assert np.allclose(spectra.spectrum(star(n)), [0] + [1] * (n - 2) + [n])
-    assert np.allclose(spectra.circulant_spectrum(n, [1]), spectra.spectrum(ring(n)))
-    hops = [2**j for j in range((n - 1).bit_length())]
-    assert np.allclose(spectra.circulant_spectrum(n, hops), spectra.spectrum(exponential(n)))
-    assert np.allclose(spectra.circulant_spectrum(n, range(1, n)), spectra.spectrum(complete(n)))
 
 
 @pytest.mark.parametrize("n", [4, 8, 12])
@@ -119,9 +112,9 @@ def test_the_released_order_agrees_over_an_epoch():
     graphs = paper_set(38.5)
     b, a, _, c, _ = (gossip_matrix(graphs[i], equal_weight_alpha(graphs[i].laplacian)) for i in (1, 0, 1, 2, 1))
     radius = abs(np.linalg.eigvals(b @ c @ b @ a @ b - 1 / 8)).max()
-    assert agreement_rate(dpsgd_schedule(graphs, Rotation(3, "released", 5))) == pytest.approx(radius ** (2 / 5))
+    assert led_rate(dpsgd_schedule(graphs, Rotation(3, "released", 5)), CORE) == pytest.approx(radius ** (2 / 5))
     long = dpsgd_schedule(graphs, Rotation(3, "released", 3000))  # whose product is below any float
-    assert agreement_rate(long) == pytest.approx(agreement_rate(dpsgd_schedule(graphs, Rotation(3, "released", 6))))
+    assert led_rate(long, CORE) == pytest.approx(led_rate(dpsgd_schedule(graphs, Rotation(3, "released", 6)), CORE))
     with pytest.raises(ConfigError, match="of 2 graphs, but 3"):
         dpsgd_schedule(graphs, Rotation(2))
 
@@ -131,14 +124,14 @@ def test_a_matrix_of_ones_own():
     w = metropolis_matrix(graph)  # 1 - 1/5 is its second eigenvalue
     assert spectra.period_contraction(w) == spectra.period_contraction(w.tolist()) == spectra.period_contraction([w])
     assert spectra.period_contraction(w)["rate"] == pytest.approx(0.64)
-    assert agreement_rate(dpsgd_schedule(graph, matrix=w)) == pytest.approx(0.64)
+    assert led_rate(dpsgd_schedule(graph, matrix=w), CORE) == pytest.approx(0.64)
     both = dpsgd_schedule(graph, matrix=w) + dpsgd_schedule(complete(5), matrix=np.full((5, 5), 0.2))
-    assert agreement_rate(both) == pytest.approx(0, abs=1e-7)
+    assert led_rate(both, CORE) == pytest.approx(0, abs=1e-7)
     for matrix, message in ((np.eye(4), "for 5 workers"), (np.full((5, 5), 0.2), "no edge joins")):
         with pytest.raises(ConfigError, match=message):
             dpsgd_schedule(graph, matrix=matrix)
     with pytest.raises(ConfigError, match=r"dpsgd_schedule\(graph, matrix=W\)"):
-        agreement_rate(w)
+        led_rate(w, CORE)
 
 
 def test_push_sum_agrees_at_the_rate_of_the_transpose():
@@ -152,9 +145,8 @@ def test_push_sum_agrees_at_the_rate_of_the_transpose():
 
 
 def test_one_worker_and_no_links():
-    assert spectra.circulant_spectrum(1, [1]).tolist() == [0]
     found = [spectra.fastest_rho(spectra.spectrum(Topology(n, ()))) for n in (1, 3)]
-    found += [agreement_rate(dpsgd_schedule(Topology(n, ()))) for n in (1, 3)]
+    found += [led_rate(dpsgd_schedule(Topology(n, ())), CORE) for n in (1, 3)]
     assert found == pytest.approx([0, 1, 0, 1])
 
 
@@ -233,8 +225,6 @@ def test_numbers_of_ones_own():
 
 
 def test_bad_input_is_named():
-    with pytest.raises(ConfigError, match="not eigenvalues of a Laplacian"):
-        spectra.fastest_rho(np.linalg.eigvalsh(metropolis_matrix(line(4)) - 0.1 * np.eye(4)))
     with pytest.raises(ConfigError, match="row 1 .* does not sum to one"):
         spectra.check_rows([[1, 0], [0.5, 0.4]])
     with pytest.raises(ConfigError, match="row 0 .* not finite"):
@@ -255,19 +245,12 @@ def test_bad_input_is_named():
         constants = {"gap": 1.0, "eta": 0.1, "steps": 9, "smoothness": 1.0, "sigma2": 1.0, "zeta2": 1.0, "n": 4}
         with pytest.raises(ConfigError, match=message):
             bounds.rate_bound(**constants | wrong, rho=0.1)
-    with pytest.raises(ConfigError, match="decay"):
-        spectra.effective_neighbours(np.eye(4), 1.0)
-    with pytest.raises(ConfigError, match="second moment"):
-        spectra.effective_neighbours(np.eye(5), 0.5)
-    for graph in (ring(4), torus(4, 4)):  # W itself, whose size is a square
-        with pytest.raises(ConfigError, match=r"kron\(W, W\)"):
-            spectra.effective_neighbours(metropolis_matrix(graph), 0.5)
     with pytest.raises(ConfigError, match="same number of workers, not 4, 5"):
         dpsgd_schedule([ring(4), ring(5)])
     with pytest.raises(ConfigError, match="65 workers are too many .* up to 64"):
-        agreement_rate(dpsgd_schedule(ring(65)))
+        led_rate(dpsgd_schedule(ring(65)), CORE)
     with pytest.raises(ConfigError, match="a step has 5 workers instead of 4"):
-        agreement_rate(dpsgd_schedule(ring(4)) + dpsgd_schedule(ring(5)))
+        led_rate(dpsgd_schedule(ring(4)) + dpsgd_schedule(ring(5)), CORE)
     with pytest.raises(ConfigError, match="given as Graph, not as a Topology"):
         dpsgd_schedule(nx.path_graph(3))
     with pytest.raises(ConfigError, match="two matchings"):
@@ -275,9 +258,4 @@ def test_bad_input_is_named():
     with pytest.raises(ConfigError, match="19 matchings"):
         matcha_schedule(star(20), 0.5)
     with pytest.raises(ConfigError, match="sum to one"):
-        agreement_rate(dpsgd_schedule(ring(4)), (0.3, 0.1, 0.2))
-
-
-def test_the_torus_in_closed_form():
-    one, two = spectra.circulant_spectrum(4, [1]), spectra.circulant_spectrum(5, [1])
-    assert np.allclose(np.sort((one[:, None] + two[None]).ravel()), spectra.spectrum(torus(4, 5)))
+        Leading((0.3, 0.1, 0.2))

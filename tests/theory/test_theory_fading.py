@@ -13,7 +13,6 @@ from aldsgd.theory.fading import (
     RULES,
     contraction_bound,
     drift_bound,
-    exchange,
     faded,
     falling,
     safe_share,
@@ -32,7 +31,8 @@ from aldsgd.theory.leaders import (
     selection,
     step_terms,
 )
-from aldsgd.theory.quadratics import Quadratics
+from aldsgd.theory.orders import Leading
+from aldsgd.theory.quadratics import Quadratics, leader_mixer
 from aldsgd.theory.selection import RareClass
 from baselines.dpsgd import DPSGD
 from tests.helpers import reference
@@ -44,6 +44,10 @@ PROBLEMS = {
     "quadratics": Quadratics(np.linspace(1, 0.5, 4), np.random.default_rng(0).standard_normal((8, 4)), 3.0),
     "rare class": RareClass.random(8, samples=60, share=0.2, batch=3),
 }
+
+
+def exchange(y, score, graph, weights):
+    return leader_mixer(dpsgd_schedule(graph), Leading(weights))(0, y, np.zeros(1), score, np.random.default_rng(0))
 
 
 def slow_loss(problem, i, x, sample):

@@ -140,10 +140,7 @@ def test_the_released_order_takes_more_workers_than_have_orders_to_list():
     assert selection_weights(leaders.dpsgd_schedule(ring(100)), Leading.released(*README)) == {3: pytest.approx(0.38)}
 
 
-def test_rates_of_agreement_of_either_order():
-    schedule = leaders.dpsgd_schedule([paper_graph(53.8)])
-    released = Leading.released(*README)
-    assert led_rate(schedule, released) == pytest.approx(leaders.agreement_rate(schedule, released.weights))
+def test_the_rate_of_two_workers_by_hand():
     # Of two workers W leaves half of the distance, and at each second step the force toward the better one four fifths.
     w = np.array([[0.75, 0.25], [0.25, 0.75]])
     pair = leaders.dpsgd_schedule(complete(2), matrix=w)

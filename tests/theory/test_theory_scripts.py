@@ -18,11 +18,9 @@ import pytest
 
 import paper_tables
 import theory_report
-from aldsgd.graphs import Topology, torus
 from aldsgd.support.errors import ConfigError
 from aldsgd.support.statistics import Interval
 from aldsgd.theory import records
-from aldsgd.theory.spectra import fastest_rho, spectrum
 from experiments.report.statements import (
     CONFIRMED,
     OPEN,
@@ -46,7 +44,6 @@ from experiments.report.statements import (
 from experiments.report.tables.theory_floor import floor_cases
 from experiments.running.command import command
 from experiments.shared import theory_common
-from experiments.shared.theory import graphs
 from experiments.study.catalogue import script_modules
 from experiments.theory import gossip as theory_gossip
 from experiments.theory.rate import statements as rate_statements
@@ -67,8 +64,7 @@ OWN = "torus:3x3"
 
 
 def main_of(script):
-    module = script_modules()[script]
-    return vars(module).get("main", lambda _: theory_common.main(vars(module)))
+    return lambda _: theory_common.main(vars(script_modules()[script]))
 
 
 def call(monkeypatch, script, *arguments, preset="smoke"):
@@ -222,35 +218,15 @@ def test_the_committed_report_is_what_the_committed_tables_say():
         assert (root / "figures" / "generated" / f"{name}.png").exists()
 
 
-def test_a_graph_of_ones_own(monkeypatch, results, tmp_path, capsys):
-    edges = tmp_path / "edges.txt"
-    edges.write_text("0 1\n2 3\n")
-    graphs = ["--graph", f"file:{edges}", "--graph", OWN, "--graph", "torus:5x7"]
-    call(monkeypatch, "theory_spectrum", *graphs)
-    cut, own, large = capsys.readouterr().out.splitlines()  # nothing else is computed
-    leaders = records.read(results, "theory_leader_mixing")[1]["leader_mixing"]
-    led = leaders[(leaders["level"] == OWN) & (leaders["coefficients"] == "README")]["low"].iloc[0]
-    core = fastest_rho(spectrum(torus(3, 3)))
-    assert "no consensus" in cut and cut.endswith("0 1 | 2 3")
-    # L of the torus of 3 x 3 has the eigenvalues 0, 3 and 6.
-    told = f"rate is {core:.3g} for D-PSGD (best alpha 0.222, "
-    assert f"{told}spectral gap 0.667), {led:.3g} for AL-DSGD" in own
-    assert "up to 32 workers" in large
+def test_a_custom_graph_gets_its_rate(results):
+    rows = records.read(results, "theory_leader_mixing")[1]["leader_mixing"]
+    (rate,) = rows[(rows["level"] == OWN) & (rows["coefficients"] == "core alone")]["low"]
+    assert rate == pytest.approx(1 / 9)  # L of the torus of 3 x 3 has the eigenvalues 0, 3 and 6
 
 
-def test_graphs_of_ones_own_in_turn():
-    pairs, path = Topology.from_edges(4, [(0, 1), (2, 3)]), Topology.from_edges(4, [(0, 1), (1, 2)])
-    # The product of (I - L / 2) of both has 1/2 for its second eigenvalue, and a squared one is for two steps.
-    assert "workers: the contraction rate is 0.5 for" in graphs.rates("both", pairs, path)
-    assert "no edge joins these groups of workers: 0 1 | 2 3" in graphs.rates("one", pairs)
-
-
-def test_a_graph_by_name_has_as_many_workers_as_asked_for(monkeypatch, capsys):
-    call(monkeypatch, "theory_spectrum", "--graph", "star", "--graph", "ring", "--workers", 5)
-    # L of the star has the eigenvalues 1 and 5, that of the ring (5 -+ sqrt 5) / 2.
-    star, ring = capsys.readouterr().out.splitlines()[:2]
-    assert "star, 5 workers: the contraction rate is 0.444 for" in star and "gap 0.333" in star
-    assert "ring, 5 workers: the contraction rate is 0.2 for" in ring
+def test_rho_of_the_scaling_graphs_in_closed_form(results):
+    rows = records.read(results, "theory_scaling")[1]["scaling"].query("graph == 'ring'")
+    assert rows["rho"].to_numpy() == pytest.approx(((1 + 2 * np.cos(2 * np.pi / rows["n"].to_numpy())) / 3) ** 2)
 
 
 @pytest.mark.parametrize("script, arguments, message", [
@@ -259,11 +235,11 @@ def test_a_graph_by_name_has_as_many_workers_as_asked_for(monkeypatch, capsys):
     ("theory_scaling", ["--seeds", str(2**70)], "below 2^32"),
     ("theory_scaling", ["--seeds", "many"], "invalid int value"),
     ("theory_rate", ["--preset", "paper"], "invalid choice"),
-    ("theory_spectrum", ["--graph", "erdos_renyi:0.4"], "no fixed size"),
-    ("theory_spectrum", ["--graph", "one_peer"], "is a schedule, not one graph"),
-    ("theory_spectrum", ["--graph", "file:missing.txt"], "missing.txt cannot be read"),
-    ("theory_spectrum", ["--graph", "file:alone.txt"], "must have an edge"),
-    ("theory_spectrum", ["--graph", "file:many.txt"], "at most 64 workers"),
+    ("theory_leader_mixing", ["--graph", "erdos_renyi:0.4"], "no fixed size"),
+    ("theory_leader_mixing", ["--graph", "one_peer"], "is a schedule, not one graph"),
+    ("theory_leader_mixing", ["--graph", "file:missing.txt"], "missing.txt cannot be read"),
+    ("theory_leader_mixing", ["--graph", "file:alone.txt"], "must have an edge"),
+    ("theory_leader_mixing", ["--graph", "file:many.txt"], "at most 32 workers"),
     ("theory_spectrum", ["--results", "/proc/nowhere"], "cannot be written"),
     ("theory_spectrum", ["--results", "alone.txt"], "cannot be written"),
     ("theory_spectrum", ["--results", "taken"], "rate.csv is a folder"),

@@ -13,8 +13,8 @@ from aldsgd.al_dsgd import ALDSGD
 from aldsgd.data.datasets import load
 from aldsgd.graphs import line, paper_graph, paper_set
 from aldsgd.theory import trajectories
-from aldsgd.theory.leaders import agreement_rate, dpsgd_schedule
-from aldsgd.theory.orders import CORE, Leading
+from aldsgd.theory.leaders import dpsgd_schedule
+from aldsgd.theory.orders import CORE, Leading, led_rate
 from aldsgd.training.settings import Settings
 from aldsgd.training.trainer import Trainer
 from aldsgd.workers import models
@@ -157,4 +157,4 @@ def test_a_run_with_losses_in_random_order():
     pair = dpsgd_schedule(line(2))  # W = J, and both follow one: they agree at once
     assert random_rate(pair, Leading((0.5, 0.5, 0.0)), 1, runs=2) == pytest.approx(0, abs=1e-20)
     led = Leading.released(0.3, 0.1, 0.2, 0.2)  # a few slow runs make the rate in mean square
-    assert 0.8 < random_rate(schedule, led, 300, runs=30) / agreement_rate(schedule, led.weights) < 0.9
+    assert 0.8 < random_rate(schedule, led, 300, runs=30) / led_rate(schedule, led) < 0.9

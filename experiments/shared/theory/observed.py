@@ -111,7 +111,7 @@ def product_rate(matrices: np.ndarray) -> float:
 def random_rate(schedule: Sequence[GossipStep], leading: Leading, steps: int, runs: int = 200) -> float:
     """The mean of ``product_rate`` over runs of so many steps in which losses are in random order.
 
-    A single run seldom reaches the rate in mean square (``leaders.agreement_rate``), to which few slow ones contribute
+    A single run seldom reaches the rate in mean square (``orders.led_rate``), to which few slow ones contribute
     most: this is what one run is to be compared with.
     """
     mixer, rng, basis = leader_mixer([*schedule], leading), np.random.default_rng(0), disagreement_basis(schedule[0].n)
