@@ -50,6 +50,8 @@ def test_files_of_a_data_set_in_either_layout(tmp_path):
 def test_a_call_goes_on_with_what_the_one_before_left(tmp_path, monkeypatch):
     monkeypatch.setattr(half_hour, "LOADS", tmp_path / "loads")
     monkeypatch.setattr(half_hour, "steps", lambda *_: {"checks": ["this"], "grid": ["this"]})
+    run = half_hour.finished  # without the simulated GPU, for which every step would import torch
+    monkeypatch.setattr(half_hour, "finished", lambda words, *rest: run(words[1:], *rest))
     words = "--pretend", "--results", tmp_path / "found", "--out", tmp_path / "found.zip"
     stopped = call(half_hour, *words, "--minutes", "0.1")
     assert stopped.code == 3 and "checks: left for the next call" in stopped.out
