@@ -63,9 +63,9 @@ endif
 test: $(VENV)/installed
 	$(BIN)/python -m pytest -n 2 --dist loadfile -m "not long"
 
-# The slow tests, which are marked long.
+# The slow tests, which are marked long. Many wait for other processes, so three at a time fill two cores.
 test-all: $(VENV)/installed
-	$(BIN)/python -m pytest -n 2 --dist loadfile -m long
+	$(BIN)/python -m pytest -n 3 --dist loadfile -m long
 
 # Writes docs/api.md from the signatures and docstrings.
 api: $(VENV)/installed

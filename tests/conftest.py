@@ -27,6 +27,7 @@ hypothesis.settings.load_profile("seeded")
 
 #: Files that take more than a minute of a slow core, longest first: begun last, one of them would run alone at the end.
 LONGEST = (
+    "slurm",
     "install",
     "distributed",
     "experiment_tables",

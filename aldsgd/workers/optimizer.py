@@ -10,7 +10,6 @@ part of the gradient, taken where the gradient is; AdamW's own is decoupled.
 import math
 import warnings
 from collections.abc import Callable, Hashable, Iterator, Mapping, Sequence
-from contextlib import suppress
 from functools import cached_property, partial
 from inspect import signature, unwrap
 
@@ -277,20 +276,10 @@ def options_of(optimizer: optim.Optimizer) -> tuple:
     return tuple((name, value) for group in optimizer.param_groups for name, value in group.items() if name != "params")
 
 
-def made_by(factory: Callable, parameters: Sequence[Tensor], lr: float) -> optim.Optimizer:
-    """The optimizer that a function makes of parameters, or else of groups of them, as the second version gave."""
-    try:
-        return factory(parameters, lr=lr)
-    except (TypeError, IndexError, AttributeError, RuntimeError):
-        with suppress(Exception):  # else the first error tells what is wrong
-            return factory([{"params": list(parameters), "lr": lr}], lr=lr)
-        raise
-
-
 def at_rate(factory: Callable, asked: bool, parameters: Sequence[Tensor], lr: float) -> optim.Optimizer:
     """The optimizer of the user's; where it passes over a rate that was ``asked`` for, it would train at torch's
     default. Raises ConfigError where it was made for other tensors, and so would not train these."""
-    optimizer = made_by(factory, parameters, lr)
+    optimizer = factory(parameters, lr=lr)
     given = {id(p) for p in parameters}
     if any(id(p) not in given for group in optimizer.param_groups for p in group["params"]):
         raise ConfigError("it holds other parameters than those of the worker, which are its first argument")

@@ -40,9 +40,6 @@ is_training() {
     case "$1" in
         experiments.theory* | experiments.tools.* | experiments.check* | experiments.*flat) return 1 ;;
         figures.* | paper_tables | theory_report) return 1 ;;
-        # Earlier names of the tools.
-        experiments.bench* | experiments.compare | experiments.half_hour | experiments.lost_workers) return 1 ;;
-        experiments.pack | experiments.plan | experiments.real_links | experiments.soak) return 1 ;;
     esac
 }
 

@@ -78,13 +78,6 @@ def test_a_coefficient_that_is_changed_during_a_run_counts_from_the_next_step():
     assert last["consensus_distance"] == pytest.approx(0.0054725925, rel=1e-4)
 
 
-def test_a_function_may_make_an_optimizer_of_groups():
-    def of_groups(groups, lr):
-        return torch.optim.SGD([{**group, "momentum": 0.5} for group in groups], lr=lr)
-
-    assert end(GOSSIP, optimizer=of_groups) == pytest.approx(end(GOSSIP, momentum=0.5, weight_decay=0), rel=1e-5)
-
-
 def test_dsgd_ac_rejects_a_rebuilt_step_that_no_longer_says_whether_it_has_started():
     class Rebuilt(AdaptiveConsensus):
         def step(self, t):
