@@ -14,7 +14,6 @@ paper_ablation. Without "paper_", the last five names give the tables of our ext
 table has the name of its script; `python -m aldsgd` lists the scripts.
 """
 
-import contextlib
 import os
 import re
 import shutil
@@ -56,14 +55,6 @@ TABLE = re.compile(
 NUMBER = re.compile(r"<!-- = ((?:(?!-->).)+?) -->((?:(?!<!--).)*)<!-- / -->", re.DOTALL)
 #: What is left of a mark without its end.
 BROKEN = re.compile(r"^[ \t>]*(<!--\s*table:.*)|(<!--\s*= .*)", re.MULTILINE)
-#: The numbers and tables that only earlier versions made. A user's page may still have their markers.
-GONE = re.compile(
-    r"(gain|Holm's p) under momentum|rotation at |(rates|noise): |loss (under|where) |rare class, |bias kept, |F[1-5]|"
-    r"time of |leaders at |hours of |C\d\b|.* in equal time|.* two searches confirm|does AL-DSGD beat|"
-    r"late gain over MATCHA|(main_accuracy|dataset_gains|search_pairs|claims) \||why the paper saw|gains by how much|"
-    r"baselines that gain|(confirmed|other) gains that|accuracies of these|[^|]* against [^|]*\)$|"
-    r"(cost|found|findings|claims|from_tables|leader_effects|main_accuracy|dataset_gains|search_pairs)$"
-)
 CLAIMS_PAGE = Path(__file__).with_name("CLAIMS.md")
 
 
@@ -98,18 +89,6 @@ def render_tables(found: list[str], root: Path | str, layout: str, page_width: f
     return join_tables(dict(zip(found, tables, strict=True)), layout, page_width)
 
 
-def number(numbers: Numbers, name: str, shown: str) -> str:
-    """A number anew, also by the name that an earlier version gave it; what is made no more stays as it is, with a
-    warning. Raises ConfigError for an unknown one."""
-    for each in dict.fromkeys((name.replace(" less ", " minus "), name)):
-        with contextlib.suppress(ConfigError):
-            return numbers.text(each)
-    if not GONE.match(name):
-        return numbers.text(name)
-    print(f"left as it is, since it is made no more: {name}", file=sys.stderr)
-    return shown
-
-
 def renew(text: str, root: Path | str = "results") -> str:
     """``text`` with every table between ``<!-- table: NAME -->`` and ``<!-- end -->`` made anew, and every number
     between ``<!-- = NAME -->`` and ``<!-- / -->``.
@@ -125,15 +104,12 @@ def renew(text: str, root: Path | str = "results") -> str:
         )
 
     def made(mark: re.Match) -> str:
-        if GONE.fullmatch(mark["name"]):
-            print(f"left as it is, since it is made no more: {mark['name']}", file=sys.stderr)
-            return mark[0]
         margin = mark["margin"] or ""
         lines = [f"{margin}{line}".rstrip() for line in render(mark["name"], root).split("\n")]
         return "\n".join([margin + mark["mark"], *lines, mark["end"]])
 
     text, count = TABLE.subn(made, text)
-    text, more = NUMBER.subn(lambda mark: f"<!-- = {mark[1]} -->{number(numbers, *mark.groups())}<!-- / -->", text)
+    text, more = NUMBER.subn(lambda mark: f"<!-- = {mark[1]} -->{numbers.text(mark[1])}<!-- / -->", text)
     if not count + more:
         raise ConfigError("the text has no table to renew; mark one with <!-- table: NAME --> and <!-- end -->")
     return text

@@ -209,24 +209,20 @@ def _asks_about_leaders(options: Mapping[str, Any]) -> bool:
 def _print_csv(
     setting: Setting, checks: Mapping[str, Check], notes: Sequence[str], files: Sequence[str], probe: str | None
 ) -> None:
-    encoding = sys.stdout.encoding or "utf-8"
     if setting.probed is not None and setting.probed.fault:
         print(setting.probed.fault, file=sys.stderr)
     for note in (*setting.notes, *notes):
-        print(spell_symbols(f"assumed: {note}", encoding), file=sys.stderr)
-    print(spell_symbols(as_csv(setting, checks, "; ".join(files), probe=probe), encoding), end="", flush=True)
+        print(spell_symbols(f"assumed: {note}"), file=sys.stderr)
+    print(spell_symbols(as_csv(setting, checks, "; ".join(files), probe=probe)), end="", flush=True)
 
 
 def _print_text(
     setting: Setting, checks: Mapping[str, Check], notes: Sequence[str], *, summary_only: bool, with_verdict: bool
 ) -> None:
-    encoding = sys.stdout.encoding or "utf-8"
     width = min(max(shutil.get_terminal_size((120, 24)).columns, 70), 160)
     if with_verdict:
-        print(as_labelled_lines(paper_verdict(checks).items(), width, encoding))
-    print(
-        as_text(setting, checks, width, notes=notes, encoding=encoding, summary_only=summary_only), end="", flush=True
-    )
+        print(as_labelled_lines(paper_verdict(checks).items(), width))
+    print(as_text(setting, checks, width, notes=notes, summary_only=summary_only), end="", flush=True)
 
 
 def _draw(setting: Setting, checks: Mapping[str, Check], path: Path | None, *, with_leaders: bool) -> None:

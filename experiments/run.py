@@ -24,7 +24,7 @@ from aldsgd.support.statistics import mean_interval
 from experiments.cli.heading import print_edits
 from experiments.cli.run_sweep import accept_sweeps, read_sweep
 from experiments.cli.training import distinct
-from experiments.report.setting import describe_runs
+from experiments.report.captions import describe_runs
 from experiments.running.command import Session, command
 from experiments.running.configuration import linked
 from experiments.running.extending import extended

@@ -1,19 +1,16 @@
 """Read runs into one tidy pandas DataFrame, with a row for each run, epoch and worker."""
 
-import io
 from collections.abc import Sequence
 from difflib import get_close_matches
 from itertools import groupby
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
-import numpy as np
-
 from aldsgd.records.keys import without_folders
 from aldsgd.records.labels import by_configuration, distinct_labels, numbered, with_edits
 from aldsgd.records.listings import load_experiment
 from aldsgd.records.packed import instead
-from aldsgd.records.runs import Run
+from aldsgd.records.runs import Run, parse_numbers
 from aldsgd.records.same_data import check_same_data
 from aldsgd.records.store import RunStore
 from aldsgd.support.as_python import tuples
@@ -60,7 +57,7 @@ def tidy_frame(entries: Sequence[tuple[str, Run]]) -> "pd.DataFrame":
     texts = [run.text.partition("\n") for _, run in entries]
     # Parsing the runs one by one would take many times as long.
     logs = [
-        pandas.DataFrame(_numbers("".join(body for *_, body in alike)), columns=head.split(","))
+        pandas.DataFrame(parse_numbers("".join(body for *_, body in alike)), columns=head.split(","))
         for head, alike in groupby(texts, key=lambda parts: parts[0])
     ]
     log = pandas.concat(logs, ignore_index=True).astype({"epoch": "int64", "step": "Int64", "worker": "Int64"})
@@ -77,12 +74,6 @@ def tidy_frame(entries: Sequence[tuple[str, Run]]) -> "pd.DataFrame":
     about = pandas.DataFrame(lines)
     about = about.loc[about.index.repeat([body.count("\n") for *_, body in texts])].reset_index(drop=True)
     return pandas.concat([about.iloc[:, :3], log, about.iloc[:, 3:]], axis=1)
-
-
-def _numbers(rows: str) -> np.ndarray:
-    """Parse rows exactly, which older versions of pandas do not. A blank cell is NaN."""
-    filled = rows.replace(",,", ",nan,").replace(",,", ",nan,").replace(",\n", ",nan\n")
-    return np.loadtxt(io.StringIO(filled), delimiter=",", ndmin=2)
 
 
 def _fits(run: Run, fields: dict[str, Any]) -> bool:

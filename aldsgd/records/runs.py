@@ -1,6 +1,7 @@
 """A complete run, as readers see it: its configuration and its rows."""
 
 import hashlib
+import io
 import json
 import math
 from collections.abc import Callable, Mapping, Sequence
@@ -65,6 +66,13 @@ def write(files: Mapping[Path, str], advice: str = ": make room, or move it away
             replace_file(path, lambda temporary, text=text: temporary.write_bytes(text.encode()))
 
 
+def parse_numbers(rows: str) -> np.ndarray:
+    """Parse lines of a log exactly, which older versions of pandas do not. A blank cell is NaN."""
+    filled = f"\n{rows}\n".replace(",,", ",nan,").replace(",,", ",nan,")
+    filled = filled.replace(",\n", ",nan\n").replace("\n,", "\nnan,")
+    return np.loadtxt(io.StringIO(filled), delimiter=",", comments=None, ndmin=2)
+
+
 @dataclass(frozen=True)
 class Run:
     """A complete run: ``config`` (resolved), ``meta`` (the rest of the JSON), ``text`` (its CSV).
@@ -121,15 +129,11 @@ class Run:
 
     def _numbers(self, lines: Sequence[str]) -> np.ndarray:
         """The cells (lines, columns) of some lines, blanks as NaN. Raises ConfigError for what no run writes."""
-        width = len(self._lines[0])
+        shape = len(lines), len(self._lines[0])
         try:
-            # Python's own conversion is exact, and faster for so few lines than building a parser.
-            numbers = [[float(cell or "nan") for cell in line.split(",")] for line in lines]
-            if {*map(len, numbers)} - {width}:
-                raise ValueError("a row has other cells than columns")
+            return parse_numbers("\n".join(lines)).reshape(shape) if lines else np.empty(shape)
         except ValueError as error:
             raise ConfigError(f"{self.file} cannot be read ({error}): {self.again}, and train it again") from None
-        return np.array(numbers).reshape(len(lines), width)
 
     @cached_property
     def _cells(self) -> dict[str, np.ndarray]:
@@ -166,10 +170,25 @@ class Run:
         """The rows of ``network`` that were tested on the same samples: without the last where those before it, if
         there are any, took a part of the test set (``interim_images``). Between tests on different samples nothing can
         be read."""
+        return self.network[self._on_curve]
+
+    @cached_property
+    def _on_curve(self) -> np.ndarray:
         part = self.config.get("interim_images") or np.inf
-        last = self.network["epoch"] == self.config.get("epochs")
+        last = self.series("epoch") == self.config.get("epochs")
         apart = part < (self.config.get("test_images") or np.inf) and not last.all()
-        return self.network[~last] if apart else self.network
+        return ~(last & apart)
+
+    def series(self, column: str, *, on_curve: bool = False) -> np.ndarray:
+        """Return a column of ``network``, or of ``curve``. Making a frame for each run would slow the tables down."""
+        values = self._cells[column][np.isnan(self._cells["worker"])]
+        return values[self._on_curve] if on_curve else values
+
+    def by_worker(self, column: str) -> np.ndarray:
+        """Return a column of ``workers`` as an array (workers, evaluations)."""
+        workers = self._cells["worker"]
+        numbers = np.unique(workers[workers < self.config.get("workers", math.inf)])
+        return np.stack([self._cells[column][workers == number] for number in numbers])
 
     @cached_property
     def final(self) -> dict[str, float]:
@@ -184,28 +203,15 @@ class Run:
     @property
     def workers(self) -> "pd.DataFrame":
         """Rows of the single workers, one per epoch and worker, without the columns of the network."""
-        return self._frame(self._cells["worker"] < self.config.get("workers", math.inf), self._of_workers)
-
-    @cached_property
-    def final_workers(self) -> "pd.DataFrame":
-        """The rows of ``workers`` at the last epoch, one per worker."""
-        return self._frame(self._last, self._of_workers)
+        rows = self._cells["worker"] < self.config.get("workers", math.inf)
+        return self._frame(rows, lambda name: name in (*WHOLE, "train_loss") or name.startswith(self._tested))
 
     def ends(self, column: str) -> dict[int, float]:
-        """Worker -> what ``final_workers`` has in a column."""
-        workers, values = (self._cells[name][self._last].tolist() for name in ("worker", column))
-        return dict(zip(map(int, workers), values, strict=True))
-
-    @cached_property
-    def _last(self) -> np.ndarray:
-        """Which rows are of the single workers at the last epoch."""
+        """Return worker -> its value in a column at the last epoch."""
         own, epochs = self._cells["worker"] < self.config.get("workers", math.inf), self._cells["epoch"]
-        return own & (epochs == epochs[own].max(initial=0))
-
-    @property
-    def centres(self) -> "pd.DataFrame":
-        """Rows like those of ``workers``, of models that have no data of their own (numbers from ``workers`` on)."""
-        return self._frame(self._cells["worker"] >= self.config.get("workers", math.inf), self._of_workers)
+        last = own & (epochs == epochs[own].max(initial=0))
+        workers, values = (self._cells[name][last].tolist() for name in ("worker", column))
+        return dict(zip(map(int, workers), values, strict=True))
 
     def _frame(self, rows: np.ndarray | slice, kept: Callable[[str], bool]) -> "pd.DataFrame":
         """Some rows of the columns whose name is ``kept``; training needs no pandas."""
@@ -220,6 +226,3 @@ class Run:
     def _tested(self) -> tuple[str, ...]:
         """What columns begin with that hold the test of one model, under the run's own policy or a further one."""
         return ("test_", *(f"{policy}_test_" for policy in self.config.get("also") or ()))
-
-    def _of_workers(self, name: str) -> bool:
-        return name in (*WHOLE, "train_loss") or name.startswith(self._tested)

@@ -4,8 +4,7 @@ import sys
 from collections.abc import Iterable, Sequence
 
 from aldsgd.support.commands import find
-from experiments.report.captions import listed
-from experiments.report.setting import describe_runs
+from experiments.report.captions import describe_runs, listed
 from experiments.running.configuration import RunConfig
 from experiments.running.wrapping import wrapped
 

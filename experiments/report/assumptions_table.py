@@ -4,8 +4,8 @@ import csv
 import io
 import math
 import re
+import sys
 from collections.abc import Iterable, Mapping, Sequence
-from functools import partial
 from itertools import chain, zip_longest
 from pathlib import Path
 from textwrap import wrap
@@ -26,7 +26,6 @@ if TYPE_CHECKING:
     from matplotlib.figure import Figure
 
 VERDICTS = {True: "yes", False: "NO", None: "unknown"}
-HEADINGS = ("Assumption", "Value", "Holds", "Consequence")
 LEGEND = (
     "W is the averaging matrix of the base algorithm, and C is the mixing matrix with leaders. In the long run, each "
     "step multiplies the workers' expected squared distance from their mean by the contraction rate r. Without "
@@ -50,57 +49,54 @@ def as_text(
     width: int = 120,
     *,
     notes: Sequence[str] = (),
-    encoding: str = "utf-8",
     summary_only: bool = False,
 ) -> str:
     """Format the answer, the setting and the table of assumptions in lines of at most ``width`` characters.
 
-    ``notes`` are further sentences on what was assumed. Symbols that ``encoding`` lacks are spelled out.
+    ``notes`` are further sentences on what was assumed.
     """
-    wrapped = partial(_wrap, encoding=encoding)
     summary = summarise(setting, checks, with_leaders=not summary_only)
     answer = [*summary.items(), *(("Assumed", note) for note in (*setting.notes, *notes))]
     if setting.probed is not None and setting.probed.fault:
-        return as_labelled_lines(answer, width, encoding)
+        return as_labelled_lines(answer, width)
     if summary_only:
         checked = f"{describe_input(setting)}. --full adds AL-DSGD's leaders and the convergence bound."
-        return as_labelled_lines([*answer, ("Checked", checked)], width, encoding)
+        return as_labelled_lines([*answer, ("Checked", checked)], width)
     legend = [LEGEND]
     if setting.sequence is None or not setting.sequence.is_sample:
         legend += [ESTIMATE_NOTE] * any(check.method == "estimate" for check in checks.values())
     if checks["worst_rate"].holds is None and checks["worst_rate"].method != "none":
         legend.append(UNKNOWN_NOTE)
     blocks = [
-        as_labelled_lines(answer, width, encoding).splitlines(),
-        [line for topic in setting.describe() for line in wrapped(topic, width, indent=10)],
-        _table(setting, checks, width, encoding),
-        wrapped(" ".join(legend), width, indent=0),
+        as_labelled_lines(answer, width).splitlines(),
+        [line for topic in setting.describe() for line in _wrap(topic, width, indent=10)],
+        _table(setting, checks, width),
+        _wrap(" ".join(legend), width, indent=0),
     ]
     return "\n\n".join("\n".join(block) for block in blocks) + "\n"
 
 
-def as_labelled_lines(lines: Iterable[tuple[str, str]], width: int = 120, encoding: str = "utf-8") -> str:
+def as_labelled_lines(lines: Iterable[tuple[str, str]], width: int = 120) -> str:
     """Format pairs of a label and a text, with the texts aligned."""
-    wrapped = (_wrap(f"{label + ':':16}{text}", width, indent=16, encoding=encoding) for label, text in lines)
+    wrapped = (_wrap(f"{label + ':':16}{text}", width, indent=16) for label, text in lines)
     return "".join(f"{line}\n" for line in chain.from_iterable(wrapped))
 
 
-def _table(setting: Setting, checks: Mapping[str, Check], width: int, encoding: str) -> list[str]:
+def _table(setting: Setting, checks: Mapping[str, Check], width: int) -> list[str]:
     """List the assumptions, with a line on the consequence below each one that fails."""
     first = min(max(len(check.assumption) for key, check in checks.items() if key not in ONLY_IN_ANSWER), width // 2)
     widths = [first, len("unknown"), width - first - len("unknown") - 4]
 
     def row(*texts: str) -> list[str]:
-        cells = [_wrap(text, size, indent=2, encoding=encoding) for text, size in zip(texts, widths, strict=True)]
+        cells = [_wrap(text, size, indent=2) for text, size in zip(texts, widths, strict=True)]
         return ["  ".join(map(str.ljust, parts, widths)).rstrip() for parts in zip_longest(*cells, fillvalue="")]
 
-    assumption, value, holds, _ = HEADINGS
-    lines = row(assumption, holds, value) + row(*("-" * min(size, 40) for size in widths))
+    lines = row("Assumption", "Holds", "Value") + row(*("-" * min(size, 40) for size in widths))
     for key, check in checks.items():
         if key not in ONLY_IN_ANSWER:
             lines += row(check.assumption, VERDICTS[check.holds], check.value)
             if check.holds is False:
-                lines += _wrap(f"    {_consequence(setting, checks, key)}", width, indent=4, encoding=encoding)
+                lines += _wrap(f"    {_consequence(setting, checks, key)}", width, indent=4)
     return lines
 
 
@@ -115,19 +111,19 @@ def _consequence(setting: Setting, checks: Mapping[str, Check], key: str) -> str
     return sentence
 
 
-def spell_symbols(text: str, encoding: str) -> str:
-    """Write the mathematical symbols in ASCII if the encoding lacks any of them."""
+def spell_symbols(text: str) -> str:
+    """Write the mathematical symbols in ASCII if the encoding of the standard output lacks any of them."""
     try:
-        "".join(SYMBOLS).encode(encoding)
+        "".join(SYMBOLS).encode(sys.stdout.encoding or "utf-8")
     except UnicodeEncodeError:
-        return text.translate({ord(symbol): word for symbol, word in SYMBOLS.items()})
+        return text.translate(str.maketrans(SYMBOLS))
     return text
 
 
-def _wrap(text: str, width: int, indent: int, encoding: str) -> list[str]:
+def _wrap(text: str, width: int, indent: int) -> list[str]:
     """Wrap text with a hanging indent, without breaking a line at an equality or inequality sign."""
     joined = re.sub(r" ([=<≤≥]) ", "\N{NO-BREAK SPACE}\\1\N{NO-BREAK SPACE}", text)
-    lines = wrap(spell_symbols(joined, encoding), width, subsequent_indent=" " * indent, break_on_hyphens=False)
+    lines = wrap(spell_symbols(joined), width, subsequent_indent=" " * indent, break_on_hyphens=False)
     return [line.replace("\N{NO-BREAK SPACE}", " ") for line in lines]
 
 

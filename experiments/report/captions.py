@@ -1,13 +1,14 @@
 """What captions say: on what was run, how far it carries, and how a table is read."""
 
 import re
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Sequence
 
 from aldsgd.records.keys import file_name_only
 from aldsgd.support.commands import find
+from aldsgd.support.errors import amount
 from aldsgd.support.statistics import WHEN
-from experiments.report.cells import PERCENT, Unit
-from experiments.report.runs import REFERENCE
+from experiments.report.cells import Unit
+from experiments.running.configuration import RunConfig
 from experiments.study.results import Results
 
 PRESETS = {
@@ -22,7 +23,7 @@ SPOKEN = {
     "cifar10": "CIFAR-10", "cifar100": "CIFAR-100", "fashionmnist": "Fashion-MNIST", "mnist": "MNIST", "svhn": "SVHN",
     "resnet_small": "small ResNet", "resnet_small_gn": "small ResNet with GroupNorm", "cnn": "small CNN", "mlp": "MLP",
     "mlp_narrow": "narrow MLP", "logistic": "logistic regression", "resnet50_narrow": "narrow ResNet-50",
-    "wrn28_10": "WRN-28-10", "vgg16_bn": "VGG-16", "tinyshakespeare": "tinyshakespeare", "gpt": "small GPT",
+    "wrn28_10": "WRN-28-10", "vgg16_bn": "VGG-16", "gpt": "small GPT",
     "wrn28_10_authors": "authors' WRN-28-10",
 }  # fmt: skip
 #: The same for conditions; a number stands in the place of N.
@@ -35,45 +36,31 @@ CONDITIONS = {
     "one_peer": "one peer", "equidyn": "EquiDyn", "matching": "random matchings",
 }  # fmt: skip
 DIGITS = "Digits are a small stand-in for the paper's data: this says nothing about the paper's numbers."
+#: A heading counts models or datasets instead of naming them if there are more.
+MAX_NAMES = 3
 #: Pattern -> replacement, in this order, for a caption in a paper, whose readers know none of this repository's names.
 FOR_PRINT = {
     r"^[a-z][\w.]*: (preset \w+[,.] )?": "",
     r"Preset smoke only shows": "This smoke test only shows",
     r"Preset cpu is": "This setting is",
     r"Preset paper uses": "These runs use",
-    r"Preset (mid|long)(:| uses) a small": "These runs use a small",
-    r"Preset \w+: ": "Setting: ",
+    r"Preset (mid|long) uses": "These runs use",
     r"This preset is": "This is",
     r"(?<= seeds) \([\d, ]+\)|(?<= seed) \(\d+\)": "",
-    r", model ": ", ",
-    r", graph (?=\w)": ", graph: ",
-    r"\bpaper:([\d.]*\d)": r"the paper's \1 %",
-    r"\bmatcha:(\d)": r"MATCHA's no. \1",
-    r"\bone_peer\b": "one-peer exponential",
-    r"[\w.]+\.four_texts:Pretrained": "Pythia-14M",
-    r"[\w.]+\.four_texts:([a-z]+)\w*": r"four texts as \1",
     r" \(`experiments\.\w+`\)": "",
     r": ([\w/]+\.(py|md|toml)|equal_time)(?=\.( |$))": ": see the repository",
 }
 
 
 def for_print(text: str) -> str:
-    """Rewrite a caption for a paper: without names of scripts, presets or files, and with data sets spelled out."""
+    """Rewrite a caption for a paper: without names of scripts, presets or files."""
     for pattern, replacement in FOR_PRINT.items():
         text = re.sub(pattern, replacement, text)
-    text = re.sub(r"(?<![\w/.`-])\w+(?![\w/`-])", lambda word: SPOKEN.get(word[0], word[0]), text).strip()
+    return capitalized(text.strip())
+
+
+def capitalized(text: str) -> str:
     return text[:1].upper() + text[1:]
-
-
-def legend(unit: Unit) -> str:
-    return (
-        f"{unit.on.capitalize()} {unit.metric} at the last epoch, mean ± half-width of the 95 % Student-t interval "
-        "over the seeds. "
-        f"Differences to {REFERENCE} are {'in percentage points, ' if unit == PERCENT else ''}paired by seed; "
-        f"{WHEN}. "
-        "Consensus distance: ||X - JX||²/n. MB sent: 10⁶ bytes sent by all workers together in the whole run. "
-        "Modelled time: computation plus communication, under the cost model of the runs."
-    )
 
 
 def words(unit: Unit) -> str:
@@ -105,9 +92,7 @@ def spoken(name: str) -> str:
 
 def trained_on(runs: Results) -> str:
     """ "CIFAR-10, small ResNet, 8 workers"."""
-    data, models = (
-        [SPOKEN.get(value, file_name_only(str(value))) for value in runs.field(name)] for name in ("dataset", "model")
-    )
+    data, models = (map(plain_name, runs.field(name)) for name in ("dataset", "model"))
     limits = runs.field("train_images")
     counts = [f"{number:,}" for number in sorted(filter(None, limits))] + ["all"] * (None in limits)
     size = f" ({listed(counts)} {samples(runs)})" if any(limits) else ""
@@ -143,13 +128,28 @@ def plain_name(name: str) -> str:
     return SPOKEN.get(name, file_name_only(name))
 
 
+def describe_runs(configs: Sequence[RunConfig]) -> str:
+    """Return the models, data and epochs of some runs, such as "small ResNet on CIFAR-10, 20 epochs"."""
+
+    def names(values: Iterable[str], plural: str) -> str:
+        distinct = dict.fromkeys(map(plain_name, values))
+        return listed(distinct) if len(distinct) <= MAX_NAMES else f"{len(distinct)} {plural}"
+
+    models = names((config.model for config in configs), "models")
+    data = names((config.dataset for config in configs), "datasets")
+    sizes = {config.train_images for config in configs}
+    subset = f" ({sizes.pop():,} samples)" if len(sizes) == 1 and None not in sizes else ""
+    epochs = span(config.epochs for config in configs)
+    return f"{models} on {data}{subset}, {epochs} epoch{'' if epochs == '1' else 's'}"
+
+
 def graph_name(graph: str) -> str:
     """Return what a reader calls a recorded graph: "the paper's 53.8 % graph" for "paper:53.8"."""
     if level := re.fullmatch(r"paper:([\d.]+)", graph):
         return f"the paper's {level[1]} % graph"
     if number := re.fullmatch(r"matcha:(\d)", graph):
         return f"MATCHA's graph {number[1]}"
-    return f"graph {file_name_only(graph)}"
+    return f"graph {CONDITIONS.get(graph) or file_name_only(graph)}"
 
 
 def setting(runs: Results) -> str:
@@ -164,8 +164,7 @@ def setting(runs: Results) -> str:
     graph = f", {shared('graph', graph_name)}" if shared("graph") else ""
     return (
         f"preset {runs.preset}, {shared('dataset', plain_name)}, {shared('model', plain_name)}, {workers}{graph}, "
-        f"{shared('epochs')} epochs, "
-        f"{len(seeds)} {'seed' if len(seeds) == 1 else 'seeds'} ({', '.join(map(str, seeds))}). "
+        f"{shared('epochs')} epochs, {amount(len(seeds), 'seed')} ({', '.join(map(str, seeds))}). "
         + (DIGITS if digits else PRESETS.get(runs.preset, "This preset is not the paper's setting."))
     )
 

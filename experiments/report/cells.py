@@ -1,6 +1,7 @@
 """What a table is made of: cells that hold numbers and know how they are written."""
 
 import math
+import re
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
 from functools import partial
@@ -34,13 +35,39 @@ def shown_text(cell: object) -> str:
     return cell.shown if isinstance(cell, Label) else str(cell)
 
 
+def is_heading(line: Sequence[str]) -> bool:
+    """Return whether a row only names the block below it: its only cell is "**TEXT**"."""
+    return len(line[0]) > 4 and line[0].startswith("**") and line[0].endswith("**") and not any(line[1:])
+
+
+def holds_text(cells: Sequence[str]) -> bool:
+    """Return whether most cells of a column that are not blank begin with a word, or are sentences."""
+    filled = [cell for cell in cells if cell not in ("", "-", "\N{EN DASH}", "nan", UNKNOWN)]
+    return 2 * sum(bool(re.match(r"[^\d+-]|.*\.$", cell)) for cell in filled) > len(filled)
+
+
 class Table(NamedTuple):
-    """``caption``: one paragraph; ``rows``: a frame, one line of the table each, of text and of ``Cell``; ``titles``:
-    name of a column -> its title in the frame, where these are not the same."""
+    """A table of text and ``Cell``, in no particular format.
+
+    Attributes:
+        caption: One paragraph.
+        rows: The lines. Programs read the titles of its columns and the names of its rows, so these never change.
+        titles: The short name of a column -> its title.
+        shown: The title of a column or the name of a row -> what a reader sees instead.
+        concise: Whether a terminal shows all columns and the whole caption, instead of a summary.
+        title: A few words that distinguish the table from others; empty if its caption begins with its name.
+        is_markdown: Whether links, code and bold type are markup. Otherwise all is plain text, as a user's names are.
+        to_plot: The columns that the general figure shows. By default, it shows the first ones with intervals.
+    """
 
     caption: str
     rows: "pd.DataFrame"
     titles: Mapping[str, str] = {}
+    shown: Mapping[str, str] = {}
+    concise: bool = False
+    title: str = ""
+    is_markdown: bool = False
+    to_plot: Sequence[str] = ()
 
     @classmethod
     def of(
@@ -49,49 +76,15 @@ class Table(NamedTuple):
         rows: Sequence[Mapping[str, Any]],
         titles: Mapping[str, str] | None = None,
         *,
-        shown: Mapping[str, str] | None = None,
-        concise: bool = False,
-        title: str = "",
         is_markdown: bool = False,
         plotted: Sequence[str] = (),
+        **fields: Any,
     ) -> "Table":
-        """Make a table from one dictionary per row, title -> cell.
-
-        ``shown`` maps titles of columns and names of rows to what a reader sees instead. The frame and the CSV format
-        keep the titles and names, because programs read them.
-
-        Every format shows the caption and the cells as plain text, since they may hold names that a user chose. With
-        ``is_markdown``, their links, code and bold type are markup instead. A row whose only cell is "**TEXT**" is
-        always the heading of a block.
-
-        ``plotted`` names the columns that the general figure shows. By default, it shows the first ones with intervals.
-        """
+        """Make a table from one dictionary per row, title -> cell."""
         import pandas as pd
 
         frame = pd.DataFrame(rows or [{"": UNKNOWN}], dtype=object)
-        frame.attrs.update(
-            shown=dict(shown or {}), concise=concise, title=title, is_markdown=is_markdown, plotted=plotted
-        )
-        return cls(caption, frame, titles or {})
-
-    @property
-    def shown(self) -> Mapping[str, str]:
-        """Title of a column or name of a row -> what a reader sees instead."""
-        return self.rows.attrs.get("shown", {})
-
-    @property
-    def concise(self) -> bool:
-        """Whether a terminal shows all columns and the whole caption, instead of a summary."""
-        return self.rows.attrs.get("concise", False)
-
-    @property
-    def title(self) -> str:
-        """A few words that distinguish the table from others; empty if its caption begins with its name."""
-        return self.rows.attrs.get("title", "")
-
-    @property
-    def is_markdown(self) -> bool:
-        return self.rows.attrs.get("is_markdown", False)
+        return cls(caption, frame, titles or {}, is_markdown=is_markdown, to_plot=plotted, **fields)
 
     @property
     def plotted(self) -> list[str]:
@@ -100,7 +93,7 @@ class Table(NamedTuple):
             title: [cell for cell in column if isinstance(cell, Cell) and cell.value is not None]
             for title, column in zip(self.rows, self.rows.to_numpy().T, strict=True)
         }
-        named = (self.titles.get(name, name) for name in self.rows.attrs.get("plotted", ()))
+        named = (self.titles.get(name, name) for name in self.to_plot)
         with_intervals = [title for title, own in cells.items() if own and isinstance(own[0], Estimate)]
         return [title for title in named if cells.get(title)] or with_intervals[:3]
 
@@ -141,11 +134,10 @@ class Table(NamedTuple):
     @property
     def text(self) -> list[list[str]]:
         """The headings of the columns, then each row as it is written."""
-        shown = self.shown
         lines = [[self.heading(title) for title in self.rows.columns]]
         for row in self.rows.to_numpy().tolist():
             name, *cells = map(shown_text, row)
-            lines.append([shown.get(name, name), *cells])
+            lines.append([self.shown.get(name, name), *cells])
         return [[printable(str(cell)) for cell in line] for line in lines]
 
 

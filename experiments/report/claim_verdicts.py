@@ -138,6 +138,3 @@ def verdict_table(root: Path) -> Table:
         text = f"**{name}.** [{claim.text}]({claim.link})"
         lines.append({"Claim": text, "Verdict": f"{outcome}.", "Evidence": evidence, "Setting": setting})
     return Table.of("Gains are in percentage points of test accuracy.", lines, is_markdown=True)
-
-
-TABLES = {"claim_verdicts": verdict_table}

@@ -276,6 +276,3 @@ def gain_table(root: Path) -> Table:
         apart: "AL-DSGD on three graphs, D-PSGD on one",
     }
     return Table.of(setting + "; over 200 epochs, both have D-PSGD's" * bool(long) + ".", lines, shown=shown)
-
-
-TABLES = {"claim_evidence": evidence_table, "gain": gain_table}

@@ -12,7 +12,7 @@ from dataclasses import KW_ONLY, dataclass, replace
 from typing import Any, NamedTuple
 
 from baselines.discovery import variant_of
-from experiments.report.captions import caption, legend, setting, title_of, words
+from experiments.report.captions import caption, title_of, words
 from experiments.report.cells import PERCENT, Cell, Table, Unit, mean_only
 from experiments.report.runs import REFERENCE, RELEASED, rate_of, require_runs
 from experiments.study.measures import Measure
@@ -192,7 +192,7 @@ def by_label(
     def table(results: Results) -> Table:
         require_runs(results)
         sentences = note(results) if callable(note) else note, words(Unit.of(results)) if explain_unit else ""
-        return filled(results, columns, caption(results, *sentences), plotted=plotted, shown=shown)
+        return filled(results, columns, caption(results, *sentences), plotted=plotted, shown=shown or {})
 
     return table
 
@@ -209,4 +209,8 @@ def methods(results: Results) -> Table:
     unit = Unit.of(results)
     ends = [replace(end, title=f"{end.title} ({'%' if unit == PERCENT else unit.metric})") for end in ENDS]
     columns = [*ends, *less_dpsgd(), *PERSONALISED, Column.mean("consensus distance", "consensus"), MEGABYTES, SECONDS]
-    return filled(results, columns, f"{results.name}: {setting(results)} {legend(unit)}", head="method")
+    legend = (
+        "Consensus distance: ||X - JX||²/n. MB sent: 10⁶ bytes sent by all workers together in the whole run. "
+        "Modelled time: computation plus communication, under the cost model of the runs."
+    )
+    return filled(results, columns, caption(results, words(unit), legend), head="method")

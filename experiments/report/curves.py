@@ -114,29 +114,26 @@ class Summary:
 
 def spent(run: Run, axis: str) -> np.ndarray:
     """Return the epochs, bytes or modelled seconds that a run had spent at each evaluation."""
-    rows = run.network
     if axis != "time":
-        return rows["epoch" if axis == "epochs" else "logical_bytes"].to_numpy(dtype=float)
+        return run.series("epoch" if axis == "epochs" else "logical_bytes")
     if run.config.get("real"):
         raise ConfigError(f"{run.stem} ran in real time, so it has no modelled time: choose another --at")
-    # Runs in virtual time end together, which a rounded sum would hide.
-    seconds = (
-        rows["virtual_s"] if "virtual_s" in rows else rows["modelled_compute_s"] + rows["modelled_communication_s"]
-    )
-    return seconds.to_numpy(dtype=float)
+    if "virtual_s" in run.final:  # runs in virtual time end together, which a rounded sum would hide
+        return run.series("virtual_s")
+    return run.series("modelled_compute_s") + run.series("modelled_communication_s")
 
 
 def column_of(run: Run, column: str) -> np.ndarray:
     """Return a column at each evaluation. The worst and the mean test loss are computed from the workers' rows."""
     if column not in ("worst_loss", "mean_loss"):
-        return run.network[column].to_numpy(dtype=float)
-    losses = run.workers.pivot(index="epoch", columns="worker", values="test_loss").to_numpy(dtype=float)
-    return losses.max(axis=1) if column == "worst_loss" else losses.mean(axis=1)
+        return run.series(column)
+    losses = run.by_worker("test_loss")
+    return losses.max(axis=0) if column == "worst_loss" else losses.mean(axis=0)
 
 
 def curve(run: Run, column: str, axis: str) -> tuple[np.ndarray, np.ndarray]:
     """Return a column against an axis, without a last evaluation that used other test samples than the earlier ones."""
-    length = len(run.curve if EVALUATED.fullmatch(column) else run.network)
+    length = len(run.series("epoch", on_curve=bool(EVALUATED.fullmatch(column))))
     return spent(run, axis)[:length], column_of(run, column)[:length]
 
 

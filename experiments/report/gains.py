@@ -22,18 +22,7 @@ from experiments.report.claimed import (
     repeated,
     search_of,
 )
-from experiments.report.verdicts import (
-    CONFIRMED,
-    Decision,
-    at_edge,
-    configuration,
-    decisions,
-    difference,
-    main_parameter,
-    notes,
-    pair,
-    verdicts,
-)  # fmt: skip
+from experiments.report.verdicts import CONFIRMED, Decision, best, decisions, difference, main_parameter, pair, verdicts
 from experiments.study.results import Results
 
 #: Columns that only published claims have.
@@ -43,42 +32,58 @@ OF_PAPERS = (
 )  # fmt: skip
 
 
-def rows(runs: Results, larger: Results, claims: Iterable[Claim], others: Sequence[Results] = ()) -> list[dict]:
-    """One row a claim; runs as from ``looks``, others as from ``repeated``."""
-    found = []
-    for one, there in verdicts(runs, larger, claims, others):
-        claim = one.claim
-        chosen, again = (
-            "; ".join(filter(None, (configuration(own, label, claim.condition) for label in claim[:2])))
-            for own in (runs, larger)
-        )
-        found.append(
-            {
-                "claim": claim.name,
-                "verdict": one.word,
-                "difference (points)": points(one.difference),
-                "each search (points)": each(one),
-                "Holm's p": Cell(one.p, "{:.3g}".format),
-                "half-way (points)": points(difference(runs, claim, share=0.5)),
-                "on CIFAR-10 (points)": points(there.difference if there else None),
-                "verdict there": there.word if there else "-",
-                "at equal bytes": points(difference(runs, claim, "bytes") if claim.judged else None),
-                "at equal time": points(difference(runs, claim, "time") if claim.judged else None),
-                "notes": "; ".join(notes(claim)),
-                "claimed at equal": claim.measure,
-                "what was claimed": claim.says,
-                "source": ", ".join(filter(None, (claim.paper, claim.place))),
-                "what it was shown on": claim.scale + f" (needs {claim.needs})" * bool(claim.needs),
-                "configurations": chosen,
-                "configurations on CIFAR-10": again,
-            }
-        )
-    return found
+def configuration(runs: Results, label: str, condition: str) -> str:
+    """What a search chose, in words, and what of it lies at an edge of what was tried."""
+    search = search_of(label, condition)
+    tried = runs.under(search)
+    if not tried:
+        return ""
+    chosen = best(runs, label, condition)
+    config = tried.of(chosen).row.record
+    words = chosen.removeprefix(f"{search}, ")  # "lr 0.1, k 4", also of a method whose search this process did not make
+    names = [part.partition(" ")[0] for part in words.split(", ")]
+    edges = [name for name in names if name in config and at_edge(config[name], tried.field(name))]
+    return words + f" ({' and '.join(edges)} at the edge)" * bool(edges)
 
 
-def each(one: Decision) -> str:
-    """What every search found, in points."""
-    return ", ".join(f"{100 * gain:+.1f}" for gain in one.each)
+def at_edge(value: float, tried: list) -> bool:
+    """Whether nothing lower, or nothing higher, was tried."""
+    return len(tried) > 1 and None not in tried and value in (min(tried), max(tried))
+
+
+def notes(claim: Claim) -> list[str]:
+    """What a reader should know who doubts the verdict."""
+    unread = [f"{label}: {UNREAD[label]}" for label in claim[:2] if label in UNREAD]
+    said = {"baseline chosen here": claim.chosen_here, "amended": claim.first, claim.unlike: claim.unlike}
+    return [*unread, *(note for note, holds in said.items() if holds), *filter(None, [claim.doubt])]
+
+
+def claim_row(runs: Results, larger: Results, one: Decision, there: Decision | None) -> dict[str, Cell | str]:
+    """Return a row of the full table. The runs are as from ``looks``, and the decisions as from ``verdicts``."""
+    claim = one.claim
+    return {
+        "claim": claim.name,
+        "verdict": one.word,
+        "difference (points)": points(one.difference),
+        "each search (points)": ", ".join(f"{100 * gain:+.1f}" for gain in one.each),
+        "Holm's p": Cell(one.p, "{:.3g}".format),
+        "half-way (points)": points(difference(runs, claim, share=0.5)),
+        "on CIFAR-10 (points)": points(there.difference if there else None),
+        "verdict there": there.word if there else "-",
+        "at equal bytes": points(difference(runs, claim, "bytes") if claim.judged else None),
+        "at equal time": points(difference(runs, claim, "time") if claim.judged else None),
+        "notes": "; ".join(notes(claim)),
+        "claimed at equal": claim.measure,
+        "what was claimed": claim.says,
+        "source": ", ".join(filter(None, (claim.paper, claim.place))),
+        "what it was shown on": claim.scale + f" (needs {claim.needs})" * bool(claim.needs),
+        "configurations": configurations(runs, claim),
+        "configurations on CIFAR-10": configurations(larger, claim),
+    }
+
+
+def configurations(runs: Results, claim: Claim) -> str:
+    return "; ".join(filter(None, (configuration(runs, label, claim.condition) for label in claim[:2])))
 
 
 #: What an interval of published claims is over.
@@ -134,7 +139,7 @@ def table(results: Results) -> Table:
     claims = claims_of(runs)
     published = claims[0] in CLAIMS
     others = repeated(root) if published else []
-    found = rows(runs, larger, claims, others)
+    found = [claim_row(runs, larger, *pair) for pair in verdicts(runs, larger, claims, others)]
     if not published:
         found = [{title: cell for title, cell in row.items() if title not in OF_PAPERS} for row in found]
     return Table.of(caption(runs, published), found, shown=SHOWN)
@@ -218,12 +223,6 @@ def beside(root: Path) -> Table:
     )
 
 
-def counted(root: Path) -> str:
-    """How many claims are confirmed, of how many that are judged: "7 of 23"."""
-    words = [one.word for one, _ in settled(root)]
-    return f"{words.count(CONFIRMED)} of {len(words)}"
-
-
 def at_first(root: Path) -> dict[Claim, Decision]:
     """Each claim that is judged -> what the first search says of it as it was compared first."""
     judged = [claim for claim in CLAIMS if claim.judged]
@@ -244,9 +243,9 @@ def redefined(root: Path) -> Table:
     return Table.of("Comparisons that were redefined after their first results were known.", rows, shown=SHOWN)
 
 
-def first_count(root: Path) -> str:
-    """How many claims are confirmed as they were compared first: "7 of 23"."""
-    words = [one.word for one in at_first(root).values()]
+def count_confirmed(judged: Iterable[Decision]) -> str:
+    """How many claims are confirmed, of how many that are judged: "7 of 23"."""
+    words = [one.word for one in judged]
     return f"{words.count(CONFIRMED)} of {len(words)}"
 
 
@@ -263,11 +262,9 @@ def at_edges(root: Path) -> str:
     return f"{sum(found)} of {len(found)}"
 
 
-#: Further tables by name.
-TABLES = {"found_referee": in_short, "found_beside": beside, "found_redefined": redefined}
 #: Numbers in sentences by name.
 NUMBERS: dict[str, Callable[[Path], str]] = {
-    "published gains that are confirmed": counted,
-    "published gains that are confirmed as first compared": first_count,
+    "published gains that are confirmed": lambda root: count_confirmed(one for one, _ in settled(root)),
+    "published gains that are confirmed as first compared": lambda root: count_confirmed(at_first(root).values()),
     "methods whose main parameter is at the edge": at_edges,
 }

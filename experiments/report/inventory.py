@@ -10,9 +10,7 @@ from unittest.mock import patch
 
 import aldsgd
 from aldsgd.method.catalogue import GIVEN
-from aldsgd.records.listings import lists, read_experiment
-from aldsgd.records.runs import Run
-from aldsgd.records.store import RunStore
+from aldsgd.records.listings import listed_runs, lists
 from aldsgd.support.commands import call, registry, topics
 from aldsgd.support.errors import ConfigError
 from aldsgd.theory import records
@@ -113,16 +111,6 @@ def taken(root: Path, name: str) -> str:
     found = []
     for preset, shown in {"cpu": "", "mid": "mid: "}.items():
         if preset in lists(root, name):
-            keys = {entry["key"] for entry in read_experiment(root, f"{name}.{preset}")["runs"]}
-            runs = RunStore(root).found(keys).values()
-            found.append(shown + duration(sum(map(seconds_of, runs))))
+            runs = {run.key: run for _, run in listed_runs(root, name, preset)}.values()
+            found.append(shown + duration(sum(run.meta["extra"]["seconds_total"] for run in runs)))
     return "; ".join(found)
-
-
-def seconds_of(run: Run) -> float:
-    """From the start of a run to its end; of an older one that was interrupted, from where it went on."""
-    return float(run.meta["extra"]["seconds_total"])
-
-
-#: Further tables by name.
-TABLES = {"methods": catalogue, "commands": commands}

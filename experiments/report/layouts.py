@@ -8,16 +8,10 @@ from collections.abc import Callable, Mapping
 from typing import Any
 
 from aldsgd.support.statistics import Interval
-from experiments.report.cells import UNKNOWN, Cell, Estimate, Table
+from experiments.report.cells import Cell, Estimate, Table, holds_text, is_heading
 from experiments.report.escaping import escape_comment, escape_formula, escape_markdown, escape_paragraph, printable
 from experiments.report.latex_tables import PAGE_WIDTH, to_latex
-from experiments.report.terminal import is_heading, to_terminal
-
-
-def holds_text(cells: list[str]) -> bool:
-    """Return whether most cells of a column that are not blank begin with a word, or are sentences."""
-    filled = [cell for cell in cells if cell not in ("", "-", "nan", UNKNOWN)]
-    return 2 * sum(bool(re.match(r"[^\d+-]|.*\.$", cell)) for cell in filled) > len(filled)
+from experiments.report.terminal import to_terminal
 
 
 def _marked_up_cells(line: list[str]) -> list[str]:

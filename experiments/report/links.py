@@ -11,13 +11,11 @@ from aldsgd.support.errors import ConfigError
 from experiments.report.runs import REFERENCE
 from experiments.study.results import Results, Row
 
-_BYTES = {"float64": 8}
-
 
 def model_bytes(run: Run) -> float:
     """Bytes of one model of a run. Raises ConfigError where the run does not say how many parameters it has."""
     try:
-        return run.meta["extra"]["parameters"] * _BYTES.get(run.config["precision"], 4)
+        return run.meta["extra"]["parameters"] * (8 if run.config["precision"] == "float64" else 4)
     except (KeyError, TypeError):
         raise ConfigError(f"{run.file} does not say how large its model is: train it again") from None
 
@@ -31,25 +29,20 @@ def message_bytes(run: Run) -> float:
     return model + (4 if config["method"] == "aldsgd" else 0)
 
 
-def sent(run: Run) -> tuple[np.ndarray, np.ndarray]:
-    """(messages that had to follow one another, their bytes) by each tested epoch, from the recorded modelled time.
-
-    Exact on ``COUNTED``; on another link while every message of a run has the same size, which holds when leaders act
-    at every step.
-    """
-    link, seconds = Link(run.config["latency"], run.config["bandwidth"]), run.network["modelled_communication_s"]
-    if link == COUNTED:
-        messages = np.floor(seconds.to_numpy())
-        return messages, np.rint((seconds.to_numpy() - messages) * link.bandwidth)
-    size = message_bytes(run)
-    messages = seconds.to_numpy() / link.seconds(size)
-    return messages, messages * size
-
-
 def seconds_on(run: Run, link: Link) -> np.ndarray:
-    """Modelled seconds, computation and communication, by each tested epoch on another link."""
-    messages, size = sent(run)
-    return run.network["modelled_compute_s"].to_numpy() + messages * link.latency + size / link.bandwidth
+    """Return the modelled seconds on another link at each evaluation, from the recorded modelled time.
+
+    This is exact for a run on ``COUNTED``, and for any other if all its messages have the same size, which holds when
+    leaders act at every step.
+    """
+    recorded, seconds = Link(run.config["latency"], run.config["bandwidth"]), run.series("modelled_communication_s")
+    if recorded == COUNTED:
+        messages = np.floor(seconds)
+        sent = np.rint((seconds - messages) * recorded.bandwidth)
+    else:
+        messages = seconds / recorded.seconds(message_bytes(run))
+        sent = messages * message_bytes(run)
+    return run.series("modelled_compute_s") + messages * link.latency + sent / link.bandwidth
 
 
 def target_of(results: Results, row: Row) -> float:
@@ -66,8 +59,8 @@ def target_of(results: Results, row: Row) -> float:
 
 def first_reached(run: Run, target: float) -> int | None:
     """Row of ``run.network`` at which the mean worker's curve first reaches ``target`` at a test; None if never."""
-    reached = run.curve[f"mean_{run.metrics[0]}"] >= target
-    return int(reached.idxmax()) if reached.any() else None
+    reached = run.series(f"mean_{run.metrics[0]}", on_curve=True) >= target
+    return int(reached.argmax()) if reached.any() else None
 
 
 def where_first_ends(
@@ -84,24 +77,15 @@ def where_first_ends(
     return found
 
 
-def over_bytes(run: Run) -> tuple[ArrayLike, ArrayLike]:
-    """The curve of the mean worker's metric over the bytes that were sent."""
-    return run.curve["logical_bytes"], run.curve[f"mean_{run.metrics[0]}"]
-
-
 def mean_at(run: Run, spent: np.ndarray, at: float) -> float:
     """The mean worker's metric when so much is spent, on the line between two tests of its curve.
 
     spent: by each tested epoch, ascending. NaN before the first; beyond the last, the curve's end.
     """
-    values = run.curve[f"mean_{run.metrics[0]}"].to_numpy(dtype=float)
+    values = run.series(f"mean_{run.metrics[0]}", on_curve=True)
     return float(np.interp(at, spent[: len(values)], values, left=np.nan))
 
 
 def losses(run: Run, *, averaged: bool = False) -> np.ndarray:
     """Return the test loss at each evaluation, of the mean worker or of the averaged model."""
-    if averaged:
-        return run.network["averaged_loss"].to_numpy(dtype=float)
-    workers = run.workers
-    _, evaluation = np.unique(workers["epoch"], return_inverse=True)
-    return np.bincount(evaluation, weights=workers["test_loss"]) / np.bincount(evaluation)
+    return run.series("averaged_loss") if averaged else run.by_worker("test_loss").mean(axis=0)

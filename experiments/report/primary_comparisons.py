@@ -22,7 +22,8 @@ from aldsgd.support.statistics import (
     verdict,
 )
 from experiments.report.cells import Cell, Table, points
-from experiments.report.links import over_bytes, where_first_ends
+from experiments.report.curves import curve
+from experiments.report.links import where_first_ends
 from experiments.report.runs import Experiment, experiment
 from experiments.shared.rates import OWN_RATES, SHARED
 from experiments.shared.scales import TWICE
@@ -104,7 +105,8 @@ def beside_cheap_gossip(runs: Results, ours: str) -> Pair:
     """The mean worker at equal bytes, in ``communication``: a method, and MATCHA, which sends half, at twice the
     epochs."""
     cheap = runs.under(TWICE).select(variant="MATCHA")
-    return where_first_ends(runs.under(OWN_RATES).select(variant=ours), cheap, over_bytes)
+    own = runs.under(OWN_RATES).select(variant=ours)
+    return where_first_ends(own, cheap, lambda run: curve(run, f"mean_{run.metrics[0]}", "bytes"))
 
 
 def with_last_tests(source: Source) -> Source:
@@ -161,40 +163,34 @@ def word(
     return said
 
 
-def first_word(claimed: float | None, difference: Interval | None, p: float | None, mixed: Interval | None) -> str:
-    """The same by the rule that was written before the runs, and changed after their results: a claim above what
-    all-reduce gains could not have been seen, a smaller loss is better, and one choice of rates decides."""
-    said = word(difference, p)
-    return said + "; the claim could not have been seen" * bool(claimed and mixed and mixed.high < claimed)
-
-
 class Decision(NamedTuple):
-    """What one comparison came to. p: Holm's, None with too few seeds; all_reduce: as from ``Primary.beside``; first:
-    the difference and the word by the rule that is older than the runs."""
+    """What one comparison came to. ``p`` is Holm's, and None with too few seeds."""
 
     difference: Interval | None
-    all_reduce: Interval | None
     p: float | None
     word: str
-    first: tuple[Interval | None, str]
 
 
 def decisions(source: Source) -> dict[Primary, Decision]:
     """Each of the eight, corrected over the eight."""
-    now, then = ({one.name: one.difference(runs) for one in PRIMARY} for runs in (source, with_last_tests(source)))
-    (adjusted, before), found = map(corrected, (now, then)), {}
+    differences = {one.name: one.difference(source) for one in PRIMARY}
+    adjusted, found = corrected(differences), {}
     for one in PRIMARY:
-        difference, p, mixed = now[one.name], adjusted.get(one.name), one.beside(source)
-        said = word(difference, p, one.gain(source), one.at_one_rate(source))
-        older = first_word(one.claimed, then[one.name], before.get(one.name), mixed)
-        found[one] = Decision(difference, mixed, p, said, (then[one.name], older))
+        difference, p = differences[one.name], adjusted.get(one.name)
+        found[one] = Decision(difference, p, word(difference, p, one.gain(source), one.at_one_rate(source)))
     return found
 
 
 def primary(root: Path) -> Table:
     """One row a comparison."""
-    rows = []
-    for one, (difference, mixed, p, said, (then, older)) in decisions(needed(root)).items():
+    source, rows = needed(root), []
+    with_last = decisions(with_last_tests(source))
+    for one, (difference, p, said) in decisions(source).items():
+        # By the rule that was written before the runs, a smaller loss is better, one choice of learning rates decides,
+        # and a claim above what all-reduce gains could not have been seen.
+        mixed, (then, p_then, _) = one.beside(source), with_last[one]
+        is_unseen = bool(one.claimed and mixed and mixed.high < one.claimed)
+        older = word(then, p_then) + "; the claim could not have been seen" * is_unseen
         rows.append(
             {
                 "comparison": f"{one.name} ({one.claim}): {one.text}",
@@ -245,7 +241,3 @@ def then_and_now(root: Path) -> Table:
         "as they stand": "tuned on all epochs",
     }
     return Table.of(caption, rows, shown=shown)
-
-
-#: Further tables by name.
-TABLES = {"primary": primary, "then_and_now": then_and_now}

@@ -6,8 +6,9 @@ from collections.abc import Sequence
 from itertools import zip_longest
 from textwrap import fill, shorten, wrap
 
-from experiments.report.cells import Table
+from experiments.report.cells import Table, is_heading
 from experiments.report.escaping import printable
+from experiments.report.panels import Extent, split_columns
 
 #: What is shown of a table that compares methods, each the first column of that kind.
 SUMMARY = (r"seeds", r"worst( \w+)?( \(.*\))?", r"mean( \w+)?( \(.*\))?", r".*\bless .*", r"(logical )?MB")
@@ -38,47 +39,32 @@ def to_terminal(table: Table, width: int | None = None) -> str:
 
 def panels(columns: Sequence[Sequence[str]], width: int) -> list[str]:
     """Return the text of each panel. Every panel repeats the first column."""
-    first, *rest = columns
-    labels = ["" if is_heading(row) else row[0] for row in zip(*columns, strict=True)]
-    groups = [rest]
-    if len(fitted([labels, *rest], width)) < len(columns):
-        # The columns of single workers go last, so that the means and gains are in the first panel.
-        workers = [column for column in rest if column[0].isdecimal()]
-        groups = [[column for column in rest if column not in workers], workers]
-    texts: list[str] = []
-    for remaining in groups:
-        while remaining:
-            widths = fitted([labels, *remaining], width)
-            if len(widths) == 1:  # on a very narrow terminal, two columns share the width
-                widths = [max(1, (width - len(GAP)) // 2)] * 2
-            if len(widths) == len(remaining) > 3:  # a last column alone, often the gain, has nothing to compare with
-                widths = fitted([labels, *remaining[: len(remaining) // 2]], width)
-            shown, remaining = remaining[: len(widths) - 1], remaining[len(widths) - 1 :]
-            rows = [
-                row
-                for row, label in zip(zip(first, *shown, strict=True), labels, strict=True)
-                if any(row[1:]) or not (label and texts)  # a later panel omits the rows that are blank in it
-            ]
-            texts.append(panel(rows, widths, width))
-    return texts or [panel(list(zip(first, strict=True)), fitted([labels], width), width)]
+    rows = list(zip(*columns, strict=True))
+    heads, *cells = (row for row in rows if not is_heading(row))
+    extents = []
+    for position, head in enumerate(heads):
+        natural = max(map(len, [*head.split(), *(row[position] for row in cells), " "]))
+        extents.append(Extent(position, natural, max(1, min(natural, NARROWEST, (width - len(GAP)) // 2))))
+    first, *rest = extents
+    found = split_columns([first], rest, width, len(GAP))
+    # The columns of single workers go last, so that the means and gains are in the first panel.
+    if len(found) > 1 and (workers := [column for column in rest if heads[column.position].isdecimal()]):
+        groups = [column for column in rest if column not in workers], workers
+        found = [widths for group in groups if group for widths in split_columns([first], group, width, len(GAP))]
+    return [panel(rows, widths, width, skip_blank=number > 0) for number, widths in enumerate(found)]
 
 
-def is_heading(line: Sequence[str]) -> bool:
-    """Return whether a row only names the block below it."""
-    return len(line[0]) > 4 and line[0].startswith("**") and line[0].endswith("**") and not any(line[1:])
-
-
-def panel(rows: Sequence[Sequence[str]], widths: Sequence[int], width: int) -> str:
-    lines = []
+def panel(rows: Sequence[Sequence[str]], widths: dict[int, int], width: int, *, skip_blank: bool) -> str:
+    lines, (first, *others) = [], widths.values()
     for number, row in enumerate(rows):
+        cells = [wrap(row[position], size, break_on_hyphens=False) for position, size in widths.items()]
         if is_heading(row):
             lines.append(fill(f"[{row[0][2:-2]}]", width))
-            continue
-        cells = [wrap(cell, max(1, size), break_on_hyphens=False) for cell, size in zip(row, widths, strict=True)]
-        for label, *values in zip_longest(*cells, fillvalue=""):
-            lines.append(GAP.join([label.ljust(widths[0]), *map(str.rjust, values, widths[1:])]).rstrip())
+        elif any(cells[1:]) or not skip_blank:
+            for label, *values in zip_longest(*cells, fillvalue=""):
+                lines.append(GAP.join([label.ljust(first), *map(str.rjust, values, others)]).rstrip())
         if number == 0:
-            lines.append(GAP.join("-" * column_width for column_width in widths))
+            lines.append(GAP.join("-" * size for size in widths.values()))
     return "\n".join(lines)
 
 
@@ -95,16 +81,3 @@ def summary(columns: list[list[str]]) -> list[list[str]]:
         return [first, *rest]
     plain = [column and [cell.partition(" ± ")[0] for cell in column] for column in (seeds, worst, mean)]
     return [first, *filter(None, (*plain, difference, megabytes))]
-
-
-def fitted(columns: Sequence[Sequence[str]], width: int) -> list[int]:
-    """Widths of as many columns, from the first, as fit; a head is wrapped between words, and long text as well."""
-    for count in range(len(columns), 0, -1):
-        shown = columns[:count]
-        widths = [max(map(len, (*head.split(), *cells)), default=1) for head, *cells in shown]
-        room = width - len(GAP) * (count - 1)
-        while sum(widths) > room and max(widths) > NARROWEST:
-            widths[widths.index(max(widths))] -= 1
-        if sum(widths) <= room:
-            return widths
-    return [width]

@@ -12,7 +12,7 @@ from aldsgd.support.errors import checked_choice
 from aldsgd.support.statistics import mean_interval
 from aldsgd.theory.leaders import README, pulls
 from aldsgd.theory.rounding import round_down
-from experiments.report.captions import listed
+from experiments.report.captions import SPOKEN, listed
 from experiments.report.cells import Table
 from experiments.report.statements import (
     CONFIRMED,
@@ -26,20 +26,12 @@ from experiments.report.statements import (
     spread,
     step_limits,
 )
-from experiments.report.tables.theory_floor import floor_rows, floor_summary, recorded_floors
+from experiments.report.tables.theory_floor import floor_summary, floor_table, recorded_floors
 from experiments.report.theory_verdicts import SCRIPTS, NotMeasured, cases, read_record, verdicts
 from experiments.shared.theory_common import Frames
 
-#: The models and data sets of the table of assumptions, in words.
-IN_WORDS = {
-    "logistic": "logistic regression",
-    "mlp": "an MLP",
-    "resnet_small": "a small ResNet",
-    "digits": "the digits data set",
-    "fashionmnist": "Fashion-MNIST",
-    "cifar10": "CIFAR-10",
-}
-
+#: The models and data sets of the table of assumptions, where a sentence needs other words than a caption.
+IN_WORDS = SPOKEN | {"mlp": "an MLP", "resnet_small": "a small ResNet", "digits": "the digits data set"}
 #: What tells one run from another in the table of assumptions, whose first row of each is of its start.
 RUN = ["dataset", "model", "split", "seed"]
 
@@ -189,14 +181,6 @@ def constants(root: Path) -> Table:
     return table_of(f"The limit on η is for D-PSGD on graph A. {verdict}", lines)
 
 
-def floors(root: Path) -> Table:
-    caption = (
-        "The limit of ‖∇F‖², in bold if it is a floor. Weak leaders have a quarter of the default coefficients. A "
-        "second mini-batch chooses the leaders independently of the gradient."
-    )
-    return Table.of(caption, floor_rows(read(root, "floor") | read(root, "floor_matcha"), "**{}**"), is_markdown=True)
-
-
 def position(root: Path, method: str) -> str:
     """Return where a method ends between the minimum of F and the minimum of the mixture."""
     return over(pick(read(root, "selection")["selection_points"], graph="complete", eta=0.4, method=method), "share")
@@ -215,7 +199,7 @@ TABLES: dict[str, Callable[[Path], Table]] = {
     "theory:assumptions": assumptions,
     "theory:consensus": consensus,
     "theory:constants": constants,
-    "theory:floors": floors,
+    "theory:floors": lambda root: floor_table(read(root, "floor") | read(root, "floor_matcha")),
 }
 NUMBERS: dict[str, Callable[[Path], str]] = {
     "theory:floors": lambda root: floor_summary(recorded_floors(root)),

@@ -8,7 +8,7 @@ import numpy as np
 
 from aldsgd.support.statistics import Interval, corrected, mean_interval, paired_by_seed, position
 from experiments.report.cells import UNKNOWN
-from experiments.report.claimed import AGAIN, CONDITIONS, MARGIN, SEARCH, SEARCHES, SEEDS, UNREAD, Claim, search_of
+from experiments.report.claimed import AGAIN, CONDITIONS, MARGIN, SEARCH, SEARCHES, SEEDS, Claim, search_of
 from experiments.report.curves import common_end, value_at
 from experiments.report.primary_comparisons import NO_DIFFERENCE
 from experiments.study.results import Results
@@ -105,32 +105,6 @@ def together(found: Sequence[Decision]) -> Decision:
         first = first._replace(difference=mean_interval(gains))
     p = [one.p for one in found]
     return first._replace(each=gains, p=None if None in p else max(p))
-
-
-def configuration(runs: Results, label: str, condition: str) -> str:
-    """What a search chose, in words, and what of it lies at an edge of what was tried."""
-    search = search_of(label, condition)
-    tried = runs.under(search)
-    if not tried:
-        return ""
-    chosen = best(runs, label, condition)
-    config = tried.of(chosen).row.record
-    words = chosen.removeprefix(f"{search}, ")  # "lr 0.1, k 4", also of a method whose search this process did not make
-    names = [part.partition(" ")[0] for part in words.split(", ")]
-    edges = [name for name in names if name in config and at_edge(config[name], tried.field(name))]
-    return words + f" ({' and '.join(edges)} at the edge)" * bool(edges)
-
-
-def at_edge(value: float, tried: list) -> bool:
-    """Whether nothing lower, or nothing higher, was tried."""
-    return len(tried) > 1 and None not in tried and value in (min(tried), max(tried))
-
-
-def notes(claim: Claim) -> list[str]:
-    """What a reader should know who doubts the verdict."""
-    unread = [f"{label}: {UNREAD[label]}" for label in claim[:2] if label in UNREAD]
-    said = {"baseline chosen here": claim.chosen_here, "amended": claim.first, claim.unlike: claim.unlike}
-    return [*unread, *(note for note, holds in said.items() if holds), *filter(None, [claim.doubt])]
 
 
 def main_parameter(runs: Results, label: str, condition: str) -> dict[str, Any]:

@@ -11,12 +11,12 @@ from markdown_it import MarkdownIt
 from markupsafe import Markup
 
 from aldsgd.records.listings import MissingRuns
+from experiments.report.cells import is_heading
 from experiments.report.escaping import printable
 from experiments.report.layouts import join_tables, numbered_title
 from experiments.report.paper import answers
 from experiments.report.paper.full_size import FullSizeRuns
 from experiments.report.paper.main_result import ANNOUNCED
-from experiments.report.terminal import is_heading
 from experiments.shared.forked import run_all
 from experiments.study.changed import changed_experiments
 from experiments.study.definition import Study

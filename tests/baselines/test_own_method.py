@@ -119,7 +119,7 @@ def test_a_method_of_ones_own_is_one_file(trained):
     assert {(run.config["alpha"], run.config["tau"]) for run in runs} == {(0.1, 2), (0.05, 3)}
     for run in runs:
         assert run.workers["worker"].max() == 7, "the centre does not count among the workers"
-        centre = run.centres
+        centre = run.rows[run.rows["worker"] >= run.config["workers"]]
         assert len(centre) == 2 and centre["test_accuracy"].between(0, 1).all()
         last = run.workers[run.workers["epoch"] == 2]["test_accuracy"]
         assert run.network["worst_accuracy"].iloc[-1] == last.min()

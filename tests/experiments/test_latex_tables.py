@@ -45,12 +45,12 @@ def test_a_group_heading_spans_the_table():
 
 def test_a_printed_caption_has_no_internal_names():
     caption = (
-        "final_accuracy: preset mid, cifar10, model resnet_small, 8 workers, graph paper:53.8, 20 epochs, 2 seeds "
-        "(0, 1). Preset mid: a small network, and fewer epochs than the paper's. Every measure: CLAIMS.md."
+        "final_accuracy: preset mid, CIFAR-10, small ResNet, 8 workers, 20 epochs, 2 seeds (0, 1). Preset mid uses a "
+        "small network and fewer epochs than the paper. Every measure: CLAIMS.md."
     )
     assert for_print(caption) == (
-        "CIFAR-10, small ResNet, 8 workers, graph: the paper's 53.8 %, 20 epochs, 2 seeds. These runs use a small "
-        "network, and fewer epochs than the paper's. Every measure: see the repository."
+        "CIFAR-10, small ResNet, 8 workers, 20 epochs, 2 seeds. These runs use a small network and fewer epochs than "
+        "the paper. Every measure: see the repository."
     )
 
 

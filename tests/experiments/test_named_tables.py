@@ -4,14 +4,14 @@ import json
 import pickle
 import subprocess
 import sys
-from importlib import import_module
 from pathlib import Path
+from pkgutil import resolve_name
 
 import pytest
 
 import paper_tables
 from experiments.report.layouts import to_csv, to_markdown
-from experiments.report.named import TABLE_MODULES, table
+from experiments.report.named import TABLES, table
 
 ROOT = Path(__file__).resolve().parents[2]
 
@@ -20,9 +20,9 @@ def run_python(code):
     return subprocess.run([sys.executable, "-c", code], cwd=ROOT, capture_output=True, text=True, check=True).stdout
 
 
-@pytest.mark.parametrize("module", TABLE_MODULES)
-def test_every_table_of_a_module_is_listed(module):
-    assert set(import_module(f"experiments.report.{module}").TABLES) == set(TABLE_MODULES[module])
+@pytest.mark.parametrize("name", TABLES)
+def test_every_listed_table_has_its_function(name):
+    assert callable(resolve_name(f"experiments.report.{TABLES[name]}"))
 
 
 def test_a_table_can_be_sent_to_another_process():

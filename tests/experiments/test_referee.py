@@ -32,6 +32,7 @@ from experiments.report.claimed import (
     repeated,
     search_of,
 )
+from experiments.report.gains import at_edge
 from experiments.report.runs import Experiment
 from experiments.studies.other_methods import referee
 from experiments.studies.other_methods.referee import table as judged_claims
@@ -291,7 +292,7 @@ def test_a_method_of_ones_own_is_searched_by_its_own_options(tmp_path, monkeypat
     own = [config for _, config, _ in found if config.method == asked.method]
     assert {config.options["tau"] for config in own} == {3}  # not the period that published methods share
     assert len({config.key for config in own}) == BUDGET * sum(one.common for one in CONDITIONS.values())
-    assert {config.options["cap"] for config in own} == {None, 1, 2} and not verdicts.at_edge(1, [None, 1, 2])
+    assert {config.options["cap"] for config in own} == {None, 1, 2} and not at_edge(1, [None, 1, 2])
     for wrong, said in (("lr 0.1 0.2 0.4", "not an option"), ("c1 0.1 0.2 0.4", "not an option"),
                         ("tau 1 1 2", "holds a value twice")):  # fmt: skip
         asked.vary = wrong.split()

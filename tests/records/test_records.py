@@ -75,7 +75,7 @@ def test_round_trip(tmp_path):
     assert run.network["logical_bytes"].tolist() == [2**40, 2**41]
     assert run.network["consensus_distance"].tolist() == [1e-17 * math.pi] * 2
     assert run.workers["worker"].tolist() == [0, 1, 0, 1]
-    assert run.final_workers[["epoch", "worker"]].to_numpy().tolist() == [[2, 0], [2, 1]]
+    assert run.ends("epoch") == {0: 2, 1: 2} and run.by_worker("epoch").tolist() == [[1, 2], [1, 2]]
     assert run.workers["train_loss"].tolist() == [1 / 3, 1 / 3 + 1] * 2
     assert "worker" not in run.network
     assert not {"rounds", "worst_accuracy", "seconds_compute"} & set(run.workers)
@@ -217,9 +217,9 @@ def test_a_centre_is_no_worker(tmp_path):
         centre = {"epoch": 1, "step": 7, "worker": 2, "test_accuracy": 0.9}
         writer.append([*epoch_rows(1), centre])
         run = writer.finish()
-    assert run.workers["worker"].tolist() == [0, 1] and run.centres["worker"].tolist() == [2]
-    assert run.centres["test_accuracy"].item() == 0.9 and math.isnan(run.centres["train_loss"].item())
-    assert list(run.centres.columns) == list(run.workers.columns) and len(run.network) == 1
+    centre = run.rows.query("worker == 2")
+    assert run.workers["worker"].tolist() == [0, 1] and len(run.network) == 1
+    assert centre["test_accuracy"].item() == 0.9 and math.isnan(centre["train_loss"].item())
 
 
 def test_another_configuration_is_never_overwritten(tmp_path):

@@ -1,6 +1,6 @@
 """What each part of AL-DSGD adds to the final accuracy."""
 
-from experiments.report.cells import Label, Table
+from experiments.report.cells import Cell, Label, Table
 from experiments.report.paper import wording
 from experiments.report.paper.workers import gain_cells, result_cells
 from experiments.shared.trials import AUTHORS, EQUAL_TERMS, EQUAL_TERMS_ONE_GRAPH
@@ -15,7 +15,7 @@ def name_block(name: str) -> str:
     return name.replace(wording.capitalized(AUTHORS), "Added to the authors' D-PSGD")
 
 
-def coefficient_cells(row: Row) -> dict[str, str]:
+def coefficient_cells(row: Row) -> dict[str, Cell | str]:
     has_leaders = row.config.method == "aldsgd"
     return {
         title: ", ".join(f"{getattr(row.config, name):g}" for name in names) if has_leaders else ""
@@ -32,13 +32,10 @@ def rotation_pairs(results: Results) -> list[tuple[Row, Row]]:
 
 def ablation_table(results: Results) -> Table:
     results = results.without_missing_rows()
-
-    def line_of(row: Row) -> wording.Line:
-        return {**wording.row_head(row), **coefficient_cells(row), **result_cells(results, row)}
-
     lines: list[wording.Line] = []
     for rows in results.groups:
-        block = wording.block(results, rows, [*map(line_of, rows)])
+        own = [wording.row_head(row) | coefficient_cells(row) | result_cells(results, row) for row in rows]
+        block = wording.block(results, rows, own)
         heading = str(block[0]["method"])
         lines += [{"method": Label(heading, name_block(heading))}, *block[1:]]
     if pairs := rotation_pairs(results):
@@ -50,4 +47,4 @@ def ablation_table(results: Results) -> Table:
         "Gains are in points over the first row of the block. "
         "The lowest-loss leader's coefficient comes first. An isolated worker has no leader."
     )
-    return wording.make_table(wording.caption(results, subject, notes), lines, title=wording.title("Ablation", results))
+    return wording.study_table("Ablation", results, lines, subject, notes)

@@ -69,4 +69,4 @@ def causes_table(results: Results) -> Table:
     lines = wording.blocks(results, line_of)
     subject = "Final test accuracy (%) of the mean and the worst worker, and the bytes sent by all workers together."
     notes = "Gains are in points over the first row of the block. The control rotates graphs but has no leaders."
-    return wording.make_table(wording.caption(results, subject, notes), lines, title=wording.title("Causes", results))
+    return wording.study_table("Causes", results, lines, subject, notes)

@@ -49,7 +49,13 @@ def target_note(reference: Row) -> str:
 def bytes_to_reach(run: Run, target: float) -> float:
     """Return the bytes sent until the mean worker first reaches an accuracy; NaN if it never does."""
     index = first_reached(run, target)
-    return math.nan if index is None else float(run.network["logical_bytes"].iloc[index])
+    return math.nan if index is None else float(run.series("logical_bytes")[index])
+
+
+def bytes_to_stay(run: Run, target: float) -> float:
+    """Return the bytes sent until the mean worker reaches an accuracy and never falls below it again, or NaN."""
+    accuracies, sent = (run.series(column, on_curve=True) for column in ("mean_accuracy", "logical_bytes"))
+    return next((float(sent[start]) for start in range(len(sent)) if (accuracies[start:] >= target).all()), math.nan)
 
 
 def lost_target_note(results: Results, target: float) -> str:
@@ -88,9 +94,5 @@ def communication_table(results: Results) -> Table:
     lines = wording.blocks(results, line_of)
     subject = "Bytes sent by all workers together, and test accuracy (%) after the last epoch."
     note = "" if reference is None else target_note(reference) + lost_target_note(results, target)
-    return wording.make_table(
-        wording.caption(results, subject, note),
-        lines,
-        title=wording.title("Communication", results),
-        shown={f"{unit} to target": f"{unit} to first reach the target"},
-    )
+    shown = {f"{unit} to target": f"{unit} to first reach the target"}
+    return wording.study_table("Communication", results, lines, subject, note, shown=shown)

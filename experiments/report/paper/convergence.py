@@ -15,15 +15,14 @@ Curve = Callable[[Run], dict[int, float]]
 
 
 def worst_loss(run: Run) -> dict[int, float]:
-    """Return the highest training loss of any worker at each evaluated epoch."""
-    losses = run.workers.groupby("epoch")["train_loss"]
-    # A worker that diverged is the worst one; pandas would skip its NaN.
-    return {int(epoch): float(np.max(values.to_numpy())) for epoch, values in losses}
+    """Return the highest training loss of any worker at each evaluated epoch. It is NaN if a worker diverged."""
+    return dict(zip(map(int, run.series("epoch")), run.by_worker("train_loss").max(axis=0).tolist(), strict=True))
 
 
 def network_curve(run: Run, column: str) -> dict[int, float]:
     """Return a column at the epochs that were evaluated on the same test images."""
-    return dict(zip(run.curve["epoch"].tolist(), run.curve[column].tolist(), strict=True))
+    epochs, values = (run.series(name, on_curve=True).tolist() for name in ("epoch", column))
+    return dict(zip(map(int, epochs), values, strict=True))
 
 
 worst_accuracy: Curve = partial(network_curve, column="worst_accuracy")
@@ -44,7 +43,7 @@ def curve_note(results: Results) -> str:
     return f"Only the last epoch uses more than {config.interim_images:,} test images, so it is left out."
 
 
-def value_at(run: Run, *, curve: Curve, epoch: int) -> float:
+def value_at(curve: Curve, epoch: int, run: Run) -> float:
     return curve(run)[epoch]
 
 
@@ -60,12 +59,10 @@ def convergence_table(results: Results) -> Table:
     def line_of(row: Row) -> wording.Line:
         line = wording.row_head(row)
         for epoch in shown:
-            loss = row.interval(partial(value_at, curve=worst_loss, epoch=epoch))
+            loss = row.interval(partial(value_at, worst_loss, epoch))
             line[f"train loss, epoch {epoch}"] = wording.estimate(loss, scale=1, digits=3)
         for epoch in shown:
-            line[f"accuracy, epoch {epoch}"] = wording.estimate(
-                row.interval(partial(value_at, curve=worst_accuracy, epoch=epoch))
-            )
+            line[f"accuracy, epoch {epoch}"] = wording.estimate(row.interval(partial(value_at, worst_accuracy, epoch)))
         line["accuracy averaged over epochs"] = wording.estimate(row.interval(average_accuracy))
         if results.baseline_of(row) is not None:
             line["gain in average"] = wording.difference(results.gain(row, average_accuracy))
@@ -76,8 +73,4 @@ def convergence_table(results: Results) -> Table:
         "Training loss and test accuracy (%) of the worst worker at the given epochs: the highest loss and the "
         "lowest accuracy of any worker."
     )
-    return wording.make_table(
-        wording.caption(results, subject, curve_note(results), wording.GAINS),
-        lines,
-        title=wording.title("Convergence", results),
-    )
+    return wording.study_table("Convergence", results, lines, subject, curve_note(results), wording.GAINS)

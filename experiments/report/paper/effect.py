@@ -7,10 +7,9 @@ from typing import Any
 from aldsgd.records.keys import file_name_only
 from aldsgd.support.errors import amount
 from aldsgd.support.statistics import Interval
-from experiments.report.captions import listed, span
+from experiments.report.captions import describe_runs, listed, span
 from experiments.report.cells import Cell, Estimate, Label, Table, Unit
 from experiments.report.paper import wording
-from experiments.report.setting import describe_runs
 from experiments.running.configuration import RunConfig
 from experiments.study.overrides import shareable, symbol
 from experiments.study.results import Row

@@ -10,7 +10,7 @@ from typing import NamedTuple
 from aldsgd.records.runs import Run
 from aldsgd.records.same_data import check_same_data
 from aldsgd.records.store import RunStore
-from aldsgd.support.statistics import mean_interval
+from aldsgd.support.statistics import mean_interval, paired_interval
 from experiments.report.cells import Cell, Table
 from experiments.report.paper import wording
 
@@ -26,30 +26,22 @@ def find_pairs(root: Path) -> list[Pair]:
     """Return the runs that were trained with plain PyTorch and retrained with the fused engine."""
     retrained = RunStore(root / "retrained").runs()
     originals = RunStore(root).found([run.key for run in retrained])
-    pairs = []
-    for run in retrained:
-        original = originals.get(run.key)
-        if original is not None and (engine_of(original), engine_of(run)) == ("loop", "fused"):
-            check_same_data([original, run])
-            pairs.append(Pair(plain=original, fused=run))
-    return pairs
-
-
-def engine_of(run: Run) -> str | None:
-    return run.meta.get("extra", {}).get("engine")
+    pairs = [Pair(plain=originals[run.key], fused=run) for run in retrained if run.key in originals]
+    for pair in pairs:
+        check_same_data(pair)
+    return [pair for pair in pairs if [run.meta.get("extra", {}).get("engine") for run in pair] == ["loop", "fused"]]
 
 
 def summarize_pairs(name: str, pairs: list[Pair]) -> wording.Line:
     """Return one line of the table: the worst worker's accuracy with each engine, and the paired difference."""
     plain = [pair.plain.final["worst_accuracy"] for pair in pairs]
     fused = [pair.fused.final["worst_accuracy"] for pair in pairs]
-    differences = [after - before for before, after in zip(plain, fused, strict=True)]
     return {
         "learning rate": name,
         "pairs": Cell(len(pairs)),
         "plain PyTorch": wording.estimate(mean_interval(plain), digits=2),
         "fused": wording.estimate(mean_interval(fused), digits=2),
-        "difference": wording.difference(mean_interval(differences)),
+        "difference": wording.difference(paired_interval(fused, plain)),
     }
 
 

@@ -7,8 +7,9 @@ from aldsgd.records.listings import MissingRuns
 from aldsgd.records.runs import Run
 from experiments.report.captions import listed
 from experiments.report.cells import Cell, Table
+from experiments.report.headings import MODELS
 from experiments.report.paper import wording
-from experiments.report.paper.communication import bytes_to_reach, target_accuracy
+from experiments.report.paper.communication import bytes_to_reach, bytes_to_stay, target_accuracy
 from experiments.report.paper.full_size import SETTING, FullSizeRuns
 from experiments.report.paper.rules import Verdict
 from experiments.study.results import Row
@@ -24,7 +25,6 @@ _BYTE_COMPARISONS = (
     ("sparse_al_dsgd", "sparse_baseline", "sparse_baseline"),
     ("sparse_on_matcha", "sparse_matcha", "sparse_baseline"),
 )
-_ACCURACIES = {"mean worker": "mean_accuracy", "worst worker": "worst_accuracy", "averaged model": "averaged_accuracy"}
 
 #: Level of the graphs -> its recorded rows.
 Levels = dict[str, list[Row]]
@@ -45,17 +45,7 @@ def require_levels(root: Path) -> Levels:
 
 def average_accuracy(run: Run, column: str = "mean_accuracy") -> float:
     """Return an accuracy in percent, averaged over the evaluations."""
-    return 100 * float(run.curve[column].mean(skipna=False))
-
-
-def bytes_to_stay(run: Run, target: float) -> float:
-    """Return the bytes sent until the mean worker reaches an accuracy and never falls below it again, or NaN."""
-    sent = math.nan
-    for evaluation in run.curve.iloc[::-1].itertuples():
-        if not evaluation.mean_accuracy >= target:  # NaN also misses the target
-            break
-        sent = float(evaluation.logical_bytes)
-    return sent
+    return 100 * float(run.series(column, on_curve=True).mean())
 
 
 def _divide_costs(ours: float, other: float) -> float:
@@ -106,8 +96,8 @@ def curves_table(root: Path) -> Table:
         for row in rows:
             run = row.runs[0]
             line: dict[str, Cell | str] = {"graphs": level, "method": wording.row_label(row)}
-            for title, column in _ACCURACIES.items():
-                line[title] = Cell(average_accuracy(run, column), "{:.1f}".format)
+            for model in ("mean", "worst", "averaged"):
+                line[MODELS[model]] = Cell(average_accuracy(run, f"{model}_accuracy"), "{:.1f}".format)
             line["training loss"] = Cell(float(run.workers["train_loss"].mean(skipna=False)), "{:.3f}".format)
             line["GB to reach"] = _gigabytes_cell(bytes_to_reach(run, target))
             line["GB to stay"] = _gigabytes_cell(bytes_to_stay(run, target))

@@ -1,7 +1,7 @@
 """The table of the main result, and its short form for the README."""
 
 import csv
-from collections.abc import Mapping, Sequence
+from collections.abc import Sequence
 from pathlib import Path
 
 from experiments.report.cells import Cell, Label, Table
@@ -31,20 +31,13 @@ def headline_rows(results: Results) -> list[Row]:
     return [*rows, corrected] if corrected and corrected.runs else rows
 
 
-def third_party_accuracies() -> Mapping[int, float]:
-    """Return worker -> final accuracy (%) in the third party's log, which is stored as the means of two groups."""
-    with THIRD_PARTY_LOG.open(encoding="utf-8", newline="") as file:
-        *_, last_epoch = csv.DictReader(line for line in file if not line.startswith("#"))
-    return {
-        worker: float(last_epoch["workers_0_and_4" if worker in DISCONNECTED else "other_six"]) for worker in range(8)
-    }
-
-
 def third_party_line() -> wording.Line:
-    accuracies = third_party_accuracies()
-    columns = {str(worker): accuracy for worker, accuracy in accuracies.items()}
-    columns["mean"] = sum(accuracies.values()) / len(accuracies)
-    cells = {title: Cell(accuracy, "{:.1f}".format) for title, accuracy in columns.items()}
+    """Return the final accuracies (%) in the third party's log, which is stored as the means of two groups."""
+    with THIRD_PARTY_LOG.open(encoding="utf-8", newline="") as file:
+        *_, last = csv.DictReader(line for line in file if not line.startswith("#"))
+    accuracies = [float(last["workers_0_and_4" if worker in DISCONNECTED else "other_six"]) for worker in range(8)]
+    columns = {**dict(enumerate(accuracies)), "mean": sum(accuracies) / len(accuracies)}
+    cells = {str(title): Cell(accuracy, "{:.1f}".format) for title, accuracy in columns.items()}
     return {"method": "AL-DSGD, their code", "graphs": "A", **cells}
 
 
@@ -59,25 +52,17 @@ def announced_line() -> wording.Line:
     return {"method": "announced gain", **cells}
 
 
-def comparison_lines(results: Results) -> list[wording.Line]:
-    """Return what the leaders add to the control, and the announced gains."""
-    rows = preregistered_rows(results)
-    lines: list[wording.Line] = []
-    if AL_DSGD in rows and CONTROL in rows:
-        lines.append({"method": "AL-DSGD minus control", **gain_cells(rows[AL_DSGD], rows[CONTROL])})
-    return [*lines, announced_line()] if has_papers_task(results) else lines
-
-
 def _authors_block(results: Results, rows: Sequence[Row]) -> list[wording.Line]:
     """Return the authors' pair and the announced gains, and then our own runs under a heading of their own."""
-    ours = [row for row in rows if row.label in (CONTROL, EVERY_EDGE)]
-    below = comparison_lines(results)
-    announced = [line for line in below if line["method"] == announced_line()["method"]]
+    ours, named = [row for row in rows if row.label in (CONTROL, EVERY_EDGE)], preregistered_rows(results)
     pair = [worker_line(results, row) for row in rows if row not in ours]
-    lines = wording.block(results, rows, [*pair, *announced])
+    lines = wording.block(results, rows, [*pair, announced_line()] if has_papers_task(results) else pair)
     if ours:  # for programs, these rows remain in the same block
         lines.append({"method": Label(str(lines[0]["method"]), "**Our controls**")})
-    return [*lines, *(worker_line(results, row) for row in ours), *(line for line in below if line not in announced)]
+    lines += [worker_line(results, row) for row in ours]
+    if AL_DSGD in named and CONTROL in named:
+        lines.append({"method": "AL-DSGD minus control", **gain_cells(named[AL_DSGD], named[CONTROL])})
+    return lines
 
 
 def main_result_table(results: Results) -> Table:
@@ -88,11 +73,8 @@ def main_result_table(results: Results) -> Table:
             lines += _authors_block(results, rows)
         else:
             lines += wording.block(results, rows, [worker_line(results, row) for row in rows])
-    notes = [
-        "Gains are in points over the baseline, or on equal terms over D-PSGD."
-        if len(results.groups) > 1
-        else "Gains are in points over the baseline."
-    ]
+    on_equal_terms = ", or on equal terms over D-PSGD" if len(results.groups) > 1 else ""
+    notes = [f"Gains are in points over the baseline{on_equal_terms}."]
     if results.find(CONTROL, AUTHORS):
         notes.append("The control is AL-DSGD without its leaders.")
     if results.find(EVERY_EDGE, AUTHORS):
@@ -103,9 +85,7 @@ def main_result_table(results: Results) -> Table:
             wording.heading("Outside check: a third party's full-size run, as two group means (1 seed)"),
             third_party_line(),
         ]
-    return wording.make_table(
-        wording.caption(results, SUBJECT, *notes), lines, title=wording.title("Main result", results)
-    )
+    return wording.study_table("Main result", results, lines, SUBJECT, *notes)
 
 
 def headline_table(results: Results) -> Table:

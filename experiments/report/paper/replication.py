@@ -1,36 +1,14 @@
 """Whether the small gains over D-PSGD replicate on fresh seeds, by the rule of docs/preregistration.md."""
 
 import math
-from dataclasses import dataclass
 
-from aldsgd.support.statistics import LEVEL, Interval, holm, p_value
+from aldsgd.support.statistics import LEVEL, holm, p_value
 from experiments.report.cells import Cell, Table
 from experiments.report.paper import wording
 from experiments.study.results import Results
 
 PREREGISTERED_SEEDS = tuple(range(10, 20))
 NUM_COMPARISONS = 3
-
-
-@dataclass(frozen=True)
-class Comparison:
-    """The worst worker's gain over D-PSGD, and the p of a two-sided paired t-test before and after correction."""
-
-    gain: Interval | None
-    p: float
-    corrected_p: float
-
-    @property
-    def replicates(self) -> bool:
-        return self.gain is not None and self.gain.mean > 0 and self.corrected_p < LEVEL
-
-
-def compare(results: Results) -> dict[str, Comparison]:
-    """Return label -> comparison with D-PSGD, with Holm's correction over all of them."""
-    gains = {row.label: results.gain(row, "worst") for row in results.rows if row.trial.baseline}
-    p_values = {label: p_value(gain) if gain and gain.n > 1 else math.nan for label, gain in gains.items()}
-    corrected = holm(p_values, max(NUM_COMPARISONS, len(gains)))
-    return {label: Comparison(gain, p_values[label], corrected[label]) for label, gain in gains.items()}
 
 
 def is_decisive(results: Results) -> bool:
@@ -47,19 +25,21 @@ def p_cell(p: float) -> Cell:
 
 
 def replication_table(results: Results) -> Table:
-    comparisons, decisive = compare(results), is_decisive(results)
+    gains = {row.label: results.gain(row, "worst") for row in results.rows if row.trial.baseline}
+    p_values = {label: p_value(gain) if gain and gain.n > 1 else math.nan for label, gain in gains.items()}
+    corrected, decisive = holm(p_values, max(NUM_COMPARISONS, len(gains))), is_decisive(results)
     lines = []
     for row in results.rows:
         line = wording.row_head(row)
         line["seeds"] = Cell(len(row.runs))
         line["worst worker"] = wording.estimate(row.interval("worst"), digits=2, spread=True)
-        if comparison := comparisons.get(row.label):
-            line["gain"] = wording.difference(comparison.gain)
-            line["p value"] = p_cell(comparison.p)
-            line["Holm's p"] = p_cell(comparison.corrected_p)
-            line["replicates"] = ("yes" if comparison.replicates else "no") if decisive else "no verdict"
+        if row.label in gains:
+            gain, p = gains[row.label], corrected[row.label]
+            replicates = gain is not None and gain.mean > 0 and p < LEVEL
+            line |= {"gain": wording.difference(gain), "p value": p_cell(p_values[row.label]), "Holm's p": p_cell(p)}
+            line["replicates"] = ("yes" if replicates else "no") if decisive else "no verdict"
         lines.append(line)
     subject = "Replication on fresh seeds: the worst worker's test accuracy (%) after the last epoch."
     rule = "A gain over D-PSGD, in points, replicates if a paired t-test gives p < 0.05 after Holm's correction."
     pending = "" if decisive else "The rule applies only to the complete set of 40 pre-registered runs."
-    return wording.make_table(wording.caption(results, subject, rule, pending), lines)
+    return wording.study_table("", results, lines, subject, rule, pending)

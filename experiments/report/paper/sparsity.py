@@ -50,6 +50,5 @@ def sparsity_table(results: Results) -> Table:
                     over = wording.row_label(baselines[0])
                     lines.append({"method": Label(f"gain over {over}", f"gain over {over.shown}"), **gains})
     subject = "Test accuracy (%) after the last epoch, by the number of edges per graph."
-    caption = wording.caption(results, subject, "Gains are in points.", DEGREE_NOTE)
     shown = {title: f"{num_edges(config)} edges ({wording.level_of(config)})" for title, config in levels.items()}
-    return wording.make_table(caption, lines, title=wording.title("Sparsity", results), shown=shown)
+    return wording.study_table("Sparsity", results, lines, subject, "Gains are in points.", DEGREE_NOTE, shown=shown)

@@ -7,10 +7,7 @@ from pathlib import Path
 from experiments.report.captions import listed
 from experiments.report.cells import Cell, Label, Table
 from experiments.report.paper import wording
-from experiments.report.paper.engine_accuracy import engine_accuracy_table
-from experiments.report.paper.equal_rates import equal_rates_table
 from experiments.report.paper.full_size import SETTING, FullSizeRuns, accuracy_by_group_size
-from experiments.report.paper.full_size_curves import curves_table
 from experiments.report.paper.leader_effects import count_verdicts
 from experiments.report.paper.main_result import AL_DSGD, ANNOUNCED, BASELINE, CONTROL, headline_table
 from experiments.report.paper.rules import PREDICTED
@@ -130,15 +127,4 @@ NUMBERS: dict[str, Callable[[Path], str]] = {
     "gain over MATCHA on the sparsest graph": partial(_final_gain, name="sparsest_on_matcha", worker="mean"),
     "late gain over the control": _late_gain_over_control,
     "comparisons with and without leaders": count_verdicts,
-}
-TABLES = {
-    "main_headline": main_headline_table,
-    "main_gains": main_gains_table,
-    "main_averaged": main_averaged_table,
-    "corrected_baseline": corrected_baseline_table,
-    "group_size": group_size_table,
-    "full_size_curves": curves_table,
-    "sparsity_gains": sparsity_gains_table,
-    "equal_rates": equal_rates_table,
-    "engine_accuracy": engine_accuracy_table,
 }

@@ -6,7 +6,7 @@ from aldsgd.graphs.paper import EXCHANGED
 from aldsgd.records.keys import file_name_only
 from aldsgd.support.errors import amount
 from aldsgd.support.statistics import Interval
-from experiments.report.captions import SPOKEN, listed, span
+from experiments.report.captions import capitalized, listed, plain_name, span
 from experiments.report.cells import Cell, Estimate, Label, Table, scaled
 from experiments.running.configuration import RunConfig
 from experiments.shared.trials import AUTHORS, AUTHORS_SCHEDULE, EQUAL_TERMS, EQUAL_TERMS_ONE_GRAPH
@@ -61,6 +61,13 @@ _ROLES = {
     "D-PSGD, matchings exchanged": " (matchings exchanged)",
     "AL-DSGD on D-PSGD, two graphs": " (two graphs)",
 }
+#: Labels that programs read -> the names that the pages and figures use.
+SHOWN_AS = {
+    "forces": "pulls",
+    "force only": "pull only",
+    "best worker only": "lowest-loss leader only",
+    "maximum-degree worker only": "highest-degree leader only",
+}
 
 
 def base_algorithm(config: RunConfig) -> str:
@@ -92,16 +99,6 @@ def name_of(row: Row) -> str:
     return row_label(row).shown
 
 
-def title(subject: str, results: Results) -> str:
-    """Return the title of a table, such as "Convergence: small ResNet, 20 epochs"."""
-    models = listed(dict.fromkeys(model_of(row.config) for row in results.rows))
-    return f"{subject}: {models}, {amount(results.rows[0].config.epochs, 'epoch')}"
-
-
-def capitalized(text: str) -> str:
-    return text[:1].upper() + text[1:]
-
-
 def level_of(config: RunConfig) -> str:
     """Return the paper's name of a sparsity level, such as "53.8 %". Any other graph keeps its own name."""
     if not config.graph.startswith("paper:"):
@@ -115,11 +112,11 @@ def graphs_of(config: RunConfig) -> str:
 
 
 def dataset_of(config: RunConfig) -> str:
-    return SPOKEN.get(config.dataset, file_name_only(config.dataset))
+    return plain_name(config.dataset)
 
 
 def model_of(config: RunConfig) -> str:
-    return SPOKEN.get(config.model, config.model)
+    return plain_name(config.model)
 
 
 def level_name(config: RunConfig) -> str:
@@ -160,7 +157,7 @@ def setting(results: Results) -> str:
     sentences = [
         f"Setting: {distinct(map(dataset_of, configs))}{subset}, "
         f"{distinct(map(model_of, configs))}, {first.workers} workers{graphs}, "
-        f"{first.epochs} epoch{'s' * (first.epochs != 1)}, learning rate {learning_rates}.",
+        f"{amount(first.epochs, 'epoch')}, learning rate {learning_rates}.",
         results.change_note,
         scale,
         *_departures(configs, results.preset),
@@ -192,12 +189,6 @@ def comparison_notes(results: Results) -> list[str]:
     notes = list(dict.fromkeys(COMPARISONS.get(row.trial.comparison, "") for row in results.rows))
     has_added_method = any(method_name(row.config) not in PAPER_METHODS for row in results.rows)
     return [*notes, ADDED_METHOD] if has_added_method and EQUAL_TERMS_MEANS in notes else notes
-
-
-def caption(results: Results, subject: str, *notes: str) -> str:
-    """Return a caption that can be read without the text around it."""
-    general = (setting(results), statistics(results), *(BRIEFLY.get(note, note) for note in comparison_notes(results)))
-    return " ".join(filter(None, (subject, *general, *notes)))
 
 
 def estimate(interval: Interval | None, *, scale: float = 100, digits: int = 1, spread: bool = False) -> Cell:
@@ -242,17 +233,25 @@ def blocks(results: Results, line_of: Callable[[Row], Line]) -> list[Line]:
     return [line for rows in results.groups for line in block(results, rows, [*map(line_of, rows)])]
 
 
-#: Labels that programs read -> the names that the pages and figures use.
-SHOWN_AS = {
-    "forces": "pulls",
-    "force only": "pull only",
-    "best worker only": "lowest-loss leader only",
-    "maximum-degree worker only": "highest-degree leader only",
-}
-
-
-def make_table(text: str, lines: Sequence[Line], *, title: str = "", shown: Mapping[str, str] | None = None) -> Table:
+def make_table(
+    caption: str, lines: Sequence[Line], *, title: str = "", shown: Mapping[str, str] | None = None
+) -> Table:
     """Return a table whose columns are those of all lines, in the order of the longest. Absent cells are blank."""
     columns = dict.fromkeys(column for line in sorted(lines, key=len, reverse=True) for column in line)
     rows = [{column: line.get(column, "") for column in columns} for line in lines]
-    return Table.of(text, rows, concise=True, shown={**SHOWN_AS, **(shown or {})}, title=title)
+    return Table.of(caption, rows, concise=True, shown={**SHOWN_AS, **(shown or {})}, title=title)
+
+
+def study_table(
+    name: str,
+    results: Results,
+    lines: Sequence[Line],
+    subject: str,
+    *notes: str,
+    shown: Mapping[str, str] | None = None,
+) -> Table:
+    """Return a table with a title such as "Convergence: small ResNet, 20 epochs", and a caption that stands alone."""
+    models = listed(dict.fromkeys(model_of(row.config) for row in results.rows))
+    title = name and f"{name}: {models}, {amount(results.rows[0].config.epochs, 'epoch')}"
+    general = (setting(results), statistics(results), *(BRIEFLY.get(note, note) for note in comparison_notes(results)))
+    return make_table(" ".join(filter(None, (subject, *general, *notes))), lines, title=title, shown=shown)

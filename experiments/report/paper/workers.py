@@ -45,6 +45,4 @@ def worker_line(results: Results, row: Row) -> wording.Line:
 def workers_table(results: Results) -> Table:
     results = results.without_missing_rows()
     lines = wording.blocks(results, partial(worker_line, results))
-    return wording.make_table(
-        wording.caption(results, SUBJECT, wording.GAINS), lines, title=wording.title("Final accuracy", results)
-    )
+    return wording.study_table("Final accuracy", results, lines, SUBJECT, wording.GAINS)

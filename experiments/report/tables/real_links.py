@@ -11,7 +11,7 @@ from experiments.report.cells import Cell, Estimate, Table, plus_minus
 from experiments.shared.setups.real_links import ALONE, CSV, HOSTS, LATENCY, METHODS, REPEATS, SPEEDS
 from experiments.shared.step_times import errors, modelled
 
-#: Of these, what pages and the figure show.
+#: Of these, what the figure shows.
 SHOWN = ("100 Mb/s", "10 Mb/s", "100 Mb/s, one of 10")
 
 
@@ -67,22 +67,6 @@ def table(root: Path) -> Table:
     )
 
 
-def in_short(root: Path) -> Table:
-    """A row a method, a column for each of the links that ``SHOWN`` names."""
-    rows: dict[str, dict[str, str]] = {}
-    for each in timed(root):
-        if each.links in SHOWN:
-            row = rows.setdefault(each.method, {"method": each.method})
-            # Without an exchange the model has nothing to say: it takes its time of a gradient from there.
-            over = f" ({each.ratio:.2f})" * (each.method != ALONE)
-            row[each.links] = f"{each.measured.mean:.2f}{over}"
-    caption = (
-        f"Measured seconds per step between {HOSTS} emulated hosts with rate-limited links. In brackets: the "
-        "measured time divided by the modelled time. Small ResNet."
-    )
-    return Table.of(caption, [*rows.values()], shown={"100 Mb/s, one of 10": "100 Mb/s, one link at 10 Mb/s"})
-
-
 def error_table(root: Path) -> Table:
     """How far the model is from what others measured, by the speed of their links."""
     found, rows = errors(), []
@@ -99,4 +83,4 @@ def error_table(root: Path) -> Table:
     )
 
 
-TABLES = {"plan_error": error_table, "real_links": table, "found_real_links": in_short}
+TABLES = {"plan_error": error_table, "real_links": table}

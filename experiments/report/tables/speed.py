@@ -31,6 +31,3 @@ def speed_table(root: Path) -> Table:
         f"with torch {machine['torch']}."
     )
     return Table.of(caption, lines)
-
-
-TABLES = {"speed": speed_table}

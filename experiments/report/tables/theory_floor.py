@@ -112,25 +112,18 @@ def floor_summary(tables: Frames) -> str:
     return " ".join(sentences)
 
 
-def floor_rows(tables: Frames, emphasis: str = "{} (floor)") -> list[dict[str, str]]:
-    """One row per setting and method, with the limit on each problem. ``emphasis`` formats a limit that is a floor."""
+def floor_table(tables: Frames) -> Table:
+    """Return a row per setting and method, with the limit on each problem."""
     rows = []
     for test in FLOOR_TESTS:
-        for method, cases in floor_cases(tables[test.table], test.control).items() if test.table in tables else ():
+        for method, cases in floor_cases(tables[test.table], test.control).items():
             row = {"Method": method_name(method), "Setting": test.setting.partition(" the ")[2]}
             for case in cases:
                 limit = interval(case.value) if isinstance(case.value, Interval) else ""
-                row[PROBLEM_HEADINGS[case.name]] = emphasis.format(limit) if case.word == REFUTED else limit
+                row[PROBLEM_HEADINGS[case.name]] = f"**{limit}**" if case.word == REFUTED else limit
             rows.append(row)
-    return rows
-
-
-def gradient_floor(root: Path) -> Table:
     caption = (
-        "The squared gradient at the mean model, extrapolated to a learning rate of zero, with 95 % intervals. It is a "
-        "floor if the interval lies above zero. THEORY.md describes the two settings."
+        "The limit of ‖∇F‖², in bold if it is a floor. Weak leaders have a quarter of the default coefficients. A "
+        "second mini-batch chooses the leaders independently of the gradient."
     )
-    return Table.of(caption, floor_rows(recorded_floors(root)))
-
-
-TABLES = {"gradient_floor": gradient_floor}
+    return Table.of(caption, rows, is_markdown=True)

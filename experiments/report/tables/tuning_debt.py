@@ -76,9 +76,10 @@ def reaching(found: dict[Claim, list[float]], tried: int) -> int:
     return sum(own[min(tried, len(own)) - 1] >= MARGIN for own in found.values())
 
 
-def debt(runs: Results, claims: Iterable[Claim]) -> Table:
-    """One row a claim, by what is left of it when the baseline has tried all."""
-    claims = list(claims)
+def table(root: Path) -> Table:
+    """Return a row for each published claim, or for a method of one's own, sorted by the gain that is left."""
+    runs, _ = looks(root, "referee")
+    claims = claims_of(runs)
     found, rows = every(runs, claims), []
     if not found:
         return Table.of(
@@ -100,21 +101,8 @@ def debt(runs: Results, claims: Iterable[Claim]) -> Table:
         "Fashion-MNIST, narrow MLP, 8 workers. The counts use no significance test. The last row compares each "
         "fully tuned baseline with the same baseline after less tuning.",
         rows,
-        shown={"how many of the claims": "number of claims with"},
     )
 
 
-def table(root: Path) -> Table:
-    """That of the published claims, or of a method of one's own, whose search is recorded in ``root``."""
-    runs, _ = looks(root, "referee")
-    return debt(runs, claims_of(runs))
-
-
-def counts(root: Path) -> Table:
-    """The last rows of that table, which count."""
-    whole = table(root)
-    return whole._replace(rows=whole.rows[-2:].rename(columns={"claim": "how many of the claims"}))
-
-
 #: Tables beside those of experiments.
-TABLES = {"tuning_debt": table, "found_debt": counts}
+TABLES = {"tuning_debt": table}
