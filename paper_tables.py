@@ -29,7 +29,7 @@ from experiments.report.named import Numbers, table
 from experiments.running.command import plain_warnings
 from experiments.running.options import Parser, add_wide
 from experiments.shared.forked import reporting, run_all
-from experiments.study.catalogue import BUNDLED, folder_for, recorded_studies, studies_of
+from experiments.study.catalogue import BUNDLED, folder_for, recorded_studies
 from experiments.study.definition import loading_once
 
 #: Option -> those that it leaves nothing to do.
@@ -73,13 +73,6 @@ def table_names(name: str, root: Path | str, *, paper: bool = False) -> list[str
     if name != "all":
         return [name]
     return [each for study in recorded_studies(root, paper_only=paper) for each in study.output_names(root)]
-
-
-def point_to_paper_table(name: str) -> None:
-    """Print a note if this is the name of an extended study, which is easily mistaken for the paper's table."""
-    studies = studies_of(name.partition(".")[0])
-    if len(studies) > 1 and studies[0].output != name.partition(".")[0]:
-        print(f"note: this is the extended study; for the main table, use --table {studies[0].output}", file=sys.stderr)
 
 
 def render_tables(found: list[str], root: Path | str, layout: str, page_width: float) -> str:
@@ -199,8 +192,6 @@ def main(arguments: list[str] | None = None) -> int:
             sys.stdout.flush()
         else:
             replace_file(out.resolve(), partial(write_like, out, text))
-        if options.table:
-            point_to_paper_table(options.table)
     except ConfigError as error:
         print(f"paper_tables.py: {error}", file=sys.stderr)
         return 2

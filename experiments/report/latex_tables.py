@@ -30,7 +30,7 @@ INDENT = 8
 #: Height of a panel's three rules and the space after it.
 RULES_HEIGHT = 22.0
 #: Text that is narrower is never wrapped.
-WRAP_ABOVE = 110
+WRAP_ABOVE = 100
 #: A column may be widened to this, so that its title takes fewer lines.
 TITLE_WIDTH = 40
 #: LaTeX first sets a caption in one line, which must be shorter than 16,384 pt at up to 12 pt.
