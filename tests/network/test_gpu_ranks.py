@@ -2,6 +2,7 @@
 
 import json
 import socket
+from queue import SimpleQueue
 from types import SimpleNamespace
 from unittest.mock import patch
 
@@ -10,7 +11,7 @@ import pytest
 import torch
 import torch.distributed as dist
 
-from aldsgd.network.world import join, take_gpu
+from aldsgd.network.world import PeerError, World, join, take_gpu
 from aldsgd.support.errors import ConfigError
 from tests.helpers.gpu_ranks import stuck_ranks, train
 from tests.helpers.pretended_gpu import pretended
@@ -70,3 +71,12 @@ def test_a_gloo_group_is_rejected_for_a_model_on_a_gpu():
             join("cuda:0")
     finally:
         dist.destroy_process_group()
+
+
+def test_a_call_that_is_stuck_inside_nccl_ends_the_process(monkeypatch):
+    monkeypatch.setattr("aldsgd.network.world._GRACE_SECONDS", 0.0)
+    world, errors = World("cuda:0", timeout=0.01), SimpleQueue()
+    world.give_up = errors.put
+    with world.sending(lambda: "rank 1", step=3):
+        error = errors.get(timeout=60)
+    assert isinstance(error, PeerError) and "step 3" in str(error) and "rank 1" in str(error)
