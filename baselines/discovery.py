@@ -1,13 +1,11 @@
 """Every method by name: those of this folder, AL-DSGD, and a user's own as "module:Class". torch is never imported."""
 
 import hashlib
-import importlib
 import inspect
 import pkgutil
 import sys
-import traceback
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, MutableMapping
-from contextlib import contextmanager, suppress
+from contextlib import suppress
 from dataclasses import replace
 from functools import cache, cached_property, reduce
 from importlib import import_module
@@ -19,11 +17,9 @@ from aldsgd.graphs.schedules import KINDS
 from aldsgd.method.algorithm import Wrapper
 from aldsgd.method.catalogue import Look, Method, Option, Options, Variant, arguments_of
 from aldsgd.records.runs import Run
-from aldsgd.support import opened_files
 from aldsgd.support.as_python import tuples
 from aldsgd.support.errors import ConfigError, checked_choice
-from aldsgd.support.installation import PACKAGE, baselines_folder, folder
-from aldsgd.support.shared_names import SHARED_PACKAGES, find_users_module, is_ours
+from aldsgd.support.installation import baselines_folder
 
 from .dpsgd import Weights
 
@@ -39,7 +35,7 @@ def _modules_in(subfolder: str) -> list[str]:
     # Not walk_packages, which would import every helper script of a package that a user has put here.
     package = f"aldsgd.baselines.{subfolder}".rstrip(".")
     found = pkgutil.iter_modules([str(baselines_folder() / subfolder)], f"{package}.")
-    return [module.name for module in found if module.name != __name__]
+    return [module.name for module in found if module.name not in (__name__, f"{package}.arguments")]
 
 
 def _methods_of(modules: Iterable[str]) -> dict[str, Method]:
@@ -86,8 +82,6 @@ VARIANTS = Catalogue(_variants_of(METHODS.of_paper), lambda: _variants_of(METHOD
 # Colours for methods without one of their own. Each is far from the others and from those of the paper's methods.
 SPARE = ("#C4B000", "#7570B3", "#E7298A", "#66A61E", "#A50F15", "#A020F0", "#54278F", "#00441B")
 MARKERS = "o^sDvP*X<>hp"
-# Folders of code that is not the user's.
-OURS = [PACKAGE, baselines_folder(), folder() / "experiments", Path(importlib.__file__).parent]
 
 
 def __getattr__(name: str) -> tuple[str, ...]:
@@ -120,6 +114,8 @@ _OWN: dict[str, tuple[Any, Method]] = {}
 
 
 def _own(name: str) -> Method:
+    from aldsgd.support.users_modules import imported  # which built-in methods do not need
+
     found = imported(name)
     if name not in _OWN or _OWN[name][0] is not found:  # which a module that is loaded again defines anew
         entry = found if isinstance(found, Method) else from_class(name, found)
@@ -159,58 +155,6 @@ def module_of(name: str) -> str:
 def file_of(name: str) -> Path:
     """Return the file that holds the entry of a built-in method."""
     return Path(inspect.getfile(sys.modules[_module_with(name)])).resolve()
-
-
-def imported(name: str):
-    """The object "module:NAME" stands for; modules of the working directory are found. Raises ConfigError."""
-    module, _, attribute = name.rpartition(":")
-    if module.endswith(".py"):
-        path = Path(module)
-        raise ConfigError(f"{name}: give a module by its name, {path.stem}:{attribute}, from the folder {path.parent}")
-    if "" not in sys.path and str(Path.cwd()) not in sys.path:
-        # Behind the folder of the console command, whose worker processes must find our packages first.
-        sys.path.insert(int(sys.path[:1] == [str(folder())]), str(Path.cwd()))
-    check_not_hidden(module)
-    opened_files.watch(module)
-    with of_the_user(f"{name} cannot be loaded"):
-        try:
-            return getattr(importlib.import_module(module), attribute)
-        except ModuleNotFoundError as error:
-            if error.name != module:
-                raise
-            place = f"no {module}.py in {Path.cwd()} or on PYTHONPATH"
-            raise ConfigError(f"{name} cannot be loaded (ModuleNotFoundError: {place})") from None
-
-
-def check_not_hidden(module: str) -> None:
-    """Raise ConfigError if the user has a module of this name, but importing it would give one of this project."""
-    package, *inner = module.split(".")
-    if package not in SHARED_PACKAGES or not is_ours(package) or not (spec := find_users_module(package, sys.path)):
-        return
-    our_folder = baselines_folder() if package == "baselines" else folder() / package
-
-    def has_module(place: Path) -> bool:
-        return (place / inner[0]).is_dir() or (place / f"{inner[0]}.py").is_file()
-
-    if not inner or has_module(our_folder) and any(map(has_module, map(Path, spec.submodule_search_locations or ()))):
-        hidden = ".".join([package, *inner[:1]])
-        raise ConfigError(f"aldsgd has a module {hidden} too, which hides yours in this command; rename yours")
-
-
-@contextmanager
-def of_the_user(what: str):
-    """Turn what a user's own code raises into a ConfigError that says ``what``, and where it was raised."""
-    try:
-        yield
-    except ConfigError:
-        raise
-    except Exception as error:
-        places = [
-            f"; {frame.filename}, line {frame.lineno}"
-            for frame in traceback.extract_tb(error.__traceback__)
-            if not frame.filename.startswith("<") and not any(map(Path(frame.filename).is_relative_to, OURS))
-        ]
-        raise ConfigError(f"{what} ({type(error).__name__}: {error}{places[-1] if places else ''})") from error
 
 
 def _recorded(record: Mapping) -> Method | None:

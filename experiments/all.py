@@ -27,9 +27,11 @@ if not __package__:  # started by its path instead of with python -m
 from aldsgd.records.store import RunStore
 from aldsgd.support.commands import registry
 from aldsgd.support.errors import ConfigError
-from experiments.cli import training
 from experiments.cli.heading import print_edits, print_heading
+from experiments.cli.run_lists import RunList, distinct, lacking_runs, plan_command, reuses_recorded_runs
+from experiments.cli.training import train
 from experiments.running.command import Session, command
+from experiments.running.configuration import Planned
 from experiments.running.forecast import Forecast, missing_runs
 from experiments.running.gpus import with_working_gpus
 from experiments.running.options import execution, launched, parser
@@ -37,7 +39,6 @@ from experiments.running.present import present
 from experiments.shared.rates import NoRate
 from experiments.study.catalogue import default_folder, paper_studies, studies_of
 from experiments.study.definition import Study
-from experiments.study.lookup import Planned
 
 Runs = Sequence[Planned]
 
@@ -61,7 +62,7 @@ def select_commands(only: Sequence[str] | None = None, *, paper: bool = False) -
 
 def plan_commands(
     commands: Mapping[str, Sequence[Study]], options: Namespace, folder: str
-) -> tuple[dict[str, list[training.RunList]], list[str]]:
+) -> tuple[dict[str, list[RunList]], list[str]]:
     """Return the runs of each command, and a note for each command that cannot be trained at this preset."""
     plans, notes = {}, []
     for name, studies in commands.items():
@@ -70,7 +71,7 @@ def plan_commands(
             continue
         selection = {"seeds": options.seeds, "link": options.link, "adapt": partial(present, folder=folder)}
         try:
-            plans[name] = training.plan_command(studies, options.preset, folder, **selection)
+            plans[name] = plan_command(studies, options.preset, folder, **selection)
         except NoRate as error:
             notes.append(f"{name} is left out: {error}")
     return plans, notes
@@ -81,17 +82,17 @@ def labelled(entries: Mapping[str, Runs]) -> list[Planned]:
     runs = [(f"{name}: {label}", seed, config) for name, own in entries.items() for label, seed, config in own]
     for _, _, config in runs:
         config.hold()
-    return training.distinct(runs)
+    return distinct(runs)
 
 
-def not_recorded(run_list: training.RunList, study: Study, recorded: str) -> training.RunList:
+def not_recorded(run_list: RunList, study: Study, recorded: str) -> RunList:
     """Return the runs that the project's results do not provide. A stored list of runs cannot span two folders."""
     if study.by_label:
         return replace(run_list, runs=[]) if run_list.is_stored_in(recorded) else run_list
-    return replace(run_list, runs=training.lacking_runs(run_list.runs, [recorded]))
+    return replace(run_list, runs=lacking_runs(run_list.runs, [recorded]))
 
 
-def summary(totals: Mapping[str, int], run_lists: Sequence[training.RunList], missing: Runs) -> list[str]:
+def summary(totals: Mapping[str, int], run_lists: Sequence[RunList], missing: Runs) -> list[str]:
     """Return a line per experiment that says how many of its runs are complete."""
     keys, lines = {config.key for _, _, config in missing}, []
     for each in run_lists:
@@ -126,9 +127,9 @@ def main(session: Session) -> None:
     print_heading(options.preset, configs, plans)
     print_edits(sorted({file for each in run_lists for file in each.edited_files}))
 
-    totals = {each.name: len(training.distinct(each.runs)) for each in run_lists}
+    totals = {each.name: len(distinct(each.runs)) for each in run_lists}
     folders = [str(how.results)]
-    if training.reuses_recorded_runs(options, how):
+    if reuses_recorded_runs(options, how):
         folders.insert(0, default_folder())
         studies = {study.output: study for own in commands.values() for study in own}
         run_lists = [not_recorded(each, studies[each.name], folders[0]) for each in run_lists]
@@ -142,7 +143,7 @@ def main(session: Session) -> None:
     # The paper's tables find their runs without a list, so a command that trains nothing does not add one.
     last = {own[-1].name for own in plans.values()}
     lists = [each for each in run_lists if each.name in last and (missing or each.name not in paper)]
-    training.train(session, "all", runs, how, lists=lists, list_if_interrupted=True, isolate=True)
+    train(session, "all", runs, how, lists=lists, list_if_interrupted=True, isolate=True)
 
 
 if __name__ == "__main__":

@@ -25,17 +25,19 @@ if not __package__:  # started by its path instead of with python -m
     sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
 
 from aldsgd.support.errors import ConfigError
-from experiments.cli import training
 from experiments.cli.heading import print_edits, print_heading
-from experiments.cli.output import format_plan
+from experiments.cli.listing import format_plan
 from experiments.cli.paper_plan import PRESETS, SCRIPT_STAGES, SCRIPTS, STAGES, Line, grid, prepare_weights
+from experiments.cli.run_lists import RunList, lacking_runs, reuses_recorded_runs
+from experiments.cli.training import train
 from experiments.running.command import Session, command
+from experiments.running.configuration import Planned
 from experiments.running.gpus import with_working_gpus
 from experiments.running.options import Execution, Parser, execution, parser
 from experiments.running.present import present
 from experiments.shared.trials import Trial
 from experiments.study.catalogue import default_folder
-from experiments.study.lookup import Planned, as_stored, load_rows
+from experiments.study.lookup import as_stored, load_rows
 
 COMPARED = ("worst", "mean", "averaged")
 MIN_PAIRS = 3
@@ -86,7 +88,7 @@ def listing(lines: list[Line], preset: str, folders: list[str]) -> str:
     for stage, label, config in lines:
         title = f" ({SCRIPT_STAGES[stage]})" if stage in SCRIPT_STAGES else ""
         sections.setdefault(f"Stage {stage}{title}", []).append((label, config.seed, config))
-    missing = training.lacking_runs([run for runs in sections.values() for run in runs], folders)
+    missing = lacking_runs([run for runs in sections.values() for run in runs], folders)
     return format_plan(f"Preset {preset}", sections, [], {config.key for _, _, config in missing})
 
 
@@ -124,16 +126,16 @@ def main(session: Session) -> None:
         return prepare(lines, how)
     if options.compare:  # runs from another machine would differ in more than their precision
         return print(comparison(lines, options.compare, folder))
-    recorded = [default_folder()] if training.reuses_recorded_runs(options, how) else []
+    recorded = [default_folder()] if reuses_recorded_runs(options, how) else []
     how = how if options.list else with_working_gpus(how)
     print_heading(options.preset, [config for _, _, config in lines], SCRIPTS)
     print_edits(sorted({file for _, _, config in lines for file in config.edited_files}))
     if not options.list:
-        runs = training.lacking_runs(grid_runs(lines, folder), recorded)
+        runs = lacking_runs(grid_runs(lines, folder), recorded)
         # The table `paper_grid` is made from this list, and ``pack`` finds the runs by it.
         whole = grid_runs(of_present_code(grid(options.preset, link=options.link), folder), folder)
-        lists = [training.RunList("paper_grid", options.preset, whole, only_complete=True)]
-        training.train(session, "paper_grid", runs, how, lists=lists, list_if_interrupted=True, skip_absent_data=True)
+        lists = [RunList("paper_grid", options.preset, whole, only_complete=True)]
+        train(session, "paper_grid", runs, how, lists=lists, list_if_interrupted=True, skip_absent_data=True)
     print(listing(lines, options.preset, [folder, *recorded]))
 
 

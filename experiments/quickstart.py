@@ -20,7 +20,7 @@ if not __package__:  # started by its path instead of with python -m
 
 from aldsgd.support.commands import call
 from experiments.cli.decision import Action
-from experiments.cli.study_command import run_studies
+from experiments.cli.study_command import run_study
 from experiments.report.columns import methods
 from experiments.report.paper.main_result import headline_table
 from experiments.report.terminal import to_terminal
@@ -57,7 +57,7 @@ STUDY = Study.from_configurations(
 
 def run_quickstart(session: Session) -> None:
     # So small a network is faster on one thread, and gives the same digits on every machine of a kind.
-    request = run_studies([STUDY], __doc__, session, threads="1")
+    request = run_study(STUDY, __doc__, session, threads="1")
     if request.action is not Action.LIST:
         print_headline()
 

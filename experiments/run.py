@@ -18,12 +18,13 @@ from pathlib import Path
 if not __package__:  # started by its path instead of with python -m
     sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
 
-from aldsgd.records.store import Run, RunStore
+from aldsgd.records.store import Run
 from aldsgd.support.commands import call
 from aldsgd.support.statistics import mean_interval
 from experiments.cli.heading import print_edits
-from experiments.cli.run_sweep import accept_sweeps, read_sweep
-from experiments.cli.training import distinct
+from experiments.cli.run_lists import distinct
+from experiments.cli.run_sweep import read_sweep
+from experiments.cli.sweep_options import accept_several
 from experiments.report.captions import describe_runs
 from experiments.running.command import Session, command
 from experiments.running.configuration import linked
@@ -35,7 +36,7 @@ from experiments.running.run_options import run_parser
 
 def main(session: Session) -> None:
     parser = run_parser(__doc__)
-    accept_sweeps(parser, sys.argv[1:])
+    accept_several(parser)
     options = parser.parse_args()
     sweep = read_sweep(options)
     how = with_working_gpus(execution(options, OWN))
@@ -50,14 +51,14 @@ def main(session: Session) -> None:
     print_edits(edited_files)
     store = train_missing(session, "run", distinct(entries) if sweep.names else entries, how)
     if not sweep.names:
-        print_final_metrics(store, [store.load(config.record()) for _, _, config in entries], how.results)
+        print_final_metrics([store.load(config.record()) for _, _, config in entries], how.results)
     if sweep.names or edited_files:
         from experiments.cli.run_effects import show_run_effect
 
         show_run_effect(sweep, options.seeds, how.results, figures=options.results)
 
 
-def print_final_metrics(store: RunStore, runs: list[Run], folder: str) -> None:
+def print_final_metrics(runs: list[Run], folder: str) -> None:
     for run in runs:
         print(run.csv)
     shown = [f"{which}_{metric}" for metric in runs[0].metrics for which in ("worst", "mean", "best", "averaged")]
@@ -66,17 +67,7 @@ def print_final_metrics(store: RunStore, runs: list[Run], folder: str) -> None:
         interval = mean_interval([run.final[column] for run in runs])
         spread = f" ± {interval.half_width:.4g} (95 %, {len(runs)} seeds)" if len(runs) > 1 else " (one seed)"
         print(f"{column:{max(map(len, shown))}s} {interval.mean:.4g}{spread}")
-    print(next_step(store, runs[0], folder))
-
-
-def next_step(store: RunStore, own: Run, folder: str) -> str:
-    """The command that compares a run, once there is something to compare it with."""
-    command = call("compare", *(("--results", folder) if folder != OWN else ()))
-    apart = [run for run in store.runs() if run.config | {"seed": None} != own.config | {"seed": None}]
-    if any(run.config["dataset"] == own.config["dataset"] for run in apart):
-        return f"to compare it with your other runs: {command}"
-    other = "aldsgd" if own.config["method"] == "dpsgd" else "dpsgd"
-    return f"to compare, train the same configuration with --method {other}, then run: {command}"
+    print(f"to compare it with your other runs: {call('compare', *(('--results', folder) if folder != OWN else ()))}")
 
 
 if __name__ == "__main__":

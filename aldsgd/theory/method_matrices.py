@@ -10,7 +10,7 @@ import numpy as np
 import torch
 
 from aldsgd.baselines.discovery import method as entry_of
-from aldsgd.baselines.discovery import nested_methods, of_the_user
+from aldsgd.baselines.discovery import nested_methods
 from aldsgd.graphs import Topology
 from aldsgd.method import catalogue
 from aldsgd.method.algorithm import Algorithm, check_step, checked, is_plain, names_of
@@ -18,6 +18,7 @@ from aldsgd.method.contact import LEAST_AHEAD, groups_of
 from aldsgd.method.neighbourhood import Neighbourhood
 from aldsgd.method.step import Exchange, Step
 from aldsgd.support.errors import ConfigError
+from aldsgd.support.users_modules import of_the_user
 from aldsgd.theory.gossip import BareStepper
 from aldsgd.theory.sequence import MixingSequence, check_worker_count, sample_steps
 from aldsgd.training.settings import Settings

@@ -4,24 +4,22 @@ from collections.abc import Sequence
 
 from experiments.cli.override_options import add_method_options, add_override_options
 from experiments.running.options import OWN, RECORDED, Parser, add_wide, parser, positive
+from experiments.study.catalogue import has_extended
 from experiments.study.definition import Study
 from figures.options import add_style_options
 
 #: Where the paper's scripts write their figures by default.
 FIGURE_FOLDER = "my_figures"
-DEFAULT_PRESET = "the largest one that has results; with --data, mid; to train with --results or changed settings, cpu"
 
 
-def make_parser(studies: Sequence[Study], description: str, given: Sequence[str] = ()) -> Parser:
-    """Return the parser of a command that consists of these studies, with the options of the methods ``given``."""
-    study, *extended = studies
+def make_parser(study: Study, description: str, given: Sequence[str] = ()) -> Parser:
+    """Return the parser of a study's script, with the options of the methods that the ``given`` arguments name."""
+    extended = has_extended(study)
     arguments = parser(description, None, preset=RECORDED, jobs=True, extend=not study.by_label, presets=study.seeds)
     arguments.set_defaults(details=False, workers=None, extend=None)
-    preset = arguments._option_string_actions["--preset"]
-    preset.help = str(preset.help).replace(RECORDED, DEFAULT_PRESET)
     if not study.by_label:
         add_override_options(arguments)
-    if studies[-1].by_label:
+    if study.by_label or extended:
         arguments.add_argument(
             "--workers",
             type=positive,

@@ -12,6 +12,7 @@ import numpy as np
 
 from aldsgd.network.cluster import current_task
 from aldsgd.support.errors import ConfigError, plain
+from aldsgd.support.users_modules import imported, of_the_user
 from aldsgd.theory.probe import probe
 from aldsgd.theory.sequence import split_array_name
 from aldsgd.theory.setting import Setting
@@ -49,15 +50,13 @@ def _names_python_object(text: str) -> bool:
 
 
 def _import_source(name: str) -> Any:
-    from baselines import discovery
-
-    source = discovery.imported(name)
+    source = imported(name)
     if not callable(source):
         return source
 
     def matrix_at(t: int) -> Any:
         advice = f"if it ends there, add --period {t}" if t else "it must take the step t and return one matrix"
-        with discovery.of_the_user(f"{name} fails at step {t}; {advice}"):
+        with of_the_user(f"{name} fails at step {t}; {advice}"):
             return source(t)
 
     return matrix_at

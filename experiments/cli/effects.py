@@ -3,14 +3,18 @@
 import shlex
 from collections.abc import Sequence
 from dataclasses import replace
+from functools import partial
 from pathlib import Path
 
 from aldsgd.support.errors import amount
 from experiments.cli import output
 from experiments.cli.decision import Action
 from experiments.cli.request import Request
-from experiments.cli.training import reuses_recorded_runs
+from experiments.cli.run_lists import reuses_recorded_runs
 from experiments.report.captions import listed
+from experiments.report.cells import Table
+from experiments.report.layouts import print_table, to_csv, to_latex
+from experiments.report.paper.effect import effect_name, effect_table
 from experiments.running.wrapping import wrapped
 from experiments.study.catalogue import default_folder
 from experiments.study.changed import changed_experiments, remember
@@ -18,6 +22,11 @@ from experiments.study.lookup import load_rows
 from experiments.study.overrides import Overrides
 from experiments.study.results import Results
 from experiments.study.sweep import CODE, Sweep, edits_digest, make_sweep
+
+NO_UNEDITED_RUNS = (
+    "The unedited code has no runs with these settings and seeds. To compare with it, undo the edit (git stash), run "
+    "this command, restore the edit (git stash pop), and run it again."
+)
 
 
 def _arguments(request: Request) -> list[str]:
@@ -92,7 +101,7 @@ def show_changes(request: Request, destination: output.Destination) -> None:
     of_edit = _compare_code(request, seeds) if request.edited_files else None
     if of_edit and not changes.axes:
         sweeps.append(of_edit)
-        advice = advice if of_edit.series else wrapped(output.NO_UNEDITED_RUNS)
+        advice = advice if of_edit.series else wrapped(NO_UNEDITED_RUNS)
 
     name = output.file_stem(study.output, points[0])
     has_own_runs = request.folders[study.output][0] == request.own_folder
@@ -103,6 +112,27 @@ def show_changes(request: Request, destination: output.Destination) -> None:
         output.show(study, points[0], destination)
     for sweep in (of_settings, of_edit):
         if sweep and sweep.series:
-            output.show_effect(sweep, name, destination)
+            show_effect(sweep, name, destination)
     if advice and points[0].has_runs:
         print(f"\n{advice}")
+
+
+def _write_effect(sweep: Sweep, table: Table, stem: Path, width: float) -> list[Path]:
+    from figures.paper.effect import save_effect  # only here, since it loads matplotlib
+
+    texts = {".tex": to_latex(table, label=stem.name), ".csv": to_csv(table)}
+    return output.write_beside(stem, save_effect(sweep, stem, width), texts)
+
+
+def show_effect(sweep: Sweep, name: str, destination: output.Destination) -> None:
+    """Print the table of a sweep, and write it with its figure. ``name`` is the stem of the command's files."""
+    table = effect_table(sweep)
+    subject, marker, notes = table.caption.partition(" Setting: ")
+    print()
+    print_table(table._replace(caption=subject), destination.wide)
+    print(f"\n{wrapped(f'{marker}{notes}'.strip())}", flush=True)
+    if destination.folder is not None:
+        write_them = partial(
+            _write_effect, sweep, table, destination.folder / effect_name(name, sweep), destination.width
+        )
+        output.report_files(write_them, strict=destination.strict)

@@ -11,10 +11,9 @@ from aldsgd.records.archive import write_archive
 from aldsgd.records.listings import add_to_list
 from aldsgd.records.runs import write
 from aldsgd.support.errors import ConfigError
-from experiments.cli.training import plan_command
-from experiments.study.catalogue import extended_studies
+from experiments.cli.run_lists import complete_runs, plan_command
+from experiments.study.catalogue import with_extended
 from experiments.study.definition import Study
-from experiments.study.lookup import find_runs
 from experiments.study.results import Results
 
 #: Seeds below this are reserved for the recorded runs. Above it, two people almost never draw the same one.
@@ -69,14 +68,11 @@ def archive_seed(study: Study, preset: str, seed: int, folder: Path) -> Path | N
 
     A script lists its runs only when all have finished. Free sessions often end earlier, so they are listed here.
     """
-    listed = plan_command([study, *extended_studies(study.name)], preset, str(folder), seeds=[seed])[-1]
-    entries, conditions = listed.runs, listed.conditions
-    runs = find_runs([config for _, _, config in entries], [folder])
+    listed = plan_command(with_extended(study), preset, str(folder), seeds=[seed])[-1]
     finished = [
-        {"label": label, "seed": seed, "key": run.key}
-        | ({"condition": conditions[label]} if label in conditions else {})
-        for (label, _, _), run in zip(entries, runs, strict=True)
-        if run is not None
+        {"label": label, "seed": seed, "key": config.key}
+        | ({"condition": listed.conditions[label]} if label in listed.conditions else {})
+        for label, _, config in complete_runs(listed.runs, str(folder))
     ]
     if not finished:
         return None

@@ -7,30 +7,19 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from functools import partial
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 from aldsgd.records.runs import write
-from aldsgd.support.errors import ConfigError, amount
+from aldsgd.support.errors import ConfigError
 from experiments.report.cells import Table
-from experiments.report.layouts import print_table, to_csv, to_latex
-from experiments.report.paper.sparsity import degree_name
-from experiments.report.paper.wording import group_name, omitted_note, setting
+from experiments.report.layouts import print_table, to_latex
+from experiments.report.paper.wording import omitted_note, setting
 from experiments.running.wrapping import wrapped
 from experiments.shared.forked import reporting
 from experiments.study.definition import Study
-from experiments.study.lookup import Planned
 from experiments.study.results import Results
 from figures.options import PAGE_WIDTH
 
-if TYPE_CHECKING:
-    from experiments.study.sweep import Sweep
-
 MAX_SUFFIX = 90
-WITHOUT_DATA = "To try it without any download, use --preset cpu --dataset digits"
-NO_UNEDITED_RUNS = (
-    "The unedited code has no runs with these settings and seeds. To compare with it, undo the edit (git stash), run "
-    "this command, restore the edit (git stash pop), and run it again."
-)
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -69,17 +58,10 @@ def write_files(study: Study, results: Results, table: Table, folder: Path, widt
     from figures.catalogue import save_figures  # only here, since it loads matplotlib
 
     stem = folder / (results.name if study.by_label else file_stem(study.output, results))
-    return _write_beside(stem, save_figures(study, results, stem, width), {".tex": to_latex(table, label=study.output)})
+    return write_beside(stem, save_figures(study, results, stem, width), {".tex": to_latex(table, label=study.output)})
 
 
-def _write_effect(sweep: "Sweep", table: Table, stem: Path, width: float) -> list[Path]:
-    from figures.paper.effect import save_effect  # only here, since it loads matplotlib
-
-    texts = {".tex": to_latex(table, label=stem.name), ".csv": to_csv(table)}
-    return _write_beside(stem, save_effect(sweep, stem, width), texts)
-
-
-def _write_beside(stem: Path, figures: Sequence[Path], texts: Mapping[str, str]) -> list[Path]:
+def write_beside(stem: Path, figures: Sequence[Path], texts: Mapping[str, str]) -> list[Path]:
     """Write a table, given as suffix -> text, beside a figure. Return the files of both."""
     tables = {Path(f"{stem}{suffix}"): f"{text}\n" for suffix, text in texts.items()}
     write(tables)
@@ -87,7 +69,7 @@ def _write_beside(stem: Path, figures: Sequence[Path], texts: Mapping[str, str])
     return [*figures, *filter(Path.exists, beside), *tables]
 
 
-def _report_files(write_them: Callable[[], list[Path]], *, strict: bool) -> None:
+def report_files(write_them: Callable[[], list[Path]], *, strict: bool) -> None:
     """Write files and name them. Unless ``strict``, a failure is only a warning."""
     try:
         paths = write_them()
@@ -97,22 +79,6 @@ def _report_files(write_them: Callable[[], list[Path]], *, strict: bool) -> None
         print(f"warning: no figure was written: {error}", file=sys.stderr)
     else:
         print("", *(f"wrote {path}" for path in paths), sep="\n", file=sys.stderr, flush=True)
-
-
-def show_effect(sweep: "Sweep", name: str, destination: Destination) -> None:
-    """Print the table of a sweep, and write it with its figure. ``name`` is the stem of the command's files."""
-    from experiments.report.paper.effect import effect_name, effect_table
-
-    table = effect_table(sweep)
-    subject, marker, notes = table.caption.partition(" Setting: ")
-    print()
-    print_table(table._replace(caption=subject), destination.wide)
-    print(f"\n{wrapped(f'{marker}{notes}'.strip())}", flush=True)
-    if destination.folder is not None:
-        write_them = partial(
-            _write_effect, sweep, table, destination.folder / effect_name(name, sweep), destination.width
-        )
-        _report_files(write_them, strict=destination.strict)
 
 
 def print_with_notes_below(table: Table, results: Results, wide: bool | None) -> None:
@@ -139,39 +105,4 @@ def show(study: Study, results: Results, destination: Destination) -> None:
         print_with_notes_below(table, results, destination.wide)
     if destination.folder is not None:
         write_them = partial(write_files, study, results, table, destination.folder, destination.width)
-        _report_files(write_them, strict=destination.strict)
-
-
-def missing_runs(count: int, preset: str, training_command: str) -> str:
-    """Say how many runs are not recorded yet, and how to get them."""
-    summary = f"Not recorded yet at preset {preset}: {amount(count, 'run')}. To train (or to list, with --list), run:"
-    return f"{wrapped(summary)}\n  {training_command}"
-
-
-def sections_of(results: Results) -> dict[str, list[Planned]]:
-    """Return the runs of a table under the heading of each of its blocks."""
-    return {
-        group_name(results, rows[0], degree_name): [
-            (row.label, seed, row.config.but(seed=seed)) for row in rows for seed in row.seeds
-        ]
-        for rows in results.groups
-    }
-
-
-def format_plan(
-    title: str, sections: Mapping[str, Sequence[Planned]], extended: Sequence[Planned], missing: set[str]
-) -> str:
-    """Return one line per run, with its status, key, seed and label, and a last line that counts them."""
-    keys = {config.key for runs in sections.values() for _, _, config in runs}
-    if extended := [run for run in extended if run[2].key not in keys]:
-        sections = {**sections, "Extended study, for --details": extended}
-    lines = []
-    for heading, runs in sections.items():
-        lines.append(f"{heading}:")
-        for label, seed, config in runs:
-            status = "missing" if config.key in missing else "recorded"
-            lines.append(f"  {status:8}  {config.key}  seed {seed:<2}  {label}")
-    summary = f"{title}: {amount(len(keys), 'run')}, {len(missing & keys)} missing."
-    if more := {config.key for _, _, config in extended}:
-        summary += f" Extended study: {len(more)} more, {len(missing & more)} missing."
-    return "\n".join([*lines, summary])
+        report_files(write_them, strict=destination.strict)

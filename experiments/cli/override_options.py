@@ -8,10 +8,10 @@ from typing import Any, get_type_hints
 from aldsgd.support import choices
 from aldsgd.support.errors import ConfigError
 from baselines import discovery
-from experiments.cli.sweep_options import accept_several, is_numeric
+from experiments.cli.sweep_options import accept_several
 from experiments.running.configuration import NAMES, RunConfig
-from experiments.running.options import Parser, add_fields, add_option, finite, read_fields
-from experiments.study.overrides import COEFFICIENTS, LARGE_IMAGE_SETS, PAPER_METHODS, USUAL_RANGE, Overrides, flag_of
+from experiments.running.options import Parser, add_fields, add_option, finite, is_numeric, read_fields
+from experiments.study.overrides import COEFFICIENTS, LARGE_IMAGE_SETS, PAPER_METHODS, Overrides, flag_of
 
 #: The tables show accuracy, so the text dataset and its models are left out.
 DATASETS = (*LARGE_IMAGE_SETS, "digits")
@@ -44,7 +44,7 @@ def add_override_options(parser: argparse.ArgumentParser) -> None:
         "default. A number can be given several values, as in --lambda-n 0 0.1 0.4; two such settings\n"
         "give a heat map. Without --preset, --data or --dataset, the bundled digits are used, with\n"
         "three seeds.\n"
-        f"AL-DSGD's {USUAL_RANGE}.",
+        "AL-DSGD's coefficients are usually between 0 and 0.5, and each pair should add up to at most 1.",
     )
     group.add_argument(
         "--methods",
@@ -78,7 +78,7 @@ def read_overrides(options: argparse.Namespace) -> Overrides:
         value = getattr(options, flag)
         if value is not None and value not in known and ":" not in value:
             raise ConfigError(f"--{flag} {value!r} is not available here; choose one of: {', '.join(known)}")
-    methods = list(dict.fromkeys(map(read_method, options.methods))) if options.methods else None
+    methods = list(dict.fromkeys(options.methods)) if options.methods else None
     settings = argparse.Namespace(**{name: getattr(options, name, None) for name in SETTINGS})
     if settings.dirichlet_alpha is not None:
         settings.split = settings.split or "dirichlet"
@@ -94,31 +94,13 @@ def read_overrides(options: argparse.Namespace) -> Overrides:
     )
 
 
-def read_method(text: str) -> str:
-    """Return the name of a method, also for the paper's spellings such as "D-PSGD" and "AL-DSGD on MATCHA"."""
-    spelling = text.lower().replace(" on d-psgd", "").replace(" on ", "").replace("-", "").replace("_", "")
-    for name in PAPER_METHODS:
-        if spelling == name.replace("_", ""):
-            return name
-    if text not in discovery.METHODS and ":" not in text:
-        raise ConfigError(
-            f"unknown method {text!r} in --methods; choose from {', '.join(PAPER_METHODS)} and docs/api.md"
-        )
-    return text
-
-
-def other_methods(names: Sequence[str] | None) -> list[str]:
-    """Return the methods of ``--methods`` that are not the paper's."""
-    return [name for name in map(read_method, names or ()) if name not in PAPER_METHODS]
-
-
 def _method_fields(methods: Sequence[str] | None) -> dict[str, tuple[str, Field[Any], Any]]:
     """Return name -> (method, field, type) of every option of the added methods, and the numeric ones of the paper's.
 
     The coefficients of AL-DSGD are left out, because they have options of their own.
     """
     found: dict[str, tuple[str, Field[Any], Any]] = {}
-    added = other_methods(methods)
+    added = [name for name in methods or () if name not in PAPER_METHODS]
     for method in (*added, "aldsgd", "matcha"):
         described = discovery.method(method).options
         hints = get_type_hints(described)
@@ -143,9 +125,7 @@ def add_method_options(parser: argparse.ArgumentParser, arguments: Sequence[str]
             add_option(group, field, hint)
         except argparse.ArgumentError:
             raise ConfigError(f"{method} has an option {flag_of(field.name)}, as this script has; rename it") from None
-    hints = get_type_hints(RunConfig)
-    hints = {name: hints[name] for name in SETTINGS} | {name: hint for name, (*_, hint) in method_fields.items()}
-    accept_several(parser, ["epochs", "lr", *COEFFICIENTS, *(name for name in hints if is_numeric(hints[name]))])
+    accept_several(parser, also=["epochs", "lr", *COEFFICIENTS])
 
 
 def read_method_options(options: argparse.Namespace) -> dict[str, Any]:

@@ -14,7 +14,7 @@ from aldsgd.support.errors import ConfigError
 from aldsgd.support.paths import user_path
 from experiments.cli.changes import Changes, read_changes
 from experiments.cli.decision import Action, action_of, names_data, preset_to_train
-from experiments.cli.training import (
+from experiments.cli.run_lists import (
     RunList,
     asks_for_more_than_logs,
     distinct,
@@ -22,11 +22,11 @@ from experiments.cli.training import (
     plan_command,
     reuses_recorded_runs,
 )
-from experiments.running.configuration import RunConfig, named_code
+from experiments.running.configuration import Planned, RunConfig, named_code
 from experiments.running.options import OWN, Execution, execution
-from experiments.study.catalogue import default_folder
+from experiments.study.catalogue import default_folder, with_extended
 from experiments.study.definition import Study, loading_once
-from experiments.study.lookup import Planned, load_rows
+from experiments.study.lookup import load_rows
 from experiments.study.overrides import Overrides
 from experiments.study.results import Results
 
@@ -39,12 +39,11 @@ class Request:
     """What a command line asks for, with every default decided.
 
     Attributes:
-        declared: The studies of the script. The first is its own, and any other is its extended study.
         seeds: The seeds that replace the preset's, if any.
         with_edits: Whether it is about the code as it is now, and not about the unedited code.
     """
 
-    declared: Sequence[Study]
+    study: Study
     options: Namespace
     changes: Changes
     preset: str
@@ -54,19 +53,16 @@ class Request:
     with_edits: bool = True
 
     @property
-    def study(self) -> Study:
-        return self.declared[0]
-
-    @property
     def own_folder(self) -> str:
         """The folder in which new runs are stored."""
         return str(self.execution.results)
 
-    @property
+    @cached_property
     def studies(self) -> list[Study]:
-        """The studies to train. Changed settings leave out the extended study, and so does an edit by default."""
-        leaves_out = self.changes or self.execution.extend or (self.with_edits and edits() and not self._shows_extended)
-        return [study for study in self.declared[: 1 if leaves_out else None] if self.preset in study.seeds]
+        """The studies to train or show. Changed settings leave out the extended study, and so does an edit."""
+        is_unwanted = not self._shows_extended and (self.action is Action.SHOW or self.with_edits and edits())
+        studies = [self.study] if self.changes or self.execution.extend or is_unwanted else with_extended(self.study)
+        return [study for study in studies if self.preset in study.seeds]
 
     @property
     def _shows_extended(self) -> bool:
@@ -202,9 +198,9 @@ def _was_interrupted(studies: Sequence[Study], folder: str, seeds: Sequence[int]
 
 
 @loading_once()
-def _recorded_preset(studies: Sequence[Study], options: Namespace, changes: Changes) -> str | None:
+def _recorded_preset(study: Study, options: Namespace, changes: Changes) -> str | None:
     """Return the largest preset that has runs of the requested seeds, or None if there is something to train first."""
-    study = studies[-1] if options.details and not options.results else studies[0]
+    study = with_extended(study)[-1] if options.details and not options.results else study
     folder = options.results or default_folder([study])
     adapt = partial(_adapt, folder=folder, with_edits=False)
     results = study.load(folder, overrides=changes.points[0], seeds=options.seeds, adapt=adapt)
@@ -216,12 +212,12 @@ def _recorded_preset(studies: Sequence[Study], options: Namespace, changes: Chan
         planned = study.planned_runs(results.preset, seeds=[min(seeds)], adapt=adapt)
         if any(run.config.key not in stored for run in planned):
             return None
-    if options.results and results.preset == "cpu" and _was_interrupted(studies, folder, options.seeds):
+    if options.results and results.preset == "cpu" and _was_interrupted(with_extended(study), folder, options.seeds):
         return None
     return results.preset
 
 
-def check_options(studies: Sequence[Study], options: Namespace, changes: Changes) -> None:
+def check_options(study: Study, options: Namespace, changes: Changes) -> None:
     """Raise ConfigError for options that are invalid or do not fit together."""
     execution(options)  # also removes repeated seeds
     if options.out == "":
@@ -237,7 +233,7 @@ def check_options(studies: Sequence[Study], options: Namespace, changes: Changes
     purpose = f"{'--workers' if options.workers else '--details'} is for the extended study"
     if changes:
         raise ConfigError(f"{purpose}, whose settings are fixed; omit {changes.flags()[0]}")
-    if options.preset and options.preset not in studies[-1].seeds:
+    if options.preset and options.preset not in with_extended(study)[-1].seeds:
         raise ConfigError(f"{purpose}, which has no preset {options.preset}; use --preset cpu")
 
 
@@ -252,20 +248,20 @@ def _take_dataset_from_data_option(study: Study, options: Namespace) -> None:
         options.dataset = dataset
 
 
-def read_request(studies: Sequence[Study], options: Namespace) -> Request:
-    """Return what the options ask of a command that consists of these studies."""
+def read_request(study: Study, options: Namespace) -> Request:
+    """Return what the options ask of a study's script."""
     if options.data:
-        _take_dataset_from_data_option(studies[0], options)
-    changes = Changes() if studies[0].by_label else read_changes(options)
-    check_options(studies, options, changes)
+        _take_dataset_from_data_option(study, options)
+    changes = Changes() if study.by_label else read_changes(options)
+    check_options(study, options, changes)
     if options.workers:
-        studies = [studies[-1].with_workers(options.workers)]
-    study, usual = studies[0], usual_preset(studies[-1] if options.details else studies[0])
+        study = with_extended(study)[-1].with_workers(options.workers)
+    usual = usual_preset(with_extended(study)[-1] if options.details else study)
 
     adds_runs = not options.preset and changes.adds_runs(study, usual)
     changes = replace(changes, on_digits=adds_runs and not (changes.typed.dataset or names_data(options)))
     needs_new_runs = bool(adds_runs or options.link or options.workers or asks_for_more_than_logs(options))
-    recorded = None if options.preset or needs_new_runs else _recorded_preset(studies, options, changes)
+    recorded = None if options.preset or needs_new_runs else _recorded_preset(study, options, changes)
     trained = preset_to_train(options, usual=usual, needs_new_runs=needs_new_runs, is_recorded=bool(recorded))
     preset = trained or recorded
     if preset is None or preset not in study.seeds:
@@ -275,7 +271,7 @@ def read_request(studies: Sequence[Study], options: Namespace) -> Request:
     how = execution(Namespace(**vars(options) | {"preset": preset}), folder)
     seeds = options.seeds or (list(study.seeds[preset][:DIGITS_SEEDS]) if changes.on_digits else None)
     action = action_of(options, preset if options.extend else trained)
-    request = Request(studies, options, changes, preset, seeds, how, action)
+    request = Request(study, options, changes, preset, seeds, how, action)
     if action is Action.SHOW and request.edited_files:
         edited = [run for run in request.run_lists[0].runs if run[2].edited_files]
         if len(lacking_runs(edited, [request.own_folder])) == len(edited):

@@ -8,6 +8,7 @@ from pathlib import Path
 from baselines.discovery import variant_of
 from experiments.cli import output
 from experiments.cli.arguments import FIGURE_FOLDER
+from experiments.cli.effects import NO_UNEDITED_RUNS, show_effect
 from experiments.cli.run_sweep import RunSweep
 from experiments.running.configuration import RunConfig
 from experiments.running.wrapping import wrapped
@@ -39,12 +40,12 @@ def show_run_effect(runs: RunSweep, seeds: Sequence[int], folder: str, *, figure
     else:
         sweep = make_sweep(load(runs.default), points, runs.names)
     if not sweep.series:
-        print(wrapped("These values all give the same run." if runs.names else output.NO_UNEDITED_RUNS))
+        print(wrapped("These values all give the same run." if runs.names else NO_UNEDITED_RUNS))
         return
     name = output.file_stem("run", points[0])
     remember(folder, name, script="run", changes=arguments, points=points, sweeps=[sweep])
-    output.show_effect(sweep, name, destination)
+    show_effect(sweep, name, destination)
     if runs.names and edited:
         config = runs.default or first
         if (of_edit := make_sweep(load(replace(config, edits=())), [load(config)], [CODE])).series:
-            output.show_effect(of_edit, name, destination)
+            show_effect(of_edit, name, destination)

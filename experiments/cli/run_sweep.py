@@ -1,15 +1,14 @@
 """Sweeps of ``experiments.run``: one configuration at several values of one or two settings."""
 
 import sys
-from argparse import ArgumentParser, Namespace
+from argparse import Namespace
 from collections.abc import Sequence
 from contextlib import suppress
 from dataclasses import dataclass, replace
-from typing import Any, get_type_hints
+from typing import Any
 
 from aldsgd.support.errors import ConfigError
-from baselines import discovery
-from experiments.cli.sweep_options import accept_several, at_default, at_each_point, is_numeric, take_axes
+from experiments.cli.sweep_options import at_default, at_each_point, take_axes
 from experiments.running.configuration import DEFAULTS, RunConfig, option_names
 from experiments.running.run_options import configuration
 
@@ -41,16 +40,6 @@ class RunSweep:
         """Return what the progress messages call a run."""
         values = vars(config) | dict(config.options)
         return ", ".join([config.method, *(f"{name} {values.get(name, 'default')}" for name in self.names)])
-
-
-def accept_sweeps(parser: ArgumentParser, arguments: Sequence[str]) -> None:
-    """Let every numeric option of a run and of its method take several values."""
-    scanner = ArgumentParser(add_help=False, allow_abbrev=False)
-    scanner.add_argument("--method", nargs="?", default="")
-    method = scanner.parse_known_args(arguments)[0].method or ""
-    entries = [*discovery.METHODS.values(), *([discovery.method(method)] if ":" in method else [])]
-    hints = [get_type_hints(described) for described in (RunConfig, *(entry.options for entry in entries))]
-    accept_several(parser, {name for own in hints for name, hint in own.items() if is_numeric(hint)})
 
 
 def read_sweep(options: Namespace) -> RunSweep:

@@ -5,13 +5,38 @@ from dataclasses import replace
 from pathlib import Path
 
 from aldsgd.records.listings import lists, shown
+from aldsgd.support.errors import amount
 from experiments.cli import output
 from experiments.cli.arguments import FIGURE_FOLDER
 from experiments.cli.decision import Action
+from experiments.cli.heading import print_edits, print_heading
 from experiments.cli.request import Request
-from experiments.cli.training import RunList
+from experiments.cli.run_lists import RunList
+from experiments.report.captions import listed
+from experiments.running.wrapping import wrapped
 from experiments.study.catalogue import default_folder
 from experiments.study.definition import Study
+
+
+def announce(request: Request) -> None:
+    """Print the heading of each preset that will be shown."""
+    study, options = request.study, request.options
+    changed = request.changes.typed_flags() + (["--workers"] if options.workers else [])
+    for preset in request.shown_presets:
+        if preset == request.preset:
+            configs, point = [config for *_, config in request.run_lists[0].runs], request.changes.points[0]
+            is_adapted = bool(point.dataset or point.model or point.epochs)
+            print_heading(preset, configs, [study.name], changed=changed, is_adapted=is_adapted)
+        elif request.action is Action.SHOW:
+            recorded = replace(request, preset=preset).load(request.changes.typed).without_missing_rows()
+            print_heading(preset, [row.config for row in recorded.rows], [])
+    print_edits(request.edited_files)
+    if not request.with_edits:
+        files = listed(replace(request, with_edits=True).edited_files)
+        print(wrapped(f"Runs of the unedited code. Your edit of {files} has none yet; to train it, run:"))
+        print(f"  {request.training_command(request.changes.flags())}")
+    elif study.by_label and request.action is Action.SHOW and not (options.preset or options.results):
+        print(f"These are recorded results. To retrain, use --results DIR --preset {request.preset}.")
 
 
 def show_request(request: Request, *, only_tables: bool = False) -> None:
@@ -64,9 +89,9 @@ def _print_missing_runs(request: Request, study: Study, run_list: RunList) -> No
     if study.by_label and request.action is Action.TRAIN:
         return
     if missing := request.missing_runs(run_list):
-        print(
-            f"\n{output.missing_runs(len(missing), request.preset, request.training_command(request.changes.flags()))}"
-        )
+        summary = f"Not recorded yet at preset {request.preset}: {amount(len(missing), 'run')}."
+        print("", wrapped(f"{summary} To train (or to list, with --list), run:"), sep="\n")
+        print(f"  {request.training_command(request.changes.flags())}")
 
 
 def print_verdicts(request: Request) -> None:

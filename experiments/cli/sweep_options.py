@@ -3,11 +3,12 @@
 import argparse
 import math
 from collections.abc import Collection, Iterator, Mapping, Sequence
+from dataclasses import fields
 from itertools import product
 from typing import Any
 
 from aldsgd.support.errors import ConfigError
-from experiments.running.options import kinds
+from experiments.running.options import Execution
 
 #: Name of a setting -> the values that were typed.
 Axes = Mapping[str, Sequence[Any]]
@@ -16,14 +17,17 @@ MAX_POINTS = 400
 _DEPENDENTS = {"dirichlet_alpha": ("split", "min_shard"), "momentum": ("nesterov",)}
 
 
-def is_numeric(hint: Any) -> bool:
-    """Return whether an option of this type can be a single number, and is not a list."""
-    return tuple not in kinds(hint) and bool({int, float} & set(kinds(hint)))
+def accept_several(parser: argparse.ArgumentParser, also: Collection[str] = ()) -> None:
+    """Let the numeric fields of runs and methods take several values, and ``also`` these options.
 
-
-def accept_several(parser: argparse.ArgumentParser, names: Collection[str]) -> None:
-    """Let the options with these names take several values. ``take_axes`` must then be called on what is parsed."""
-    actions = [action for action in parser._actions if action.dest in names and action.nargs is None]
+    ``take_axes`` must then be called on what is parsed.
+    """
+    of_execution = {field.name for field in fields(Execution)}
+    actions = [
+        action
+        for action in parser._actions
+        if action.dest in also or getattr(action, "is_numeric", False) and action.dest not in of_execution
+    ]
     for action in actions:
         action.nargs = "+"
     parser.set_defaults(sweepable=[action.dest for action in actions])

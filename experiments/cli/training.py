@@ -1,110 +1,17 @@
-"""Train the missing runs of some studies, and store the lists of runs from which their tables are made."""
+"""Train the missing runs of a command on the datasets that are there, and store its lists of runs."""
 
-from argparse import Namespace
-from collections.abc import Iterable, Mapping, Sequence
-from dataclasses import dataclass, field
-from typing import Any
+import os
+import warnings
+from collections.abc import Sequence
+from pathlib import Path
 
-from aldsgd.records.listings import write_experiment
-from aldsgd.records.store import RunStore
-from experiments.cli.absent_data import without_absent_datasets
-from experiments.report.paper.wording import group_name
+from aldsgd.support.errors import ConfigError, amount
+from experiments.cli.run_lists import RunList, complete_runs, distinct, lacking_runs
+from experiments.running import runner
 from experiments.running.command import Session
-from experiments.running.options import OWN, Execution
-from experiments.study.definition import Study
-from experiments.study.lookup import Planned, as_stored, find_runs, list_entries
-from experiments.study.results import Results, Row
-
-
-@dataclass(frozen=True)
-class RunList:
-    """The labelled runs of one study at one preset, in the order in which they are trained.
-
-    Attributes:
-        conditions: Label -> the name of the condition under which that row is compared.
-        only_complete: Whether the stored list leaves out the missing runs.
-    """
-
-    name: str
-    preset: str
-    runs: Sequence[Planned]
-    conditions: Mapping[str, str] = field(default_factory=dict)
-    only_complete: bool = False
-
-    @property
-    def edited_files(self) -> list[str]:
-        """The files of this project that the user has edited, and that matter for these runs."""
-        return sorted({file for _, _, config in self.runs if config.edits for file in config.edited_files})
-
-    @property
-    def stored_name(self) -> str:
-        """The name of the stored list. That of edited code never replaces that of the unedited code."""
-        return f"{self.name}_edited" if self.edited_files else self.name
-
-    def is_stored_in(self, folder: str) -> bool:
-        """Return whether a folder lists these runs under their labels, and has all of them."""
-        listed = {(entry["label"], entry["key"]) for entry in list_entries(folder, [self.stored_name], self.preset)}
-        if not listed:
-            return False
-        planned = {(label, config.key) for label, _, config in self.runs}
-        keys = {key for _, key in planned}
-        return planned <= listed and len(RunStore(folder).found(keys)) == len(keys)
-
-    def write(self, folder: str) -> None:
-        """Store the list, if any of its runs is complete."""
-        if complete := complete_runs(self.runs, folder):
-            runs = complete if self.only_complete else self.runs
-            records = [(label, seed, config.record()) for label, seed, config in runs]
-            write_experiment(folder, self.stored_name, self.preset, records, self.conditions)
-
-
-def plan_command(studies: Sequence[Study], preset: str, folder: str, **selection: Any) -> list[RunList]:
-    """Return the runs of each study of a command. The keyword arguments are those of ``Study.planned_runs``."""
-    run_lists = []
-    for study in studies:
-        planned = sorted(study.planned_runs(preset, **selection), key=lambda run: run.trial.label in study.last)
-        if study.by_label:
-            labels = [trial.label for trial, _ in planned]
-            conditions = {trial.label: trial.comparison for trial, _ in planned if trial.comparison}
-        else:  # a label is unique only within its group
-            table = Results(preset, [Row(trial, [seed], {}) for trial, seed in planned])
-            names = {rows[0].trial.group: group_name(table, rows[0]) for rows in table.groups}
-            labels, conditions = [f"{row.label} ({names[row.trial.group]})" for row in table.rows], {}
-        runs = [(label, run.seed, run.config) for label, run in zip(labels, planned, strict=True)]
-        if not studies[0].by_label:  # the paper's scripts reuse what earlier versions of paper_grid have stored
-            runs = as_stored(runs, folder)
-        run_lists.append(RunList(study.output, preset, runs, conditions))
-    return run_lists
-
-
-def asks_for_more_than_logs(options: Namespace) -> bool:
-    """Return whether a command needs the runner even for runs that are recorded."""
-    return bool(options.save_models or options.tensorboard or options.keep_state)
-
-
-def reuses_recorded_runs(options: Namespace, execution: Execution) -> bool:
-    """Return whether a command takes runs from the project's results. One that names a folder uses only that."""
-    return not options.results and execution.results == OWN and not asks_for_more_than_logs(options)
-
-
-def distinct(entries: Iterable[Planned]) -> list[Planned]:
-    """Keep the first entry of each run."""
-    by_key: dict[str, Planned] = {}
-    for entry in entries:
-        by_key.setdefault(entry[2].key, entry)
-    return list(by_key.values())
-
-
-def lacking_runs(runs: Sequence[Planned], folders: Sequence[str]) -> list[Planned]:
-    """Return the runs that none of the folders has."""
-    found = find_runs([config for _, _, config in runs], folders) if folders else [None] * len(runs)
-    return [run for run, recorded in zip(runs, found, strict=True) if recorded is None]
-
-
-def complete_runs(runs: Sequence[Planned], folder: str) -> list[Planned]:
-    keys = [config.key for _, _, config in runs]
-    recorded = RunStore(folder).found(set(keys))
-    return [run for run, key in zip(runs, keys, strict=True) if key in recorded]
+from experiments.running.configuration import Planned
+from experiments.running.options import Execution, launched
+from experiments.study.overrides import LARGE_IMAGE_SETS
 
 
 def train(
@@ -127,8 +34,6 @@ def train(
         list_if_interrupted: Also write the lists if the command ends early, provided that it completed a run.
         skip_absent_data: If only some of the datasets can be loaded, skip the runs on the others.
     """
-    from experiments.running import runner  # only here, so that printing a recorded table does not load it
-
     folder = str(execution.results)
     for run_list in lists:
         for _, _, config in run_list.runs:
@@ -151,3 +56,47 @@ def train(
             should_list = len(complete_runs(runs, folder)) > complete_before
         for run_list in lists if should_list else ():
             run_list.write(folder)
+
+
+def check_data_folder(entries: Sequence[Planned], execution: Execution) -> None:
+    """Raise ConfigError if every dataset has runs to train from a data folder that does not exist.
+
+    This needs no torch, so it can precede the estimate of time. Several processes leave the error to the runner, which
+    ends all of them together.
+    """
+    folder = execution.data or os.environ.get("ALDSGD_DATA") or "data"
+    if execution.download or launched() > 1 or Path(folder).expanduser().exists():
+        return
+    configs = [config for _, _, config in entries]
+    needed = {config.dataset for _, _, config in lacking_runs(entries, [str(execution.results)])}
+    if configs and all(config.dataset in needed and config.dataset in LARGE_IMAGE_SETS for config in configs):
+        raise ConfigError(
+            f"no {configs[0].dataset} data in {folder}: the folder does not exist; add --download to create "
+            "it, or name another folder with --data"
+        )
+
+
+def without_absent_datasets(entries: Sequence[Planned], execution: Execution) -> list[Planned]:
+    """Drop the missing runs whose dataset cannot be loaded, with one warning per dataset.
+
+    If that is the case for every dataset, nothing is dropped, so that the runner reports the error.
+    """
+    datasets = {config.dataset for _, _, config in entries}
+    if len(datasets) < 2 or execution.download:
+        return list(entries)
+    from experiments.running.samples import samples_of  # only here, since it loads torch
+
+    missing = [config for _, _, config in lacking_runs(entries, [str(execution.results)])]
+    errors = {}
+    for dataset, config in {config.dataset: config for config in missing}.items():
+        try:
+            samples_of(config, execution)
+        except ConfigError as error:
+            errors[dataset] = error
+    if set(errors) == datasets:
+        return list(entries)
+    for dataset, reason in errors.items():
+        count = sum(config.dataset == dataset for config in missing)
+        warnings.warn(f"skipping {amount(count, 'run')} on {dataset}: {reason}", stacklevel=2)
+    skipped = {config.key for config in missing if config.dataset in errors}
+    return [entry for entry in entries if entry[2].key not in skipped]

@@ -1,5 +1,7 @@
 """The frame of every script: what the user got wrong is one line and exit code 2, alone or between processes."""
 
+import atexit
+import gc
 import io
 import os
 import signal
@@ -19,7 +21,6 @@ from aldsgd.training.signals import Stopped, TimeUp, has_hung_up, signals_as_exc
 from experiments.running.wrapping import wrapped
 
 _SPEAKER_SECONDS = 10.0
-NOTHING_TO_TRAIN = "nothing is trained: all runs are recorded; use a new --results DIR to retrain"
 RESUME = "complete runs are kept; run the same command again to continue"
 
 
@@ -114,6 +115,7 @@ def command(main: Callable[[Session], object]) -> None:
             stream.reconfigure(errors="backslashreplace")
     survive_closed_terminal(has_hung_up)
     plain_warnings()
+    atexit.register(gc.freeze)  # searching the modules for garbage would delay the exit
     try:
         with signals_as_exceptions([signal.SIGINT]):
             main(session)

@@ -318,12 +318,13 @@ class RunConfig(TrainingOptions):
     def build(self, data) -> Callable:
         """What makes one worker's initial model for ``data``."""
         from aldsgd.data.heterogeneity import scaled
+        from aldsgd.support.users_modules import imported
         from aldsgd.workers import models
         from aldsgd.workers import saved_models as saving
         from experiments.running.model_builders import bind_builder
 
         if ":" in self.model:
-            build = bind_builder(registry.imported(self.model), data, name=self.model)
+            build = bind_builder(imported(self.model), data, name=self.model)
         else:
             build = models.for_data(self.model, data)
         if self.init is not None:

@@ -28,6 +28,7 @@ from aldsgd.records.writer import AlreadyComplete
 from aldsgd.support import attempt
 from aldsgd.support.errors import ConfigError
 from aldsgd.support.source_digests import project_digest
+from aldsgd.support.users_modules import imported, of_the_user
 from aldsgd.training.checkpoint import Checkpoints
 from aldsgd.training.engine_choice import describe_engine
 from aldsgd.training.result import Result
@@ -61,7 +62,7 @@ def parts(config: RunConfig, execution: Execution) -> tuple[Callable, Data, Algo
         if value > samples:
             raise ConfigError(f"{value} {name} but only {samples} training samples; use fewer")
     data = config.taught(data)
-    made = registry.of_the_user(f"--method {config.method} cannot be made")
+    made = of_the_user(f"--method {config.method} cannot be made")
     with made, drawing("own method", config.seed):  # the same also when the run goes on
         algorithm = config.algorithm(steps_per_epoch(samples, config.workers, config.batch))
     return config.build(data), data, algorithm
@@ -75,13 +76,13 @@ def check(config: RunConfig, execution: Execution) -> None:
         build, data, algorithm = parts(config, execution)
     own = ":" in config.model
     failure = f"--model {config.model} fails on {config.dataset}"
-    if own and gets_data_by_position(registry.imported(config.model)):
+    if own and gets_data_by_position(imported(config.model)):
         failure += " when its first parameter gets the dataset; put a * before that parameter to keep its default"
     with (
         warnings.catch_warnings(action="ignore"),  # of weights that are loaded into a model without any, too
         torch.random.fork_rng(devices=[]),
         torch.device("cpu" if own else "meta"),
-        registry.of_the_user(failure),
+        of_the_user(failure),
     ):
         checked_model(build())
     checked(algorithm)

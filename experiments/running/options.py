@@ -26,7 +26,7 @@ TIMEOUT = 300.0
 #: Where runs of one's own are kept, beside the committed ones.
 OWN = "my_results"
 #: The preset of a script that shows what is recorded before it trains anything.
-RECORDED = "print the largest preset that is recorded in results/; if none is, train preset cpu"
+RECORDED = "the largest one that has results; to train, cpu, or mid for a study that is given only --data"
 #: What the presets are.
 SCALES = {
     "smoke": "takes seconds and only checks that the script runs",
@@ -308,7 +308,7 @@ def add_option(p: argparse._ActionsContainer, f: Field, hint: Any) -> None:
         p.add_argument(other, action="store_false", default=None, dest=f.name, help=argparse.SUPPRESS)
     else:
         many: dict[str, Any] = {"nargs": "+"} if tuple in kinds(hint) else {}
-        vars(p.add_argument(name, metavar=f.name.upper(), **many))["field"] = f
+        vars(p.add_argument(name, metavar=f.name.upper(), **many)).update(field=f, is_numeric=is_numeric(hint))
 
 
 def shared(found: Sequence[Field]) -> Field:
@@ -330,6 +330,11 @@ def kinds(hint: Any) -> list[type]:
     """The plain types of a hint: int | None -> [int, NoneType]; tuple[float, ...] -> [tuple]."""
     parts = get_args(hint) if isinstance(hint, types.UnionType) else (hint,)
     return [getattr(part, "__origin__", part) for part in parts]
+
+
+def is_numeric(hint: Any) -> bool:
+    """Return whether an option of this type can be a single number, and is not a list."""
+    return tuple not in kinds(hint) and bool({int, float} & set(kinds(hint)))
 
 
 def escaped(text: str) -> str:

@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING
 
 from aldsgd.records.runs import Run
 from aldsgd.support.errors import ConfigError
-from baselines import discovery
+from aldsgd.support.users_modules import imported, of_the_user
 from experiments.running.configuration import RunConfig, named_code
 from experiments.running.first_exchange import costs_after, has_outer_step_from_one_model, overcharged
 from experiments.running.model_builders import gets_data_by_position
@@ -49,11 +49,11 @@ def check_builder(run: Run, config: RunConfig, execution: "Execution") -> None:
     from aldsgd.workers.virtual_workers import initial_model
     from experiments.running.samples import samples_of
 
-    builder = discovery.imported(config.model)
+    builder = imported(config.model)
     if not gets_data_by_position(builder):
         return
     data = samples_of(config, execution)
-    with discovery.of_the_user(f"--model {config.model} fails"):
+    with of_the_user(f"--model {config.model} fails"):
         then, now = (initial_model(partial(builder, given), config.seed, 0) for given in (None, data))
     tensors = zip(then.state_dict().values(), now.state_dict().values(), strict=False)
     if repr(then) != repr(now) or not all(torch.equal(*pair) for pair in tensors):

@@ -29,10 +29,11 @@ from aldsgd.support.errors import ConfigError, package
 from aldsgd.support.pool import avoid_tqdm_semaphore
 from aldsgd.training.signals import signals_as_exceptions
 from aldsgd.training.watching import bar
-from experiments.running.command import NOTHING_TO_TRAIN, Session
+from experiments.running.command import Session
 from experiments.running.configuration import Planned
 from experiments.running.dispatch import (
     SKIPPED,
+    importing_torch,
     named,
     stop_for_others,
     stop_requests,
@@ -53,6 +54,8 @@ from experiments.running.wrapping import wrapped
 
 if TYPE_CHECKING:
     from aldsgd.network.world import World
+
+NOTHING_TO_TRAIN = "nothing is trained: all runs are recorded; use a new --results DIR to retrain"
 
 
 def train_missing(
@@ -101,10 +104,11 @@ def train_missing(
         return json.dumps(sorted(todo))
 
     with signals_as_exceptions():
-        from aldsgd.network.world import join
-        from experiments.running.one_run import check
-        from experiments.running.samples import started_in_file_order
-        from experiments.running.workloads import inspect_runs
+        with importing_torch():
+            from aldsgd.network.world import join
+            from experiments.running.one_run import check
+            from experiments.running.samples import started_in_file_order
+            from experiments.running.workloads import inspect_runs
 
         # With --gpus, only the processes of the pool open CUDA contexts.
         with join("cpu" if execution.gpus else execution.device, execution.timeout) as world:

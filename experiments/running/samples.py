@@ -15,9 +15,9 @@ from aldsgd.records.same_data import data_hash
 from aldsgd.records.store import RunStore
 from aldsgd.support.errors import ConfigError
 from aldsgd.support.streams import FIXED_SEED
+from aldsgd.support.users_modules import imported, of_the_user
 from aldsgd.training.former_defaults import checkpoint_data_hash
 from aldsgd.workers.virtual_workers import drawing
-from baselines import discovery as registry
 from experiments.running.configuration import RunConfig, from_record
 from experiments.running.options import Execution
 from experiments.running.users_code import version_of
@@ -55,11 +55,11 @@ def dataset(
     """A whole data set, loaded once for all runs of a script. files: hash of what it is read from, None where it has
     none. Raises ConfigError where they are others by now."""
     if ":" in name and not own_data(name):
-        make = registry.imported(name)
+        make = imported(name)
         seeded = any(map(SEEDS.search, version_of(name).beside.values()))
         # Else the samples would be others in each process, and when a run goes on.
         drawn = nullcontext() if seeded else drawing("own data", FIXED_SEED)
-        with registry.of_the_user(f"--data {name} fails"), drawn:
+        with of_the_user(f"--data {name} fails"), drawn:
             data = make()
         if not isinstance(data, Data):
             raise ConfigError(f"--data {name} gives a {type(data).__name__}; return a Data, as of Data.from_arrays")

@@ -10,7 +10,7 @@ from pkgutil import resolve_name
 from typing import Any
 
 from aldsgd.support.commands import find
-from experiments.cli.study_command import run_studies
+from experiments.cli.study_command import run_study
 from experiments.running.command import command
 from experiments.shared.scales import SEEDS
 from experiments.study.catalogue import DEFAULT_TABLE
@@ -46,4 +46,4 @@ def script(
         table=table or resolve_name(DEFAULT_TABLE),
         figures=entry.figures if (entry := find(name)) else (),
     )
-    command(partial(run_studies, [study], doc, **defaults))
+    command(partial(run_study, study, doc, **defaults))

@@ -28,6 +28,7 @@ from aldsgd.training.watching import WIDTH, duration
 from experiments.running.configuration import Planned, RunConfig
 from experiments.running.dispatch import (
     SKIPPED,
+    importing_torch,
     named,
     stop_for_others,
     stop_requests,
@@ -173,10 +174,11 @@ def _pooled(
 
 def work(connection: Connection, placement: Placement, started: float | None) -> None:
     """What a process of the pool does: train one entry after another, until told to stop or left alone."""
-    import torch
+    with importing_torch():
+        import torch
 
-    from aldsgd.workers.precision import prepare_device
-    from experiments.running.samples import content
+        from aldsgd.workers.precision import prepare_device
+        from experiments.running.samples import content
 
     signal.signal(signal.SIGINT, signal.SIG_IGN)  # Ctrl-C reaches the whole group; the runner stops its workers
     survive_closed_terminal(has_hung_up)

@@ -28,7 +28,7 @@ from aldsgd.support.as_python import digest
 from aldsgd.support.cache import cache_dir
 from aldsgd.support.opened_files import Read
 from aldsgd.support.syntax import syntax_hash
-from baselines import discovery
+from aldsgd.support.users_modules import OURS, imported, of_the_user
 from experiments.running.imports import imported_files, syntax_nodes
 
 #: What a version was made from: the name of a file -> its hash. ``MODULES`` stands for all imported modules.
@@ -128,11 +128,11 @@ _VERSIONS: dict[str, Version] = {}
 
 def version_of(name: str) -> Version:
     """Return the version of "module:NAME" as this process first saw it. Raises ConfigError if it cannot be loaded."""
-    discovery.imported(name)
+    imported(name)
     module = sys.modules[name.partition(":")[0]]
     known = _VERSIONS.get(module.__name__)
     if known is None or known.spec is not module.__spec__:
-        with discovery.of_the_user(f"{name} has no source file, which would be part of the key of its runs"):
+        with of_the_user(f"{name} has no source file, which would be part of the key of its runs"):
             file = Path(os.path.abspath(inspect.getfile(module)))
             known = _VERSIONS[module.__name__] = _read_version(file, module.__name__, module.__spec__)
     return known
@@ -142,7 +142,7 @@ def _read_version(file: Path, module: str, spec: object) -> Version:
     root = file.parents[module.count(".") + (file.name == "__init__.py")]
 
     def is_foreign(path: Path) -> bool:
-        return "-packages" in str(path) or any(map(path.is_relative_to, discovery.OURS))
+        return "-packages" in str(path) or any(map(path.is_relative_to, OURS))
 
     def is_users(path: Path) -> bool:
         is_beside = path.parent == file.parent and not source.is_installed(str(path))  # as in a user's experiments/

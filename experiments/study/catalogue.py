@@ -72,10 +72,15 @@ def listed_study(name: str) -> Study:
     )
 
 
-def extended_studies(name: str) -> list[Study]:
-    """Return the studies that a script trains after the one that it declares."""
-    script = find(name)
-    return [listed_study(name)] if script and script.extended else []
+def has_extended(study: Study) -> bool:
+    """Return whether the script of a study has an extended study too."""
+    script = find(study.name)
+    return bool(script and script.extended and not study.by_label)
+
+
+def with_extended(study: Study) -> list[Study]:
+    """Return a study, and the extended study that its script trains after it, if there is one."""
+    return [study, listed_study(study.name)] if has_extended(study) else [study]
 
 
 def studies_of(name: str) -> list[Study]:

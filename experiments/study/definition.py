@@ -157,7 +157,12 @@ class Study:
             raise ConfigError(f"{self.name} has no preset {preset!r}; it has: {', '.join(self.seeds)}")
         runs = []
         for seed in seeds or self.seeds[preset]:
-            for trial in overrides.apply(self.trials_of_seed(preset, seed)):
+            trials = self.trials_of_seed(preset, seed)
+            if overrides:
+                from experiments.study.changing import apply_overrides  # which recorded tables do not need
+
+                trials = apply_overrides(overrides, trials)
+            for trial in trials:
                 if seeds or seed in self.seeds[preset][: trial.max_seeds]:
                     runs.append(PlannedRun(replace(trial, config=linked(trial.config, link)), seed))
         if adapt is None:

@@ -1,8 +1,6 @@
 """Find recorded runs by the keys of their configurations, so that it does not matter which command trained them."""
 
-from collections.abc import Iterable, Iterator, Sequence
-from contextlib import contextmanager
-from contextvars import ContextVar
+from collections.abc import Iterable, Sequence
 from pathlib import Path
 
 from aldsgd.records.listings import lists, read_experiment
@@ -13,26 +11,17 @@ from experiments.running.configuration import Planned, RunConfig
 from experiments.shared.trials import Trial, equivalent_configs
 from experiments.study.results import Row
 
-_KEYS: ContextVar[dict[str, list[str]] | None] = ContextVar("keys", default=None)
-
-
-@contextmanager
-def hashing_once() -> Iterator[None]:
-    """Compute the keys of each configuration only once within a command, which looks for its runs several times."""
-    token = _KEYS.set({})
-    try:
-        yield
-    finally:
-        _KEYS.reset(token)
+#: A command looks for the same runs several times, so their keys are computed once.
+_KEYS: dict[str, list[str]] = {}
 
 
 def _keys_of(config: RunConfig) -> list[str]:
     """Return the keys of ``equivalent_configs``."""
-    known, fields = _KEYS.get(), repr(config)
-    known = {} if known is None else known
-    if fields not in known:
-        known[fields] = [equivalent.key for equivalent in equivalent_configs(config)]
-    return known[fields]
+    if config.contents():  # these depend on files, which may change
+        return [equivalent.key for equivalent in equivalent_configs(config)]
+    if (fields := repr(config)) not in _KEYS:
+        _KEYS[fields] = [equivalent.key for equivalent in equivalent_configs(config)]
+    return _KEYS[fields]
 
 
 def find_runs(configs: Sequence[RunConfig], folders: Sequence[Path | str]) -> list[Run | None]:

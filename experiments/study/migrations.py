@@ -10,10 +10,11 @@ from aldsgd.support.as_python import tuples
 from aldsgd.support.errors import ConfigError, plain
 from experiments.shared.trials import Trial
 from experiments.study.catalogue import default_folder, studies_of
+from experiments.study.changing import with_options
 from experiments.study.definition import Study
 from experiments.study.fields import Record, agree
 from experiments.study.lookup import load_rows
-from experiments.study.overrides import Overrides, shareable, with_options
+from experiments.study.overrides import Overrides, shareable
 from experiments.study.results import Results
 from experiments.study.stored_trials import RecordedConfig, store_trials
 from experiments.study.sweep import make_sweep, store_sweep

@@ -9,7 +9,7 @@ from aldsgd.records.runs import Run
 from aldsgd.support.as_python import digest
 from aldsgd.support.statistics import Interval
 from experiments.running.configuration import NAMES, RunConfig
-from experiments.study.overrides import options_of
+from experiments.study.changing import options_of
 from experiments.study.results import Measure, Results, Row
 from experiments.study.stored_trials import store_trials
 

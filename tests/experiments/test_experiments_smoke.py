@@ -9,6 +9,7 @@ import threading
 import time
 from argparse import Namespace
 from pathlib import Path
+from types import SimpleNamespace
 
 import numpy as np
 import pytest
@@ -247,6 +248,6 @@ def test_a_check_builds_no_workers(monkeypatch, own):
         return torch.nn.Sequential(torch.nn.Flatten(), torch.nn.Linear(64, 10))
 
     monkeypatch.setattr("aldsgd.workers.models.build", lambda name, outputs, *_: build(None))
-    monkeypatch.setattr("baselines.discovery.imported", lambda name: build)
+    monkeypatch.setitem(sys.modules, "own", SimpleNamespace(build=build))
     check(RunConfig(model="own:build" if own else "mlp", train_images=128, test_images=32), Execution())
     assert [device.type for device in built] == ["cpu" if own else "meta"]

@@ -14,10 +14,10 @@ import pytest
 from aldsgd.records.store import RunStore
 from aldsgd.support.errors import ConfigError
 from experiments.cli import notebook
-from experiments.cli.study_command import run_studies
+from experiments.cli.study_command import run_study
 from experiments.main_result import STUDY
 from experiments.report.paper.main_result import preregistered_rows
-from experiments.study.catalogue import studies_of
+from experiments.study.catalogue import load_study
 from experiments.tools import pack
 from tests.helpers.calling import call
 from tests.records.test_shared_results import finish
@@ -25,7 +25,7 @@ from tests.records.test_shared_results import finish
 ROOT = Path(__file__).resolve().parents[2]
 NOTEBOOK = ROOT / "experiments" / "tools" / "free_gpu.ipynb"
 SCRIPT = SimpleNamespace(
-    __name__="experiments.main_result", main=partial(run_studies, studies_of("main_result"), "The main result.")
+    __name__="experiments.main_result", main=partial(run_study, load_study("main_result"), "The main result.")
 )
 
 

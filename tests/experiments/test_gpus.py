@@ -20,7 +20,7 @@ from aldsgd.support.visible_gpus import VISIBLE, allowed_gpus, machine_gpu_count
 from aldsgd.workers.precision import prepare_device
 from experiments import all as all_experiments
 from experiments import paper_grid, quickstart, run, sparsity
-from experiments.cli.study_command import run_studies
+from experiments.cli.study_command import run_study
 from experiments.running import estimate
 from experiments.running.forecast import Forecast
 from experiments.running.gpu_schedule import GpuSchedule
@@ -248,7 +248,7 @@ def test_on_rocm_gpus_are_chosen_by_the_variable_that_each_process_gets(monkeypa
         with_working_gpus(Execution(gpus="all"))
 
 
-STUDY_SCRIPT = SimpleNamespace(__name__="sparsity", main=partial(run_studies, [sparsity.STUDY], ""))
+STUDY_SCRIPT = SimpleNamespace(__name__="sparsity", main=partial(run_study, sparsity.STUDY, ""))
 QUICKSTART = SimpleNamespace(__name__="quickstart", main=quickstart.run_quickstart)
 
 

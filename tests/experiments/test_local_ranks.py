@@ -21,6 +21,7 @@ from experiments.running.forecast import Forecast
 from experiments.running.options import Execution
 from experiments.running.placement import Placement
 from experiments.running.side_by_side import train_in_pool
+from tests.helpers import warm
 
 pytestmark = pytest.mark.long
 needs_two_cores = pytest.mark.skipif(available_cores() < 2, reason="needs two cores")
@@ -39,13 +40,13 @@ def train(folder, processes):
     return outcome(folder)
 
 
-def test_one_two_and_eight_processes_agree_and_two_equal_torchrun(tmp_path):
+def test_one_two_and_four_processes_agree_and_two_equal_torchrun(tmp_path):
     _, expected = train(tmp_path / "1", 1)
-    for processes in (2, 8):
+    for processes in (2, 4):
         assert train(tmp_path / str(processes), processes) == (processes, pytest.approx(expected, rel=1e-9))
     torchrun = "-m torch.distributed.run --standalone --nproc-per-node 2 -m experiments.run"
     words = f"{torchrun} --epochs 2 --graphs 3 --precision float64 --results".split()
-    subprocess.run([sys.executable, *words, tmp_path / "torchrun"], cwd=ROOT, check=True)
+    assert (done := warm.run([*words, tmp_path / "torchrun"], ROOT)).returncode == 0, done.stderr
     assert outcome(tmp_path / "torchrun") == outcome(tmp_path / "2")
 
 

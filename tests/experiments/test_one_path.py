@@ -15,10 +15,10 @@ from aldsgd.records.listings import lists, names, read_experiment
 from aldsgd.records.store import RunStore
 from experiments import ablation, convergence, main_result, paper_grid, sparsity
 from experiments import all as all_command
-from experiments.cli.training import plan_command
+from experiments.cli.run_lists import plan_command
 from experiments.shared.scales import MID
 from experiments.study.catalogue import paper_studies, recorded_studies, study_named
-from experiments.study.overrides import with_epochs
+from experiments.study.changing import with_epochs
 from figures import all as all_figures
 from tests.helpers.calling import call
 from tests.helpers.made_up_runs import write_run

@@ -38,7 +38,7 @@ def here(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     monkeypatch.delenv("ALDSGD_DATA", raising=False)
     monkeypatch.setattr(output, "write_files", lambda *_: [])
-    monkeypatch.setattr(output, "_write_effect", lambda *_: [])
+    monkeypatch.setattr("experiments.cli.effects._write_effect", lambda *_: [])
     return tmp_path
 
 
@@ -147,11 +147,10 @@ def test_a_changed_coefficient_gives_a_table_without_data_and_retrains_only_what
     assert sorted(config["p1"] or 0 for config in configs) == [0, 0, 0, 0.1, 0.1, 0.2, 0.2, 0.3, 0.3]
 
 
-def test_listing_a_change_promises_no_training_and_warns_about_an_unusual_coefficient(here):
+def test_listing_a_change_promises_no_training(here):
     ended = run_study(final_accuracy, "--w-n", "3", "--list")
-    assert ended.code == 0 and "between 0 and 0.5" in ended.err and "trains on" not in ended.out
+    assert ended.code == 0 and not ended.err and "trains on" not in ended.out
     assert set(re.findall(r"  seed (\d) ", ended.out)) == {"0", "1", "2"}
-    assert not run_study(final_accuracy, "--w-n", "0.5", "--list").err
 
 
 def test_selecting_methods_is_no_change_and_the_notes_follow_the_table(here):
@@ -187,7 +186,7 @@ def test_changed_settings_leave_the_list_of_a_results_folder_alone(here):
     assert "what rotation adds" in run_study(main_result, *common, "--details").out
     listed = files(here / "mine" / "experiments")
     assert len(read_experiment("mine", "published")["runs"]) == 4
-    assert run_study(main_result, *common, "--lr", "0.05", "--methods", "AL-DSGD").code == 0
+    assert run_study(main_result, *common, "--lr", "0.05", "--methods", "aldsgd").code == 0
     assert files(here / "mine" / "experiments") == listed
     assert [run.config["method"] for run in RunStore("mine").runs() if run.config["lr"] == 0.05] == ["aldsgd"] * 2
 

@@ -228,7 +228,7 @@ def test_a_smoke_preset_never_touches_the_results(monkeypatch, capsys, tmp_path,
         listed = [(label, seed, c.record()) for label, seed, c in run_list.runs]
         write_experiment(how.results, run_list.name, run_list.preset, listed, run_list.conditions)
 
-    monkeypatch.setattr("experiments.cli.study_command.train", stand_in)
+    monkeypatch.setattr("experiments.cli.study_training.train", stand_in)
     monkeypatch.setattr("experiments.study.results.Results.has_runs", True)
     monkeypatch.setattr("experiments.cli.output.show", lambda study, recorded, _: print(f"table of {recorded.name}"))
     for options, folder in ((), tmp_path / "cache" / "smoke"), (("--results", "mine"), Path("mine")):
@@ -322,7 +322,7 @@ def test_the_default_results_folder_is_not_the_committed_one():
 def test_what_is_recorded_is_shown_and_what_is_not_is_trained_at_preset_cpu(monkeypatch, capsys, tmp_path):
     made = []
     monkeypatch.setattr(
-        "experiments.cli.study_command.train", lambda *given, lists, **_: made.append((given[3], lists[0].preset))
+        "experiments.cli.study_training.train", lambda *given, lists, **_: made.append((given[3], lists[0].preset))
     )
     monkeypatch.setattr("experiments.cli.output.show", lambda *_: None)
     monkeypatch.setenv("ALDSGD_DATA", str(tmp_path))

@@ -13,7 +13,8 @@ from experiments import final_accuracy, main_result, run
 from experiments.cli import output
 from experiments.cli.arguments import make_parser
 from experiments.cli.request import read_request
-from experiments.cli.run_sweep import accept_sweeps, read_sweep
+from experiments.cli.run_sweep import read_sweep
+from experiments.cli.sweep_options import accept_several
 from experiments.running.run_options import run_parser
 from experiments.study.changed import changed_experiments
 from experiments.study.overrides import Overrides
@@ -155,8 +156,8 @@ def test_further_seeds_are_joined_in_the_folder_and_in_the_command(figures):
     ],
 )
 def test_a_sweep_plans_each_value_and_the_default(options, field, values):
-    words, studies = options.split(), [final_accuracy.STUDY]
-    request = read_request(studies, make_parser(studies, "", words).parse_args(words))
+    words, study = options.split(), final_accuracy.STUDY
+    request = read_request(study, make_parser(study, "", words).parse_args(words))
     assert {getattr(config, field) for *_, config in request.run_lists[0].runs} == values
 
 
@@ -241,7 +242,7 @@ def test_a_sweep_of_experiments_run_equals_separate_commands_and_is_trained_once
 )
 def test_the_points_of_experiments_run(options, num_points, has_default):
     parser = run_parser("", options.split())
-    accept_sweeps(parser, options.split())
+    accept_several(parser)
     sweep = read_sweep(parser.parse_args(options.split()))
     assert (len(sweep.points), sweep.default is not None) == (num_points, has_default)
 

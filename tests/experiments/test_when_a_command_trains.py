@@ -9,8 +9,8 @@ from experiments import convergence, main_result
 from experiments.cli import output
 from experiments.cli.arguments import make_parser
 from experiments.cli.request import read_request
-from experiments.cli.study_command import runs_to_store
-from experiments.study.catalogue import studies_of
+from experiments.cli.study_training import runs_to_store
+from experiments.study.catalogue import load_study, studies_of
 from tests.helpers.calling import files
 from tests.helpers.made_up_runs import write_run
 from tests.helpers.studies import run_study
@@ -71,12 +71,12 @@ def here(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     monkeypatch.delenv("ALDSGD_DATA", raising=False)
     monkeypatch.setattr(output, "write_files", lambda *_: [])
-    monkeypatch.setattr(output, "_write_effect", lambda *_: [])
+    monkeypatch.setattr("experiments.cli.effects._write_effect", lambda *_: [])
 
 
 def request_of(line):
     name, *words = line.split()
-    return read_request(studies_of(name), make_parser(studies_of(name), name, words).parse_args(words))
+    return read_request(load_study(name), make_parser(load_study(name), name, words).parse_args(words))
 
 
 @pytest.mark.parametrize(("line", "expected"), (DOCUMENTED | OTHERS).items())

@@ -12,7 +12,8 @@ from dataclasses import replace
 from aldsgd.asynchronous.events import Events
 from aldsgd.network.world import launched
 from aldsgd.workers.virtual_workers import Workers
-from experiments.cli.training import RunList, train
+from experiments.cli.run_lists import RunList
+from experiments.cli.training import train
 from experiments.running.command import Session, command
 from experiments.running.configuration import RunConfig
 from experiments.running.options import execution, parser

@@ -4,7 +4,6 @@ from functools import partial
 from types import SimpleNamespace
 
 from experiments.cli import study_command
-from experiments.study.catalogue import extended_studies
 from tests.helpers.calling import Ended, call
 
 #: The paper's tables and figures that the committed results give, in order.
@@ -23,5 +22,5 @@ PAPER_OUTPUTS = [
 
 
 def run_study(script, *arguments) -> Ended:
-    main = partial(study_command.run_studies, [script.STUDY, *extended_studies(script.STUDY.name)], script.__doc__)
+    main = partial(study_command.run_study, script.STUDY, script.__doc__)
     return call(SimpleNamespace(__name__=script.__name__, main=main), *arguments)

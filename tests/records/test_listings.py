@@ -23,7 +23,7 @@ from aldsgd.records.store import RunStore, key
 from aldsgd.support import commands
 from aldsgd.support.errors import ConfigError
 from aldsgd.theory import records
-from experiments.cli.training import plan_command
+from experiments.cli.run_lists import plan_command
 from experiments.running.configuration import RunConfig
 from experiments.study.catalogue import listed_study
 from tests.records.test_records import CONFIG, record

@@ -16,6 +16,7 @@ from aldsgd.training.trainer import Trainer
 from aldsgd.workers import models
 from baselines.dpsgd import DPSGD
 from experiments.cli import training
+from experiments.cli.run_lists import RunList
 from experiments.running.command import Session
 from experiments.running.configuration import RunConfig
 from experiments.running.options import Execution
@@ -66,9 +67,7 @@ def test_an_experiment_that_was_started_in_the_order_of_the_files_is_completed_i
         config = RunConfig(dataset="fashionmnist", method="dpsgd", graph="ring", workers=4, epochs=1, batch=5)
         entries = [("D-PSGD", seed, config.but(seed=seed, train_images=20)) for seed in seeds]
         execution = Execution(data=str(root), results=str(tmp_path / results), quiet=True, **options)
-        training.train(
-            Session(), "quickstart", entries, execution, lists=[training.RunList("quickstart", "cpu", entries)]
-        )
+        training.train(Session(), "quickstart", entries, execution, lists=[RunList("quickstart", "cpu", entries)])
         return [data_hash(run) for _, _, run in load_experiment(tmp_path / results, "quickstart")]
 
     (earlier,) = train("old", [0], file_order=True)

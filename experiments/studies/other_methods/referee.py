@@ -98,6 +98,7 @@ from aldsgd.support.errors import ConfigError
 from aldsgd.support.installation import folder
 from baselines import discovery as registry
 from experiments.cli import training
+from experiments.cli.run_lists import RunList
 from experiments.report.claimed import (
     AGAIN,
     BESIDE,
@@ -325,13 +326,13 @@ def train(session: Session, claims: Sequence[Claim], options: Namespace, how: Ex
         tried = partial(searches, wanted)
         entries = as_present(entries_of(tried, preset, choosing, options.link), how)
         names = conditions_of(tried, preset)
-        search = training.RunList(NAME, preset, entries, names)
+        search = RunList(NAME, preset, entries, names)
         training.train(session, NAME, entries, how, lists=[search])
         runs = Experiment(Path(how.results), shown(how.results, search.stored_name, preset))
         trial = partial(judged, wanted, {place: best(runs, *place) for place in wanted})
         entries += as_present(entries_of(trial, preset, options.seeds or judging, options.link), how)
         names |= conditions_of(trial, preset)
-        training.train(session, NAME, entries, how, lists=[training.RunList(NAME, preset, entries, names)])
+        training.train(session, NAME, entries, how, lists=[RunList(NAME, preset, entries, names)])
     return search.stored_name
 
 

@@ -1,0 +1,56 @@
+"""``--list``: the runs of a command, and whether they are recorded."""
+
+import shlex
+from collections.abc import Mapping, Sequence
+
+from aldsgd.support.errors import amount
+from experiments.cli.request import Request
+from experiments.report.paper.sparsity import degree_name
+from experiments.report.paper.wording import group_name
+from experiments.running.configuration import Planned
+from experiments.study.results import Results
+
+
+def print_plan(request: Request) -> None:
+    """Print every run of the request, and whether it is recorded."""
+    study, changes = request.study, request.changes
+    first, *others = request.run_lists
+    sections = {first.name: first.runs}
+    if not study.by_label:
+        sections = {}
+        for overrides in [*changes.points, *(request.defaults[:1] if changes.axes else [])]:
+            blocks = sections_of(request.load(overrides))
+            sections |= {heading + changes.point_name(overrides): runs for heading, runs in blocks.items()}
+    title = f"Preset {request.preset}" + (f" with {shlex.join(changes.flags())}" if changes else "")
+    extended = [run for run_list in others for run in run_list.runs]
+    missing = {config.key for each in request.run_lists for *_, config in request.missing_runs(each)}
+    print(format_plan(title, sections, extended, missing))
+
+
+def sections_of(results: Results) -> dict[str, list[Planned]]:
+    """Return the runs of a table under the heading of each of its blocks."""
+    return {
+        group_name(results, rows[0], degree_name): [
+            (row.label, seed, row.config.but(seed=seed)) for row in rows for seed in row.seeds
+        ]
+        for rows in results.groups
+    }
+
+
+def format_plan(
+    title: str, sections: Mapping[str, Sequence[Planned]], extended: Sequence[Planned], missing: set[str]
+) -> str:
+    """Return one line per run, with its status, key, seed and label, and a last line that counts them."""
+    keys = {config.key for runs in sections.values() for _, _, config in runs}
+    if extended := [run for run in extended if run[2].key not in keys]:
+        sections = {**sections, "Extended study, for --details": extended}
+    lines = []
+    for heading, runs in sections.items():
+        lines.append(f"{heading}:")
+        for label, seed, config in runs:
+            status = "missing" if config.key in missing else "recorded"
+            lines.append(f"  {status:8}  {config.key}  seed {seed:<2}  {label}")
+    summary = f"{title}: {amount(len(keys), 'run')}, {len(missing & keys)} missing."
+    if more := {config.key for _, _, config in extended}:
+        summary += f" Extended study: {len(more)} more, {len(missing & more)} missing."
+    return "\n".join([*lines, summary])

@@ -1,0 +1,106 @@
+"""The runs that a command plans, and the stored lists of runs from which tables are made."""
+
+from argparse import Namespace
+from collections.abc import Iterable, Mapping, Sequence
+from dataclasses import dataclass, field
+from typing import Any
+
+from aldsgd.records.listings import write_experiment
+from aldsgd.records.store import RunStore
+from experiments.report.paper.wording import group_name
+from experiments.running.configuration import Planned
+from experiments.running.options import OWN, Execution
+from experiments.study.definition import Study
+from experiments.study.lookup import as_stored, find_runs, list_entries
+from experiments.study.results import Results, Row
+
+
+@dataclass(frozen=True)
+class RunList:
+    """The labelled runs of one study at one preset, in the order in which they are trained.
+
+    Attributes:
+        conditions: Label -> the name of the condition under which that row is compared.
+        only_complete: Whether the stored list leaves out the missing runs.
+    """
+
+    name: str
+    preset: str
+    runs: Sequence[Planned]
+    conditions: Mapping[str, str] = field(default_factory=dict)
+    only_complete: bool = False
+
+    @property
+    def edited_files(self) -> list[str]:
+        """The files of this project that the user has edited, and that matter for these runs."""
+        return sorted({file for _, _, config in self.runs if config.edits for file in config.edited_files})
+
+    @property
+    def stored_name(self) -> str:
+        """The name of the stored list. That of edited code never replaces that of the unedited code."""
+        return f"{self.name}_edited" if self.edited_files else self.name
+
+    def is_stored_in(self, folder: str) -> bool:
+        """Return whether a folder lists these runs under their labels, and has all of them."""
+        listed = {(entry["label"], entry["key"]) for entry in list_entries(folder, [self.stored_name], self.preset)}
+        if not listed:
+            return False
+        planned = {(label, config.key) for label, _, config in self.runs}
+        keys = {key for _, key in planned}
+        return planned <= listed and len(RunStore(folder).found(keys)) == len(keys)
+
+    def write(self, folder: str) -> None:
+        """Store the list, if any of its runs is complete."""
+        if complete := complete_runs(self.runs, folder):
+            runs = complete if self.only_complete else self.runs
+            records = [(label, seed, config.record()) for label, seed, config in runs]
+            write_experiment(folder, self.stored_name, self.preset, records, self.conditions)
+
+
+def plan_command(studies: Sequence[Study], preset: str, folder: str, **selection: Any) -> list[RunList]:
+    """Return the runs of each study of a command. The keyword arguments are those of ``Study.planned_runs``."""
+    run_lists = []
+    for study in studies:
+        planned = sorted(study.planned_runs(preset, **selection), key=lambda run: run.trial.label in study.last)
+        if study.by_label:
+            labels = [trial.label for trial, _ in planned]
+            conditions = {trial.label: trial.comparison for trial, _ in planned if trial.comparison}
+        else:  # a label is unique only within its group
+            table = Results(preset, [Row(trial, [seed], {}) for trial, seed in planned])
+            names = {rows[0].trial.group: group_name(table, rows[0]) for rows in table.groups}
+            labels, conditions = [f"{row.label} ({names[row.trial.group]})" for row in table.rows], {}
+        runs = [(label, run.seed, run.config) for label, run in zip(labels, planned, strict=True)]
+        if not studies[0].by_label:  # the paper's scripts reuse what earlier versions of paper_grid have stored
+            runs = as_stored(runs, folder)
+        run_lists.append(RunList(study.output, preset, runs, conditions))
+    return run_lists
+
+
+def asks_for_more_than_logs(options: Namespace) -> bool:
+    """Return whether a command needs the runner even for runs that are recorded."""
+    return bool(options.save_models or options.tensorboard or options.keep_state)
+
+
+def reuses_recorded_runs(options: Namespace, execution: Execution) -> bool:
+    """Return whether a command takes runs from the project's results. One that names a folder uses only that."""
+    return not options.results and execution.results == OWN and not asks_for_more_than_logs(options)
+
+
+def distinct(entries: Iterable[Planned]) -> list[Planned]:
+    """Keep the first entry of each run."""
+    by_key: dict[str, Planned] = {}
+    for entry in entries:
+        by_key.setdefault(entry[2].key, entry)
+    return list(by_key.values())
+
+
+def lacking_runs(runs: Sequence[Planned], folders: Sequence[str]) -> list[Planned]:
+    """Return the runs that none of the folders has."""
+    found = find_runs([config for _, _, config in runs], folders) if folders else [None] * len(runs)
+    return [run for run, recorded in zip(runs, found, strict=True) if recorded is None]
+
+
+def complete_runs(runs: Sequence[Planned], folder: str) -> list[Planned]:
+    keys = [config.key for _, _, config in runs]
+    recorded = RunStore(folder).found(set(keys))
+    return [run for run, key in zip(runs, keys, strict=True) if key in recorded]

@@ -1,0 +1,192 @@
+"""Apply the settings that the user changed to the trials of a study."""
+
+from collections.abc import Iterable, Mapping, Sequence
+from dataclasses import replace
+from typing import Any
+
+from aldsgd.graphs import parse
+from aldsgd.graphs.schedules import KINDS as SCHEDULES
+from aldsgd.support.errors import ConfigError
+from aldsgd.support.users_modules import of_the_user
+from baselines import discovery
+from experiments.running.configuration import RunConfig
+from experiments.shared.comparisons import on_graphs
+from experiments.shared.trials import Trial
+from experiments.study.overrides import LARGE_IMAGE_SETS, PAPER_METHODS, Overrides, flag_of, method_name
+
+
+def apply_overrides(overrides: Overrides, trials: Iterable[Trial]) -> list[Trial]:
+    """Return the trials with the changed settings. Raises ConfigError for a change that affects none of them."""
+    selected = list(trials)
+    if "graph" in overrides.settings and len({trial.config.graph for trial in selected}) > 1:
+        raise ConfigError("this experiment compares graphs, so it takes no --graph; use final_accuracy instead")
+    if overrides.dataset:
+        selected = trials_for_dataset(selected, overrides.dataset)
+    added = [name for name in overrides.methods or () if name not in PAPER_METHODS]
+    of_added = {option for name in added for option in option_defaults(name)}
+    options = {name: value for name, value in overrides.method_options.items() if name not in of_added}
+    selected = [replace(trial, config=with_options(_change(overrides, trial.config), options)) for trial in selected]
+    if overrides.methods:
+        selected = select_methods(selected, overrides.methods, {**overrides.coefficients, **overrides.method_options})
+    if overrides.coefficients and not any(
+        overrides.coefficients.keys() & option_defaults(trial.config.method) for trial in selected
+    ):
+        flag = flag_of(next(iter(overrides.coefficients)))
+        raise ConfigError(f"{flag} is a coefficient of AL-DSGD, which --methods leaves out; add aldsgd")
+    for name, value in overrides.method_options.items():
+        if not any(uses_option(trial.config, name, value) for trial in selected):
+            raise ConfigError(f"{flag_of(name)} has no effect with the other options; leave it out")
+    if "graph_order" in overrides.settings and all("graph_order" in trial.config.unused for trial in selected):
+        raise ConfigError("--graph-order has no effect, because none of these runs rotates graphs; leave it out")
+    # Two groups become one if they differed only in the model.
+    return list({(trial.group, trial.label): trial for trial in selected}.values())
+
+
+def _change(overrides: Overrides, config: RunConfig) -> RunConfig:
+    """Return one run with the changed settings."""
+    if overrides.dataset:
+        config = with_dataset(config, overrides.dataset)
+    if overrides.model:
+        config = config.but(model=overrides.model)
+    if overrides.epochs:
+        config = with_epochs(config, overrides.epochs)
+    if overrides.lr:
+        config = config.but(lr=overrides.lr)
+    if overrides.settings:
+        config = with_settings(config, overrides.settings)
+    if config.method == "aldsgd":
+        # A part that a row of the ablation switches off stays off.
+        active = {name: value for name, value in overrides.coefficients.items() if config.options.get(name) != 0}
+        config = config.but(**active)
+    return config
+
+
+def option_defaults(method: str) -> Mapping[str, Any]:
+    return discovery.method(method).defaults
+
+
+def options_of(config: RunConfig) -> dict[str, Any]:
+    """Return the default of each option of a run's method, and of the methods that it wraps."""
+    return {name: value for entry, _ in config.parts for name, value in entry.defaults.items()}
+
+
+def with_options(config: RunConfig, options: Mapping[str, Any]) -> RunConfig:
+    """Return the run with those of the options that its method has."""
+    known = options_of(config) if options else {}
+    return config.but(**{name: value for name, value in options.items() if name in known})
+
+
+def uses_option(config: RunConfig, name: str, value: Any) -> bool:
+    """Return whether a run has this value of an option. Its record omits unused options, and may omit defaults."""
+    if name not in config.options or name not in (defaults := options_of(config)):
+        return False
+    return value in (None, defaults[name]) or config.record().get(name) is not None
+
+
+def select_methods(trials: Sequence[Trial], names: Sequence[str], options: Mapping[str, Any]) -> list[Trial]:
+    """Keep the trials of the named methods. A method that the study lacks is added, with its ``options``.
+
+    It is compared with each D-PSGD that uses every edge, so those trials are kept too.
+    """
+    declared = {method_name(trial.config) for trial in trials}
+    references: dict[tuple[str, ...], Trial] = {}
+    for trial in trials:
+        if trial.config.method == "dpsgd":
+            references.setdefault(trial.group, trial)
+
+    added = [
+        trial
+        for name in names
+        if name not in declared
+        for trial in add_method(name, list(references.values()), options)
+    ]
+    baselines = [references[trial.group] for trial in added]
+    selected = [trial for trial in trials if method_name(trial.config) in names or trial in baselines] + added
+    groups = list(dict.fromkeys(trial.group for trial in trials))
+    return sorted(selected, key=lambda trial: groups.index(trial.group))
+
+
+def add_method(name: str, references: Sequence[Trial], options: Mapping[str, Any]) -> list[Trial]:
+    """Return a trial of a method beside each reference that it can run with. Some methods cannot rotate graphs."""
+    trials, reason = [], "this table has no D-PSGD that uses every edge"
+    for reference in references:
+        trial = beside(reference, name)
+        known = option_defaults(trial.config.method)
+        own_options = {option: value for option, value in options.items() if option in known}
+        trial = replace(trial, config=trial.config.but(**own_options))
+        try:
+            with of_the_user(f"{name} cannot be made"):
+                algorithm = trial.config.algorithm(steps_per_epoch=1)
+                if trial.config.graphs > 1 and hasattr(algorithm, "step"):
+                    for step in range(trial.config.graphs):
+                        algorithm.step(step)
+        except ConfigError as error:
+            reason = str(error)
+        else:
+            trials.append(trial)
+    if not trials:
+        raise ConfigError(f"--methods {name} cannot be added to this table: {reason}")
+    return trials
+
+
+def beside(reference: Trial, name: str) -> Trial:
+    """Return a trial of another method under the conditions of a D-PSGD trial."""
+    if name == "aldsgd_matcha":
+        label, config = "AL-DSGD on MATCHA", reference.config.but(method="aldsgd", core="matcha")
+    else:
+        label, config = discovery.method(name).label, reference.config.but(method=name)
+    return replace(reference, label=label, config=config, baseline=reference.label)
+
+
+def trials_for_dataset(trials: Sequence[Trial], dataset: str) -> list[Trial]:
+    """Keep the trials of one dataset: this one if the study has it, otherwise the study's first."""
+    datasets = [trial.config.dataset for trial in trials]
+    kept = dataset if dataset in datasets else datasets[0]
+    return [trial for trial in trials if trial.config.dataset == kept]
+
+
+def with_dataset(config: RunConfig, dataset: str) -> RunConfig:
+    """Return the run on another dataset, without the preset's settings that do not fit it."""
+    if dataset == config.dataset:
+        return config
+    config = config.but(dataset=dataset, augment=config.augment and dataset in ("cifar10", "cifar100"))
+    if dataset in LARGE_IMAGE_SETS:
+        return config
+    return config.but(train_images=None, test_images=None, interim_images=None)
+
+
+def with_settings(config: RunConfig, settings: Mapping[str, Any]) -> RunConfig:
+    """Return the run with other fields. Raises ConfigError for one that is invalid or has no effect."""
+    config = config.but(**settings)
+    config.settings()  # rejects invalid values before anything is listed or estimated
+    for name, needed in config.unused.items():
+        if name in settings and name not in ("graph", "graph_order"):  # these apply to the rows that can use them
+            raise ConfigError(f"{flag_of(name)} has no effect without {needed}")
+    if (config.split == "dirichlet") != (config.dirichlet_alpha is not None):
+        raise ConfigError("--split dirichlet needs --dirichlet-alpha, and no other split takes it")
+    if "graph" not in settings:
+        return config
+    if config.graph.partition(":")[0] in SCHEDULES:
+        raise ConfigError(f"--graph {config.graph} is a schedule, and this table needs a graph; use experiments.run")
+    try:
+        parse(config.graph, config.workers)
+    except ConfigError as error:
+        raise ConfigError(f"--graph must be a graph of {config.workers} workers in this experiment: {error}") from None
+    return on_graphs(config, config.graphs)
+
+
+def with_epochs(config: RunConfig, epochs: int) -> RunConfig:
+    """Return the run with another length. The learning rate drops at the same fractions of the training."""
+    scale = epochs / config.epochs
+    drops: dict[int, float] = {}
+    for original_epoch, factor in reversed(config.lr_drops):
+        epoch = round(original_epoch * scale)
+        if 0 < epoch < epochs:
+            # Rounding can give two drops the same epoch. The first then comes an epoch earlier, if there is one.
+            epoch = max(1, min(epoch, min(drops, default=epochs) - 1))
+            drops[epoch] = factor * drops.get(epoch, 1)
+    return config.but(
+        epochs=epochs,
+        lr_drops=tuple(sorted(drops.items())),
+        eval_every=max(1, min(config.eval_every, round(config.eval_every * scale))),
+    )
