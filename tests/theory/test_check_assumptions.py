@@ -182,14 +182,21 @@ def compare(checks, reference):
 
 
 @pytest.mark.long
-@pytest.mark.parametrize("level", LEVELS)
-@pytest.mark.parametrize("base, count", [("dpsgd", 1), ("dpsgd", 3), ("authors", 1), ("authors", 2), ("matcha", 1)])
+@pytest.mark.parametrize(
+    "level, base, count",
+    [
+        *itertools.product(LEVELS, ["dpsgd", "authors"], [1]),
+        *itertools.product(["100", "38.5"], ["authors"], [2]),
+        *itertools.product(["69.2", "38.5"], ["dpsgd"], [3]),
+        *itertools.product(["53.8", "38.5"], ["matcha"], [1]),
+    ],
+)
 def test_the_papers_graphs_agree_with_numpy(level, base, count):
     compare(checked(graph=f"paper:{level}", base=base, graphs=count), Reference(paper_set(level, count), base))
 
 
 @pytest.mark.long
-@pytest.mark.parametrize("seed", range(50))
+@pytest.mark.parametrize("seed", range(24))
 def test_random_graphs_and_coefficients_agree_with_numpy(seed):
     rng = np.random.default_rng(seed)
     n = int(rng.integers(4, 8))

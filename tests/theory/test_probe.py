@@ -22,10 +22,12 @@ from aldsgd.theory.probe.vectors import input_vectors
 from aldsgd.theory.setting import Setting
 from experiments.check_assumptions import main
 from experiments.report.assumptions_summary import summarise
+from tests.helpers import warm
 
 ROOT = Path(__file__).parents[2]
 CODE = "tests.helpers.communicators"
 CHECK = [sys.executable, "-m", "experiments.check_assumptions"]
+RUN_CHECK = "import runpy; runpy.run_module('experiments.check_assumptions', run_name='__main__')"
 MPIRUN = ["mpirun", "--allow-run-as-root", "--oversubscribe", "--mca", "btl", "self,vader"]
 HYPERCUBE = np.array([(np.eye(4) + np.eye(4)[np.arange(4) ^ bit]) / 2 for bit in (1, 2)])
 needs_mpi = pytest.mark.skipif(
@@ -203,28 +205,42 @@ def read_first_steps(result, steps):
 FINDINGS = ("correct", "disconnecting", "not_writing_back", "stale", "compressing", "push_sum", "by_layer")
 
 
+def with_forked_ranks(code, *arguments, **environment):
+    return warm.run(["-m", "tests.helpers.forked_probe", code, *arguments], ROOT, **environment)
+
+
+def probing(names, file):
+    """Return a program that probes these communicators on four ranks, and pickles the results."""
+    return f"""
+import os, pathlib, pickle
+from aldsgd.theory.probe import probe
+results = {{name: probe("{CODE}:" + name, 4, steps=64) for name in {names}}}
+if os.environ.get("OMPI_COMM_WORLD_RANK", "1") == "1":
+    pathlib.Path({str(file)!r}).write_bytes(pickle.dumps(results))
+"""
+
+
 @pytest.mark.long
-@pytest.mark.parametrize("name", ["correct", "by_layer"])  # MPI starts its ranks once for all findings
-def test_findings_with_gloo(name, capfd):
-    check_finding(name, probe(f"{CODE}:{name}", 4, steps=64))
-    assert capfd.readouterr().out == ""
+def test_findings_with_gloo(tmp_path):
+    names = ("correct", "by_layer")  # MPI starts its ranks once for all findings
+    done = with_forked_ranks(probing(names, tmp_path / "results"))
+    assert (done.returncode, done.stdout) == (0, ""), done.stderr
+    results = pickle.loads((tmp_path / "results").read_bytes())
+    for name in names:
+        check_finding(name, results[name])
 
 
 @pytest.mark.long
 @needs_mpi
-def test_findings_with_mpi():
-    program = f"""
-import pickle
-from mpi4py import MPI
-from aldsgd.theory.probe import probe
-results = [probe("{CODE}:" + name, steps=64) for name in {FINDINGS}]
-if MPI.COMM_WORLD.rank == 1:
-    print(pickle.dumps(results).hex())
-"""
-    done = subprocess.run([*MPIRUN, "-n", "4", sys.executable, "-c", program], cwd=ROOT, stdout=subprocess.PIPE)
-    assert done.returncode == 0
-    for name, result in zip(FINDINGS, pickle.loads(bytes.fromhex(done.stdout.decode())), strict=True):
-        check_finding(name, result)
+def test_findings_with_mpi_and_one_verdict_of_the_command(tmp_path):
+    program = [sys.executable, "-c", probing(FINDINGS, tmp_path / "results") + RUN_CHECK]
+    options = ["--probe", f"{CODE}:disconnecting", "--graph", "ring", "--steps", "16"]
+    done = subprocess.run([*MPIRUN, "-n", "4", *program, *options], cwd=ROOT, capture_output=True, text=True)
+    assert done.returncode == 1 and done.stdout.count("Connected:") == 1, done.stderr
+    assert "2 of 4 unused: 0-3, 1-2" in done.stdout
+    results = pickle.loads((tmp_path / "results").read_bytes())
+    for name in FINDINGS:
+        check_finding(name, results[name])
 
 
 @pytest.fixture
@@ -261,7 +277,10 @@ def processes(tmp_path, monkeypatch):
 )
 def test_a_rank_that_fails_or_hangs_ends_the_command(launcher, name, cause, processes):
     options = ["--probe", f"{CODE}:{name}", "--workers", "2", "--timeout", "3" if "hangs" in cause else "60"]
-    done = subprocess.run([*launcher, *CHECK, *options], cwd=ROOT, capture_output=True, text=True, timeout=120)
+    if launcher:
+        done = subprocess.run([*launcher, *CHECK, *options], cwd=ROOT, capture_output=True, text=True, timeout=120)
+    else:
+        done = with_forked_ranks(RUN_CHECK, *options)
     (error,) = [line for line in done.stderr.splitlines() if line.startswith("error:")]
     assert done.returncode == 2 and re.search(cause, error) and done.stdout == "" and "Traceback" not in done.stderr
     assert "communicators.py, line" in error
@@ -289,20 +308,12 @@ def test_no_rank_outlives_a_stopped_command(number, processes, tmp_path):
 
 @pytest.mark.long
 @needs_mpi
-def test_the_command_under_mpirun_prints_one_verdict_and_fails():
-    options = ["--probe", f"{CODE}:disconnecting", "--graph", "ring", "--steps", "16"]
-    done = subprocess.run([*MPIRUN, "-n", "4", *CHECK, *options], cwd=ROOT, capture_output=True, text=True, timeout=120)
-    assert done.returncode == 1 and done.stdout.count("Connected:") == 1 and "2 of 4 unused: 0-3, 1-2" in done.stdout
-
-
-@pytest.mark.long
-@needs_mpi
-def test_code_for_mpi_without_mpirun_is_not_said_to_change_nothing(tmp_path, monkeypatch):
+def test_code_for_mpi_without_mpirun_is_not_said_to_change_nothing(tmp_path):
     code = "from mpi4py import MPI\ndef setup(rank, workers):\n    return lambda x, step: MPI.COMM_WORLD.allreduce(x)"
     (tmp_path / "for_mpi.py").write_text(code)
-    monkeypatch.chdir(tmp_path)
-    with pytest.raises(ConfigError, match="mpirun -n 2"):
-        probe("for_mpi:setup", 2, steps=2)
+    options = ["--probe", "for_mpi:setup", "--workers", "2", "--steps", "2"]
+    done = with_forked_ranks(RUN_CHECK, *options, PYTHONPATH=str(tmp_path))
+    assert done.returncode == 2 and "mpirun -n 2" in done.stderr
 
 
 @pytest.mark.long
