@@ -2,7 +2,7 @@
 
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor, wait
-from contextlib import contextmanager
+from contextlib import contextmanager, nullcontext
 from functools import partial
 from typing import Any
 
@@ -61,17 +61,22 @@ class Fused(Loop):
         """Give torch's threads to the workers. Left to torch, they would spin between its operations."""
         before = torch.get_num_threads()
         count = min(before, self.most_threads(self.workers))
-        if count == 1:
-            yield
-            return
-        torch.set_num_threads(1)
+        if count > 1:
+            torch.set_num_threads(1)
         try:
-            with ThreadPoolExecutor(count - 1) as self._helpers:
+            with ThreadPoolExecutor(count - 1) if count > 1 else nullcontext() as self._helpers:
                 self._threads = count
                 yield
         finally:
             self._helpers, self._threads = None, 1
-            torch.set_num_threads(before)
+            if count > 1:
+                torch.set_num_threads(before)
+            self._release_if_large()
+
+    def _release_if_large(self) -> None:
+        """Keep the activations of training, evaluation and BatchNorm's statistics from adding up in a large model."""
+        if self.workers.parameters.shape[1] > CACHED_WEIGHTS:
+            self.release_memory()
 
     def run_all(self, tasks: Sequence[Callable[[], Tensor]]) -> list[Tensor]:
         # Tracing patches torch for all threads, so it has to be done first.
@@ -109,8 +114,7 @@ class Fused(Loop):
         return torch.cat(self.run_all([partial(Loop.averaged_output, self, part) for part in parts]))
 
     def track_statistics(self, model: nn.Module, layers: list[nn.Module], batches: Iterable[Tensor]) -> None:
-        if self.workers.parameters.shape[1] > CACHED_WEIGHTS:  # these large batches would set the peak of a large model
-            self.release_memory()
+        self._release_if_large()
         self._models[model].program()  # before the loop adds its hooks, which would prevent tracing
 
         def weighted() -> Iterator[Tensor]:
