@@ -137,7 +137,7 @@ def flat(module: nn.Module) -> Tensor:
 
 def assign(place: Tensor, value: Tensor) -> None:
     """Copy ``value`` (same shape) into ``place``, also where that was expanded, so that its numbers share memory."""
-    if place.layout != torch.strided:
+    if place.layout != torch.strided or 0 not in place.stride():
         place.copy_(value)
         return
     once = tuple(slice(0, 1) if stride == 0 else slice(None) for stride in place.stride())
@@ -189,16 +189,23 @@ def same_modes(module: nn.Module) -> Iterator[None]:
         if any(part.training != mode for part, mode in modes):
             module.train(modes[0][1])  # a model may do more than note its mode: LoRA's layers merge their weights
         for part, mode in modes:
-            part.training = mode  # which a scripted module does not hold among its attributes
+            if part.training != mode:
+                part.training = mode  # which a scripted module does not hold among its attributes
+
+
+def _parameters_of(parts: Iterable[nn.Module]) -> list[nn.Parameter]:
+    """Return what these modules hold themselves. ``parameters()`` would walk the whole model again, which is slow."""
+    return [p for part in parts for _, p in part._parameters.items() if p is not None]
 
 
 @contextlib.contextmanager
 def lent_out(module: nn.Module) -> Iterator[nn.Module]:
     """Afterwards the buffers and modes of ``module`` are what they were, and what its user noted in it stays."""
-    moving = [(p, p.detach().clone()) for p in remembered(module) if isinstance(p, nn.Parameter)]
+    parts = list(module.modules())
+    moving = [(p, p.detach().clone()) for p in _parameters_of(parts) if getattr(p, "moves", False)]
     buffers = [
         (part._buffers, name, buffer, None if buffer is None else buffer.clone())
-        for part in module.modules()
+        for part in parts
         for name, buffer in part._buffers.items()
     ]
     try:
@@ -221,8 +228,9 @@ def lent(module: nn.Module, row: Tensor | None = None) -> Iterator[nn.Module]:
 
     A copy would do as well, but not every module can be copied.
     """
-    own = [(p, p.data) for p in trainable(module)]  # also without a row: a forward pass may move them elsewhere
     kept = [(part, dict(vars(part))) for part in module.modules()]
+    # Also without a row, since a forward pass may move the parameters elsewhere.
+    own = [(p, p.data) for p in _parameters_of(part for part, _ in kept) if p.requires_grad]
     try:
         with lent_out(module):
             if row is not None:

@@ -3,30 +3,34 @@
 Rounding can move the input of a ReLU across zero, which changes the gradients of a deep network by a few percent in any
 float32 implementation. A tolerance that allows for this would hide real errors. So the reference lets through exactly
 the values that the engine's ReLUs let through, and the activations are compared as well, which catches a wrong choice.
+
+Wide convolutions take ten times as long in float64, so their reference is in float32. Its own error is about 1e-6.
 """
 
 import copy
+import math
+from functools import partial
 from typing import Any
 
 import torch
 from torch import Tensor, fx, nn
 
 from aldsgd.support.streams import FIXED_SEED, torch_seed
-from aldsgd.workers.fused.structure import Stretch
+from aldsgd.workers.fused.structure import LARGE_WEIGHTS, Stretch
 from aldsgd.workers.fused.trunk import TrainingTrunk, pack_parameters
 
 
 def relative_error(actual: Tensor, expected: Tensor, *, floor: float = 1e-6) -> float:
     """Return the norm of the difference divided by the norm of ``expected`` plus ``floor``."""
-    return float((actual.detach() - expected.detach()).norm() / (expected.detach().norm() + floor))
+    return _norm(actual.detach() - expected.detach()) / (_norm(expected) + floor)
 
 
-def _to_float32(tensor: Tensor) -> Tensor:
-    return tensor.detach().float() if tensor.is_floating_point() else tensor
+def _norm(tensor: Tensor) -> float:
+    return float(tensor.detach().norm(dtype=torch.float64))
 
 
-def _to_float64(tensor: Tensor) -> Tensor:
-    return tensor.double() if tensor.is_floating_point() else tensor
+def _converted(dtype: torch.dtype, tensor: Tensor) -> Tensor:
+    return tensor.detach().to(dtype) if tensor.is_floating_point() else tensor
 
 
 class InTorch(fx.Interpreter):
@@ -47,12 +51,12 @@ class InTorch(fx.Interpreter):
 
 
 class Reference(InTorch):
-    """Runs a stretch on float64 copies of its layers, and records how far the engine's activations are from it."""
+    """Runs a stretch on copies of its layers, and records how far the engine's activations are from it."""
 
-    def __init__(self, model: nn.Module, stretch: Stretch, activations: dict[int, Tensor]):
+    def __init__(self, model: nn.Module, stretch: Stretch, activations: dict[int, Tensor], dtype: torch.dtype):
         super().__init__(model, stretch)
         names = [str(node.target) for node in stretch.nodes if node.op == "call_module"]
-        self.layers = {name: _copy_of(model.get_submodule(name)).double() for name in names}
+        self.layers = {name: _copy_of(model.get_submodule(name)).to(dtype) for name in names}
         self.actual = {unit.output: (unit, activations[index]) for index, unit in enumerate(stretch.units)}
         self.errors: dict[str, float] = {}
 
@@ -93,19 +97,20 @@ def measure_errors(model: nn.Module, stretch: Stretch, trunk: TrainingTrunk, x: 
     gradient = torch.randn(output.shape, dtype=output.dtype, generator=generator)
     input_gradient = trunk.backward(parameters, output, gradient)
 
-    reference = Reference(model, stretch, trunk.activations | {len(stretch.units) - 1: output})
-    exact_input = x.detach().double().requires_grad_(x.requires_grad)
+    dtype = torch.float32 if any(layer.weight.numel() > LARGE_WEIGHTS for layer in layers.values()) else torch.float64
+    reference = Reference(model, stretch, trunk.activations | {len(stretch.units) - 1: output}, dtype)
+    exact_input = x.detach().to(dtype).requires_grad_(x.requires_grad)
     # Keeping all activations in float64 would set the peak memory of a run. Rounding the saved ones costs 1e-7.
-    with torch.autograd.graph.saved_tensors_hooks(_to_float32, _to_float64):
+    with torch.autograd.graph.saved_tensors_hooks(partial(_converted, torch.float32), partial(_converted, dtype)):
         exact_output = reference.compute(exact_input)
-    exact_output.backward(gradient.double())
+    exact_output.backward(gradient.to(dtype))
 
     gradients: dict[str, tuple[Any, Any]] = {
         f"{name}.{key}": (layer.get_parameter(key).grad, exact.grad)
         for name, layer in layers.items()
         for key, exact in reference.layers[name].named_parameters()
     }
-    total_norm = float(torch.stack([expected.norm() for _, expected in gradients.values()]).norm())
+    total_norm = math.hypot(*(_norm(expected) for _, expected in gradients.values()))
     if not (exact_output.isfinite().all() and total_norm < torch.finfo(torch.float32).max):
         return {}
     errors = reference.errors

@@ -2,7 +2,7 @@
 
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor, wait
-from contextlib import contextmanager, nullcontext
+from contextlib import contextmanager
 from functools import partial
 from typing import Any
 
@@ -13,7 +13,7 @@ from aldsgd.support.errors import ConfigError
 from aldsgd.workers.engines import Loop, known
 from aldsgd.workers.fused.runner import FusedModel, FusedRunner
 from aldsgd.workers.fused.structure import require_stretches
-from aldsgd.workers.fused.trunk import CACHED_WEIGHTS
+from aldsgd.workers.fused.trunk import CACHED_WEIGHTS, LARGE_CHUNK
 from aldsgd.workers.tracing import Unsupported
 
 
@@ -61,22 +61,17 @@ class Fused(Loop):
         """Give torch's threads to the workers. Left to torch, they would spin between its operations."""
         before = torch.get_num_threads()
         count = min(before, self.most_threads(self.workers))
-        if count > 1:
-            torch.set_num_threads(1)
+        if count == 1:
+            yield
+            return
+        torch.set_num_threads(1)
         try:
-            with ThreadPoolExecutor(count - 1) if count > 1 else nullcontext() as self._helpers:
+            with ThreadPoolExecutor(count - 1) as self._helpers:
                 self._threads = count
                 yield
         finally:
             self._helpers, self._threads = None, 1
-            if count > 1:
-                torch.set_num_threads(before)
-            self._release_if_large()
-
-    def _release_if_large(self) -> None:
-        """Keep the activations of training, evaluation and BatchNorm's statistics from adding up in a large model."""
-        if self.workers.parameters.shape[1] > CACHED_WEIGHTS:
-            self.release_memory()
+            torch.set_num_threads(before)
 
     def run_all(self, tasks: Sequence[Callable[[], Tensor]]) -> list[Tensor]:
         # Tracing patches torch for all threads, so it has to be done first.
@@ -114,16 +109,19 @@ class Fused(Loop):
         return torch.cat(self.run_all([partial(Loop.averaged_output, self, part) for part in parts]))
 
     def track_statistics(self, model: nn.Module, layers: list[nn.Module], batches: Iterable[Tensor]) -> None:
-        self._release_if_large()
         self._models[model].program()  # before the loop adds its hooks, which would prevent tracing
 
         def weighted() -> Iterator[Tensor]:
             """Set the momenta as those hooks do, since the kernels call none."""
             seen = 0
             for batch in batches:
+                if not seen and len(batch) > LARGE_CHUNK and self.workers.parameters.shape[1] > CACHED_WEIGHTS:
+                    self.release_memory()  # or these batches would set the peak memory of a large model
                 seen += len(batch)
                 for layer in layers:
                     vars(layer)["momentum"] = len(batch) / seen
                 yield batch
 
+        before = list(self.runner.shared_memory)
         super().track_statistics(model, layers, weighted())
+        self.runner.shared_memory[:] = before  # no other pass needs as much as these batches

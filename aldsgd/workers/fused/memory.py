@@ -22,6 +22,16 @@ def release_freed_memory() -> None:
         trim(0)
 
 
+def _new_block(floats: int) -> Tensor:
+    """Return zeros. Huge pages save many address translations, since a step touches all of them."""
+    if sys.platform != "linux":
+        return torch.zeros(floats, dtype=torch.float32)
+    pages = mmap.mmap(-1, 4 * floats, flags=mmap.MAP_PRIVATE | mmap.MAP_ANONYMOUS)
+    with contextlib.suppress(OSError):  # a kernel without huge pages
+        pages.madvise(mmap.MADV_HUGEPAGE)
+    return torch.frombuffer(pages, dtype=torch.float32)
+
+
 @dataclass(frozen=True)
 class Buffer:
     """A place in an arena; ``offset`` is counted in floats."""
@@ -52,15 +62,17 @@ class Arena:
         """Let later calls of ``reserve`` return this buffer again."""
         self._released.append(buffer)
 
-    def allocate(self) -> None:
-        """Provide the memory. Huge pages save many address translations, since a step touches all of it."""
-        if sys.platform != "linux":
-            self._memory = torch.zeros(self.floats, dtype=torch.float32)
-            return
-        pages = mmap.mmap(-1, 4 * self.floats, flags=mmap.MAP_PRIVATE | mmap.MAP_ANONYMOUS)
-        with contextlib.suppress(OSError):  # a kernel without huge pages
-            pages.madvise(mmap.MADV_HUGEPAGE)
-        self._memory = torch.frombuffer(pages, dtype=torch.float32)
+    def allocate(self, shared: list[Tensor] | None = None) -> None:
+        """Provide the memory.
+
+        Args:
+            shared: The blocks of arenas that keep nothing between passes. The last is used if it is large enough, and
+                otherwise a new one is appended.
+        """
+        blocks = [] if shared is None else shared
+        if not blocks or len(blocks[-1]) < self.floats:
+            blocks.append(_new_block(self.floats))
+        self._memory = blocks[-1]
 
     def tensor(self, buffer: Buffer) -> Tensor:
         """Return a buffer as a tensor."""

@@ -98,7 +98,8 @@ static inline void matmul(int m, int n, int k, const float* a, const float* b, f
     matmul_and_finish(m, n, k, a, b, c, KeepTile{}, add);
 }
 
-// C += A^T B. A is (k, m), B is (k, n) and C is (m, n).
-static inline void add_transposed_matmul(int m, int n, int k, const float* a, const float* b, float* c) {
-    multiply<true>(m, n, k, a, m, b, c, true);
+// C += A^T B, or C = A^T B unless `add`. A is (k, m), B is (k, n) and C is (m, n).
+static inline void add_transposed_matmul(int m, int n, int k, const float* a, const float* b, float* c,
+                                         bool add = true) {
+    multiply<true>(m, n, k, a, m, b, c, add);
 }
