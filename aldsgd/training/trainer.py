@@ -245,6 +245,7 @@ class Trainer:
         mean = network.mean_row(workers.parameters)
         train_loss = network.gather(train_loss)
         distance = network.consensus_distance(workers.parameters, mean)
+        mean = mean.to(workers.dtype)  # which halves its memory during the evaluation
         centres = [network.bring(n + c, [self.stepper.tensors(n + c)["x"]])[0] for c in range(self.algorithm.centres)]
         rows = [{"epoch": epoch, "step": epoch * self.steps, "worker": i} for i in (*range(n + len(centres)), None)]
         # Of an epoch without a gradient there is no loss; one that diverged is no number, and stays that.
@@ -279,12 +280,20 @@ class Trainer:
         with evaluating():
             hosted = evaluator.workers(self.workers, stats)
         results = {name: self.network.gather(each) for name, each in hosted.items()}
+        outputs = None
+        if evaluator.can_share(self.workers, self.network):  # else the other processes would wait for rank 0
+            with evaluating():
+                outputs = evaluator.share_of_outputs(self.workers, mean, stats, self.network)
+            # Each output is zero in all processes but one, so n times the mean is that output.
+            outputs = self.network.mean_of([[outputs.double() * self.network.n]])[0].to(outputs.dtype)
         with evaluating():
-            shared = (mean, *centres) if self.network.rank == 0 else ()
-            of_models = [evaluator.averaged(self.workers, row.to(mean), stats) for row in shared]
-        if self.network.rank > 0:
-            return
-        averaged, *of_centres = of_models
+            if self.network.rank > 0:
+                return
+            of_centres = [evaluator.averaged(self.workers, row.to(mean), stats) for row in centres]
+            if outputs is None:
+                averaged = evaluator.averaged(self.workers, mean, stats)
+            else:
+                averaged = evaluator.of_outputs(self.workers, outputs)
         for name, values in results.items():
             models = (*values.tolist(), *(centre[name] for centre in of_centres))
             for row, value in zip(rows[:-1], models, strict=True):

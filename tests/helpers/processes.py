@@ -153,8 +153,10 @@ def graphs(world: World, folder: Path, names: str) -> None:
 
 def zoo(world: World, folder: Path) -> None:
     """Every model of the zoo, its workers spread over the processes."""
+    from aldsgd.workers import evaluation
     from tests.helpers import zoo
 
+    evaluation.TEST_BATCH = 3  # so that the processes share the 20 test samples of the averaged model
     for name in zoo.MODELS:
         hosting = ProcessNetwork(zoo.WORKERS, world)
         trainer, rows = zoo.trained(name, network=hosting)
