@@ -1,9 +1,8 @@
 """The benches: every part runs, in small; their step is a trainer's; what they refuse, they refuse before they
 measure."""
 
-import json
+from collections import defaultdict
 from functools import partial
-from importlib.util import find_spec
 from pathlib import Path
 
 import pandas as pd
@@ -22,7 +21,6 @@ from experiments.tools.bench import agreement, common, gpu, network, wide
 from experiments.tools.bench.common import Steps, plain_steps
 from experiments.tools.bench.plain import BATCH, DECAY, LR, PlainTraining
 from experiments.tools.bench.ranks import on_ranks
-from tests.helpers import launched
 from tests.helpers.calling import call, files
 
 pytestmark = pytest.mark.long
@@ -35,11 +33,10 @@ def measured(monkeypatch, tmp_path):
     """Benches that measure nothing, in a folder of their own; the list says which of them began to."""
     began = []
     monkeypatch.chdir(tmp_path)
-    for part in ("train", "engines", "cores", "own_loop", "commands"):
+    for part in ("train", "engines", "cores", "processes", "commands"):
         monkeypatch.setattr(
             wide, f"measure_{part}", lambda *_, part=part, **__: (began.append(part) or ROW for _ in "1")
         )
-    monkeypatch.setattr(network, "on_ranks", lambda *_: began.append("network") or [])
     monkeypatch.setattr(agreement, "measure", lambda name: began.append("agreement") or [])
     monkeypatch.setattr(gpu, "ceilings", lambda *_: began.append("gpu") or ({}, 1.0))
     return began
@@ -70,8 +67,10 @@ def test_bad_input_is_one_line_before_anything_is_measured(measured, script, arg
 @pytest.mark.parametrize(
     "arguments, parts, folder",
     [
-        ([], ["train", "engines", "cores", "own_loop", "commands"], "my_results"),
+        ([], ["train", "engines", "cores", "processes", "commands"], "my_results"),
         (["--engines"], ["engines"], "my_results"),
+        (["--network"], ["processes"], "my_results"),
+        (["--own-loop"], ["processes"], "my_results"),
         (["--cores", "--results", "mine"], ["cores"], "mine"),
     ],
 )
@@ -89,14 +88,14 @@ def small(monkeypatch, tmp_path):
     cases = (tiny._replace(model="mlp"), tiny, wide.Case("gru", wide.TOKENS, 2, 1, large=True))
     for name, value in {"EPOCHS": 8, "SHORT": cases[0], "PAPER": tiny, "TRAIN": cases, "TRAINER": [tiny]}.items():
         monkeypatch.setattr(wide, name, value)
-    monkeypatch.setattr(wide, "on_ranks", lambda *_: {"ours": 1.0, "theirs": 1.0})  # tested below, in processes
+    monkeypatch.setattr(wide, "on_ranks", lambda *_: [defaultdict(lambda: 1.0)] * 2)  # tested below, in processes
     monkeypatch.setattr(wide, "run_python", lambda *_: None)
     ceilings = gpu.ceilings
     monkeypatch.setattr(gpu, "ceilings", lambda *given: ceilings(*given) and (dict.fromkeys(given[1], 1e9), 1e9))
 
 
 @pytest.mark.parametrize("script, name, arguments, rows", [
-    (bench, "speed", [], 17),
+    (bench, "speed", [], 19),
     (agreement, "engines", ["--models", "logistic"], 3),
     (gpu, "gpu_quick", ["--quick", "--repeats", "1", "--models", "mlp", "--workers", "2",
      "--precisions", "float32"], 7),
@@ -108,41 +107,12 @@ def test_every_part_measures(small, script, name, arguments, rows):
     assert len(measured) == rows and "note" not in measured.dropna(axis=1)
 
 
-#: The parts of the bench between processes, in small.
-PROCESSES = """
-import json
-from pathlib import Path
-from aldsgd.network.world import join
-from experiments.tools.bench import common, network, wide
-
-network.SIZES, network.MODELS, common.BATCH = {1000: 1.15}, {"logistic": "logistic"}, 2
-with join("cpu") as world:
-    found = {"transfer": network.transfer(world, 1), "hosting": network.hosting(world, 1, 2)}
-    found |= {ours.__name__: network.steps(world, 1, 2, ours) for ours in (network.ours, network.own_loop)}
-    assert min(wide.time_own_loop(world, "logistic", 1).values()) > 0
-    if world.rank == 0:
-        Path("found.json").write_text(json.dumps(found))
-"""
+def test_the_steps_on_two_processes_agree_with_ddp_and_are_timed():
+    [seconds] = on_ranks(2, network.time_steps, ("Trainer", "own loop"), ("logistic",), 1)
+    assert list(seconds) == ["Trainer", "own loop", "DDP"] and min(seconds.values()) > 0
 
 
-def test_every_part_between_processes_measures(monkeypatch, tmp_path):
-    done = launched.launch(tmp_path, PROCESSES, 2)
-    assert done.returncode == 0, done.stderr
-    monkeypatch.chdir(tmp_path)
-    found = json.loads(Path("found.json").read_text())
-
-    def recorded(size, part, *arguments, **_):
-        return found[(arguments[-1] if part is network.steps else part).__name__]
-
-    monkeypatch.setattr(network, "on_ranks", recorded)
-    more = find_spec("decent_dp") is not None  # a row where it is installed
-    for option, name, rows in (("--network", "network", 5 + more), ("--own-loop", "own_loop", 1 + more)):
-        ended = call(bench, option, "--results", "mine")
-        assert ended.code == 0 and len(pd.read_csv(f"mine/bench/{name}.csv")) == rows, ended.err
-
-
-def test_new_processes_give_what_rank_0_found_or_say_that_one_failed(capsys):
-    assert on_ranks(2, getattr, "rank") == 0
+def test_a_process_that_fails_is_reported(capsys):
     with pytest.raises(ConfigError, match="'getattr' failed on 1 processes"):
         on_ranks(1, getattr, "nothing")
     assert "no attribute 'nothing'" in capsys.readouterr().err

@@ -5,7 +5,7 @@
 Run it on an idle machine. It takes about five minutes, and writes bench/speed.csv. It compares:
 
 - train and Trainer with the same work in plain PyTorch, on random data;
-- DecentralizedOptimizer with DistributedDataParallel;
+- Trainer and DecentralizedOptimizer on two processes with DistributedDataParallel;
 - a sweep with the same sweep in one job;
 - a script, compare and the checker with importing their libraries.
 
@@ -30,8 +30,8 @@ def main(_session: object) -> None:
     other = p.add_mutually_exclusive_group()
     other.add_argument("--engines", action="store_true", help="measure only the CPU engines")
     other.add_argument("--cores", action="store_true", help="measure only the paper's network on all cores")
-    other.add_argument("--network", action="store_true", help="measure the exchange between processes")
-    other.add_argument("--own-loop", action="store_true", help="measure DecentralizedOptimizer on two processes")
+    other.add_argument("--network", action="store_true", help="measure only the steps on two processes")
+    other.add_argument("--own-loop", action="store_true", help="measure only DecentralizedOptimizer")
     other.add_argument("--gpu", action="store_true", help="measure every engine and precision on a GPU")
     p.add_argument("--results", metavar="DIR", help="folder for the CSV (default: my_results)")
     p.add_argument("--data", metavar="DIR", help="also time a script on the CIFAR-10 in DIR")
@@ -40,8 +40,7 @@ def main(_session: object) -> None:
         raise ConfigError("this measurement uses random images; leave out --data")
     if options.repeats < 5 and not options.gpu:
         raise ConfigError(f"--repeats {options.repeats} is too few for a median; give 5 or more")
-    part = "gpu" if options.gpu else "network" if options.network or options.own_loop else "wide"
-    import_module(f"experiments.tools.bench.{part}").run(options)
+    import_module(f"experiments.tools.bench.{'gpu' if options.gpu else 'wide'}").run(options)
 
 
 if __name__ == "__main__":

@@ -1,10 +1,10 @@
-"""What the benches share: steps on fixed batches, medians in alternating order, and tables of ratios."""
+"""What the benches share: steps on fixed batches, medians in alternating order, and CSV files."""
 
 import csv
 import io
 import statistics
 import time
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Mapping
 from pathlib import Path
 from types import SimpleNamespace
 from typing import Any
@@ -127,21 +127,6 @@ def medians(
     return {name: statistics.median(values[1:]) for name, values in seconds.items()}
 
 
-def row(what: str, value: float, reference: float | None = None, bar: float | None = None, unit: str = "ms") -> dict:
-    """One line of the table: a measured value, what it is compared with, their ratio and the bar on it."""
-    scale = {"ms": 1e3, "us": 1e6, "MB": 1e-6}.get(unit, 1)
-    ratio = None if reference is None else value / reference
-    return {
-        "what": what,
-        "value": value * scale,
-        "reference": None if reference is None else reference * scale,
-        "unit": unit,
-        "ratio": ratio,
-        "bar": bar,
-        "met": None if bar is None else ratio <= bar,
-    }
-
-
 def place(results: str | None, name: str) -> Path:
     """Where the table ``name`` goes, checked before anything is measured. Raises ConfigError where it cannot be
     written."""
@@ -164,18 +149,6 @@ def write(rows: list[dict], path: Path) -> None:
         replace_file(path, lambda temporary: temporary.write_text(text.getvalue(), newline=""))
     except OSError as error:
         raise ConfigError(f"{path} cannot be written ({error.strerror}); choose another --results") from None
-
-
-def measure(lines: Iterable[dict], path: Path) -> None:
-    """Print each ``row`` as soon as it has been measured, and save them all."""
-    rows = []
-    for r in lines:
-        reference = "" if r["reference"] is None else f"{r['reference']:12.3f}"
-        ratio = "" if r["ratio"] is None else f"{r['ratio']:8.4f}"
-        bar = "" if r["bar"] is None else f"  bar {r['bar']:g}: {'met' if r['met'] else 'MISSED'}"
-        print(f"{r['what']:58s} {r['value']:12.3f} {reference} {r['unit']} {ratio}{bar}", flush=True)
-        rows.append(r)
-    save(rows, path)
 
 
 def machine() -> dict:

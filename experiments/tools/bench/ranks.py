@@ -21,14 +21,14 @@ def meeting(size: int, address: str = "127.0.0.1") -> dict[str, str]:
         return {"WORLD_SIZE": str(size), "MASTER_ADDR": address, "MASTER_PORT": str(free.getsockname()[1])}
 
 
-def on_ranks(size: int, function: Callable, *arguments: Any, threads: int = 1, made: Hosts | None = None) -> Any:
+def on_ranks(size: int, function: Callable, *arguments: Any, made: Hosts | None = None) -> Any:
     """What ``function(world, *arguments)`` gives on rank 0 of ``size`` processes. made: a host for each.
 
     Raises ConfigError where one of them fails; the others are ended.
     """
     from torch.multiprocessing.spawn import ProcessException, spawn
 
-    known = {"OMP_NUM_THREADS": str(threads), "LOGURU_LEVEL": "WARNING", "TORCH_CPP_LOG_LEVEL": "ERROR"}
+    known = {"OMP_NUM_THREADS": "1", "TORCH_CPP_LOG_LEVEL": "ERROR"}
     known |= (meeting(size, made.address(0)) | {"GLOO_SOCKET_IFNAME": "eth0"}) if made else meeting(size)
     with TemporaryDirectory() as folder, patch.dict(os.environ, known):
         try:

@@ -20,8 +20,6 @@ from torch import nn
 from aldsgd.al_dsgd import ALDSGD
 from aldsgd.data.datasets import Data
 from aldsgd.graphs import line, ring
-from aldsgd.graphs.links import AllReduce
-from aldsgd.network.world import World
 from aldsgd.records.store import RunStore
 from aldsgd.support.errors import ConfigError
 from aldsgd.support.machine import available_cores
@@ -206,18 +204,12 @@ def measure_cores(repeats: int, data: str | None) -> Iterator[dict]:
         yield result("script", f"{PAPER}, a step, all cores", step, PLAIN, seconds[PLAIN])
 
 
-def time_own_loop(world: World, model: str, repeats: int) -> dict[str, float]:
-    """Return the median seconds of a step with ``DecentralizedOptimizer`` and with DistributedDataParallel."""
-    ours = network.own_loop(model, AllReduce(world.size), world)  # type: ignore[arg-type]
-    theirs = network.Plain(model, world, network.distributed_data_parallel, network.sgd)
-    return medians({"ours": ours, "theirs": theirs}, repeats, torch.distributed.barrier, calls=3)
-
-
-def measure_own_loop(repeats: int) -> Iterator[dict]:
-    """All-reduce in the user's own training loop."""
-    for model in ("mlp", PAPER.model):
-        seconds = on_ranks(2, time_own_loop, model, repeats)
-        yield result("own loop", f"{model}, 2 processes, a step", seconds["ours"], "DDP", seconds["theirs"])
+def measure_processes(repeats: int, interfaces: tuple[str, ...]) -> Iterator[dict]:
+    """A step of all-reduce on two processes."""
+    names = ("mlp", PAPER.model)
+    for model, seconds in zip(names, on_ranks(2, network.time_steps, interfaces, names, repeats), strict=True):
+        for name in interfaces:
+            yield result(name, f"{model}, 2 processes, a step", seconds[name], network.DDP, seconds[network.DDP])
 
 
 def measure_commands() -> Iterator[dict]:
@@ -249,11 +241,12 @@ def run(options: argparse.Namespace) -> None:
     """Print the comparisons that the options select, and write ``bench/speed.csv``."""
     path, repeats = place(options.results, "speed.csv"), options.repeats
     engines, cores = measure_engines(repeats), measure_cores(repeats, options.data)
-    if options.engines or options.cores:
-        rows = list(engines if options.engines else cores)
+    processes = measure_processes(repeats, ("own loop",) if options.own_loop else ("Trainer", "own loop"))
+    if options.engines or options.cores or options.network or options.own_loop:
+        rows = list(engines if options.engines else cores if options.cores else processes)
     else:
         rows = list(measure_train(repeats, quick=options.quick))
         mean = math.exp(statistics.fmean(math.log(row["speedup"]) for row in rows))
         print(f"geometric mean of train: {mean:.2f} x")
-        rows += chain(engines, cores, measure_own_loop(repeats), measure_commands())
+        rows += chain(engines, cores, processes, measure_commands())
     save(rows, path)
