@@ -43,14 +43,10 @@ def path_of(workers: Any) -> Loop:
 
         if Products.fits(as_sequential(model)):
             return Products(workers)
-    if workers.engine in ("compiled", "stacked"):
-        from aldsgd.workers.stacked_engines import CompiledVmap, StackedGroups
+    if workers.engine == "compiled" and Vmap.obstacle(model) is None:
+        from aldsgd.workers.stacked_engines import CompiledVmap
 
-        if workers.engine == "compiled" and Vmap.obstacle(model) is None:
-            return CompiledVmap(workers)
-        grouped = on_cpu or len(workers.modules) > StackedGroups.GROUP
-        if workers.engine == "stacked" and grouped and any(isinstance(m, nn.Conv2d) for m in model.modules()):
-            return StackedGroups(workers)
+        return CompiledVmap(workers)
     return engine_class(workers.engine)(workers)
 
 

@@ -16,7 +16,6 @@ import torch
 
 from aldsgd.support.errors import ConfigError, brief, checked_choice
 from aldsgd.support.tf32 import tf32_allowed
-from aldsgd.support.tf32 import tf32_switches as tf32_switches
 
 #: Options of glibc's mallopt(3).
 M_TRIM_THRESHOLD, M_MMAP_THRESHOLD = -1, -3

@@ -1,5 +1,6 @@
 """The engines "stacked", "compiled" and "streams", which ``aldsgd.workers.engines`` describes."""
 
+import sys
 from collections.abc import Sequence
 from contextlib import nullcontext
 from typing import Any, ClassVar
@@ -15,45 +16,20 @@ from aldsgd.workers.stacked import ChannelsLast, Stack, obstacle
 
 
 class Stacked(Layered):
-    """All workers as one network of worker-stacked layers."""
-
-    replayable = True
-    obstacle = staticmethod(obstacle)
-
-    def __init__(self, workers: Any):
-        super().__init__(workers)
-        images = any(isinstance(module, torch.nn.Conv2d) for module in workers.modules[0].modules())
-        self.stack = (ChannelsLast if images and workers.device.type == "cpu" else Stack)(
-            workers.modules, self.networks
-        )
-        self.leaf = workers.parameters.detach().requires_grad_()
-
-    def gradients(self, inputs: Tensor, targets: Tensor, step: int) -> Tensor:
-        workers = self.workers
-        with workers.arithmetic.forward():
-            scores = self.stack(self.leaf, inputs)
-        losses = worker_losses(workers.loss, scores.to(workers.dtype), targets)
-        (gradient,) = torch.autograd.grad(losses.sum(), self.leaf)
-        workers.gradients.copy_(gradient)
-        return losses.detach()
-
-    def outputs(self, inputs: Tensor) -> Tensor:
-        return self.stack(self.workers.parameters, inputs.expand(len(self.workers.modules), *inputs.shape).clone())
-
-
-class StackedGroups(Layered):
-    """Stacked layers for a group of workers at a time, so that the activations fit into a GPU, or a CPU's cache."""
+    """Stacked layers. Convolutions take a group of workers at a time, so that the activations fit a GPU or a cache."""
 
     #: With 16 images each, this many workers keep a GPU busy. All 512 of the largest experiment would need over 70 GiB.
     GROUP = 16
     CPU_GROUP = 8
     replayable = True
-    test_batch = 32
     obstacle = staticmethod(obstacle)
 
     def __init__(self, workers: Any):
         super().__init__(workers)
-        size, layout = (self.CPU_GROUP, ChannelsLast) if workers.device.type == "cpu" else (self.GROUP, Stack)
+        size, layout = len(workers.modules), Stack
+        if any(isinstance(module, nn.Conv2d) for module in workers.modules[0].modules()):
+            size, layout = (self.CPU_GROUP, ChannelsLast) if workers.device.type == "cpu" else (self.GROUP, Stack)
+            self.test_batch = 32
         self.groups = [slice(start, start + size) for start in range(0, len(workers.modules), size)]
         self.stacks = [layout(workers.modules[group], self.networks[group]) for group in self.groups]
 
@@ -105,6 +81,7 @@ class CompiledVmap(Vmap):
 class CompiledStack(Stacked):
     """The passes of ``Stacked``, compiled but for tests, which would be compiled anew for each size of a batch."""
 
+    GROUP = CPU_GROUP = sys.maxsize  # each group would be compiled separately
     replayable = False
 
     @staticmethod
@@ -114,8 +91,9 @@ class CompiledStack(Stacked):
     def __init__(self, workers: Any):
         super().__init__(workers)
         # Left to itself, torch compiles a second model of the process with symbolic shapes, and can fail on those.
-        plain, compiled = self.stack.run, torch.compile(self.stack.run, dynamic=False)
-        vars(self.stack)["run"] = lambda inputs: (compiled if torch.is_grad_enabled() else plain)(inputs)
+        [stack] = self.stacks
+        plain, compiled = stack.run, torch.compile(stack.run, dynamic=False)
+        vars(stack)["run"] = lambda inputs: (compiled if torch.is_grad_enabled() else plain)(inputs)
 
 
 class Streams(Loop):

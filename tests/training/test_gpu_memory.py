@@ -25,7 +25,7 @@ from aldsgd.training.gradients import READY
 from aldsgd.training.start_run import trainer_for
 from aldsgd.workers import evaluation, models
 from aldsgd.workers.evaluation import Evaluator, mean_statistics
-from aldsgd.workers.stacked_engines import StackedGroups
+from aldsgd.workers.stacked_engines import Stacked
 from aldsgd.workers.virtual_workers import Workers
 from baselines.discovery import METHODS
 from experiments.cli.paper_plan import grid
@@ -81,7 +81,7 @@ def blank_data(train, test, shape, classes):
 def activation_bytes(config):
     """Return the bytes of a captured training step and of an evaluation, without models and their gradients."""
     _, shape, classes = DATA_SETS[config.dataset]
-    n = min(config.workers, StackedGroups.GROUP)  # larger runs take one such group after another
+    n = min(config.workers, Stacked.GROUP)  # larger runs take one such group after another
     data = blank_data(evaluation.STATISTICS_BATCH, evaluation.GPU_IMAGES, shape, classes)
     one_batch = data.subset(test_limit=evaluation.GPU_IMAGES // n)
     with counting() as memory:

@@ -16,7 +16,7 @@ from aldsgd.training import stepper
 from aldsgd.training.self_check import ROUNDING
 from aldsgd.training.settings import Settings
 from aldsgd.training.start_run import trainer_for
-from aldsgd.workers.stacked_engines import Stacked, StackedGroups
+from aldsgd.workers.stacked_engines import Stacked
 from baselines.related.adsgd import ADSGD
 from experiments import run as run_script
 from tests.helpers import pretended_gpu
@@ -123,9 +123,9 @@ def test_a_sound_path_passes_and_keeps_its_numbers_bit_for_bit(precision):
 
 
 def test_groups_of_stacked_workers_give_the_numbers_of_the_loop():
-    with patch.object(StackedGroups, "GROUP", 2):
+    with patch.object(Stacked, "GROUP", 2):
         trainer, result = trained()
-    assert isinstance(trainer.workers.path, StackedGroups) and trainer.stepper.captured
+    assert isinstance(trainer.workers.path, Stacked) and trainer.stepper.captured
     torch.testing.assert_close(numbers(trainer, result), numbers_of_the_loop(), rtol=0, atol=1e-9)
 
 

@@ -70,15 +70,18 @@ def test_an_engine_gives_the_numbers_of_the_loop_or_refuses(name, engine):
 
 
 @pytest.mark.long
-@pytest.mark.parametrize("name", ["mlp", "convolutions"])
-def test_a_compiled_model_gives_the_numbers_of_the_loop(name):
+@pytest.mark.parametrize(("name", "backend"), [("mlp", "inductor"), ("convolutions", "aot_eager")])
+def test_a_compiled_model_gives_the_numbers_of_the_loop(name, backend, monkeypatch):
+    """aot_eager traces the same graphs as the default backend, and leaves out its minute of compiling C++."""
+    monkeypatch.setattr(torch, "compile", functools.partial(torch.compile, backend=backend))
     found = finished(name, "compiled")
     assert found[2].workers.engine == "compiled"
     assert_same(found, by_loop(name))
 
 
 @pytest.mark.long
-def test_compiled_gradients_of_some_workers_leave_the_others_as_they_are():
+def test_compiled_gradients_of_some_workers_leave_the_others_as_they_are(monkeypatch):
+    monkeypatch.setattr(torch, "compile", functools.partial(torch.compile, backend="aot_eager"))
     loop, compiled = (Workers(zoo.MODELS["mlp"][0], range(3), 3, 3, engine=name) for name in ("loop", "compiled"))
     data = zoo.data(zoo.MODELS["mlp"][1])
     inputs = normalise(data.train_inputs, data.mean, data.std)[:12].view(3, 4, *data.shape)

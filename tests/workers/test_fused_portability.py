@@ -16,11 +16,13 @@ pytestmark = needs_compiler
 
 
 @pytest.mark.long
-@pytest.mark.parametrize("command", ["g++", "clang++", "clang++ -fsanitize=alignment -fsanitize-trap=alignment"])
+@pytest.mark.parametrize("command", ["g++", "clang++ -fsanitize=alignment -fsanitize-trap=alignment"])
 def test_the_kernels_match_float64_with_each_compiler(command, tmp_path):
     """A misaligned vector crashes only at some stack addresses, but always with the sanitizer."""
     if not shutil.which(command.split()[0]):
         pytest.skip(f"needs {command}, which .ci/run installs")
+    if os.path.samefile(shutil.which(compiler.find_compiler()[0]), shutil.which(command) or os.devnull):
+        pytest.skip("test_fused.py uses this compiler")
     tests = "tests/workers/test_fused.py", "-k", "match_float64 and None", f"--basetemp={tmp_path / 'tests'}"
     environment = os.environ | {"CXX": command, "ALDSGD_CACHE": str(tmp_path)}
     result = subprocess.run([sys.executable, "-m", "pytest", *tests], env=environment, capture_output=True, text=True)

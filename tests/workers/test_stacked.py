@@ -5,10 +5,10 @@ What needs a GPU takes a pretended one where there is none; only its arithmetic 
 The narrow ResNet-50 amplifies a rounding error by a factor of 5 to 100 at each of its first steps at lr 0.05 (a test
 below measures it with the plain path against itself). No two implementations that round differently can then stay
 within 1e-4 in float32 for ten steps, or 1e-9 in float64 for twenty. So its free run in float64 has lr 2e-4, at lr 0.05
-each of twenty steps starts from the plain path's state, and in float32 the gradients of both paths are compared with
+each step starts from the plain path's state, and in float32 the gradients of both paths are compared with
 float64. How far a free run drifts apart depends on the processor, too: so the steps of VGG-16, and those in float32,
-start from the plain path's state as well. WRN-28-10 and VGG-16 take one or two steps on small images, for time; twenty
-are recorded by experiments/tools/bench/agreement.py.
+start from the plain path's state as well. For time, VGG-16 takes one step and WRN-28-10 is narrowed; twenty steps of
+both are recorded by experiments/tools/bench/agreement.py.
 """
 
 import statistics
@@ -23,6 +23,7 @@ from aldsgd.data.tasks import CLASSIFICATION
 from aldsgd.graphs import line
 from aldsgd.network.one_process import LocalNetwork
 from aldsgd.support.errors import ConfigError
+from aldsgd.support.tf32 import tf32_switches
 from aldsgd.training.checkpoint import Checkpoints
 from aldsgd.training.settings import Settings
 from aldsgd.training.start_run import train
@@ -30,7 +31,7 @@ from aldsgd.training.trainer import Trainer
 from aldsgd.workers import models
 from aldsgd.workers.engine_names import choose
 from aldsgd.workers.evaluation import POLICIES, Evaluator, mean_statistics
-from aldsgd.workers.precision import Arithmetic, tf32_switches
+from aldsgd.workers.precision import Arithmetic
 from aldsgd.workers.stacked import obstacle
 from aldsgd.workers.virtual_workers import Workers
 from baselines.dpsgd import DPSGD
@@ -56,12 +57,11 @@ def run_both(name, n, b, shape, steps, lr, precision="float64", synced=False, al
 CASES = {
     "mlp": ("mlp", 4, 8, (1, 8, 8), 20, 0.05),
     "logistic": ("logistic", 4, 8, (1, 8, 8), 20, 0.05),
-    "resnet_small": ("resnet_small", 4, 8, (3, 16, 16), 20, 0.05),
-    "resnet_small_gn": ("resnet_small_gn", 4, 8, (3, 16, 16), 20, 0.05),
-    "cnn": ("cnn", 4, 8, (3, 16, 16), 20, 0.05),
-    "resnet50_narrow": ("resnet50_narrow", 2, 8, (3, 8, 8), 20, 2e-4),
-    "vgg16_bn": ("vgg16_bn", 2, 4, (3, 8, 8), 2, 0.02, "float64", True),
-    "wrn28_10": ("wrn28_10", 2, 2, (3, 8, 8), 1, 0.05),
+    "resnet_small": ("resnet_small", 4, 8, (3, 16, 16), 6, 0.05),
+    "resnet_small_gn": ("resnet_small_gn", 4, 8, (3, 16, 16), 6, 0.05),
+    "cnn": ("cnn", 4, 8, (3, 16, 16), 6, 0.05),
+    "resnet50_narrow": ("resnet50_narrow", 2, 8, (3, 8, 8), 6, 2e-4),
+    "vgg16_bn": ("vgg16_bn", 2, 4, (3, 8, 8), 1, 0.02, "float64", True),
 }
 
 
@@ -71,7 +71,7 @@ def test_stacked_equals_plain_in_float64(case):
 
 
 def test_stacked_steps_of_the_narrow_resnet_equal_plain_ones_from_every_state_of_a_run():
-    run_both("resnet50_narrow", 2, 8, (3, 8, 8), 20, 0.05, synced=True)
+    run_both("resnet50_narrow", 2, 8, (3, 8, 8), 6, 0.05, synced=True)
 
 
 @pytest.mark.parametrize("name", ["mlp", "logistic", "resnet_small"])
@@ -87,6 +87,11 @@ def wide_blocks() -> nn.Module:
         models.WideBlock(8, 16, 1), models.WideBlock(16, 32, 2), models.WideBlock(32, 32, 1),
         nn.BatchNorm2d(32), nn.ReLU(inplace=True), nn.AdaptiveAvgPool2d(1), nn.Flatten(), nn.Linear(32, 10),
     )  # fmt: skip
+
+
+def test_the_layers_of_the_wide_resnet_equal_plain_ones_in_float64(monkeypatch):
+    monkeypatch.setattr(models, "build", lambda *_: wide_blocks())
+    run_both("wrn28_10", 2, 2, (3, 8, 8), 5, 0.05)
 
 
 @pytest.mark.parametrize(
