@@ -13,9 +13,9 @@ from operator import attrgetter, or_
 from pathlib import Path
 from typing import Annotated, Any, TypeVar, get_args
 
-from aldsgd.graphs.schedules import KINDS
 from aldsgd.method.algorithm import Wrapper
 from aldsgd.method.catalogue import Look, Method, Option, Options, Variant, arguments_of
+from aldsgd.method.schedule import KINDS
 from aldsgd.records.runs import Run
 from aldsgd.support.as_python import tuples
 from aldsgd.support.errors import ConfigError, checked_choice
@@ -35,7 +35,7 @@ def _modules_in(subfolder: str) -> list[str]:
     # Not walk_packages, which would import every helper script of a package that a user has put here.
     package = f"aldsgd.baselines.{subfolder}".rstrip(".")
     found = pkgutil.iter_modules([str(baselines_folder() / subfolder)], f"{package}.")
-    return [module.name for module in found if module.name not in (__name__, f"{package}.arguments")]
+    return [module.name for module in found if module.name != __name__]
 
 
 def _methods_of(modules: Iterable[str]) -> dict[str, Method]:
@@ -73,10 +73,10 @@ class Catalogue(MutableMapping[str, T]):
         return len(self._all)
 
 
-_OF_PAPER = ["aldsgd.al_dsgd_variants", *_modules_in("")]
-_RELATED = _modules_in("related")
+_OF_PAPER = ["aldsgd.al_dsgd_variants", "aldsgd.baselines.dpsgd", "aldsgd.baselines.matcha"]
+_MODULES = list(dict.fromkeys([*_OF_PAPER, *_modules_in(""), *_modules_in("related")]))
 #: Name -> entry of every built-in method.
-METHODS = Catalogue(_methods_of(_OF_PAPER), lambda: _methods_of(_OF_PAPER + _RELATED))
+METHODS = Catalogue(_methods_of(_OF_PAPER), lambda: _methods_of(_MODULES))
 #: Label -> variant of every method, in the order in which tables and legends show them.
 VARIANTS = Catalogue(_variants_of(METHODS.of_paper), lambda: _variants_of(METHODS))
 # Colours for methods without one of their own. Each is far from the others and from those of the paper's methods.
@@ -144,7 +144,7 @@ def nested_methods(entry: Method, options: Mapping[str, Any], graph: str | None)
 
 
 def _module_with(name: str) -> str:
-    return next(module for module in _OF_PAPER + _RELATED if METHODS[name] in entries_of(module))
+    return next(module for module in _MODULES if METHODS[name] in entries_of(module))
 
 
 def module_of(name: str) -> str:

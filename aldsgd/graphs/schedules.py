@@ -5,12 +5,13 @@ By name they stand in place of a graph for every method that takes its W_t from 
 
 import math
 from collections.abc import Callable, Sequence
-from dataclasses import dataclass, field
 from functools import cache, partial
 from itertools import combinations, zip_longest
 
 from aldsgd.graphs.links import Arcs, Pairs
 from aldsgd.graphs.matchings import Edge, Matching, matchings_of
+from aldsgd.method.schedule import KINDS as KINDS
+from aldsgd.method.schedule import Schedule as Schedule
 from aldsgd.method.step import EdgeWeights, Exchange, Gossip
 from aldsgd.support.errors import ConfigError, brief
 from aldsgd.support.graph_limits import is_number, worker_count
@@ -18,20 +19,6 @@ from aldsgd.support.streams import rng
 
 #: Weights of the edges of one step.
 Weighted = dict[Edge, float]
-
-
-@dataclass(frozen=True)
-class Schedule:
-    """at: t -> the exchange of step t among n workers. period: steps after which it repeats, None for a random one.
-
-    drawn: (seed, t) -> the exchange, for a random schedule that takes the seed of the run; ``at`` then uses the seed 0.
-    """
-
-    name: str
-    n: int
-    at: Callable[[int], Exchange]
-    period: int | None = None
-    drawn: Callable[[int, int], Exchange] | None = field(default=None, compare=False, repr=False)
 
 
 def _random(name: str, n: int, draw: Callable[[int, int], Exchange], seed: int | None) -> Schedule:
@@ -194,10 +181,6 @@ def drawn(n: int, seed: int, t: int) -> Matching:
     """The uniform perfect matching of step t."""
     order = rng("schedule", seed, t).permutation(n)[: n - n % 2].reshape(-1, 2)
     return tuple(sorted(ordered(a, b) for a, b in order.tolist()))
-
-
-#: What the names of schedules begin with.
-KINDS = ("hypercube", "one_peer", "matching", "base", "equidyn")
 
 
 def parse(spec: str | None, workers: int, seed: int | None = None) -> Schedule | None:

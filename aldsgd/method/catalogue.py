@@ -13,7 +13,8 @@ from importlib import import_module
 from inspect import Parameter, signature
 from typing import Any, NamedTuple
 
-from aldsgd.graphs import Rotation, Topology, parse_set, schedules
+from aldsgd.graphs import Rotation, Topology, parse_set
+from aldsgd.method.schedule import KINDS, Schedule
 from aldsgd.support.as_python import scalar, takes_scalars
 from aldsgd.support.errors import ConfigError, brief, checked_choice
 
@@ -188,8 +189,12 @@ class Setting:
         return parse_set(self.graph, self.graphs, self.workers)
 
     @cached_property
-    def schedule(self) -> schedules.Schedule | None:
+    def schedule(self) -> Schedule | None:
         """The schedule that the graph's name stands for, if it does. Raises ConfigError where it makes no sense."""
+        if str(self.graph).partition(":")[0] not in KINDS:
+            return None
+        from aldsgd.graphs import schedules  # which the paper's runs do not need
+
         found = schedules.parse(self.graph, self.workers, self.seed)
         if found is not None and self.graphs > 1:
             raise ConfigError(f"graph {brief(self.graph)} is a schedule already; leave out --graphs")

@@ -129,7 +129,18 @@ MAIN = (
     "AL-DSGD on D-PSGD", "AL-DSGD, three graphs", "AL-DSGD on MATCHA",
 )  # fmt: skip
 #: What a comparison of all methods trains.
-EVERY = tuple(label for label, variant in VARIANTS.of_paper.items() if variant.standard)
+EVERY = (
+    "no exchange",
+    "D-PSGD (released schedule)",
+    "D-PSGD",
+    "MATCHA",
+    "all-reduce",
+    "AL-DSGD on released schedule",
+    "AL-DSGD on D-PSGD",
+    "AL-DSGD on MATCHA",
+    "AL-DSGD, three graphs",
+    "AL-DSGD on MATCHA, three graphs",
+)
 
 
 def every_method(base: RunConfig) -> list[Entry]:

@@ -5,7 +5,7 @@ from dataclasses import replace
 from typing import Any
 
 from aldsgd.graphs import parse
-from aldsgd.graphs.schedules import KINDS as SCHEDULES
+from aldsgd.method.schedule import KINDS as SCHEDULES
 from aldsgd.support.errors import ConfigError
 from aldsgd.support.users_modules import of_the_user
 from baselines import discovery

@@ -1,5 +1,7 @@
 """The action, the preset, the dataset and the folders of a study's command line."""
 
+import subprocess
+import sys
 from pathlib import Path
 
 import pytest
@@ -151,3 +153,19 @@ def test_a_seed_that_one_of_the_six_scripts_has_listed_counts_for_all():
     assert run_study(main_result, "--preset", "smoke", "--seeds", 77, "--results", "mine", "--quiet").code == 0
     assert convergence.STUDY.extra_seeds("mine", "smoke") == [77]
     assert studies_of("replication")[0].extra_seeds("mine", "smoke") == []
+
+
+@pytest.mark.long
+def test_showing_the_main_result_imports_at_most_15000_lines_and_no_training_code(tmp_path):
+    program = """
+import runpy, sys
+runpy.run_module("experiments.main_result", run_name="__main__", alter_sys=True)
+assert not {"torch", "experiments.running.runner", "experiments.studies.extended.main_result"} & sys.modules.keys()
+print("FILES", *{getattr(module, "__file__", None) or "" for module in list(sys.modules.values())}, sep="\\n")
+"""
+    command = [sys.executable, "-c", program, "--preset", "paper", "--show", "--out", tmp_path]
+    printed = subprocess.run(command, cwd=ROOT, capture_output=True, text=True, check=True).stdout
+    folders = [ROOT / name for name in ("aldsgd", "baselines", "experiments", "figures")]
+    loaded = {Path(name).resolve() for name in printed.partition("FILES")[2].splitlines() if name}
+    ours = {path for path in loaded if any(map(path.is_relative_to, folders))} | {Path(main_result.__file__)}
+    assert 5_000 < sum(len(path.read_bytes().splitlines()) for path in ours) <= 15_000

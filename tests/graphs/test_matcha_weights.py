@@ -11,7 +11,7 @@ import scipy.sparse
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from aldsgd.graphs import Topology, complete, line, matcha_graph, paper_graph, ring, star
+from aldsgd.graphs import Topology, complete, line, matcha_graph, matcha_solver, paper_graph, ring, star
 from aldsgd.graphs import weights as mixing
 from aldsgd.graphs.weights import (
     equal_weight_alpha,
@@ -297,7 +297,7 @@ class FakeProblem:
 )
 def test_inaccurate_solution_is_refused(problem, error, message):
     with pytest.raises(ConfigError, match=message) as caught:
-        mixing._solve_accurately(problem, lambda: error, "step")
+        matcha_solver._solve_accurately(problem, lambda: error, "step")
     assert problem.tried == ["CLARABEL", "SCS"]
     assert "\n" not in str(caught.value)
 
@@ -353,4 +353,4 @@ def test_the_step_is_searched_where_the_solver_gives_up():
     graph = paper_graph("53.8")
     known = mixing.matcha_weights(graph, 0.4)
     mean, second = mixing._moments(graph, known.probabilities)
-    assert mixing._searched_alpha(mean, second, 7) == pytest.approx(known.alpha, abs=1e-5)
+    assert matcha_solver._searched_alpha(mean, second, 7) == pytest.approx(known.alpha, abs=1e-5)
