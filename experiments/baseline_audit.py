@@ -26,8 +26,6 @@ from experiments.shared.scales import CIFAR10, MID_SEEDS
 from experiments.shared.trials import AUTHORS_SCHEDULE, Trial
 from experiments.study.definition import Study
 
-SEEDS = MID_SEEDS
-
 
 def trials(preset: str) -> Iterator[Trial]:
     base = CIFAR10[preset]
@@ -41,7 +39,7 @@ STUDY = Study(
     name="baseline_audit",
     output="paper_baseline_audit",
     trials=trials,
-    seeds=SEEDS,
+    seeds=MID_SEEDS,
     table=workers_table,
     figures=["figures.paper.baseline_audit"],
 )

@@ -28,8 +28,6 @@ from experiments.shared.scales import CIFAR10, MID_SEEDS
 from experiments.shared.trials import Trial
 from experiments.study.definition import Study
 
-SEEDS = MID_SEEDS
-
 
 def trials(preset: str) -> Iterator[Trial]:
     yield from four_methods(CIFAR10[preset])
@@ -39,7 +37,7 @@ STUDY = Study(
     name="convergence",
     output="paper_convergence",
     trials=trials,
-    seeds=SEEDS,
+    seeds=MID_SEEDS,
     table=convergence_table,
     figures=["figures.paper.convergence"],
     full_size_first=True,

@@ -31,7 +31,6 @@ from experiments.shared.scales import CIFAR10, LEVELS, MID_SEEDS
 from experiments.shared.trials import AUTHORS, Trial
 from experiments.study.definition import Study
 
-SEEDS = MID_SEEDS
 #: The levels that main_result and final_accuracy use. They have all five seeds at preset mid.
 SHARED_LEVELS = ("100", "53.8")
 
@@ -51,7 +50,7 @@ STUDY = Study(
     name="sparsity",
     output="paper_sparsity",
     trials=trials,
-    seeds=SEEDS,
+    seeds=MID_SEEDS,
     table=sparsity_table,
     verdicts=range_verdicts,
     figures=["figures.paper.sparsity"],

@@ -136,6 +136,8 @@ class RunConfig(TrainingOptions):
     options: Mapping[str, Any] = field(default_factory=dict)
     edits: tuple[str, ...] = ()
     full_paths: bool = False
+    #: Whether it was read back from a results folder, and so cannot open the files that it names.
+    is_recorded = False
 
     def __getattr__(self, name: str) -> Any:
         """An option of the method, or of one inside it; of some that it lacks, the default."""

@@ -25,9 +25,6 @@ from experiments.study.measures import VALUES, Measure
 if TYPE_CHECKING:
     import pandas as pd
 
-worst_worker, mean_worker = VALUES["worst"], VALUES["mean"]
-MEASURES: dict[str, Measure] = {"mean": mean_worker, "worst": worst_worker}
-
 
 def _family_of(run: Run) -> str:
     label_of(run)  # registers the label that a custom method has in its record
@@ -183,14 +180,6 @@ class Results:
     @property
     def num_missing(self) -> int:
         return sum(len(row.missing_seeds) for row in self.rows)
-
-    def missing(self) -> list[tuple[Row, int]]:
-        """Return (row, seed) of every run that is not recorded, seed by seed, each configuration once."""
-        pairs = sorted(((row, seed) for row in self.rows for seed in row.missing_seeds), key=lambda pair: pair[1])
-        distinct: dict[str, tuple[Row, int]] = {}
-        for row, seed in pairs:
-            distinct.setdefault(row.config.but(seed=seed).key, (row, seed))
-        return list(distinct.values())
 
     def without_missing_rows(self) -> "Results":
         """Return the rows that a table or figure shows. If nothing is recorded, all rows stay.

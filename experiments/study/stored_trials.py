@@ -15,6 +15,8 @@ StoredTrial = Mapping[str, Any]
 class RecordedConfig(RunConfig):
     """A configuration that is given by its record. It can be shown and looked up, but not trained."""
 
+    is_recorded = True
+
     def __init__(self, record: Mapping[str, Any]) -> None:
         values = {name: tuples(value) for name, value in record.items() if value is not None}
         vars(self).update({name: value for name, value in values.items() if name in NAMES})

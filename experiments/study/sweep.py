@@ -148,8 +148,3 @@ def edits_digest(edits: Iterable[str]) -> str:
 
 def has_diverged(run: Run) -> bool:
     return run.meta.get("extra", {}).get("diverged") is not None
-
-
-def final_metric(worker: str) -> Measure:
-    """Return the measure of the "mean" or the "worst" worker after the last epoch, in the first metric of the task."""
-    return lambda run: run.final[f"{worker}_{run.metrics[0]}"]

@@ -15,8 +15,9 @@ from matplotlib.transforms import ScaledTranslation
 
 from aldsgd.support.statistics import Interval
 from experiments.report.paper import effect as text
+from experiments.study.measures import VALUES
 from experiments.study.results import Row
-from experiments.study.sweep import Outcome, Series, Sweep, final_metric
+from experiments.study.sweep import Outcome, Series, Sweep
 from figures import source_data, style
 from figures.paper.common import finish_panels, look_of, paper_sheet, source_rows
 from figures.style import ends
@@ -34,7 +35,7 @@ _AXIS_NAMES = {"c1": "$w_N$", "c2": r"$w_\tau$", "p1": r"$\lambda_N$", "p2": r"$
 
 def _record(axes: Axes, sweep: Sweep, outcome: Outcome, worker: str, minus: Row | None = None) -> None:
     """Keep the plotted values of each seed for the source data."""
-    unit, measure = text.unit_of(sweep), final_metric(worker)
+    unit, measure = text.unit_of(sweep), VALUES[worker]
     values, quantity = outcome.row.values(measure), f"{unit.on} {unit.metric}"
     if minus is not None:
         name = "base algorithm" if minus is outcome.baseline else text.reference_name(sweep)
@@ -48,7 +49,7 @@ def _effects(axes: Axes, sweep: Sweep, series: Series, worker: str) -> list[Inte
     """Return each outcome minus the default, which is zero at the default itself, and record them."""
     effects = []
     for outcome in series.outcomes:
-        effect = series.effect(outcome, final_metric(worker))
+        effect = series.effect(outcome, VALUES[worker])
         if series.is_default(outcome) and not outcome.diverged_seeds:
             effect = Interval(0.0, 0.0, len(outcome.row.runs))
         if effect is not None:
@@ -75,7 +76,7 @@ def _levels(axes: Axes, sweep: Sweep, outcomes: Sequence[Outcome]) -> list[Inter
     for outcome in outcomes:
         if not outcome.diverged_seeds:
             _record(axes, sweep, outcome, "worst")
-    return [None if each.diverged_seeds else each.row.interval(final_metric("worst")) for each in outcomes]
+    return [None if each.diverged_seeds else each.row.interval(VALUES["worst"]) for each in outcomes]
 
 
 def _axis_name(setting: str) -> str:
@@ -239,7 +240,7 @@ def _order(value: Any) -> tuple[bool, Any]:
 def _plot_heat_maps(sweep: Sweep, shown: Sequence[Series]) -> Figure:
     unit, reference = text.unit_of(sweep), text.reference_name(sweep)
     effects = [
-        series.effect(outcome, final_metric(worker))
+        series.effect(outcome, VALUES[worker])
         for series in shown
         for outcome in series.changed
         for worker in text.WORKERS

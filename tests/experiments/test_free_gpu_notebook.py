@@ -102,7 +102,9 @@ def test_an_unfinished_seed_adds_the_runs_that_it_has(tmp_path):
     pack.add(tmp_path / "ours", notebook.archive_seed(STUDY, "paper", 4711, tmp_path / "theirs"))
     results = STUDY.load(tmp_path / "ours", "paper")
     assert [[*row.runs] for row in results.rows[:3]] == [[0, 4711], [0, 4711], [0]]
-    assert 4711 not in [seed for _, seed in results.missing()]  # nobody is asked to finish a stranger's seed
+    assert 4711 not in [
+        seed for row in results.rows for seed in row.missing_seeds
+    ]  # nobody is asked to finish a stranger's seed
 
 
 def test_a_seed_on_other_data_never_reaches_the_table(tmp_path):

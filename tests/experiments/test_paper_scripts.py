@@ -76,7 +76,7 @@ def test_a_script_shows_the_recorded_runs_without_data_and_changes_nothing(scrip
     ended = run_study(script, "--results", ROOT / "results", "--out", tmp_path)
     assert ended.code == 0 and "CIFAR-10" in ended.out and "D-PSGD" in ended.out, ended.err
     presets = re.findall(r"^Preset (\w+):", ended.out, re.MULTILINE)
-    incomplete = [preset for preset in presets if script.STUDY.load(ROOT / "results", preset).missing()]
+    incomplete = [preset for preset in presets if script.STUDY.load(ROOT / "results", preset).num_missing]
     assert presets and re.findall(r"Not recorded yet at preset (\w+)", ended.out) == incomplete
     assert {path.suffix for path in tmp_path.iterdir()} == {".pdf", ".png", ".tex", ".txt", ".csv"}
     for preset in presets:

@@ -146,7 +146,7 @@ def test_a_named_folder_is_never_mixed_with_the_recorded_runs():
     assert len(named.load(named.changes.typed)) == 1
     unnamed = request_of("convergence --preset mid --show")
     results = unnamed.load(unnamed.changes.typed)
-    assert not results.missing() and all("my_results" not in str(run.file) for *_, run in results)
+    assert not results.num_missing and all("my_results" not in str(run.file) for *_, run in results)
 
 
 def test_a_seed_that_one_of_the_six_scripts_has_listed_counts_for_all():

@@ -11,9 +11,10 @@ from experiments.report.captions import describe_runs, listed, span
 from experiments.report.cells import Cell, Estimate, Label, Table, Unit
 from experiments.report.paper import wording
 from experiments.running.configuration import RunConfig
+from experiments.study.measures import VALUES
 from experiments.study.overrides import shareable, symbol
 from experiments.study.results import Row
-from experiments.study.sweep import CODE, Outcome, Series, Sweep, final_metric
+from experiments.study.sweep import CODE, Outcome, Series, Sweep
 
 WORKERS = ("mean", "worst")
 
@@ -104,7 +105,7 @@ def gain_over_baseline(outcome: Outcome, worker: str) -> Interval | None:
     """Return the gain at one point, paired by seed. There is none if either side has diverged."""
     if outcome.baseline is None or outcome.diverged_seeds or outcome._replace(row=outcome.baseline).diverged_seeds:
         return None
-    return outcome.row.minus(outcome.baseline, final_metric(worker))
+    return outcome.row.minus(outcome.baseline, VALUES[worker])
 
 
 def _line(sweep: Sweep, series: Series, outcome: Outcome) -> dict[str, Cell | str]:
@@ -116,7 +117,7 @@ def _line(sweep: Sweep, series: Series, outcome: Outcome) -> dict[str, Cell | st
         line[last] = Label(str(line[last]), f"{line[last]} (project's runs)")
     reference = Estimate(None, missing="" if sweep.names == [CODE] else sweep.reference)
     for worker in WORKERS:
-        measure = final_metric(worker)
+        measure = VALUES[worker]
         effect = series.effect(outcome, measure)
         line[worker] = estimate(outcome.row.interval(measure))
         line[f"{worker}, effect"] = reference if series.is_default(outcome) else difference(effect)
