@@ -198,6 +198,11 @@ class DecentralizedOptimizer(OptimizerProxy):
         """What is exchanged."""
         return self.exchanged.parameters
 
+    @property
+    def row(self) -> Tensor:
+        """A copy (1, P) of it."""
+        return torch.cat([p.detach().reshape(-1) for p in self.parameters])[None]
+
     def observe(self, loss: Tensor | float) -> None:
         """Report the mini-batch loss for the next step, if a framework calls ``step`` without it.
 

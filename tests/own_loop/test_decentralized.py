@@ -29,10 +29,6 @@ pytestmark = pytest.mark.long
 FEW = "dpsgd_cwa,aldsgd,choco"
 
 
-def row_of(optimizer):
-    return torch.nn.utils.parameters_to_vector(optimizer.parameters).detach()[None]
-
-
 @pytest.mark.parametrize("size, names", [(2, FEW), (4, ",".join(CASES)), (8, FEW)])
 def test_equals_train_on_the_same_batches(size, names, tmp_path):
     done = launch(f"own_loop:{names}", size, tmp_path, 300)
@@ -191,7 +187,7 @@ def trained(disturbed):
         optimizer.step()
     if disturbed and rank == 0:
         model(batch).sum().backward()  # and then ends
-    return row_of(optimizer)
+    return optimizer.row
 
 
 expected = trained(disturbed=False)
@@ -224,7 +220,7 @@ def test_no_step_waits_for_the_device(algorithm, gpu, monkeypatch):
     model = nn.Linear(4, 3).to("cuda")
     sgd = torch.optim.SGD(model.parameters(), lr=0.1, momentum=0.9)
     optimizer = DecentralizedOptimizer(sgd, model, algorithm, synchronise=False)
-    before = row_of(optimizer)
+    before = optimizer.row.clone()
     for mode in ("default", "default", "error", "error"):
         torch.cuda.set_sync_debug_mode(mode)
         factor = torch.nan if mode == "error" else 1.0
@@ -233,7 +229,7 @@ def test_no_step_waits_for_the_device(algorithm, gpu, monkeypatch):
         loss.backward()
         optimizer.step(loss=None if type(algorithm) is DPSGD else loss)
     torch.cuda.set_sync_debug_mode("default")
-    assert row_of(optimizer).isfinite().all() and not torch.equal(row_of(optimizer), before)
+    assert optimizer.row.isfinite().all() and not torch.equal(optimizer.row, before)
 
 
 @pytest.fixture
@@ -269,14 +265,14 @@ def test_a_scaler_whose_gradients_overflow_skips_the_move_alone(model):
     optimizer = alone(model, lr=0.1)
     scaler = torch.amp.GradScaler("cpu", init_scale=8.0)
     inputs, targets = torch.randn(8, 4), torch.randint(2, (8,))
-    start = row_of(optimizer)
+    start = optimizer.row.clone()
     for factor in (float("inf"), 1.0):
         optimizer.zero_grad()
         scaler.scale(factor * nn.functional.cross_entropy(model(inputs), targets)).backward()
         expected = start - 0.1 * torch.cat([p.grad.reshape(-1) for p in model.parameters()]) / scaler.get_scale()
         scaler.step(optimizer)
         scaler.update()
-        torch.testing.assert_close(row_of(optimizer), start if factor > 1 else expected)
+        torch.testing.assert_close(optimizer.row, start if factor > 1 else expected)
     assert optimizer.taken == 2
 
 
@@ -308,9 +304,9 @@ def test_parameters_that_were_moved_still_travel(model):
     for p in model.parameters():
         p.data = p.data.clone()
     stepped(model, optimizer, 1)
-    assert torch.equal(row_of(optimizer)[0, :12].view(3, 4), model[0].weight)
+    assert torch.equal(optimizer.row[0, :12].view(3, 4), model[0].weight)
     model[0].weight.data.zero_()
-    assert not row_of(optimizer)[0, :12].any()
+    assert not optimizer.row[0, :12].any()
     model.double()
     with pytest.raises(ConfigError, match="moved or converted"):
         optimizer.step(loss=0.0)
@@ -355,12 +351,12 @@ def test_exchanges_what_is_trained_later_and_refuses_what_was_replaced(model):
     model[0].weight.requires_grad_(False)
     optimizer = alone(model, lr=0.1)
     stepped(model, optimizer, 1)
-    assert row_of(optimizer).shape[1] == 3 + 6 + 8
+    assert optimizer.row.shape[1] == 3 + 6 + 8
     model[0].requires_grad_(True), model[2].requires_grad_(False)
     model.append(nn.Linear(2, 2))
     optimizer.add_param_group({"params": model[3].parameters(), "lr": 0.01})
     stepped(model, optimizer, 1)
-    assert row_of(optimizer).shape[1] == sum(p.numel() for p in model.parameters())
+    assert optimizer.row.shape[1] == sum(p.numel() for p in model.parameters())
     model[3] = nn.Linear(2, 2)
     with pytest.raises(ConfigError, match="'3.weight' of the model is no longer what this optimizer trains"):
         stepped(model, optimizer, 1)
