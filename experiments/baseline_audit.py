@@ -41,7 +41,7 @@ STUDY = Study(
     trials=trials,
     seeds=MID_SEEDS,
     table=workers_table,
-    figures=["figures.paper.baseline_audit"],
+    figures=["figures.paper.final_accuracy"],
 )
 
 if __name__ == "__main__":

@@ -48,7 +48,7 @@ STUDY = Study(
     trials=trials,
     seeds=SEEDS,
     table=replication_table,
-    figures=["figures.paper.replication"],
+    figures=["figures.paper.ablation"],
 )
 
 if __name__ == "__main__":

@@ -84,16 +84,16 @@ def default_figures(results: Path, name: str) -> list[Draw]:
     return figures_of_study(results, study_named(name)) if studies_of(name) else figures_named(name)
 
 
-def _figure_name(module: str) -> str:
-    """Return the name by which ``--only`` selects the figure that a module draws."""
-    package, _, name = module.rpartition(".")
-    return {"figures.theory": f"theory_{name}", "figures.paper": f"paper.{name}"}.get(package, name)
-
-
 def _registered_figures() -> dict[str, tuple[str, str]]:
-    """Return the name of each registered figure -> its module, and the name of the results that it draws."""
-    scripts = registry().values()
-    return {_figure_name(module): (module, script.listed_as) for script in scripts for module in script.figures}
+    """Return the name that ``--only`` gives each figure of the report and the theory -> its module and its results."""
+    prefixes = {"figures.report": "", "figures.theory": "theory_"}
+    figures = {}
+    for entry in registry().values():
+        for module in entry.figures:
+            package, _, name = module.rpartition(".")
+            if package in prefixes:
+                figures[prefixes[package] + name] = module, entry.listed_as
+    return figures
 
 
 def selected(results: Path, request: str) -> list[Draw]:

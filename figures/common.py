@@ -2,21 +2,18 @@
 
 import os
 import sys
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from functools import partial, wraps
 from pathlib import Path
 from typing import Any
 
 import numpy as np
-import pandas as pd
 from matplotlib.axes import Axes
 from matplotlib.figure import Figure
 
-from aldsgd.records.runs import Run
 from aldsgd.support.errors import ConfigError
-from aldsgd.support.statistics import Interval, mean_interval
-from experiments.report.captions import brief, spoken
-from experiments.report.cells import Unit
+from aldsgd.support.statistics import Interval
+from experiments.report.captions import brief
 from experiments.report.runs import Experiment
 from experiments.running.command import plain_warnings
 from experiments.shared.forked import reporting
@@ -26,9 +23,6 @@ from experiments.study.results import Results
 from figures import style
 from figures.options import GENERATED, OWN_FIGURES, parser
 from figures.sheets import requested
-
-#: The colour of workers that are not marked.
-REST = "0.6"
 
 
 def figure(name: str = "", read: Callable[[Path, str], Any] = Experiment) -> Callable:
@@ -63,56 +57,6 @@ def title(runs: Results) -> str:
     return f"{style.verbatim(said)}{smoke}: {seeds}{missing}"
 
 
-def measured(unit: Unit) -> str:
-    """What an axis of test results is called."""
-    return style.verbatim(f"{unit.on} {unit.metric}") + " (%)" * (unit.scale == 100)
-
-
-def curves(runs: Iterable[Run], column: str) -> pd.DataFrame:
-    """One column of several runs: a row for each epoch that every run has tested on the samples of its curve, a column
-    for each run."""
-    frames = [run.curve.set_index("epoch")[column] for run in runs]
-    return pd.concat(frames, axis=1, join="inner", keys=range(len(frames)))
-
-
-def told_apart(axes: Axes, methods: Mapping[str, Sequence[Run]]) -> list[tuple[str, float, str]]:
-    """Draw each method's mean worker over the epochs, with its interval. Return what ``style.name_ends`` takes."""
-    named, looks = [], style.looks(methods, {name: runs[0].config for name, runs in methods.items()})
-    for place, (name, runs) in enumerate(methods.items()):
-        unit, look = Unit(runs[0].metrics[0]), looks[name]
-        values = unit.scale * curves(runs, f"mean_{unit.metric}")
-        (mean, low, high), step = band(values), max(1, len(values) // 4)
-        drawn = look._replace(markersize=0.8 * look.markersize)._asdict()
-        axes.plot(values.index, mean, **drawn, linewidth=1.3, markevery=(place % step, step))
-        axes.fill_between(values.index, low, high, color=look.color, alpha=0.15, linewidth=0)
-        if len(mean):
-            named.append((name, mean[-1], look.color))
-    return named
-
-
-def tested_on(runs: Iterable[Run]) -> str:
-    """What the tests of the curves took, where the end was tested on more; nothing where all took the same."""
-    told = dict.fromkeys(f"{run.config['interim_images']:,}" for run in runs if len(run.curve) < len(run.network))
-    counts = " and ".join(told)
-    return (
-        f"curves are evaluated on {counts} test images; the final evaluation on all images is not drawn"
-        if counts
-        else ""
-    )
-
-
-def diverged(ends: Iterable[tuple[str, float]]) -> str:
-    """Which curves no axis shows to their end, since that is no number; nothing where there is none."""
-    names = dict.fromkeys(style.verbatim(name) for name, end in ends if not np.isfinite(end))
-    return f"diverged, and not drawn from there: {', '.join(names)}" if names else ""
-
-
-def band(values: pd.DataFrame) -> tuple[np.ndarray, np.ndarray, np.ndarray]:
-    """Mean, lower and upper end of the interval of every row; a single run has an interval of no width."""
-    mean, half = style.ends([mean_interval(row) for row in values.to_numpy()], scale=1)
-    return mean, mean - half, mean + half
-
-
 def categories(axes: Axes, names: Sequence[str], series: Mapping[str, Sequence[Interval | None]], value: str) -> None:
     """Draw the methods side by side at each category, in percent. ``value`` is the label of the vertical axis."""
     shifts = np.linspace(-0.3, 0.3, len(series)) if len(series) > 1 else np.zeros(len(series))
@@ -121,38 +65,6 @@ def categories(axes: Axes, names: Sequence[str], series: Mapping[str, Sequence[I
         axes.errorbar(np.arange(len(names)) + shift, *style.ends(intervals), **look._asdict(), elinewidth=1)
     axes.set_xticks(range(len(names)), list(map(style.verbatim, names)))
     axes.set(ylabel=value, xlim=(-0.5, len(names) - 0.5))
-
-
-def dots(axes: Axes, names: Sequence[str], intervals: Sequence[Interval | None], scale: float = 100) -> None:
-    """One row per name from the top, marker and horizontal interval."""
-    mean, half = style.ends(intervals, scale)
-    axes.errorbar(mean, np.arange(len(names)), xerr=half, color=style.INK, marker="o", markersize=4.5, linestyle="none",
-                  elinewidth=1.2)  # fmt: skip
-    axes.set_yticks(range(len(names)), list(map(style.verbatim, names)))
-    axes.set_ylim(len(names) - 0.5, -0.5)
-
-
-def row_names(labels: Iterable[str], inches: float = 0) -> list[str]:
-    """Return the names that stand beside rows, in lines that leave room for the panels."""
-    room = inches or (2.6 if style.narrow() else 3.9)
-    return [style.wrapped(spoken(label), style.SMALLEST, room) for label in labels]
-
-
-def strips(axes: Axes, rows: Mapping[str, Sequence[float]], looks: Mapping[str, style.Look] | None = None) -> None:
-    """Draw one row per name, from the top: a small mark for each seed, and the mean with its interval.
-
-    Without ``looks`` the names are those of methods.
-    """
-    for place, (name, values) in enumerate(rows.items()):
-        color, marker, _, size = looks[name] if looks else style.look(name)
-        (mean,), (half,) = style.ends([mean_interval(values)] if len(values) else [None], scale=1)
-        if len(values) and not np.isfinite(mean):
-            beyond(axes, place, f"{mean:.0f}", color)
-        if len(values) > 1:
-            axes.plot(values, [place] * len(values), "|", color="0.75", markeredgecolor="0.75", markersize=4)
-        axes.errorbar(mean, place, xerr=half, color=color, marker=marker, markersize=size, elinewidth=1.1)
-    axes.set_yticks(range(len(rows)), row_names(rows), parse_math=False)
-    axes.set_ylim(len(rows) - 0.4, -0.6)
 
 
 def beyond(axes: Axes, place: float, text: str, color: str) -> None:
@@ -167,11 +79,6 @@ def finish(fig: Figure, runs: Results, labels: Sequence[str] = (), *, note: str 
     if labels:
         style.legend(fig, list(labels), 3 if len(labels) > 4 else 4)
     return fig
-
-
-def ends_of(own: Results, column: str, unit: Unit) -> list[float]:
-    """Where every seed ends, as it is written."""
-    return [unit.scale * value for value in own.values(column).values()]
 
 
 def holds_committed_runs(results: Path) -> bool:

@@ -1,13 +1,15 @@
 """Curves of any logged column against epochs, bytes or modelled time; drawn by ``compare``."""
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from pathlib import Path
 
 import numpy as np
 from matplotlib.axes import Axes
+from matplotlib.figure import Figure
 from matplotlib.ticker import EngFormatter
 
 from aldsgd.records.keys import without_folders
+from aldsgd.records.runs import Run
 from aldsgd.support.errors import amount
 from aldsgd.support.statistics import mean_interval
 from experiments.report.comparison import graph_letters, runs_of, setting
@@ -16,7 +18,6 @@ from experiments.report.headings import MODELS
 from experiments.report.selections import distinct
 from experiments.study.results import Row
 from figures import source_data, style
-from figures.common import diverged, tested_on
 from figures.looks import SPARE
 from figures.style import ends
 
@@ -36,51 +37,58 @@ def draw_comparison(
     target: float | None = None,
 ) -> list[Path]:
     """Draw ``compare.pdf`` and ``compare.png`` into ``out``, and return the files written."""
+    with style.sheet(width):
+        return style.save(plot_comparison(rows, axis, metric, target), out / "compare")
+
+
+def plot_comparison(
+    rows: Sequence[Row], axis: str = "epochs", metric: str | None = None, target: float | None = None
+) -> Figure:
+    """Return a figure with one curve per row. A metric of the task gets a panel for each of ``MODELS``."""
     rows, runs = distinct(rows), runs_of(rows)
     quantity, is_crowded = Quantity.of(runs, metric), len(rows) > MOST_LOOKS
     looks, legend = curve_looks([row.label for row in rows], {row.label: row.record for row in rows})
     # Short curves are shifted apart, which beside a long one would look like a lead.
     shifted = len(rows) if all(len(run.network) <= style.FEW for run in runs) else 1
     last_values, means = [], []
-    with style.sheet(width):
-        fig, (panels,) = style.grid(1, len(quantity.columns), 3.0, 1.8, sharex="all", sharey="all")
-        for axes, (title, column) in zip(panels, quantity.columns.items(), strict=True):
-            for place, row in enumerate(rows):
-                x, by_seed = _aligned_curves(row, column, axis)
-                _record_source(axes, row, quantity, title, {SOURCE_COLUMNS[axis]: x}, by_seed)
-                mean, half = ends([mean_interval(values) for values in by_seed.T], quantity.unit.scale)
-                if is_crowded:
-                    axes.plot(x, mean, **looks[row.label]._asdict(), linewidth=0.6, zorder=2 + (row.label in legend))
-                else:
-                    # An interval over two seeds may be far wider than what an accuracy can be.
-                    limits = (0, 100) if quantity.unit.scale == 100 else (-np.inf, np.inf)
-                    low, high = np.clip([mean - half, mean + half], *limits)
-                    style.curve(axes, place, row.label, x, mean, low, high, shifted, **looks[row.label]._asdict())
-                last_values.append((row.label, mean[-1]))
-                means.append(mean)
-            if target is not None:
-                axes.axhline(target, color=style.INK, linewidth=0.6, linestyle=":")
-            axes.set(title=MODELS.get(title, ""), xlabel=UNITS[axis], ylabel=style.verbatim(quantity.label))
-            if axis == "epochs":
-                style.epoch_axis(axes)
-            elif axis == "bytes":
-                axes.xaxis.set_major_formatter(EngFormatter(unit="B"))
-                axes.locator_params(axis="x", nbins=3 if len(panels) > 1 else 6)
-        if quantity.unit.scale != 100:
-            _choose_scale(panels[0], np.concatenate(means))
+    fig, (panels,) = style.grid(1, len(quantity.columns), 3.0, 1.8, sharex="all", sharey="all")
+    for axes, (title, column) in zip(panels, quantity.columns.items(), strict=True):
+        for place, row in enumerate(rows):
+            x, by_seed = _aligned_curves(row, column, axis)
+            _record_source(axes, row, quantity, title, {SOURCE_COLUMNS[axis]: x}, by_seed)
+            mean, half = ends([mean_interval(values) for values in by_seed.T], quantity.unit.scale)
+            if is_crowded:
+                axes.plot(x, mean, **looks[row.label]._asdict(), linewidth=0.6, zorder=2 + (row.label in legend))
+            else:
+                # An interval over two seeds may be far wider than what an accuracy can be.
+                limits = (0, 100) if quantity.unit.scale == 100 else (-np.inf, np.inf)
+                low, high = np.clip([mean - half, mean + half], *limits)
+                style.curve(axes, place, row.label, x, mean, low, high, shifted, **looks[row.label]._asdict())
+            last_values.append((row.label, mean[-1]))
+            means.append(mean)
+        if target is not None:
+            axes.axhline(target, color=style.INK, linewidth=0.6, linestyle=":")
+        axes.set(title=MODELS.get(title, ""), xlabel=UNITS[axis], ylabel=style.verbatim(quantity.label))
+        if axis == "epochs":
+            style.epoch_axis(axes)
+        elif axis == "bytes":
+            axes.xaxis.set_major_formatter(EngFormatter(unit="B"))
+            axes.locator_params(axis="x", nbins=3 if len(panels) > 1 else 6)
+    if quantity.unit.scale != 100:
+        _choose_scale(panels[0], np.concatenate(means))
 
-        drawn = "one run each, no interval"
-        if any(len(row.runs) > 1 for row in rows):
-            drawn = "mean over the seeds" if is_crowded else "mean and 95\xa0% interval"
-        notes = [
-            tested_on(runs) if any(map(EVALUATED.fullmatch, quantity.columns.values())) else "",
-            diverged(last_values),
-            "the dotted line is the target" * (target is not None),
-        ]
-        style.heading(fig, f"{style.verbatim(setting(rows))}: {drawn}")
-        style.legend(fig, list(legend), note="; ".join(filter(None, notes)), shown=legend.__getitem__)
-        source_data.letter_panels(fig)
-        return style.save(fig, out / "compare")
+    drawn = "one run each, no interval"
+    if any(len(row.runs) > 1 for row in rows):
+        drawn = "mean over the seeds" if is_crowded else "mean and 95\xa0% interval"
+    notes = [
+        tested_on(runs) if any(map(EVALUATED.fullmatch, quantity.columns.values())) else "",
+        diverged(last_values),
+        "the dotted line is the target" * (target is not None),
+    ]
+    style.heading(fig, f"{style.verbatim(setting(rows))}: {drawn}")
+    style.legend(fig, list(legend), note="; ".join(filter(None, notes)), shown=legend.__getitem__)
+    source_data.letter_panels(fig)
+    return fig
 
 
 def curve_looks(
@@ -129,3 +137,20 @@ def _choose_scale(axes: Axes, values: np.ndarray) -> None:
     values = values[np.isfinite(values)]
     if len(values) and values.min() > 0 and values.max() > LOGARITHMIC_FROM * values.min():
         axes.set(yscale="log", ylim=(values.min() / 1.5, values.max() * 1.5))
+
+
+def tested_on(runs: Iterable[Run]) -> str:
+    """What the tests of the curves took, where the end was tested on more; nothing where all took the same."""
+    told = dict.fromkeys(f"{run.config['interim_images']:,}" for run in runs if len(run.curve) < len(run.network))
+    counts = " and ".join(told)
+    return (
+        f"curves are evaluated on {counts} test images; the final evaluation on all images is not drawn"
+        if counts
+        else ""
+    )
+
+
+def diverged(ends: Iterable[tuple[str, float]]) -> str:
+    """Which curves no axis shows to their end, since that is no number; nothing where there is none."""
+    names = dict.fromkeys(style.verbatim(name) for name, end in ends if not np.isfinite(end))
+    return f"diverged, and not drawn from there: {', '.join(names)}" if names else ""

@@ -19,8 +19,8 @@ from aldsgd.records.runs import Run
 from aldsgd.records.store import RunStore
 from aldsgd.support.commands import call
 from aldsgd.support.errors import ConfigError
-from experiments.report.captions import brief
 from experiments.report.cells import Unit
+from experiments.report.columns import ENDS, filled
 from experiments.report.paper.main_result import headline_rows
 from experiments.report.runs import experiment
 from experiments.report.selections import baseline_first, distinct, rows_of
@@ -29,8 +29,8 @@ from experiments.study.catalogue import load_study
 from experiments.study.fields import Record, condition_of, own_fields
 from experiments.study.listed import results_of
 from experiments.study.results import Entry, Results, Row
-from figures import style
-from figures.common import REST, diverged, ends_of, measured, strips, tested_on, told_apart
+from figures import general, style
+from figures.compare import plot_comparison, tested_on
 
 #: What stands in the place of an experiment for runs that none lists, as those of ``experiments.run``.
 OWN = "own runs"
@@ -109,25 +109,16 @@ def by_method(runs: Results) -> dict[str, Results]:
 
 
 def over_epochs(runs: Results, title: str, width: float = style.PAGE_WIDTH) -> bytes:
-    """The mean worker of every method over the epochs, with its interval. Where none was tested on the way, or there
-    are more than ``MOST``, only where each ended: a row a method, with all seeds."""
-    methods, unit, note = by_method(runs), Unit.of(runs), ""
+    """Every method's curves with their intervals, or only where it ended if there are no curves or too many."""
     with style.sheet(width):
-        rows = 0.6 + 0.17 * len(methods)
-        fig, ((axes,),) = style.grid(1, 1, max(rows, 3.2), max(rows, 2.4))
-        if len(methods) > MOST or all(len(entry.run.curve) == 1 for entry in runs):
-            looks = {name: style.look_of(own.row.record) for name, own in methods.items()}
-            strips(axes, {name: ends_of(own, "mean", unit) for name, own in methods.items()}, looks=looks)
-            axes.set_xlabel(f"mean worker's {measured(unit)} after the last epoch")
-        else:
-            tested = {name: [entry.run for entry in own] for name, own in methods.items()}
-            ends = told_apart(axes, tested)
-            style.epoch_axis(axes)
-            axes.set_ylabel(f"mean worker's {measured(unit)}")
-            style.name_ends(axes, ends)
-            told = tested_on(entry.run for entry in runs), diverged((name, end) for name, end, _ in ends)
-            note = "; ".join(filter(None, told))
-        return picture(fig, title, brief(methods.values()), note)
+        if len(runs.recorded_rows) > MOST or all(len(entry.run.curve) == 1 for entry in runs):
+            return picture(general.plot(filled(runs, ENDS, "", head="method"), runs), title)
+        return picture(plot_comparison(runs.recorded_rows), title)
+
+
+def measured(unit: Unit) -> str:
+    """What an axis of test results is called."""
+    return style.verbatim(f"{unit.on} {unit.metric}") + " (%)" * (unit.scale == 100)
 
 
 def on_graphs(runs: Results, title: str, width: float = style.PAGE_WIDTH) -> bytes:
@@ -192,7 +183,7 @@ def worst_and_best(entry: Entry, width: float = style.PAGE_WIDTH) -> bytes:
     results = unit.scale * tested.pivot(index="epoch", columns="worker", values=f"test_{unit.metric}")
     with style.sheet(width):
         fig, ((axes,),) = style.grid(1, 1, 3.0, 2.2)
-        axes.plot(results, color=REST, linewidth=0.8, marker=".")
+        axes.plot(results, color=style.ASIDE, linewidth=0.8, marker=".")
         for name, worker, color in (("worst", worst, style.ALERT), ("best", best, style.INK)):
             axes.plot(results[worker], color=color, marker=".", label=f"{name} at the end: worker {worker}")
         style.epoch_axis(axes)

@@ -5,7 +5,7 @@ Otherwise each column gets a panel.
 """
 
 import math
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
 from typing import NamedTuple
 
@@ -14,7 +14,9 @@ from matplotlib.axes import Axes
 from matplotlib.figure import Figure
 from matplotlib.ticker import FixedLocator, ScalarFormatter
 
+from aldsgd.records.listings import MissingRuns
 from aldsgd.support.statistics import Interval
+from experiments.report import named
 from experiments.report.captions import spoken
 from experiments.report.cells import Cell, Estimate, Table
 from experiments.report.columns import ENDS, filled, methods
@@ -23,7 +25,7 @@ from experiments.report.tables.searches import chosen
 from experiments.study.definition import Study
 from experiments.study.results import Results
 from figures import style
-from figures.common import beyond, finish, row_names
+from figures.common import beyond, figure, finish
 
 MOST_ACROSS = 4
 #: Inches for a line of text, and for the ticks and the space around a panel.
@@ -52,7 +54,7 @@ def _interval(cell: Cell | str) -> Interval | None:
     return value if value is None or isinstance(value, Interval) else Interval(value, math.nan, 1)
 
 
-def _by_column(table: Table) -> list[Panel]:
+def _by_column(table: Table, default_unit: str) -> list[Panel]:
     """Return a panel for each plotted column. If a column has both levels and differences, it shows the differences."""
     names = table.row_names
     if not table.rows.iloc[:, 0].astype(str).is_unique:
@@ -61,7 +63,7 @@ def _by_column(table: Table) -> list[Panel]:
     for title in table.plotted:
         cells = {name: cell for name, cell in zip(names, table.rows[title], strict=True) if _interval(cell)}
         differences = {name: cell for name, cell in cells.items() if isinstance(cell, Estimate) and cell.is_difference}
-        unit = getattr(next(iter((differences or cells).values())), "unit", "")
+        unit = getattr(next(iter((differences or cells).values())), "unit", default_unit)
         points = {
             name: Point(name, value) for name, cell in (differences or cells).items() if (value := _interval(cell))
         }
@@ -122,15 +124,15 @@ def _height(texts: Sequence[str]) -> float:
     return 0.04 + LINE_HEIGHT * max(text.count("\n") + 1 for text in texts)
 
 
-def plot(table: Table, results: Results) -> Figure:
-    """Return the figure of a table that has at least one column to plot."""
-    columns = _by_column(table)
+def plot(table: Table, results: Results, *, unit: str = "") -> Figure:
+    """Return the figure of a table that has at least one column to plot, given its runs and the unit of plain cells."""
+    columns = _by_column(table, unit)
     conditions = _by_condition(columns[0], results)
     panels = conditions or columns
     names = list(dict.fromkeys(name for panel in panels for name in panel.points))
     if not conditions:  # keep the order of the table, also of rows that the first panel lacks
         names = list(dict.fromkeys([*(name for name in table.row_names if name in names), *names]))
-    labels = row_names(names, 1.5 if style.narrow() else 2.8)
+    labels = [style.wrapped(spoken(name), style.SMALLEST, 1.5 if style.narrow() else 2.8) for name in names]
     looks = {row.label: style.look(row.variant) for row in results.recorded_rows}
 
     down = math.ceil(len(panels) / ((2 if conditions else 1) if style.narrow() else MOST_ACROSS))
@@ -140,7 +142,7 @@ def plot(table: Table, results: Results) -> Figure:
     titles = [style.wrapped(style.verbatim(panel.title), style.small(8), width) for panel in panels]
     axis_labels = [style.wrapped(style.verbatim(panel.axis), style.small(8), width) for panel in panels]
     height = PANEL_MARGIN + (len(names) + 1) * _height(labels) + _height(titles) + _height(axis_labels)
-    figure, grid = style.grid(down, across, down * height, height, across=across, sharey="all")
+    fig, grid = style.grid(down, across, down * height, height, across=across, sharey="all")
 
     first_with_axis: dict[str, tuple[Axes, Panel]] = {}
     for axes, panel, title, axis_label in zip(grid.flat, panels, titles, axis_labels, strict=False):
@@ -154,9 +156,13 @@ def plot(table: Table, results: Results) -> Figure:
         axes.set_ylim(len(names) - 0.4, -0.6)
     for axes in grid.flat[len(panels) :]:
         axes.remove()
-    note = style.verbatim(f"{table.title}\nthe values are those of the table {results.name}")
-    is_compressed = any(axes.get_xscale() == "asinh" for axes in figure.axes)
-    return finish(figure, results, note=note + "; large differences are on a logarithmic scale" * is_compressed)
+    if results.has_runs:
+        finish(fig, results, note=style.verbatim(f"{table.title}\nthe values are those of the table {results.name}"))
+    else:
+        style.caption(fig, table.caption)
+    if any(axes.get_xscale() == "asinh" for axes in fig.axes):
+        style.caption(fig, "large differences are on a logarithmic scale")
+    return fig
 
 
 def table_to_plot(study: Study, results: Results) -> tuple[Table, Results]:
@@ -175,3 +181,17 @@ def draw(study: Study, results: Path, out: Path, width: float = style.PAGE_WIDTH
     require_runs(recorded)
     with style.sheet(width):
         return style.save(plot(*table_to_plot(study, recorded)), out / recorded.name)
+
+
+def table_figure(name: str, *columns: str, unit: str = "", rows: slice = slice(None)) -> Callable[..., list[Path]]:
+    """Return the function that draws some columns and rows of a table which has no list of runs."""
+
+    @figure(name, lambda folder, _: named.table(name, folder))
+    def draw(table: Table) -> Figure:
+        table = table._replace(rows=table.rows[rows])
+        table.rows.attrs["plotted"] = columns
+        if not table.plotted:
+            raise MissingRuns(f"{name}: {table.caption}")
+        return plot(table, Results("", []), unit=unit)
+
+    return draw

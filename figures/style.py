@@ -39,8 +39,8 @@ MOST_PIECES = 5  # lines into which one word is broken
 _LEFT_OUT = {".pdf": ("CreationDate", "Creator", "Producer"), ".png": ("Software",)}
 # Colours of no method: of what is not one, and of what went wrong or was claimed.
 INK, ALERT = "0.25", "#C00000"
-#: What is beside the point of a figure: its curves, and their names.
-ASIDE, ASIDE_NAME = "0.8", "0.55"
+#: What is beside the point of a figure: its curves.
+ASIDE = "0.8"
 
 
 def empty(height: float) -> Figure:
@@ -216,39 +216,6 @@ def epoch_axis(axes: Axes) -> None:
     """A horizontal axis of whole epochs."""
     axes.set_xlabel("epoch")
     axes.xaxis.set_major_locator(MaxNLocator(5, integer=True, steps=[1, 2, 5, 10]))
-
-
-def error_axis(axes: Axes, label: str) -> None:
-    """A logarithmic axis of errors in percent, on which methods that end a few points apart can be told apart."""
-    axes.set_ylabel(label)
-    axes.set_yscale("log")
-    axes.yaxis.set_major_locator(LogLocator(10, subs=(1, 2, 3, 5)))
-    axes.yaxis.set_major_formatter("{x:g}")
-    axes.yaxis.set_minor_formatter("")
-
-
-def name_ends(axes: Axes, curves: Sequence[tuple[str, float, str]]) -> None:
-    """Names of curves to the right of a panel at the height of their ends, moved apart where they would touch.
-
-    Each is (name, last value, colour). Call it last, when the limits of the axis stand.
-    """
-    axes.figure.draw_without_rendering()
-    gap = 1.25 * small() * axes.figure.dpi / 72
-    known = sorted((axes.transData.transform((axes.get_xlim()[1], y))[1], name, color) for name, y, color in curves
-                   if np.isfinite(y))  # fmt: skip
-    heights = [height for height, *_ in known]
-    for _ in range(50):  # two that are too near give way to each other
-        for low in range(len(heights) - 1):
-            missing = gap - (heights[low + 1] - heights[low])
-            if missing > 0:
-                heights[low] -= missing / 2
-                heights[low + 1] += missing / 2
-        if heights and heights[-1] > axes.bbox.y1:  # a title stands there
-            heights[-1] = axes.bbox.y1
-    for height, (_, name, color) in zip(heights, known, strict=True):
-        share = (height - axes.bbox.y0) / axes.bbox.height
-        axes.annotate(brief(name), (1, share), (4, 0), xycoords="axes fraction", textcoords="offset points",
-                      color=color, va="center", fontsize=small(), annotation_clip=False)  # fmt: skip
 
 
 def plain_log(axes: Axes, which: str = "x", ticks: int = 4, subs: Sequence[int] = (1, 2, 5)) -> None:

@@ -128,7 +128,9 @@ def test_the_registry_lists_every_script_with_its_tables_and_figures():
         declared = [study.output for study in studies_of(script.name) if not study.by_label]
         assert list(script.tables) == [*declared, *vars(import_module(script.report)).get("TABLES", ())], script.name
     drawing = {module for script in registry().values() for module in script.figures}
-    assert drawing == runnable_modules("figures") - {"figures.all"}
+    texts = {path: path.read_text(encoding="utf-8") for path in ROOT.glob("figures/*/*.py")}
+    with_draw = [path for path, text in texts.items() if re.search(r"(?m)^(def draw\(|draw = )", text)]
+    assert drawing == {"figures.quickstart", *(f"figures.{path.parent.name}.{path.stem}" for path in with_draw)}
 
 
 def test_no_script_is_imported_except_through_the_registry():

@@ -17,20 +17,23 @@ Cost: one CPU core; 648 runs of about 2 s.
 import sys
 from collections.abc import Iterator, Mapping
 from dataclasses import asdict
+from importlib import import_module
 
 if not __package__:  # started by its path instead of with python -m
     sys.path.insert(0, "")
 
 from aldsgd.graphs.links import Link
+from aldsgd.support.commands import registry as scripts
 from baselines import discovery as registry
 from experiments.report.tables.searches import table
 from experiments.running.configuration import RunConfig
 from experiments.running.script import script
 from experiments.shared.modern_gossip import CPU_TODAY, Row, heavy
 from experiments.shared.scales import SMOKE, TUNING_SEED, Entry, method
-from experiments.shared.setups import compression, field, local_steps, schedules, skew
 
 SEEDS = dict.fromkeys(("smoke", "cpu"), (TUNING_SEED,))
+#: The studies whose ``rows`` are tuned, and the Dirichlet alpha at which those with label skew are.
+STUDIES, SKEW = ("schedules", "field", "local_steps", "skew", "compression"), 0.1
 RATES = (0.05, 0.1, 0.2, 0.4, 0.8)
 #: Of runs whose momentum multiplies steps by ten.
 HEAVY = (0.005, 0.01, 0.02, 0.04, 0.08)
@@ -70,11 +73,11 @@ MORE_GAMMAS: dict[str, tuple[float, ...]] = {
 
 
 def searches() -> dict[str, Row]:
-    """The first row of every search; skewed labels are those of the smallest concentration."""
+    """The first row of every search."""
     found: dict[str, Row] = {}
-    for module in (schedules, field, local_steps, skew, compression):
-        for row in module.rows(CPU_TODAY):
-            if row.config.split == "iid" or row.config.dirichlet_alpha == min(skew.ALPHAS):
+    for study in STUDIES:
+        for row in import_module(scripts()[study].module).rows(CPU_TODAY):
+            if row.config.split == "iid" or row.config.dirichlet_alpha == SKEW:
                 found.setdefault(row.search, row)
     return found
 

@@ -35,6 +35,17 @@ Configurations = Callable[[str, int], list[Entry]]
 
 
 _LOADED: ContextVar[dict[tuple, Results] | None] = ContextVar("loaded", default=None)
+_PLANNED: ContextVar[dict[tuple, list[Trial]] | None] = ContextVar("planned", default=None)
+
+
+@contextmanager
+def planning_once() -> Iterator[None]:
+    """Let a command, which plans its runs several times, build each study's configurations only once."""
+    token = _PLANNED.set({})
+    try:
+        yield
+    finally:
+        _PLANNED.reset(token)
 
 
 @contextmanager
@@ -122,6 +133,14 @@ class Study:
         )
 
     def trials_of_seed(self, preset: str, seed: int) -> list[Trial]:
+        planned, key = _PLANNED.get(), (self.trials, preset, seed)
+        if planned is None:
+            return self._make_trials(preset, seed)
+        if key not in planned:
+            planned[key] = self._make_trials(preset, seed)
+        return list(planned[key])
+
+    def _make_trials(self, preset: str, seed: int) -> list[Trial]:
         if "seed" in signature(self.trials).parameters:
             trials = list(self.trials(preset, seed=seed))
         else:

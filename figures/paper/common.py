@@ -15,13 +15,14 @@ from matplotlib.lines import Line2D
 
 from aldsgd.records.listings import MissingRuns
 from aldsgd.support.commands import call
-from aldsgd.support.statistics import Interval, mean_interval
+from aldsgd.support.statistics import mean_interval
 from baselines.discovery import variant_of
 from experiments.report.captions import listed, span
 from experiments.report.paper import wording
 from experiments.report.paper.convergence import Curve, common_epochs
 from experiments.report.paper.main_result import CONTROL
 from experiments.report.paper.sparsity import TWO_GRAPHS, num_edges
+from experiments.report.paper.workers import one_worker
 from experiments.running.configuration import RunConfig
 from experiments.shared.setups.paper import islands
 from experiments.shared.trials import AUTHORS, EQUAL_TERMS, EQUAL_TERMS_ONE_GRAPH
@@ -115,11 +116,6 @@ def recorded_groups(results: Results) -> list[list[Row]]:
     return results.without_missing_rows().groups if results.has_runs else []
 
 
-def means_and_errors(intervals: Sequence[Interval | None]) -> tuple[np.ndarray, np.ndarray]:
-    """Return the means and the half-widths of accuracies in percent. A missing interval gives NaN."""
-    return ends(intervals, scale=100)
-
-
 def mean_curve(row: Row, curve: Curve, epochs: Sequence[int], scale: float) -> tuple[np.ndarray, np.ndarray]:
     """Return a curve's mean over the seeds at these epochs, and the half-width of its interval."""
     curves = [curve(run) for run in row.runs.values()]
@@ -185,6 +181,15 @@ def plot_curves(
         record_curve(axes, row, curve, epochs, scale=scale, **columns)
 
 
+def plot_final_workers(axes: Axes, position: int, row: Row, workers: Sequence[int], **look: Any) -> None:
+    """Draw some of a row's workers, each at its own place around a position."""
+    mean, error = ends([row.interval(one_worker(worker)) for worker in workers])
+    offsets = 0.84 * ((np.array(workers) + 0.5) / row.config.workers - 0.5)
+    axes.errorbar(position + offsets, mean, error, marker="o", linestyle="none", elinewidth=0.5, **look)
+    for worker in workers:
+        record_accuracy(axes, row, one_worker(worker), worker=worker)
+
+
 def column_title(results: Results, row: Row) -> str:
     """Return the name of a row's group, which must be short where three panels share one column of a page."""
     name = wording.group_name(results, row)
@@ -195,7 +200,7 @@ def name_methods(axes: Axes, rows: Sequence[Row], *, upright: bool = False) -> N
     """Label the positions 0, 1, ... of the horizontal axis with the rows' methods."""
     upright = upright or len(rows) > 4
     names = [
-        fill(legend_name(row), 18 if upright else 8, break_long_words=False, break_on_hyphens=False) for row in rows
+        fill(wording.name_of(row), 18 if upright else 8, break_long_words=False, break_on_hyphens=False) for row in rows
     ]
     axes.set_xticks(range(len(rows)), map(style.verbatim, names), fontsize=style.small(), rotation=90 * upright)
     axes.set_xlim(-0.5, len(rows) - 0.5)
@@ -221,16 +226,12 @@ def disconnection_note(rows: Iterable[Row]) -> str:
     return ""
 
 
-def legend_name(row: Row) -> str:
-    return wording.name_of(row)
-
-
 def add_legend(figure: Figure, rows: Iterable[Row]) -> None:
     """Add one legend entry per method that has runs."""
     handles = {}
     for row in rows:
         if row.runs:
-            label = style.verbatim(legend_name(row))
+            label = style.verbatim(wording.name_of(row))
             handles[label] = Line2D([], [], **line_style(row), label=label)
     # Each base algorithm above AL-DSGD on it: the legend fills its columns first.
     order = [name for base in wording.BASE_NAMES.values() for name in (base, f"AL-DSGD on {base}")]
@@ -252,7 +253,7 @@ def add_caption(figure: Figure, results: Results, subject: str, *notes: str, row
             level, f'graphs of {num_edges(config)} edges that the authors call "{wording.level_of(config)}"'
         )
     begun = {row.trial.group for row in drawn.rows}
-    absent = dict.fromkeys(legend_name(row) for row in results.rows if row.trial.group in begun and not row.runs)
+    absent = dict.fromkeys(wording.name_of(row) for row in results.rows if row.trial.group in begun and not row.runs)
     parts = (subject, *notes, setting, seeds, f"Runs of {listed(absent)} are missing." if absent else "")
     style.caption(figure, " ".join(filter(None, parts)))
 

@@ -11,6 +11,7 @@ from matplotlib.figure import Figure
 if not __package__:  # started by its path instead of with python -m
     sys.path.insert(0, "")
 
+from experiments.report.paper import wording
 from experiments.report.paper.convergence import common_epochs, curve_note, worst_accuracy, worst_loss
 from experiments.study.results import Results, Row
 from figures import sheets, style
@@ -22,7 +23,6 @@ from figures.paper.common import (
     column_title,
     explain_comparisons,
     finish_panels,
-    legend_name,
     look_of,
     mean_curve,
     plot_curves,
@@ -61,8 +61,8 @@ def _plot_comparison(panels: Sequence[Axes], rows: Sequence[Row], left_out: Row 
     close_rows = [row for row in rows if row is not left_out]
     plot_curves(enlarged, close_rows, worst_accuracy, after=start, quantity=ACCURACY, worker="worst")
     epochs = common_epochs(list(rows[0].runs.values()), worst_accuracy)
-    first_enlarged = next((epoch for epoch in epochs if epoch > start), start)
-    accuracy.axvspan(first_enlarged, config.epochs, color="0.93", linewidth=0, zorder=0)
+    shaded = [epoch for epoch in epochs if epoch > start] or [start]
+    accuracy.axvspan(shaded[0], shaded[-1], color="0.93", linewidth=0, zorder=0)
     enlarged.set_facecolor("0.96")
     for axes, quantity in zip(panels, ("training loss", ACCURACY, ACCURACY), strict=True):
         axes.set_ylabel(f"worst worker's {quantity}")
@@ -76,11 +76,18 @@ def _write_last_values(axes: Axes, rows: Sequence[Row], left_out: Row | None) ->
     if left_out is not None:
         low, high = axes.get_ylim()
         axes.set_ylim(low - 0.35 * (high - low), high)
-        name = style.verbatim(fill(legend_name(left_out), 18, break_on_hyphens=False))
+        name = style.verbatim(fill(wording.name_of(left_out), 18, break_on_hyphens=False))
         where = {"transform": axes.transAxes, "ha": "center", "va": "bottom"}
         axes.text(0.5, 0.02, f"far below: {_last_value(left_out):.1f}\n({name})", **where, size=style.small(7))
-    close_rows = [row for row in rows if row is not left_out]
-    style.name_ends(axes, [(f"{_last_value(row):.1f}", _last_value(row), look_of(row).color) for row in close_rows])
+    low, high = axes.get_ylim()
+    ends = ((_last_value(row), look_of(row).color) for row in rows if row is not left_out)
+    # The panel is not laid out yet, and may lose a tenth of its height.
+    gap = 1.4 * style.small() * axes.figure.dpi / 72 * (high - low) / axes.bbox.height
+    height = high + gap
+    for value, color in sorted((end for end in ends if math.isfinite(end[0])), reverse=True):
+        height = min(value, height - gap)  # below the previous number
+        where = {"xycoords": axes.get_yaxis_transform(), "textcoords": "offset points", "annotation_clip": False}
+        axes.annotate(f"{value:.1f}", (1, height), (4, 0), color=color, va="center", fontsize=style.small(), **where)
 
 
 def plot(results: Results) -> Figure:

@@ -1,16 +1,109 @@
-"""Every worker's final accuracy with D-PSGD, MATCHA and AL-DSGD on each."""
+"""Every worker's final accuracy under each method, for ``final_accuracy`` and ``baseline_audit``."""
 
 import sys
+from collections.abc import Sequence
 
+from matplotlib.axes import Axes
 from matplotlib.figure import Figure
 
 if not __package__:  # started by its path instead of with python -m
     sys.path.insert(0, "")
 
-from experiments.study.results import Results
-from figures.paper.common import PaperFigure
+from experiments.report.paper import wording
+from experiments.study.results import Results, Row
+from figures import style
+from figures.paper.common import (
+    ACCURACY,
+    PaperFigure,
+    add_caption,
+    explain_comparisons,
+    finish_panels,
+    look_of,
+    name_methods,
+    plot_final_workers,
+    record_gain,
+    recorded_groups,
+)
 from figures.paper.groups import can_show_groups, plot_workers_by_group
-from figures.paper.workers import plot_workers
+
+
+def plot_group(axes: Axes, rows: Sequence[Row]) -> None:
+    for position, row in enumerate(rows):
+        look = {"color": look_of(row).color, "markersize": 3, "markeredgewidth": 0}
+        plot_final_workers(axes, position, row, range(row.config.workers), **look)
+        if position:
+            axes.axvline(position - 0.5, color="0.9", linewidth=0.5, zorder=0)
+    name_methods(axes, rows)
+
+
+def write_gains(axes: Axes, results: Results, rows: Sequence[Row]) -> None:
+    """Write the worst worker's gain at the top of the panel, in bold if its interval excludes zero."""
+    for position, row in enumerate(rows):
+        baseline, gain = results.baseline_of(row), results.gain(row, "worst")
+        if baseline is not None and gain is not None:
+            axes.text(
+                position,
+                0.99,
+                f"{100 * gain.mean:+z.1f}" + (f"\n± {100 * gain.half_width:.1f}" if gain.n > 1 else ""),
+                transform=axes.get_xaxis_transform(),
+                ha="center",
+                va="top",
+                fontsize=style.small(7),
+                fontweight="bold" if abs(gain.mean) > gain.half_width else "normal",
+            )
+            record_gain(axes, row, baseline, "worst", worker="worst")
+
+
+def explain_gains(results: Results) -> str:
+    """Return the sentence that explains what ``write_gains`` writes. A gain from a single seed has no interval."""
+    meaning = (
+        "The number above a method is its worst worker's gain over its baseline in the same panel, in percentage points"
+    )
+    gains = (results.gain(row, "worst") for row in results.rows)
+    if any(gain is not None and gain.n > 1 for gain in gains):
+        return f"{meaning} and paired by seed; it is bold if its interval excludes zero."
+    return f"{meaning}."
+
+
+def make_panels(counts: Sequence[int]) -> tuple[Figure, list[list[Axes]]]:
+    """Return rows with these numbers of panels. Each row fills the width and has one vertical scale."""
+    if style.narrow():
+        figure = style.empty(1.75 * sum(counts))
+        column = figure.add_gridspec(sum(counts), 1)
+        places = [[column[sum(counts[:line]) + k] for k in range(count)] for line, count in enumerate(counts)]
+    else:
+        figure = style.empty(2.5 * len(counts))
+        lines = figure.add_gridspec(len(counts), 1)
+        grids = [lines[line].subgridspec(1, count) for line, count in enumerate(counts)]
+        places = [[grid[k] for k in range(grid.ncols)] for grid in grids]
+    panels = [[figure.add_subplot(place) for place in line] for line in places]
+    for first, *others in panels:
+        for axes in others:
+            axes.sharey(first)
+    return figure, panels
+
+
+def plot_workers(results: Results) -> Figure:
+    """Draw one row of panels per dataset, and one panel per comparison."""
+    by_data: dict[tuple[str, str], list[list[Row]]] = {}
+    for rows in recorded_groups(results):
+        by_data.setdefault((wording.dataset_of(rows[0].config), wording.model_of(rows[0].config)), []).append(rows)
+    figure, panels = make_panels([len(groups) for groups in by_data.values()])
+    same_model = len({row.config.model for row in results.rows}) == 1
+    for panel_row, ((dataset, model), groups) in zip(panels, by_data.items(), strict=True):
+        name = style.verbatim(dataset if same_model else f"{dataset}, {model}")
+        for axes, rows in zip(panel_row, groups, strict=True):
+            plot_group(axes, rows)
+            write_gains(axes, results, rows)
+            axes.set(title=style.verbatim(wording.capitalized(rows[0].trial.comparison)), ylabel=f"{name}\n{ACCURACY}")
+        low, high = panel_row[0].get_ylim()
+        panel_row[0].set_ylim(low, high + 0.25 * (high - low))  # room for the gains
+    subject = (
+        "Test accuracy after the last epoch, with one dot per worker, from worker 0 on the left, and one colour per "
+        "method."
+    )
+    add_caption(figure, results, subject, explain_gains(results), explain_comparisons(results))
+    return finish_panels(figure)
 
 
 def plot(results: Results) -> Figure:

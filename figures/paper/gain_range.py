@@ -14,7 +14,8 @@ from experiments.shared.scales import LEVELS
 from experiments.shared.trials import AUTHORS
 from experiments.study.results import Results, Row
 from figures import source_data, style
-from figures.paper.common import GAIN, METHOD, add_caption, finish_panels, look_of, means_and_errors, record_gain
+from figures.paper.common import GAIN, METHOD, add_caption, finish_panels, look_of, record_gain
+from figures.style import ends
 
 #: Number of rotating graphs -> its name, the line of the prediction, and the marker of a measurement.
 _ROTATIONS = {2: ("two graphs", "--", "o"), 3: ("three graphs", ":", "s")}
@@ -56,7 +57,7 @@ def _plot_predictions(axes: Axes, row: Row, handles: dict[str, Artist]) -> None:
 
 def _plot_measurement(axes: Axes, results: Results, row: Row, baseline: Row, handles: dict[str, Artist]) -> None:
     name, _, marker = _ROTATIONS[row.config.graphs]
-    (mean,), (error,) = means_and_errors([results.gain(row, "mean")])
+    (mean,), (error,) = ends([results.gain(row, "mean")])
     edges, label = num_edges(row.config), f"measured, {name}"
     axes.errorbar(edges, mean, error, color=look_of(row).color, marker=marker, markersize=7, elinewidth=1, zorder=3)
     (handles[label],) = axes.plot([], [], marker, color="0.1", markersize=6, label=label)

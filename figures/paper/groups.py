@@ -20,14 +20,12 @@ from figures.paper.common import (
     add_caption,
     explain_comparisons,
     has_known_edges,
-    legend_name,
-    means_and_errors,
     record_accuracy,
     record_gain,
     recorded_groups,
 )
 from figures.paper.graph import MARKED, OTHERS, POSITIONS, UNUSED_EDGE, USED_EDGE, draw_schedule, outside_largest_group
-from figures.style import within_percent
+from figures.style import ends, within_percent
 
 _MOST_METHODS = 4
 _SUBJECT = (
@@ -61,10 +59,11 @@ def _plot_workers(axes: Axes, position: int, row: Row) -> None:
     places = dict(zip(order, position + np.linspace(-0.39, 0.39, len(order)), strict=True))
     for size, alike in groupby(groups, key=len):
         workers = [worker for group in alike for worker in group]
-        means, errors = means_and_errors([row.interval(one_worker(worker)) for worker in workers])
-        for worker, mean, error in zip(workers, means, errors, strict=True):
-            look = (MARKED if worker in marked else OTHERS) | {"markersize": 4.5 if style.narrow() else 10}
-            axes.errorbar(places[worker], mean, error, marker="o", linestyle="none", elinewidth=0.6, **look)
+        means, errors = ends([row.interval(one_worker(worker)) for worker in workers])
+        look = (MARKED if workers[0] in marked else OTHERS) | {"markersize": 4.5 if style.narrow() else 10}
+        x = [places[worker] for worker in workers]
+        axes.errorbar(x, means, errors, marker="o", linestyle="none", elinewidth=0.6, **look)
+        for worker, mean in zip(workers, means, strict=True):
             record_accuracy(axes, row, one_worker(worker), worker=worker, group_size=size)
             if not style.narrow():
                 ink = "white" if worker in marked else "0.1"
@@ -74,7 +73,7 @@ def _plot_workers(axes: Axes, position: int, row: Row) -> None:
         edge = np.max(means + errors) if is_above else np.min(means - errors)
         axes.annotate(
             _name_groups(size, len(order)),
-            (np.mean([places[worker] for worker in workers]), edge),
+            (np.mean(x), edge),
             (0, (4 if style.narrow() else 8) * (1 if is_above else -1)),
             textcoords="offset points",
             ha="center",
@@ -98,7 +97,7 @@ def _write_gains(axes: Axes, position: int, results: Results, row: Row) -> None:
 def _name_columns(axes: Axes, rows: Sequence[Row]) -> None:
     names = []
     for row in rows:
-        name = fill(legend_name(row), 10 if style.narrow() else 30, break_on_hyphens=False)
+        name = fill(wording.name_of(row), 10 if style.narrow() else 30, break_on_hyphens=False)
         graphs = "on" if style.narrow() else f"graph{'s' * (row.config.graphs > 1)}"
         names.append(f"{style.verbatim(name)}\n{graphs} {wording.graphs_of(row.config)}")
     axes.set_xticks(range(len(rows)), names)

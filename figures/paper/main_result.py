@@ -1,7 +1,7 @@
 """The graphs of the main result, every worker's final accuracy, and the curves that lead there."""
 
 import sys
-from collections.abc import Collection, Sequence
+from collections.abc import Sequence
 from dataclasses import replace
 from textwrap import fill
 
@@ -32,15 +32,14 @@ from figures.paper.common import (
     finish_panels,
     has_known_edges,
     is_split,
-    legend_name,
     line_style,
     mean_curve,
     name_methods,
+    plot_final_workers,
     record_curve,
     record_gain,
 )
 from figures.paper.graph import MARKED, OTHERS, POSITIONS, UNUSED_EDGE, USED_EDGE, draw_edges, draw_workers
-from figures.paper.workers import plot_final_workers
 
 PAPER_GRAPH = "paper:100"
 #: The authors' schedule uses this many matchings of a graph.
@@ -85,11 +84,12 @@ def plot_graph(axes: Axes, graph: str = PAPER_GRAPH, index: int = 0) -> None:
     axes.set_title(f"Graph {'AB'[index]}")
 
 
-def plot_final(axes: Axes, results: Results, rows: Sequence[Row], marked: Collection[int]) -> None:
+def plot_final(axes: Axes, results: Results, rows: Sequence[Row], marked: Sequence[int]) -> None:
     """Draw every worker's final accuracy, and an arrow for each gain of the worst worker."""
     for position, row in enumerate(rows):
-        looks = [(MARKED if worker in marked else OTHERS) | {"markersize": 4.5} for worker in range(row.config.workers)]
-        plot_final_workers(axes, position, row, looks)
+        others = [worker for worker in range(row.config.workers) if worker not in marked]
+        for workers, look in ((marked, MARKED), (others, OTHERS)):
+            plot_final_workers(axes, position, row, workers, markersize=4.5, **look)
         baseline, gain = results.baseline_of(row), results.gain(row, "worst")
         if baseline is None or gain is None or (level := baseline.interval("worst")) is None:
             continue
@@ -103,7 +103,7 @@ def plot_final(axes: Axes, results: Results, rows: Sequence[Row], marked: Collec
     if len(rows) <= 4:
         graphs = [f"on {wording.graphs_of(row.config)}" for row in rows]
         names = [
-            style.verbatim(fill(legend_name(row), 12 - 2 * style.narrow(), break_on_hyphens=False)) for row in rows
+            style.verbatim(fill(wording.name_of(row), 12 - 2 * style.narrow(), break_on_hyphens=False)) for row in rows
         ]
         axes.set_xticklabels(
             [f"{name}\n{used}" for name, used in zip(names, graphs, strict=True)], fontsize=style.small(7)
@@ -177,7 +177,7 @@ def plot(results: Results) -> Figure:
 
     dots = {name_workers(marked): MARKED, "other workers": OTHERS} if marked else {}
     handles = [Line2D([], [], label=label, marker="o", linestyle="none", **look) for label, look in dots.items()]
-    handles += [Line2D([], [], label=style.verbatim(legend_name(row)), **line_style(row)) for row in rows]
+    handles += [Line2D([], [], label=style.verbatim(wording.name_of(row)), **line_style(row)) for row in rows]
     style.key(figure, handles, columns=3, handlelength=2.6)
 
     left, right = "cd" if with_graphs else "ab"

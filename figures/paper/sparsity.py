@@ -22,12 +22,11 @@ from figures.paper.common import (
     explain_comparisons,
     finish_panels,
     is_split,
-    legend_name,
     line_style,
-    means_and_errors,
     record_accuracy,
 )
 from figures.paper.gain_range import has_predictions, plot_gain_range
+from figures.style import ends
 
 
 def missing_note(methods: dict[str, list[Row]]) -> str:
@@ -36,14 +35,14 @@ def missing_note(methods: dict[str, list[Row]]) -> str:
     for rows in methods.values():
         if edges := [str(num_edges(row.config)) for row in rows if not row.runs]:
             where = "" if len(edges) == len(rows) else f" at {', '.join(edges)} edges"
-            lines.append(style.verbatim(f"{legend_name(rows[0])}{where}"))
+            lines.append(style.verbatim(f"{wording.name_of(rows[0])}{where}"))
     return f"(not recorded: {'; '.join(lines)})" if lines else ""
 
 
 def plot_methods(axes: Axes, methods: dict[str, list[Row]], worker: str) -> None:
     for index, rows in enumerate(methods.values()):
         edges = np.array([num_edges(row.config) for row in rows])
-        mean, error = means_and_errors([row.interval(worker) for row in rows])
+        mean, error = ends([row.interval(worker) for row in rows])
         offset = 0.4 * ((index + 0.5) / len(methods) - 0.5)  # keeps the bars of the methods apart
         axes.errorbar(edges - offset, mean, error, **line_style(rows[0]), elinewidth=0.8)
         axes.set_xticks(edges)

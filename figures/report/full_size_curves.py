@@ -1,20 +1,16 @@
-"""Accuracy of the runs with the paper's network against epochs and bytes. python -m figures.report.full_size_curves"""
-
-import sys
+"""Accuracy of the runs with the paper's network against epochs and bytes."""
 
 from matplotlib.artist import Artist
 from matplotlib.figure import Figure
 
-if not __package__:  # started by its path instead of with python -m
-    sys.path.insert(0, "")
-
+from experiments.report.paper import wording
 from experiments.report.paper.communication import target_accuracy
 from experiments.report.paper.convergence import mean_accuracy
 from experiments.report.paper.full_size import SETTING
 from experiments.report.paper.full_size_curves import Levels, describe_targets, require_levels
 from figures import source_data, style
-from figures.common import figure, script
-from figures.paper.common import ACCURACY, finish_panels, legend_name, line_style, record_curve
+from figures.common import figure
+from figures.paper.common import ACCURACY, finish_panels, line_style, record_curve
 
 SUBJECT = (
     "The mean test accuracy of 8 workers against epochs (top) and against the bytes that they have sent in total "
@@ -33,7 +29,9 @@ def draw(levels: Levels) -> Figure:
             for index, row in enumerate(rows):
                 curve = row.runs[0].curve
                 look = line_style(row) | {"linewidth": 1.0, "markersize": 3.5, "markevery": (2 * index, 8)}
-                (line,) = axes.plot(curve[column] / unit, 100 * curve["mean_accuracy"], **look, label=legend_name(row))
+                (line,) = axes.plot(
+                    curve[column] / unit, 100 * curve["mean_accuracy"], **look, label=wording.name_of(row)
+                )
                 handles[row.label] = line
                 epochs = curve["epoch"].tolist()
                 record_curve(axes, row, mean_accuracy, epochs, scale=100, quantity=ACCURACY, worker="mean", level=level)
@@ -45,7 +43,3 @@ def draw(levels: Levels) -> Figure:
     style.key(drawing, [*handles.values(), target_line], columns=4, handlelength=3)
     style.caption(drawing, f"{SUBJECT} {describe_targets(levels)} {SETTING}")
     return finish_panels(drawing)
-
-
-if __name__ == "__main__":
-    raise SystemExit(script("full_size_curves", draw))

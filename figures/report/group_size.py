@@ -1,6 +1,5 @@
-"""Accuracy against the size of a worker's connected group. python -m figures.report.group_size"""
+"""Accuracy against the size of a worker's connected group."""
 
-import sys
 from collections.abc import Mapping, Sequence
 from functools import partial
 from pathlib import Path
@@ -9,9 +8,6 @@ import numpy as np
 from matplotlib.artist import Artist
 from matplotlib.axes import Axes
 from matplotlib.figure import Figure
-
-if not __package__:  # started by its path instead of with python -m
-    sys.path.insert(0, "")
 
 from aldsgd.records.listings import MissingRuns
 from aldsgd.records.runs import Run
@@ -25,7 +21,7 @@ from experiments.shared.trials import AUTHORS, Trial
 from experiments.study.lookup import load_rows
 from experiments.study.results import Row
 from figures import style
-from figures.common import figure, script
+from figures.common import figure
 from figures.paper.common import ACCURACY, finish_panels, record_accuracy
 from figures.style import ends
 
@@ -116,7 +112,3 @@ def draw(by_preset: Mapping[str, Sequence[Row]]) -> Figure:
     style.key(drawing, [*levels, *handles.values()], columns=4)
     style.caption(drawing, f"{CAPTION} {PREDICTION}" if "paper" in by_preset else CAPTION)
     return finish_panels(drawing)
-
-
-if __name__ == "__main__":
-    raise SystemExit(script("group_size", draw))

@@ -1,9 +1,8 @@
-"""Every recorded CIFAR comparison with and without leaders. python -m figures.report.leader_effects
+"""Every recorded CIFAR comparison with and without leaders.
 
 `paper_tables.py --table leader_effects` has the same numbers.
 """
 
-import sys
 from collections.abc import Sequence
 from itertools import groupby
 
@@ -11,15 +10,12 @@ from matplotlib.axes import Axes
 from matplotlib.figure import Figure
 from matplotlib.lines import Line2D
 
-if not __package__:  # started by its path instead of with python -m
-    sys.path.insert(0, "")
-
 from aldsgd.records.listings import MissingRuns
 from aldsgd.support.statistics import MIN_PAIRS, verdict
 from experiments.report.paper import wording
 from experiments.report.paper.leader_effects import Effect, find_effects
 from figures import source_data, style
-from figures.common import figure, script
+from figures.common import figure
 from figures.paper.common import GAIN
 from figures.style import ends
 
@@ -96,7 +92,3 @@ def draw(effects: Sequence[Effect]) -> Figure:
     )
     style.caption(drawing, CAPTION)
     return drawing
-
-
-if __name__ == "__main__":
-    raise SystemExit(script("leader_effects", draw))

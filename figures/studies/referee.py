@@ -1,13 +1,9 @@
-"""Published gains at equal tuning, sorted, with the verdict on each. python -m figures.studies.referee"""
+"""Published gains at equal tuning, sorted, with the verdict on each."""
 
-import sys
 from pathlib import Path
 
 import numpy as np
 from matplotlib.lines import Line2D
-
-if not __package__:  # started by its path instead of with python -m
-    sys.path.insert(0, "")
 
 from aldsgd.records.listings import MissingRuns
 from aldsgd.support.commands import call
@@ -15,7 +11,7 @@ from experiments.report.claimed import MARGIN, claims_of, looks, repeated
 from experiments.report.primary_comparisons import NO_DIFFERENCE
 from experiments.report.verdicts import CONFIRMED, REFUTED, verdicts
 from figures import style
-from figures.common import Figure, beyond, figure, script
+from figures.common import Figure, beyond, figure
 from figures.options import GENERATED
 from figures.style import ends
 
@@ -76,7 +72,3 @@ def sorted_gains(results: Path) -> Figure:
     smoke = " (a smoke test, from which nothing can be concluded)" * (runs.preset == "smoke")
     style.heading(fig, f"published gains when method and baseline are tuned equally{smoke}, with 95 % intervals")
     return fig
-
-
-if __name__ == "__main__":
-    raise SystemExit(script("referee", draw))

@@ -1,17 +1,12 @@
-"""Accuracy over AL-DSGD's coefficients, and over each method's learning rate. python -m figures.studies.sensitivity"""
-
-import sys
+"""Accuracy over AL-DSGD's coefficients, and over each method's learning rate."""
 
 import numpy as np
 from matplotlib.axes import Axes
 
-if not __package__:  # started by its path instead of with python -m
-    sys.path.insert(0, "")
-
 from experiments.shared.setups.paper import sweep_of
 from experiments.study.results import Results
 from figures import style
-from figures.common import Figure, figure, finish, script
+from figures.common import Figure, figure, finish
 from figures.style import ends
 
 
@@ -66,7 +61,3 @@ def draw(runs: Results) -> Figure:
     rates.set_title("(c) learning rates")
     note = "(a) and (b) show the mean worker under AL-DSGD; (b) applies the force before the averaging"
     return finish(fig, runs, by_rate.variants, note=note)
-
-
-if __name__ == "__main__":
-    raise SystemExit(script("sensitivity", draw))

@@ -1,23 +1,16 @@
 """Assumptions along real training: curvature, noise and dissimilarity, and whether a mini-batch loss can judge.
 
-python -m figures.theory.assumptions
-
 AL-DSGD runs; means over seeds with 95 % intervals. Full lines: IID shards; broken: Dirichlet. (e) Share of workers
 whose leader is the truly best candidate: by the mini-batch loss, by degree, and the chance of a blind choice.
 """
-
-import sys
 
 import numpy as np
 from matplotlib.axes import Axes
 from matplotlib.lines import Line2D
 
-if not __package__:  # started by its path instead of with python -m
-    sys.path.insert(0, "")
-
 from aldsgd.support.statistics import mean_interval
 from figures import style
-from figures.common import Figure, figure, script
+from figures.common import Figure, figure
 from figures.theory.common import COLORS, Frames, frames, plain
 
 KINDS = ["dataset", "model"]
@@ -95,7 +88,3 @@ def draw(tables: Frames) -> Figure:
                           label="chance (e)"))  # fmt: skip
     style.key(fig, handles)
     return fig
-
-
-if __name__ == "__main__":
-    raise SystemExit(script("theory_assumptions", draw))

@@ -1,22 +1,16 @@
 """The squared gradient at the end of training against the learning rate, with and without leaders.
 
-python -m figures.theory.floor
-
 Eight workers train until the squared gradient at the mean model stops falling. The curves on D-PSGD use the authors'
 code on the exponential graph. The curves on MATCHA use the theorem's setting on the paper's three rotating 100 %
 graphs. The 95 % intervals over runs are mostly narrower than a marker.
 """
 
-import sys
 from pathlib import Path
-
-if not __package__:  # started by its path instead of with python -m
-    sys.path.insert(0, "")
 
 from aldsgd.theory import records
 from experiments.report.tables.theory_floor import FLOOR_TESTS, PROBLEM_HEADINGS
 from figures import style
-from figures.common import Figure, figure, script
+from figures.common import Figure, figure
 from figures.theory.common import Frames, frames, ticks_at
 
 
@@ -41,7 +35,3 @@ def draw(tables: Frames) -> Figure:
         ticks_at(axes, [eta for rows in curves.values() for eta in rows["eta"]])
     style.legend(fig, list(curves))
     return fig
-
-
-if __name__ == "__main__":
-    raise SystemExit(script("theory_floor", draw))

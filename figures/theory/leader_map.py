@@ -1,25 +1,18 @@
 """Where AL-DSGD agrees: the rate over the weights on both leaders, and against alpha.
 
-python -m figures.theory.leader_map
-
 Random loss ranks. Above: the rate at the core's own alpha over b = (1-p1-p2) c1 + p1 (best) and c = (1-p1-p2) c2 + p2
 (maximum degree); red: rate one or more; the star marks the README's coefficients. Below: its best value over b and c,
 and at the cell nearest to the README's coefficients, for other alphas.
 """
 
-import sys
-
 import matplotlib
 import numpy as np
 from matplotlib.figure import SubFigure
 
-if not __package__:  # started by its path instead of with python -m
-    sys.path.insert(0, "")
-
 from aldsgd.theory.leaders import README, pulls
 from experiments.report.statements import CORES
 from figures import style
-from figures.common import Figure, figure, script
+from figures.common import Figure, figure
 from figures.theory.common import Frames, frames, plain
 
 #: b and c of the coefficients of the README.
@@ -94,7 +87,3 @@ def draw(tables: Frames) -> Figure:
     maps(upper, rows)
     alphas(lower, rows)
     return fig
-
-
-if __name__ == "__main__":
-    raise SystemExit(script("theory_leader_map", draw))

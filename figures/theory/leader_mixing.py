@@ -1,25 +1,19 @@
 """Leaders' mixing matrices: what decides agreement, what leaders cost, and what happened in real runs.
 
-python -m figures.theory.leader_mixing
-
 README coefficients. (a) One-step norm and rate under random loss ranks, and the interval that encloses the worst
 leaders, D-PSGD core; (b) how many workers' noise the consensus averages; (c) the rate of
 real runs against that of runs in which the order of losses is random.
 """
 
-import sys
 from typing import Any
 
 import numpy as np
 from matplotlib.axes import Axes
 from matplotlib.lines import Line2D
 
-if not __package__:  # started by its path instead of with python -m
-    sys.path.insert(0, "")
-
 from aldsgd.support.statistics import mean_interval
 from figures import style
-from figures.common import Figure, figure, script
+from figures.common import Figure, figure
 from figures.theory.common import LEADERS, Frames, frames
 
 
@@ -118,7 +112,3 @@ def draw(tables: Frames) -> Figure:
                 for look, name in zip(looks.values(), names, strict=True)]  # fmt: skip
     style.key(fig, handles, 3)
     return fig
-
-
-if __name__ == "__main__":
-    raise SystemExit(script("theory_leader_mixing", draw))

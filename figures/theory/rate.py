@@ -1,24 +1,17 @@
 """Rates, bounds and the floor of AL-DSGD, on problems whose constants are known.
 
-python -m figures.theory.rate
-
 (a-c) Exponential graphs, eta = c sqrt(n/K): average squared gradient norm at the mean against K; grey: the bound at
 n = 8, where it is proved. (d) Against n at the largest K (quadratics, zeta = 0), with the slope of a linear speed-up.
 (e) Where AL-DSGD settles on complete graphs, over the predicted floor, against the step. (f) Exact consensus distance
 (lines) and simulation (markers).
 """
 
-import sys
-
 import numpy as np
 from matplotlib.axes import Axes
 from matplotlib.lines import Line2D
 
-if not __package__:  # started by its path instead of with python -m
-    sys.path.insert(0, "")
-
 from figures import style
-from figures.common import Figure, figure, script
+from figures.common import Figure, figure
 from figures.theory.common import Frames, frames, plain, ticks_at
 
 COMPARED = {
@@ -116,7 +109,3 @@ def draw(tables: Frames) -> Figure:
                 for method, panels in where.items()]  # fmt: skip
     style.key(fig, handles, 5, handlelength=2.4)
     return fig
-
-
-if __name__ == "__main__":
-    raise SystemExit(script("theory_rate", draw))

@@ -1,22 +1,15 @@
 """Many workers: iterations to agree and to learn, consensus distance, and the cost of an exchange.
 
-python -m figures.theory.scaling
-
 Means over seeds. Broken lines: D-PSGD, full: AL-DSGD, Metropolis weights. Hollow markers at K_max: censored, the
 target was not reached by every seed. (d) Exchanging 32 parameters a worker, against the n + 2 edges entries of C_t.
 """
-
-import sys
 
 import numpy as np
 from matplotlib.axes import Axes
 from matplotlib.lines import Line2D
 
-if not __package__:  # started by its path instead of with python -m
-    sys.path.insert(0, "")
-
 from figures import style
-from figures.common import Figure, figure, script
+from figures.common import Figure, figure
 from figures.theory.common import Frames, frames, plain
 
 METHODS = (("D-PSGD", "--"), ("AL-DSGD on D-PSGD", "-"))
@@ -96,7 +89,3 @@ def draw(tables: Frames) -> Figure:
                           markeredgecolor="0.3", markeredgewidth=0.8, label="target not reached"))  # fmt: skip
     style.key(fig, handles, len(handles), columnspacing=1)
     return fig
-
-
-if __name__ == "__main__":
-    raise SystemExit(script("theory_scaling", draw))

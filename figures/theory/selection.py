@@ -1,26 +1,19 @@
 """What AL-DSGD minimises: where it settles, and whether SGD on the mixture follows the same way.
 
-python -m figures.theory.selection
-
 Logistic regression with a rare class. (a) The plane of two parameters, complete graph: minima of the loss and of the
 mixture (crosses), and where the mean of the workers settles, one mark a run; (b) the relative bias from the one
 minimum to the other against the learning rate, a line a graph, 95 % intervals over runs; (c) distance of mean
 trajectories to AL-DSGD's, rate 0.4, in units of that between the minima, a line a graph.
 """
 
-import sys
-
 import numpy as np
 import pandas as pd
 from matplotlib.axes import Axes
 from matplotlib.lines import Line2D
 
-if not __package__:  # started by its path instead of with python -m
-    sys.path.insert(0, "")
-
 from aldsgd.support.statistics import mean_interval
 from figures import style
-from figures.common import Figure, figure, script
+from figures.common import Figure, figure
 from figures.theory.common import COLORS, Frames, frames, ticks_at
 
 #: What the tables call a method -> what comparisons call it.
@@ -101,7 +94,3 @@ def draw(tables: Frames) -> Figure:
     handles = [Line2D([], [], linestyle="none", **small(method), label=name) for method, name in SHOWN.items()]
     style.key(fig, handles)
     return fig
-
-
-if __name__ == "__main__":
-    raise SystemExit(script("theory_selection", draw))

@@ -1,23 +1,16 @@
 """Budgets, schedules and effective neighbours.
 
-python -m figures.theory.spectrum
-
 (a) MATCHA's rho against its budget; (b) the per-step rate of D-PSGD and of the released schedule on one and on three
 rotating graphs of every level, one at the top meaning that workers never agree; (c) how many workers' noise a worker
 averages (decay 0.9) against rho: the same rho can average different numbers.
 """
 
-import sys
-
 import numpy as np
 from matplotlib.axes import Axes
 
-if not __package__:  # started by its path instead of with python -m
-    sys.path.insert(0, "")
-
 from experiments.report.statements import CORES
 from figures import style
-from figures.common import Figure, figure, script
+from figures.common import Figure, figure
 from figures.theory.common import Frames, frames, plain
 
 SHOWN = ("paper:100", "paper:69.2", "paper:53.8", "matcha:1", "matcha:3", "ring")
@@ -100,7 +93,3 @@ def draw(tables: Frames) -> Figure:
             handles.append(handle)
     style.key(fig, handles, 5, handlelength=1.8)
     return fig
-
-
-if __name__ == "__main__":
-    raise SystemExit(script("theory_spectrum", draw))

@@ -6,6 +6,7 @@ import shutil
 import sys
 import tempfile
 from pathlib import Path
+from types import SimpleNamespace
 
 import numpy as np
 import pytest
@@ -21,7 +22,8 @@ from experiments import run
 from experiments.running import one_run
 from experiments.running.configuration import RunConfig, from_record
 from experiments.running.options import Execution
-from figures import quickstart
+from figures import all as all_figures
+from figures import common
 from tests.helpers import warm
 from tests.helpers.calling import SHORT, call, files
 from tests.helpers.public_sets import accept_any_images
@@ -48,6 +50,9 @@ def test_lines_of_what_was_typed_are_one_line(tmp_path):
         assert call(run, *SHORT, "--results", tmp_path, option, "one\ntwo").refused
 
 
+FIGURES = SimpleNamespace(main=lambda arguments: common.script("all", all_figures.draw, arguments))
+
+
 @pytest.mark.parametrize("script, arguments, words", [
     (paper_tables, ["--form", "csv"], "unrecognized arguments: --form csv"),
     (paper_tables, ["--format", "html"], "invalid choice: 'html'"),
@@ -58,8 +63,8 @@ def test_lines_of_what_was_typed_are_one_line(tmp_path):
     (paper_tables, ["--into", "F", "--claims"], "--claims has no effect with --into"),
     (theory_report, ["--che"], "unrecognized arguments: --che"),
     (theory_report, ["--out"], "expected one argument"),
-    (quickstart, ["--wid", "3.5"], "unrecognized arguments: --wid 3.5"),
-    (quickstart, ["--width", "nan"], "not a number of inches"),
+    (FIGURES, ["--wid", "3.5"], "unrecognized arguments: --wid 3.5"),
+    (FIGURES, ["--width", "nan"], "not a number of inches"),
 ])  # fmt: skip
 def test_a_bad_option_of_what_tells_and_draws_is_one_line(tmp_path, monkeypatch, capsys, script, arguments, words):
     monkeypatch.chdir(tmp_path)

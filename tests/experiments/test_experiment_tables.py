@@ -187,7 +187,7 @@ def test_tables_and_figures_of_some_of_the_runs_say_so(smoke, tmp_path):
 
 def test_tables_and_figures_never_import_torch():
     paths = [path.relative_to(ROOT).with_suffix("") for path in (ROOT / "figures").rglob("[a-z]*.py")]
-    assert len(paths) > 40
+    assert len(paths) > 30
     code = "import sys, paper_tables\n" + "".join(f"import {'.'.join(path.parts)}\n" for path in paths)
     subprocess.run([sys.executable, "-c", f"{code}assert 'torch' not in sys.modules"], cwd=ROOT, check=True)
 

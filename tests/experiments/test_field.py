@@ -25,8 +25,6 @@ from experiments.searches import field_rates
 from experiments.shared.modern_gossip import BASES, CPU_TODAY
 from experiments.shared.rates import chosen, found_by
 from experiments.shared.scales import TUNING_SEED, method
-from experiments.shared.setups import field as field_setup
-from experiments.shared.setups import schedules as schedules_setup
 from experiments.studies.heterogeneity import skew
 from experiments.studies.other_methods import compression, field, local_steps, schedules
 from experiments.studies.other_methods.field import LINKS
@@ -40,13 +38,13 @@ RESULTS = ROOT / "results"
 def test_schedules_of_equal_bytes_send_as_much_in_whole_epochs():
     for base in (CPU_TODAY, BASES["paper"]):
         sent = defaultdict(dict)
-        for row in schedules_setup.rows(base):
+        for row in schedules.rows(base):
             config = row.config
             steps = config.epochs * -(-(config.train_images or 50000) // (config.workers * config.batch))
             assert config.eval_every == config.epochs
-            sent[config.workers][config.graph] = steps * schedules_setup.models_a_step(config.graph, config.workers)
+            sent[config.workers][config.graph] = steps * schedules.models_a_step(config.graph, config.workers)
         for n, by_graph in sent.items():
-            static = by_graph[schedules_setup.STATIC[n]]
+            static = by_graph[schedules.STATIC[n]]
             assert all(abs(own / static - 1) < 0.03 for own in by_graph.values()), (n, by_graph)
     for n in (8, 16):  # why base:2 has no row
         cube, base_ = known.hypercube(n), known.base(n)
@@ -80,7 +78,7 @@ def test_what_is_reached_at_a_budget():
 def test_every_method_of_the_repository_is_in_the_field():
     from baselines.discovery import METHODS
 
-    rows = list(field_setup.rows(CPU_TODAY))
+    rows = list(field.rows(CPU_TODAY))
     waiting = {
         name for name, entry in METHODS.items() if not entry.asynchronous
     }  # others: experiments.studies.asynchronous.stragglers
@@ -116,7 +114,7 @@ def test_who_reaches_most_on_each_link_is_what_the_runs_say():
     rows = paper_tables.table("found_links", RESULTS).rows.set_index("link")
     assert rows["reaches most"].tolist() == ["DeMo"] * 3
     for shown, link in LINKS.items():
-        plain = next(row.label for row in field_setup.rows(CPU_TODAY) if row.label == "D-PSGD")
+        plain = next(row.label for row in field.rows(CPU_TODAY) if row.label == "D-PSGD")
         budget = 0.5 * np.mean([seconds_on(entry.run, link)[-1] for entry in runs.of(plain)])
         values = {}
         for label in runs.labels:
@@ -141,14 +139,3 @@ def test_the_four_questions_compare_what_sends_as_much():
         sent = [runs.interval("megabytes").mean for runs in (c.ours, c.theirs)]
         assert sent[0] == pytest.approx(sent[1], rel=0.03) and len(c.ours) == len(c.theirs) == 5
         assert c.ours[0].run.config["method"] == "aldsgd" != c.theirs[0].run.config["method"]
-
-
-def test_the_short_table_counts_the_answers_of_the_long_one():
-    long, short = (paper_tables.table(name, RESULTS) for name in ("leaders_today", "found_today"))
-    counts = pd.DataFrame([[cell.value for cell in row[1:]] for row in short.rows.to_numpy().tolist()])
-    clear = long.rows["p of the mean, Holm"].map(lambda cell: cell.value < 0.05)
-    for letter, own in zip("abcd", counts.to_numpy().tolist(), strict=True):
-        asked = long.rows.iloc[:, 0].str.startswith(f"({letter})")
-        found = [asked & (long.rows["answer"] == answer) for answer in ("yes", "no, it costs")]
-        assert own == [asked.sum(), *(f.sum() for f in found), *((f & clear).sum() for f in found)]
-    assert counts[3].sum() == 0  # the page: no gain after correction

@@ -1,6 +1,7 @@
 """Gossip against DiLoCo: the texts, the searches, the time with a slow link, and each verdict anew from the log."""
 
 from collections import Counter
+from dataclasses import replace
 from pathlib import Path
 
 import numpy as np
@@ -56,7 +57,8 @@ def test_every_method_had_as_many_tries_and_runs_at_its_best():
 def test_one_slow_link_costs_as_much_as_if_all_were_slow(method):
     """By the clock of workers who wait for those they hear and for nobody else."""
     run = Experiment(RESULTS, "gossip_diloco").of(f"{method}, from scratch")[0].run
-    config, (fast, slow) = from_record(run.config), study.LINKS.values()
+    config, slow = from_record(run.config), study.SLOW_LINK
+    fast = replace(slow, bandwidth=10 * slow.bandwidth)
     algorithm = config.algorithm(run.meta["extra"]["steps_per_epoch"])
     clock = waiting_clock(algorithm, run.meta["extra"]["parameters"], 0.01, (slow, fast, fast, fast))
     for step in range(int(run.final["step"])):

@@ -339,9 +339,8 @@ def test_the_gain_table_of_the_report_is_of_paired_runs():
 def test_the_public_log_has_its_source():
     path = ROOT / "results" / "reported" / "released_code.csv"
     head = path.read_text(encoding="utf-8").splitlines()[1]
-    caption = main_result.reported(ROOT / "results").caption
     for source in ("tomasz-kanas/Adjacent_Leader_Dencentralized_SGD", "05bd9f9", "results/LLDSGD_8_athena"):
-        assert source in head and source in caption
+        assert source in head
     log = pd.read_csv(path, comment="#")
     assert log["last_epoch"].tolist() == [100, 150, 200, 200]
     assert (log["workers_0_and_4"] < log["other_six"]).all()

@@ -25,7 +25,7 @@ from experiments.report.latex_tables import latex
 from experiments.report.layouts import to_csv, to_markdown
 from experiments.report.runs import Experiment
 from figures import all as all_figures
-from figures import quickstart
+from figures.common import script
 
 ROOT = Path(paper_tables.__file__).resolve().parent
 DATASET = "digits"
@@ -449,10 +449,12 @@ def test_a_file_gets_the_format_of_its_name(small, tmp_path, capsys):
 def test_a_bad_out_is_noticed_before_the_work(small, tmp_path, monkeypatch, capsys):
     (tmp_path / "file").write_text("")
     monkeypatch.setattr(paper_tables, "render", lambda *_: pytest.fail("the work was begun"))
-    monkeypatch.setattr(quickstart, "Experiment", lambda *_, **__: pytest.fail("the work was begun"))
     results = ["--results", str(small)]
     assert paper_tables.main([*results, "--out", str(tmp_path / "file" / "table.md")]) == 2
-    assert quickstart.main([*results, "--out", str(tmp_path / "file")]) == 2
+    assert (
+        script("all", lambda *_, **__: pytest.fail("the work was begun"), [*results, "--out", str(tmp_path / "file")])
+        == 2
+    )
     assert capsys.readouterr().err.count("\n") == 2
 
 
@@ -466,7 +468,7 @@ def test_a_full_disk_keeps_what_was_there(small, tmp_path, monkeypatch, capsys):
     monkeypatch.setattr(Path, "write_bytes", full)
     arguments = ["--results", str(small), "--out"]
     assert paper_tables.main([*arguments, str(tmp_path / "table.md")]) == 2
-    assert quickstart.main([*arguments, str(tmp_path)]) == 2
+    assert script("all", all_figures.draw, [*arguments, str(tmp_path)]) == 2
     error = capsys.readouterr().err
     assert error.count("No space left") == error.count("\n") == 2
     assert [path.name for path in tmp_path.iterdir() if path.is_file()] == ["table.md"]

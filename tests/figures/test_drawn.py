@@ -12,7 +12,6 @@ import pytest
 
 import paper_tables
 from aldsgd.records.listings import load_experiment, write_experiment
-from aldsgd.records.store import RunStore
 from aldsgd.support.errors import ConfigError
 from baselines import discovery as registry
 from baselines.discovery import VARIANTS
@@ -40,7 +39,7 @@ def store(tmp_path_factory):
 def drawn(store, tmp_path_factory):
     """The folder that the two commands, run as a user runs them, have filled from the made-up runs."""
     out, results = tmp_path_factory.mktemp("drawn"), ["--results", str(store)]
-    output = run_python("-m", "figures.quickstart", *results, "--out", str(out), hash_seed="1")
+    output = run_python("-m", "figures.all", *results, "--out", str(out), hash_seed="1")
     assert output.split() == [str(out / "quickstart.pdf"), str(out / "quickstart.png")]
     run_python("paper_tables.py", *results, "--out", str(out / "table.md"), hash_seed="1")
     return out
@@ -54,9 +53,9 @@ def contents(folder):
 def test_same_runs_same_bytes_and_no_torch(store, drawn, tmp_path):
     results, table = ["--results", str(store)], str(tmp_path / "table.md")
     code = (
-        "import sys, paper_tables, figures.quickstart\n"
+        "import sys, paper_tables, figures.all\n"
         f"assert paper_tables.main([*{results}, '--out', {table!r}]) == 0\n"
-        f"assert figures.quickstart.main([*{results}, '--out', {str(tmp_path)!r}]) == 0\n"
+        f"assert figures.common.script('all', figures.all.draw, [*{results}, '--out', {str(tmp_path)!r}]) == 0\n"
         "assert 'torch' not in sys.modules and 'matplotlib.pyplot' not in sys.modules"
     )
     run_python("-c", code, hash_seed="2")
@@ -76,40 +75,20 @@ def test_figure_files(store, drawn, tmp_path, monkeypatch):
     assert matplotlib.image.imread(png).shape[1] == round(style.PAGE_WIDTH * 150)
     # figures of other runs do not replace the committed ones
     monkeypatch.chdir(tmp_path)
-    assert quickstart.main(["--results", str(store), "--width", "3.5"]) == 0
+    assert common.script("all", all_figures.draw, ["--results", str(store), "--width", "3.5"]) == 0
     assert matplotlib.image.imread("my_figures/column/quickstart.png").shape[1] == round(style.COLUMN_WIDTH * 150)
 
 
-def test_figure_shows_the_means(store):
-    methods = {}
-    for label, _, run in load_experiment(store, "quickstart"):
-        methods.setdefault(label, []).append(run)
-    with style.sheet():
-        _, ((worst, price, apart),) = style.grid(1, 3, 2.5)
-        quickstart.worst_against_epoch(worst, methods)
-        quickstart.mean_against_bytes(price, methods)
-        quickstart.consensus_against_epoch(apart, methods)
-    line = worst.get_lines()[2]
-    by_hand = np.mean([100 - 100 * run.network["worst_accuracy"] for run in methods["D-PSGD"]], axis=0)
-    np.testing.assert_allclose(line.get_ydata(), by_hand)
-    assert line.get_color() == style.look("D-PSGD").color and list(line.get_xdata()) == list(range(1, 31))
-    np.testing.assert_allclose(price.get_lines()[2].get_xdata(), 6.4 * np.arange(1, 31))
-    assert price.get_xscale() == apart.get_yscale() == "log"
-    # all-reduce agrees exactly, which a logarithmic axis cannot show: said in words
-    assert len(worst.get_lines()) == 8 and len(apart.get_lines()) == 7
-    assert apart.get_title(loc="left") == "(c) disagreement (all-reduce: 0)"
-    assert price.texts[0].get_text() == "dotted: where\nno exchange\n(0 MB) ended"
-
-
-def test_epochs_without_evaluation_are_left_out(tmp_path):
-    """Epochs that one of the runs did not test; those not tested have no row."""
-    rows = [network_row(0.1 * e, 0.2, 0.3, 1.0, e) | {"epoch": e} for e in range(1, 7)]
-    record(tmp_path, "D-PSGD", 0, rows)
-    record(tmp_path, "D-PSGD", 1, rows[1::2])
-    values = common.curves(RunStore(tmp_path).runs(), "worst_accuracy")
-    assert values.index.tolist() == [2, 4, 6]
-    mean, low, high = common.band(values)
-    assert mean == pytest.approx([0.2, 0.4, 0.6]) and (low == mean).all() and (high == mean).all()
+def test_figure_shows_the_means(store, monkeypatch):
+    figures = []
+    monkeypatch.setattr(style, "save", lambda fig, stem: figures.append(fig))
+    quickstart.draw(store, store)
+    runs = [run for label, _, run in load_experiment(store, "quickstart") if label == "D-PSGD"]
+    lines = figures[0].axes[0].get_lines()
+    by_hand = np.mean([100 * run.network["worst_accuracy"] for run in runs], axis=0)
+    np.testing.assert_allclose(lines[2].get_ydata(), by_hand)
+    assert len(lines) == 8 and list(lines[2].get_xdata()) == list(range(1, 31))
+    assert lines[2].get_color() == style.look("D-PSGD").color
 
 
 def test_looks_are_distinct_and_complete():
@@ -195,10 +174,10 @@ def test_all_figures(tmp_path, capsys):
 def test_figure_errors_take_one_line(store, tmp_path, capsys):
     (tmp_path / "file").write_text("")
     for arguments, words in (
-        (["--results", str(tmp_path)], "python -m experiments.quickstart"),
+        (["--results", str(tmp_path)], "no experiment has been run"),
         (["--results", str(store), "--out", str(tmp_path / "file")], "cannot be written"),
     ):
-        assert quickstart.main(arguments) == 2
+        assert common.script("all", all_figures.draw, ["--only", "quickstart", *arguments]) == 2
         error = capsys.readouterr().err
         assert error.count("\n") == 1 and words in error
 

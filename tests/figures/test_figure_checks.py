@@ -26,7 +26,7 @@ ROOT = Path(__file__).resolve().parents[2]
 RESULTS = ROOT / "results"
 #: One name and different limits on purpose: figures and axes whose panels are of data sets or ranges far apart.
 APART = {("final_accuracy", "test accuracy (%)"), ("faults", "accuracy lost (points)"),
-         ("real_links", "seconds per step"), ("group_size", "test accuracy (%)"),
+         ("group_size", "test accuracy (%)"),
          *product(("paper_convergence", "paper_convergence.paper"), ("worst worker's test accuracy (%)", "epoch")),
          ("losses", "test accuracy (%)"), ("staleness", "test accuracy (%)")}  # fmt: skip
 
@@ -69,7 +69,7 @@ def test_committed_figures_show_what_is_recorded(drawn):
             committed = matplotlib.image.imread(path)
             same = committed.shape == fig.pixels.shape and (abs(committed - fig.pixels) > 0.5).any(axis=2).mean() < 5e-4
             stale += [] if same else [name]
-    assert not stale, f"draw these anew, by python -m figures.NAME or figures.all --only NAME: {stale}"
+    assert not stale, f"draw these anew, by python -m figures.all --only NAME: {stale}"
 
 
 def test_one_command_draws_every_committed_figure(drawn):

@@ -17,7 +17,7 @@ from aldsgd.records.store import RunStore
 from aldsgd.support.errors import ConfigError
 from experiments import run
 from experiments.report.runs import Experiment
-from figures import explore
+from figures import explore, style
 from tests.helpers.calling import SHORT, call
 
 pytestmark = pytest.mark.long
@@ -140,8 +140,8 @@ def test_workers_that_diverged_are_the_worst_and_are_said(tmp_path, monkeypatch)
     for draw in (explore.over_epochs, explore.on_graphs):
         draw(runs, "title")
     explore.worst_and_best(runs[0])
-    (_, curves), (graphs, discs), (workers, _) = shown
-    assert "not drawn from there: D-PSGD" in curves and "without a disc: diverged" in discs
+    (curves, _), (graphs, discs), (workers, _) = shown
+    assert "not drawn from there: D-PSGD" in style.caption_of(curves) and "without a disc: diverged" in discs
     assert graphs.axes[-1].get_xlim() == (0.5, 0.9)  # of the colours
     told = [text.get_text() for text in workers.legends[0].get_texts()]
     assert told == ["worst at the end: worker 1", "best at the end: worker 0"]

@@ -24,7 +24,7 @@ SCRIPTS += ["causes"]
 @pytest.mark.parametrize("name", SCRIPTS)
 def test_the_committed_source_data_is_in_the_figure(name):
     study = load_study(name)
-    figure = import_module(f"figures.paper.{name}").FIGURE.make(study.load(ROOT / "results"))
+    figure = import_module(study.figures[0]).FIGURE.make(study.load(ROOT / "results"))
     assert_shows(figure, ROOT / "figures" / "generated" / f"{study.output}.source.csv")
     assert not re.search(r"python|--\w|script", style.caption_of(figure))
 
@@ -34,7 +34,7 @@ def test_the_committed_source_data_is_in_the_figure(name):
 def test_a_full_size_figure_shows_its_source_data_under_the_names_of_its_table(name):
     study = load_study(name)
     results = study.load(ROOT / "results", "paper")
-    figure = import_module(f"figures.paper.{name}").FIGURE.make(results)
+    figure = import_module(study.figures[0]).FIGURE.make(results)
     assert_shows(figure, ROOT / "figures" / "generated" / f"{study.output}.paper.source.csv")
     labels = [*figure.legends[0].get_texts(), *(text for axes in figure.axes for text in axes.get_xticklabels())]
     methods = {text.get_text().partition("\n")[0] for text in labels if re.search("SGD|MATCHA", text.get_text())}

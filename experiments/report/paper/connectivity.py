@@ -2,30 +2,36 @@
 
 from functools import cache
 from statistics import fmean
+from typing import TYPE_CHECKING
 
-from aldsgd.theory.setting import Setting
 from experiments.report.paper.full_size import fitted_accuracy
 from experiments.report.paper.wording import base_algorithm
 from experiments.running.configuration import RunConfig
 from experiments.shared.comparisons import on_graphs
+from experiments.shared.setups.paper import islands
+
+if TYPE_CHECKING:
+    from aldsgd.theory.setting import Setting
 
 #: The base algorithms whose edges the checker knows without building the method.
 BASE_ALGORITHMS = ("dpsgd_released", "dpsgd", "matcha")
 
 
 @cache
-def _check(graph: str, graphs: int, workers: int, base: str, budget: float | None) -> Setting:
+def _check(graph: str, graphs: int, workers: int, base: str, budget: float | None) -> "Setting":
+    from aldsgd.theory.setting import Setting  # which loads much of SciPy
+
     return Setting(graph=graph, graphs=graphs, workers=workers, base=base, budget=budget)
 
 
-def schedule_of(config: RunConfig) -> Setting:
+def schedule_of(config: RunConfig) -> "Setting":
     """Return the checker's view of a run on one of ``BASE_ALGORITHMS``, with its groups and its edges."""
     return _check(config.graph, config.graphs, config.workers, base_algorithm(config), config.record().get("budget"))
 
 
 def predicted_accuracies(config: RunConfig) -> dict[int, float]:
     """Return worker -> the accuracy (%) with the paper's network that the size of its connected group predicts."""
-    return {worker: fitted_accuracy(len(group)) for group in schedule_of(config).groups.members for worker in group}
+    return {worker: fitted_accuracy(len(group)) for group in islands(config.record()) for worker in group}
 
 
 def predicted_gain(config: RunConfig) -> float:

@@ -1,7 +1,5 @@
 """Extends ``main_result`` with AL-DSGD on graph A alone. Its table is named ``published``."""
 
-from pathlib import Path
-
 from aldsgd.support.commands import call
 from aldsgd.support.installation import folder
 from aldsgd.support.statistics import MIN_PAIRS, Interval, position
@@ -124,27 +122,3 @@ def table(results: Results) -> Table:
     )
     conclusion = long_verdicts(results) if results.preset == "long" else verdict(results)
     return Table.of(caption(results, note, words(unit), conclusion), rows, title=title_of(results))
-
-
-def reported(root: Path) -> Table:
-    """Return a third party's log of the authors' code. The file names its source."""
-    import pandas as pd
-
-    rows = [
-        {
-            "epochs": " to ".join(map(str, sorted({row.first_epoch, row.last_epoch}))),
-            "workers 0 and 4 (%)": Cell(row.workers_0_and_4, "{:.2f}".format),
-            "the others (%)": Cell(row.other_six, "{:.2f}".format),
-            "difference (points)": Cell(row.workers_0_and_4 - row.other_six, "{:+.2f}".format),
-        }
-        for row in pd.read_csv(REPORTED / "released_code.csv", comment="#").itertuples()
-    ]
-    text = (
-        "Test accuracy in a third party's log of the authors' AL-DSGD code, on graph A alone, with the paper's "
-        "network and number of epochs. Values are means over epochs and workers of one run "
-        "(github.com/tomasz-kanas/Adjacent_Leader_Dencentralized_SGD, commit 05bd9f9, `results/LLDSGD_8_athena`)."
-    )
-    return Table.of(text, rows, is_markdown=True)
-
-
-TABLES = {"reported": reported}

@@ -20,15 +20,42 @@ Cost: one CPU core; 50 runs of about 3 s.
 """
 
 import sys
+from collections.abc import Iterator
+from typing import Any
 
 if not __package__:  # started by its path instead of with python -m
     sys.path.insert(0, "")
 
 from experiments.report.tables.modern_gossip import table
+from experiments.running.configuration import RunConfig
 from experiments.running.script import script
-from experiments.shared.modern_gossip import at_rates
-from experiments.shared.scales import Entry
-from experiments.shared.setups.compression import rows
+from experiments.shared.modern_gossip import Row, at_rates
+from experiments.shared.scales import Entry, method
+
+COMPRESSED: dict[str, dict[str, Any]] = {
+    "top-k 1 %": {"compressor": "topk", "share": 0.01},
+    "top-k 10 %": {"compressor": "topk", "share": 0.1},
+    "random-k 1 %": {"compressor": "randomk", "share": 0.01},
+    "random-k 10 %": {"compressor": "randomk", "share": 0.1},
+    "sign": {"compressor": "sign"},
+    "QSGD 4 bits": {"compressor": "qsgd", "bits": 4},
+    "QSGD 8 bits": {"compressor": "qsgd", "bits": 8},
+}
+PLAIN = ("no exchange", "D-PSGD", "AL-DSGD on D-PSGD")
+
+
+def rows(base: RunConfig) -> Iterator[Row]:
+    """Methods that send models as they are, then CHOCO-SGD with each compressor."""
+    base = base.but(start="same")
+    for label in PLAIN:
+        yield Row(label, method(base, label), "one graph", f"compression, {label}")
+    for name, changes in COMPRESSED.items():
+        yield Row(
+            f"CHOCO-SGD, {name}",
+            method(base, "CHOCO-SGD").but(weights="equal", **changes),
+            "one graph",
+            f"compression, CHOCO-SGD, {name}",
+        )
 
 
 def configurations(preset: str, seed: int) -> list[Entry]:

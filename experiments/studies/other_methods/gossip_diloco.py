@@ -43,8 +43,6 @@ Cost: one CPU core; 42 runs of about 40 s.
 
 import math
 import sys
-from functools import partial
-from pathlib import Path
 from typing import NamedTuple
 
 import numpy as np
@@ -56,9 +54,9 @@ from aldsgd.graphs.links import Link
 from aldsgd.records.runs import Run
 from aldsgd.support.statistics import Interval, paired_by_seed, position
 from experiments.report.captions import caption
-from experiments.report.cells import Cell, Estimate, Table, mean_only
+from experiments.report.cells import Cell, Estimate, Table
 from experiments.report.links import losses, seconds_on, where_first_ends
-from experiments.report.runs import Experiment, require_runs
+from experiments.report.runs import require_runs
 from experiments.running.script import script
 from experiments.shared.rates import chosen
 from experiments.shared.scales import Entry
@@ -82,8 +80,8 @@ def configurations(preset: str, seed: int) -> list[Entry]:
     ]
 
 
-#: The slowest link, which sets the pace.
-LINKS = {"equal links": Link(0.01, 0.1e9 / 8), "one slow link": Link(0.01, 0.01e9 / 8)}
+#: The slowest link sets the pace.
+SLOW_LINK = Link(0.01, 0.01e9 / 8)
 #: Nats by which a method may end above another, and be as good.
 MARGIN = 0.02
 
@@ -126,7 +124,7 @@ class Claim(NamedTuple):
 CLAIMS = (
     *(Claim(f"{name} is as good as DiLoCo", name, "DiLoCo", MARGIN) for name in ("NoLoCo", "GASLoC")),
     *(
-        Claim(f"{name} is ahead of DiLoCo with one slow link", name, "DiLoCo", 0, LINKS["one slow link"])
+        Claim(f"{name} is ahead of DiLoCo with one slow link", name, "DiLoCo", 0, SLOW_LINK)
         for name in ("NoLoCo", "GASLoC")
     ),
     Claim("DiLoCo ends below local SGD", "DiLoCo", "local SGD", 0),
@@ -134,13 +132,13 @@ CLAIMS = (
 )
 
 
-def nats(found: Interval | None, sign: str = "") -> Cell:
-    """A loss, or with ``sign`` "+" a difference."""
+def nats(difference: Interval | None) -> Cell:
+    """A difference of losses."""
     return Estimate(
-        found,
-        lambda i: f"{i.mean:{sign}z.3f}" + f" ± {i.half_width:.3f}" * math.isfinite(i.half_width),
+        difference,
+        lambda i: f"{i.mean:+z.3f}" + f" ± {i.half_width:.3f}" * math.isfinite(i.half_width),
         unit="loss (nats)",
-        is_difference=bool(sign),
+        is_difference=True,
     )
 
 
@@ -151,9 +149,9 @@ def table(runs: Results) -> Table:
         {
             "claim": claim.text,
             "model": model,
-            "averaged model": nats(claim.difference(own), "+"),
+            "averaged model": nats(claim.difference(own)),
             "verdict": claim.verdict(own),
-            "mean worker": nats(claim.difference(own, averaged=False), "+"),
+            "mean worker": nats(claim.difference(own, averaged=False)),
         }
         for claim in CLAIMS
         for model, own in runs.by_name.items()
@@ -165,35 +163,6 @@ def table(runs: Results) -> Table:
         "instead of 0.1 Gb/s), the losses are compared at the time when the faster run ends."
     )
     return Table.of(note if runs.preset == "cpu" and not runs.num_missing else caption(runs, note), rows)
-
-
-def total_seconds(link: Link, run: Run) -> float:
-    return seconds_on(run, link)[-1]
-
-
-def ends(root: Path) -> Table:
-    """One row for each method and model: where it ends, and what it has spent."""
-    rows = [
-        {
-            "method": row.label,
-            "averaged model": nats(row.interval(final_loss)),
-            "mean worker": nats(row.interval(lambda run: losses(run)[-1])),
-            "MB": mean_only(row.interval("megabytes")),
-            **{f"s, {name}": mean_only(row.interval(partial(total_seconds, link))) for name, link in LINKS.items()},
-        }
-        for row in Experiment(root, "gossip_diloco").recorded_rows
-    ]
-    note = (
-        "Final test loss in nats, with 95 % intervals, and the bytes that all workers sent. Times are modelled, "
-        "with a latency of 10 ms and 10 ms of computation per step. Equal links have 0.1 Gb/s; the slow link has "
-        "0.01 Gb/s."
-    )
-    shown = {f"s, {name}": f"time, {name} (s)" for name in LINKS}
-    return Table.of(note, rows, shown=shown | {"MB": "MB sent"})
-
-
-#: Further tables by name.
-TABLES = {"gossip_diloco_ends": ends}
 
 
 if __name__ == "__main__":

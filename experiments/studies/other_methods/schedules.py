@@ -35,14 +35,20 @@ Cost: one CPU core; 250 runs of about 3 s.
 
 import sys
 from collections.abc import Iterator
+from functools import lru_cache
 from pathlib import Path
 from typing import NamedTuple
+
+import numpy as np
 
 if not __package__:  # started by its path instead of with python -m
     sys.path.insert(0, "")
 
-from aldsgd.support.statistics import LEVEL, Interval, corrected, position
-from experiments.report.captions import brief, words
+from aldsgd.graphs import parse
+from aldsgd.graphs.links import Link
+from aldsgd.graphs.schedules import parse as schedule_of
+from aldsgd.support.statistics import Interval, corrected, position
+from experiments.report.captions import words
 from experiments.report.cells import PERCENT, Cell, Table, number, points
 from experiments.report.columns import AVERAGED, MEAN, WORST
 from experiments.report.primary_comparisons import NO_DIFFERENCE
@@ -50,12 +56,50 @@ from experiments.report.runs import experiment
 from experiments.report.tables.modern_gossip import table
 from experiments.running.configuration import RunConfig
 from experiments.running.script import script
-from experiments.shared.modern_gossip import Row, at_rates
-from experiments.shared.scales import Entry
-from experiments.shared.setups.schedules import (
-    rows,
-)
+from experiments.shared.modern_gossip import NESTEROV, Row, at_rates, longer
+from experiments.shared.scales import GRAPH, Entry, method
 from experiments.study.results import Results
+
+STATIC = {8: GRAPH, 16: "matcha:1"}
+ONE_PEER = ("hypercube", "one_peer", "equidyn", "matching")
+COMPARED = ("D-PSGD", "DSGD-AC", "AL-DSGD on D-PSGD")
+ON_ADAPTIVE = "AL-DSGD on DSGD-AC"
+#: Steps over which random schedules are counted.
+SAMPLE = 512
+
+
+@lru_cache
+def models_a_step(graph: str, workers: int) -> float:
+    """Models that all workers send in a step, on average."""
+    schedule = schedule_of(graph, workers)
+    if schedule is None:
+        return 2.0 * len(parse(graph, workers).edges)
+    return float(np.mean([schedule.at(t).links.cost(1, Link())[0] for t in range(schedule.period or SAMPLE)]))
+
+
+def at_equal_bytes(config: RunConfig, than: str) -> RunConfig:
+    """The run over as many epochs as send nearest to what it would send on the graph ``than``."""
+    more = models_a_step(than, config.workers) / models_a_step(config.graph, config.workers)
+    return longer(config, max(1, round(config.epochs * more)))
+
+
+def rows(base: RunConfig) -> Iterator[Row]:
+    """Every method on every schedule."""
+    for workers, static in STATIC.items():
+        for graph in (static, *ONE_PEER):
+            name, kind = ("static", "static") if graph == static else (graph, "one peer")
+            for momentum in ("", ", momentum") if graph in (static, "hypercube") else ("",):
+                on = base.but(workers=workers, graph=graph, **(NESTEROV if momentum else {}))
+                for label in (*COMPARED, *([ON_ADAPTIVE] if graph in (static, "hypercube") else [])):
+                    config = method(on, label)
+                    if label in (COMPARED[1], ON_ADAPTIVE):  # schedules have weights of their own
+                        config = config.but(weights="metropolis" if graph == static else "equal")
+                    yield Row(
+                        f"{label}, {name}, n = {workers}{momentum}",
+                        at_equal_bytes(config, static),
+                        f"{name}, n = {workers}{momentum}",
+                        f"schedules, {'16 workers, ' * (workers == 16)}{kind}{momentum}, {label}",
+                    )
 
 
 def configurations(preset: str, seed: int) -> list[Entry]:
@@ -138,40 +182,13 @@ def leaders_today(root: Path) -> Table:
     return Table.of(f"leaders_today: preset {shown}. {note}{words(PERCENT)}", rows, titles, shown=headings)
 
 
-def today_in_short(root: Path) -> Table:
-    """One row a question: how many of its comparisons AL-DSGD wins and loses, as they stand and after correction."""
-    full = leaders_today(root)
-    questions, answers = full.column("question").str[4:].str.split("[:,]").str[0], full.column("answer")
-    clear = full.column("p").map(lambda cell: cell.value is not None and cell.value < LEVEL)
-    found = []
-    for question in dict.fromkeys(questions):
-        asked = questions == question
-        counts = {
-            f"{shown}{', corrected' * corrected_too}": Cell(int((asked & (answers == said) & counted).sum()))
-            for corrected_too, counted in ((False, True), (True, clear))
-            for shown, said in (("better", "yes"), ("worse", "no, it costs"))
-        }
-        found.append({"AL-DSGD": question, "comparisons": Cell(int(asked.sum()))} | counts)
-    told = (
-        "Number of comparisons in which AL-DSGD's mean worker is significantly better or worse at equal bytes, before "
-        "and after Holm's correction"
-    )
-    shown = {
-        "under momentum": "with momentum",
-        "to DSGD-AC": "on top of DSGD-AC",
-        "against the best drift corrector": "against the best drift correction, under label skew",
-    }
-    groups = [experiment(root, name) for name in ("schedules", "skew")]
-    return Table.of(f"{told}. {brief(groups)}.", found, shown=shown)
-
-
 def answer(difference: Interval) -> str:
     """By the criterion of the scripts: yes, it costs, or no difference found."""
     return {"above": "yes", "below": "no, it costs"}.get(position(difference), NO_DIFFERENCE)
 
 
 #: Further tables by name.
-TABLES = {"leaders_today": leaders_today, "found_today": today_in_short}
+TABLES = {"leaders_today": leaders_today}
 
 
 if __name__ == "__main__":
