@@ -4,8 +4,9 @@ import hashlib
 import re
 import sys
 from collections.abc import Callable, Iterable, Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from functools import partial
+from importlib import import_module
 from pathlib import Path
 
 from aldsgd.records.runs import write
@@ -14,7 +15,7 @@ from experiments.report.cells import Table
 from experiments.report.layouts import print_table, to_latex
 from experiments.report.paper.wording import omitted_note, setting
 from experiments.running.wrapping import wrapped
-from experiments.shared.forked import reporting
+from experiments.shared.forked import reporting, run_all
 from experiments.study.definition import Study
 from experiments.study.results import Results
 from figures.options import PAGE_WIDTH
@@ -29,12 +30,14 @@ class Destination:
     Attributes:
         folder: The folder of the files. With None, nothing is written.
         strict: Whether the user asked for the files. Otherwise a failure to write them is only a warning.
+        pending: What ``show`` has left for ``write_pending``.
     """
 
     folder: Path | None
     strict: bool = False
     wide: bool | None = None
     width: float = PAGE_WIDTH
+    pending: list[Callable[[], list[Path]]] = field(default_factory=list)
 
 
 def print_paragraphs(paragraphs: Iterable[str]) -> None:
@@ -93,7 +96,7 @@ def print_with_notes_below(table: Table, results: Results, wide: bool | None) ->
 
 @reporting()
 def show(study: Study, results: Results, destination: Destination) -> None:
-    """Print the table of results that have runs, and write its files."""
+    """Print the table of results that have runs, and leave its files to ``write_pending``."""
     try:
         table = study.table(results)
     except ImportError as error:
@@ -104,5 +107,16 @@ def show(study: Study, results: Results, destination: Destination) -> None:
     else:
         print_with_notes_below(table, results, destination.wide)
     if destination.folder is not None:
-        write_them = partial(write_files, study, results, table, destination.folder, destination.width)
-        report_files(write_them, strict=destination.strict)
+        destination.pending.append(partial(write_files, study, results, table, destination.folder, destination.width))
+
+
+@reporting()
+def write_pending(destination: Destination) -> None:
+    """Write the files of the tables that were shown, in parallel."""
+
+    def write_all() -> list[Path]:
+        import_module("figures.catalogue")  # before forking, so that matplotlib is loaded only once
+        return [path for paths in run_all(destination.pending) for path in paths]
+
+    if destination.pending:
+        report_files(write_all, strict=destination.strict)

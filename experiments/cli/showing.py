@@ -47,13 +47,15 @@ def show_request(request: Request, *, only_tables: bool = False) -> None:
         request if preset == request.preset else replace(request, preset=preset) for preset in request.shown_presets
     ]
     tables = [(each, each.study) for each in requests] + [(request, study) for study in request.shown[1:]]
+    destination = _destination(request.options, writes=not only_tables)
     for index, (each, study) in enumerate(tables):
         if index:
             print()
         run_list = next(run_list for run_list in each.run_lists if run_list.name == study.output)
-        _show_study(each, study, run_list, _destination(request.options, writes=not only_tables))
+        _show_study(each, study, run_list, destination)
         if not only_tables:
             _print_missing_runs(each, study, run_list)
+    output.write_pending(destination)
 
 
 def _destination(options: Namespace, *, writes: bool) -> output.Destination:

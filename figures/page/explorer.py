@@ -74,7 +74,8 @@ def _summarize(name: str, combine: Callable[[Iterable[float]], float], *accuraci
     return _Line(name, combine(predicted.values()), base, with_leaders)
 
 
-def _make_state(key: str, config: RunConfig, folder: Path) -> _State:
+def _make_state(key: str, config: RunConfig, folder: Path, images: dict[str, str]) -> _State:
+    """``images`` has the drawings so far by their edges, which many choices share."""
     setting, predicted = schedule_of(config), predicted_accuracies(config)
     runs = find_runs([config, config.but(method="aldsgd", core=config.method)], [folder])
     measured, with_leaders = (
@@ -97,13 +98,16 @@ def _make_state(key: str, config: RunConfig, folder: Path) -> _State:
     ]
     summaries = [_summarize("mean", fmean, predicted, measured, with_leaders)]
     summaries += [_summarize("worst", min, predicted, measured, with_leaders)]
-    return _State(key, wording.BASE_NAMES[config.method], setting, _draw_image(setting), workers, summaries)
+    if (edges := repr((setting.used_edges, setting.unused_edges))) not in images:
+        images[edges] = _draw_image(setting)
+    return _State(key, wording.BASE_NAMES[config.method], setting, images[edges], workers, summaries)
 
 
 def states(folder: Path) -> list[_State]:
     """Return the state of every choice, with seed 0 of the full-size runs that a results folder has."""
-    found = []
+    found: list[_State] = []
+    images: dict[str, str] = {}
     for level, base, graphs in product(LEVELS, BASE_ALGORITHMS, _GRAPHS):
         config = on_graphs(CIFAR10["paper"].but(graph=f"paper:{level}", method=base), graphs)
-        found.append(_make_state(f"{level}/{base}/{graphs}", config, folder))
+        found.append(_make_state(f"{level}/{base}/{graphs}", config, folder, images))
     return found

@@ -147,7 +147,10 @@ def record_gain(axes: Axes, row: Row, baseline: Row, measure: Measure | str, **c
 
 def record_curve(axes: Axes, row: Row, curve: Curve, epochs: Sequence[int], *, scale: float, **columns: Any) -> None:
     for seed, run in row.runs.items():
-        values, sent = curve(run), dict(zip(run.network["epoch"], run.network["logical_bytes"], strict=True))
+        values, sent = (
+            curve(run),
+            dict(zip(run.series("epoch").tolist(), run.series("logical_bytes").tolist(), strict=True)),
+        )
         (shared,) = source_rows(row, {seed: 0.0}, scale=scale, gigabytes_sent=0.0, **columns)
         points = (
             {"epoch": epoch, "gigabytes_sent": sent[epoch] / 1e9, "value": scale * values[epoch]} for epoch in epochs

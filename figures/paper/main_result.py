@@ -60,9 +60,7 @@ def disconnected_workers(graph: str) -> list[int]:
 
 def worker_curve(worker: int) -> Curve:
     def accuracies(run: Run) -> dict[int, float]:
-        workers = run.workers  # each access builds a frame
-        rows = workers[workers["worker"] == worker]
-        return dict(zip(rows["epoch"].tolist(), rows["test_accuracy"].tolist(), strict=True))
+        return dict(zip(map(int, run.series("epoch")), run.by_worker("test_accuracy")[worker].tolist(), strict=True))
 
     return accuracies
 

@@ -48,7 +48,7 @@ def until_target(title: str, spent: Callable[[Run], np.ndarray], name: str = "")
     """Return the column of what a run spends until it reaches the target. ``spent`` has a value per evaluation."""
 
     def cell(line: Line) -> Cell:
-        values = [np.asarray(spent(run))[index] for run, index in reached(line)]
+        values = [spent(run)[index] for run, index in reached(line)]
         return Cell(float(np.mean(values)) if len(values) == len(line.row.runs) else None, number, missing="-")
 
     return Column(title, cell, name=name)
@@ -70,8 +70,8 @@ table = by_label(
         Column.number("exchanges per step", lambda run: run.final["rounds"] / run.final["step"], "{:.2f}"),
         Column("target (%)", lambda line: Cell(100 * target_of(line.results, line.row), "{:.1f}".format)),
         Column("reach it", lambda line: f"{len(reached(line))} of {len(line.row.runs)}", name="reached"),
-        until_target("epochs", lambda run: run.network["epoch"]),
-        until_target("MB", lambda run: run.network["logical_bytes"] / 1e6, name="megabytes"),
+        until_target("epochs", lambda run: run.series("epoch")),
+        until_target("MB", lambda run: run.series("logical_bytes") / 1e6, name="megabytes"),
         *TIMES,
     ],
     "Models per step: the bytes that all workers send together, in units of one model. With 8 workers, ring "

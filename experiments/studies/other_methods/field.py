@@ -133,7 +133,7 @@ def table(results: Results) -> Table:
         Column.end("equal epochs", "mean"),
         AVERAGED,
         Column.less("less D-PSGD's", lambda line: dpsgd(results), "mean"),
-        Column.end("equal bytes", at_budget(results, lambda run: run.network["logical_bytes"].to_numpy(dtype=float))),
+        Column.end("equal bytes", at_budget(results, lambda run: run.series("logical_bytes"))),
         *(Column.end(f"equal time, {link}", in_equal_time(results, link)) for link in LINKS),
         RATE,
         MEGABYTES,

@@ -108,7 +108,7 @@ class Claim(NamedTuple):
         """Of the runs of one model, paired by seed."""
 
         def curve(run: Run) -> tuple[np.ndarray, np.ndarray]:
-            return seconds_on(run, self.link) if self.link else run.network["step"], losses(run, averaged=averaged)
+            return seconds_on(run, self.link) if self.link else run.series("step"), losses(run, averaged=averaged)
 
         ours, theirs = (runs.select(variant=name) for name in (self.method, self.other))
         return paired_by_seed(*where_first_ends(ours, theirs, curve))

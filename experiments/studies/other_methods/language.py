@@ -124,8 +124,8 @@ def table(results: Results) -> Table:
     all_reduce = results.select(method="allreduce").interval(final_loss)
     target = 1.05 * all_reduce.mean if all_reduce else math.nan
     spending: dict[str, Spent] = {
-        "steps": lambda run: run.network["step"].to_numpy(dtype=float),
-        "megabytes": lambda run: run.network["logical_bytes"].to_numpy(dtype=float) / 1e6,
+        "steps": lambda run: run.series("step"),
+        "megabytes": lambda run: run.series("logical_bytes") / 1e6,
         **{name: partial(replayed, links=links) for name, links in LINKS.items()},
     }
     costs = {(row.label, what): paid(row, target, spending[what]) for row in results.rows for what in spending}
