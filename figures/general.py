@@ -188,8 +188,7 @@ def table_figure(name: str, *columns: str, unit: str = "", rows: slice = slice(N
 
     @figure(name, lambda folder, _: named.table(name, folder))
     def draw(table: Table) -> Figure:
-        table = table._replace(rows=table.rows[rows])
-        table.rows.attrs["plotted"] = columns
+        table = table._replace(rows=table.rows[rows], to_plot=columns)
         if not table.plotted:
             raise MissingRuns(f"{name}: {table.caption}")
         return plot(table, Results("", []), unit=unit)
