@@ -19,9 +19,9 @@ from aldsgd.support.cache import replace_file
 from aldsgd.support.errors import ConfigError
 from aldsgd.support.installation import folder
 from aldsgd.theory import records
-from experiments.report.theory_verdicts import SCRIPTS
 from experiments.running.command import command
 from experiments.running.options import Parser
+from experiments.theory.pages import SCRIPTS
 
 REFERENCE = Path("docs", "theory", "results.md")
 

@@ -1,24 +1,31 @@
-"""The tables and numbers of THEORY.md, from the records of the scripts in experiments/theory."""
+"""The tables and numbers of THEORY.md and docs/theory/results.md, from the records of the scripts in this folder.
+
+Each script's ``statements`` function judges its recorded tables.
+"""
 
 import math
 from collections.abc import Callable
 from functools import partial
+from importlib import import_module
 from pathlib import Path
 
 import pandas as pd
 
 from aldsgd.graphs import paper_graph
-from aldsgd.support.errors import checked_choice
-from aldsgd.support.statistics import mean_interval
+from aldsgd.support.commands import call, registry
+from aldsgd.support.errors import ConfigError, checked_choice
+from aldsgd.support.statistics import Interval, mean_interval
+from aldsgd.theory import records
 from aldsgd.theory.leaders import README, pulls
 from aldsgd.theory.rounding import round_down
-from experiments.report.captions import SPOKEN, listed
+from experiments.report.captions import PRESETS, SPOKEN, listed
 from experiments.report.cells import Table
 from experiments.report.statements import (
     CONFIRMED,
     LEARNING_RATES,
     LED,
     SECOND,
+    Statement,
     allowed_step,
     at,
     interval,
@@ -27,13 +34,67 @@ from experiments.report.statements import (
     step_limits,
 )
 from experiments.report.tables.theory_floor import floor_summary, floor_table, recorded_floors
-from experiments.report.theory_verdicts import SCRIPTS, NotMeasured, cases, read_record, verdicts
 from experiments.shared.theory_common import Frames
 
 #: The models and data sets of the table of assumptions, where a sentence needs other words than a caption.
 IN_WORDS = SPOKEN | {"mlp": "an MLP", "resnet_small": "a small ResNet", "digits": "the digits data set"}
 #: What tells one run from another in the table of assumptions, whose first row of each is of its start.
 RUN = ["dataset", "model", "split", "seed"]
+#: Name of a script -> its module.
+SCRIPTS = {name: script.module for name, script in registry().items() if ".theory." in script.module}
+
+
+class NotMeasured(ConfigError):
+    """A results folder has no tables of a script."""
+
+
+def read_record(root: Path, script: str) -> tuple[dict, dict]:
+    """Return the record and the tables of a script."""
+    if records.described(root, script) is None:
+        raise NotMeasured(f"not measured (run `{call(script)}`)")
+    return records.read(root, script)
+
+
+def judge(root: Path, script: str) -> tuple[dict, list[Statement]]:
+    """Return the record of a script and its statements."""
+    record, frames = read_record(root, script)
+    return record, import_module(SCRIPTS[script]).statements(frames)
+
+
+def verdicts(root: Path, script: str) -> Table:
+    """Return the statements of a script, with a block for each test problem."""
+    record, statements = judge(root, script)
+    configuration = record["configuration"]
+    seeds = f", {len(configuration['seeds'])} seeds" if configuration.get("seeds") else ""
+    caption = (
+        f"Computed by `{call(script)}` (preset {record['preset']}{seeds}, {configuration['cpu_seconds']:.0f} s on one "
+        "core)."
+    )
+    if record["preset"] == "smoke":
+        caption += f" {PRESETS['smoke']}"
+    rows = []
+    for problem in dict.fromkeys(one.on for one in statements):
+        rows.append({"Statement": f"**{problem}**", "Verdict": "", "Measurement": ""})
+        rows += [
+            {"Statement": one.text, "Verdict": one.verdict + " (proved)" * one.proved, "Measurement": one.number}
+            for one in statements
+            if one.on == problem
+        ]
+    return Table.of(caption, rows, concise=True, is_markdown=True)
+
+
+def cases(root: Path) -> Table:
+    """Return every case of every statement."""
+    rows = []
+    for script in [name for name in SCRIPTS if records.described(root, name)]:
+        for one in judge(root, script)[1]:
+            for case in one.cases:
+                value = case.value
+                numbers = (value.mean, value.low, value.high) if isinstance(value, Interval) else (value, None, None)
+                texts = ["" if number is None else f"{number:.4g}" for number in numbers]
+                rows.append((script, one.text, case.name, case.word, one.measured, *texts))
+    columns = ("script", "statement", "case", "verdict", "measured", "value", "low", "high")
+    return Table.of("Every case of the theory's statements.", [dict(zip(columns, row, strict=True)) for row in rows])
 
 
 def read(root: Path, script: str) -> Frames:
