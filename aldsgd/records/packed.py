@@ -13,6 +13,7 @@ import warnings
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from functools import cached_property
+from operator import itemgetter
 from pathlib import Path
 
 from aldsgd.records.keys import stem
@@ -150,8 +151,8 @@ class Log:
         lines = [row[len(start) : -13] for row in rows.get(entry["key"], ()) if row.startswith(start)]
         with suppress(ValueError, LookupError, TypeError):  # then the checksum fails
             if columns:
-                places = [names.index(column) for column in columns]
-                lines = [",".join([cells[place] for place in places]) for cells in (line.split(",") for line in lines)]
+                own_cells = itemgetter(*map(names.index, columns))
+                lines = [",".join(own_cells(line.split(","))) for line in lines]
                 names = columns
         text = "\n".join([",".join(names), *lines, ""])
         return Run(config, meta, self.path, name, text) if is_recorded(self.rows_path, text, recorded) else None

@@ -170,10 +170,11 @@ class Run:
         """The rows of ``network`` that were tested on the same samples: without the last where those before it, if
         there are any, took a part of the test set (``interim_images``). Between tests on different samples nothing can
         be read."""
-        return self.network[self._on_curve]
+        return self.network[self.on_curve]
 
     @cached_property
-    def _on_curve(self) -> np.ndarray:
+    def on_curve(self) -> np.ndarray:
+        """Which evaluations are those of ``curve``."""
         part = self.config.get("interim_images") or np.inf
         last = self.series("epoch") == self.config.get("epochs")
         apart = part < (self.config.get("test_images") or np.inf) and not last.all()
@@ -182,7 +183,7 @@ class Run:
     def series(self, column: str, *, on_curve: bool = False) -> np.ndarray:
         """Return a column of ``network``, or of ``curve``. Making a frame for each run would slow the tables down."""
         values = self._cells[column][np.isnan(self._cells["worker"])]
-        return values[self._on_curve] if on_curve else values
+        return values[self.on_curve] if on_curve else values
 
     def by_worker(self, column: str) -> np.ndarray:
         """Return a column of ``workers`` as an array (workers, evaluations)."""

@@ -76,7 +76,7 @@ def compared(
         columns, subject = _values(runs, quantity, summary, axis, until)
     else:
         columns, subject = _costs(quantity, summary, axis, until)
-    if not summary.is_endpoint and any(len(run.curve) < len(run.network) for run in runs):
+    if not summary.is_endpoint and not all(run.on_curve.all() for run in runs):
         subject += " A last evaluation on more test samples than the earlier ones is left out."
 
     baseline, seeds = rows[0], max(len(row.runs) for row in rows)

@@ -152,4 +152,4 @@ def common_start(runs: Collection[Run], axis: str) -> float:
 def common_end(runs: Collection[Run], axis: str) -> float:
     """Return the budget at which all runs end, or else the largest one that all their curves reach."""
     ends = {float(spent(run, axis)[-1]) for run in runs}
-    return ends.pop() if len(ends) == 1 else min(float(spent(run, axis)[len(run.curve) - 1]) for run in runs)
+    return ends.pop() if len(ends) == 1 else min(float(spent(run, axis)[run.on_curve][-1]) for run in runs)

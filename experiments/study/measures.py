@@ -21,8 +21,8 @@ def _if_evaluated(column: str, run: Run) -> float:
     return run.final.get(column.format(metric=run.metrics[0]), math.nan)
 
 
-def _curve_end(run: Run) -> float:
-    return float(run.curve[f"mean_{run.metrics[0]}"].iloc[-1]) if len(run.curve) else math.nan
+def _mean_curve(run: Run) -> np.ndarray:
+    return run.series(f"mean_{run.metrics[0]}", on_curve=True)
 
 
 #: The measures by name. Accuracies are fractions; a task without accuracy has its first metric in their place.
@@ -34,8 +34,8 @@ VALUES: dict[str, Measure] = {
     "seconds": lambda run: run.final["modelled_compute_s"] + run.final["modelled_communication_s"],
     "loss": lambda run: run.final["train_loss"],
     # The mean worker on the samples that are evaluated during training: the last value, and the mean over epochs.
-    "curve_end": _curve_end,
-    "area": lambda run: float(run.curve[f"mean_{run.metrics[0]}"].mean(skipna=False)),
+    "curve_end": lambda run: float(_mean_curve(run)[-1]) if run.on_curve.any() else math.nan,
+    "area": lambda run: float(_mean_curve(run).mean()),
     # With other BatchNorm statistics, or on each worker's own labels. NaN if the run was not evaluated that way.
     **{
         f"{policy}_{model}": partial(_if_evaluated, f"{policy}_{model}_{{metric}}")

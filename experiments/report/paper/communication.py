@@ -60,13 +60,9 @@ def bytes_to_stay(run: Run, target: float) -> float:
 
 def lost_target_note(results: Results, target: float) -> str:
     """Name the single runs that reach the target and then lose it. They have no interval that would show this noise."""
-    labels = []
-    for row in results.rows:
-        if len(row.runs) == 1:
-            (run,) = row.runs.values()
-            first = bytes_to_reach(run, target)
-            if (run.curve["mean_accuracy"][run.curve["logical_bytes"] > first] < target).any():
-                labels.append(wording.name_of(row))
+    single = [(row, run) for row in results.rows if len(row.runs) == 1 for run in row.runs.values()]
+    reached = [(row, run) for row, run in single if first_reached(run, target) is not None]
+    labels = [wording.name_of(row) for row, run in reached if bytes_to_stay(run, target) != bytes_to_reach(run, target)]
     return f" The accuracy of {listed(dict.fromkeys(labels))} falls below it again." if labels else ""
 
 

@@ -99,7 +99,7 @@ def replayed(run: Run, links: list[Link]) -> np.ndarray:
     for t in range(config.epochs * steps):
         clock.now = clock.after(algorithm.step(t))
         ended.append(unit * max(clock.now.ready))
-    return np.array([ended[epoch * steps - 1] for epoch in run.network["epoch"]])
+    return np.array([ended[int(epoch) * steps - 1] for epoch in run.series("epoch")])
 
 
 def paid(row: Row, target: float, spent: Spent) -> dict[int, float]:
