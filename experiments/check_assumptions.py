@@ -44,8 +44,7 @@ from experiments.cli.checker_inputs import (
     method_option,
     run_probe,
 )
-from experiments.report.assumptions_summary import paper_verdict
-from experiments.report.assumptions_table import (
+from experiments.cli.checker_output import (
     FIGURE_FORMATS,
     as_csv,
     as_labelled_lines,
@@ -54,6 +53,7 @@ from experiments.report.assumptions_table import (
     save_figure,
     spell_symbols,
 )
+from experiments.cli.checker_summary import paper_verdict
 from experiments.running.command import Session, command
 from experiments.running.options import Parser
 

@@ -25,7 +25,7 @@ from aldsgd.theory.rounding import round_inward
 from aldsgd.theory.setting import Setting
 from baselines.dpsgd import ReleasedDPSGD
 from experiments.check_assumptions import main
-from experiments.report.assumptions_table import as_text, colour_bar_ticks, rate_map
+from experiments.cli.checker_output import as_text, colour_bar_ticks, rate_map
 from experiments.running.command import command
 
 LEVELS = ("100", "84.6", "69.2", "53.8", "38.5")

@@ -21,7 +21,7 @@ from aldsgd.theory.probe.parts import observe
 from aldsgd.theory.probe.vectors import input_vectors
 from aldsgd.theory.setting import Setting
 from experiments.check_assumptions import main
-from experiments.report.assumptions_summary import summarise
+from experiments.cli.checker_summary import summarise
 from tests.helpers import warm
 
 ROOT = Path(__file__).parents[2]

@@ -19,7 +19,7 @@ from aldsgd.theory.assumptions import Check
 from aldsgd.theory.contraction import BELOW_ONE, Contraction, with_total
 from aldsgd.theory.orders import CORE
 from aldsgd.theory.setting import Setting
-from experiments.report.assumptions_summary import describe_input, summarise
+from experiments.cli.checker_summary import describe_input, summarise
 from experiments.report.escaping import escape_formula
 
 if TYPE_CHECKING:
