@@ -23,9 +23,11 @@ from pathlib import Path
 
 from aldsgd.support.cache import replace_file
 from aldsgd.support.errors import ConfigError
+from aldsgd.support.paths import user_path
+from experiments.report import named
+from experiments.report.cells import Table
 from experiments.report.latex_tables import PAGE_WIDTH
 from experiments.report.layouts import FORMATS, join_tables, layout
-from experiments.report.named import Numbers, table
 from experiments.running.command import plain_warnings
 from experiments.running.options import Parser, add_wide
 from experiments.shared.forked import reporting, run_all
@@ -56,6 +58,24 @@ NUMBER = re.compile(r"<!-- = ((?:(?!-->).)+?) -->((?:(?!<!--).)*)<!-- / -->", re
 #: What is left of a mark without its end.
 BROKEN = re.compile(r"^[ \t>]*(<!--\s*table:.*)|(<!--\s*= .*)", re.MULTILINE)
 CLAIMS_PAGE = Path(__file__).with_name("CLAIMS.md")
+
+
+def table(name: str, root: Path | str = "results") -> Table:
+    """Return a table of the theory's pages, or one of ``experiments.report.named``."""
+    if not name.startswith(("theory:", "verdicts:")):
+        return named.table(name, root)
+    from experiments.theory import pages
+
+    return pages.named_table(name, user_path(root))
+
+
+def number(name: str, numbers: named.Numbers) -> str:
+    """Return a number of the theory's pages, or one of ``numbers``."""
+    if not name.startswith("theory:"):
+        return numbers.text(name)
+    from experiments.theory import pages
+
+    return pages.named_number(name, numbers.root)
 
 
 def render(name: str, root: Path | str = "results", layout: str = "markdown", page_width: float = PAGE_WIDTH) -> str:
@@ -89,7 +109,7 @@ def renew(text: str, root: Path | str = "results") -> str:
     Raises ConfigError for an unknown table or number, as ``render`` does, where the text has no such mark, and where
     one has no end, since what follows it may be the user's own.
     """
-    numbers = Numbers(root)
+    numbers = named.Numbers(root)
     if broken := BROKEN.search(NUMBER.sub("", TABLE.sub("", text))):
         raise ConfigError(
             f"{(broken[1] or broken[2])[:50]!r} has no end: a table stands in lines of its own between "
@@ -102,7 +122,7 @@ def renew(text: str, root: Path | str = "results") -> str:
         return "\n".join([margin + mark["mark"], *lines, mark["end"]])
 
     text, count = TABLE.subn(made, text)
-    text, more = NUMBER.subn(lambda mark: f"<!-- = {mark[1]} -->{numbers.text(mark[1])}<!-- / -->", text)
+    text, more = NUMBER.subn(lambda mark: f"<!-- = {mark[1]} -->{number(mark[1], numbers)}<!-- / -->", text)
     if not count + more:
         raise ConfigError("the text has no table to renew; mark one with <!-- table: NAME --> and <!-- end -->")
     return text
@@ -175,7 +195,7 @@ def main(arguments: list[str] | None = None) -> int:
             recorded_studies(options.results)  # refuses a mistyped folder, of which nothing would be measured
             text = renew(CLAIMS_PAGE.read_text(encoding="utf-8"), options.results)
         else:
-            named = "all" if options.table is None else options.table
+            name = "all" if options.table is None else options.table
             if out and not options.format and (kind := out.suffix.lower()) in FOREIGN:
                 raise ConfigError(
                     f"no table is written as {kind}: name --out .csv, which a spreadsheet opens, .tex or .md"
@@ -183,7 +203,7 @@ def main(arguments: list[str] | None = None) -> int:
             chosen = options.format or (KINDS.get(out.suffix.lower(), "markdown") if out else layout(options.wide))
             if options.page_width is not None and (chosen != "latex" or not 3 <= options.page_width <= 30):
                 raise ConfigError("--page-width is for LaTeX tables, and must be between 3 and 30 inches")
-            found = table_names(named, options.results, paper=options.paper)
+            found = table_names(name, options.results, paper=options.paper)
             text = render_tables(found, options.results, chosen, options.page_width or PAGE_WIDTH) + "\n"
             if chosen == "csv" and len(found) > 1:
                 print("several tables follow one another: --table NAME gives one to read with pandas", file=sys.stderr)

@@ -51,7 +51,7 @@ CHARACTER_WIDTHS = {
 #: What LaTeX does not print as it stands -> what does.
 LATEX = {
     "||X - JX||²/n": r"$\|X-JX\|^2/n$", "10⁶": "$10^6$", "±": r"$\pm$", "²": "$^2$", "⁶": "$^6$",
-    "×": r"$\times$", "≤": r"$\leq$", "≥": r"$\geq$", "−": "$-$",
+    "×": r"$\times$", "≤": r"$\leq$", "≥": r"$\geq$", "−": "$-$", "‖": r"$\|$", "∇": r"$\nabla$",
     **{character: rf"\{character}" for character in "%&_#${}"},
     "\\": r"\textbackslash{}", "^": r"\textasciicircum{}", "~": r"\textasciitilde{}", "|": r"\textbar{}",
     "<": r"\textless{}", ">": r"\textgreater{}", '"': r"\texttt{\char34}", "[": "{[}",  # an option of the \\ before it
