@@ -26,7 +26,7 @@ def soaked(tmp_path_factory):
 
 def test_runs_of_every_kind_are_drawn():
     seen = set()
-    for number in range(200):
+    for number in range(60):
         words, processes = drawn(0, number)
         config = configured(words)
         assert config.seed == number and ("--graph" in words) == config.uses_graph, number

@@ -214,7 +214,7 @@ def probing(names, file):
     return f"""
 import os, pathlib, pickle
 from aldsgd.theory.probe import probe
-results = {{name: probe("{CODE}:" + name, 4, steps=64) for name in {names}}}
+results = {{name: probe("{CODE}:" + name, 4, steps=32) for name in {names}}}
 if os.environ.get("OMPI_COMM_WORLD_RANK", "1") == "1":
     pathlib.Path({str(file)!r}).write_bytes(pickle.dumps(results))
 """

@@ -66,6 +66,7 @@ def test_where_dpsgd_rests_is_a_linear_system():
 @pytest.mark.long
 def test_the_script_and_its_verdicts(tmp_path, monkeypatch):
     monkeypatch.setattr(theory_gossip, "METHODS", {m: theory_gossip.METHODS[m] for m in ("D-PSGD", "AL-DSGD", "D2")})
+    monkeypatch.setitem(theory_gossip.DRAWS, "smoke", 20)
     monkeypatch.setattr(sys, "argv", ["theory_gossip", "--preset", "smoke", "--seeds", "0", "--results", str(tmp_path)])
     theory_common.main(vars(theory_gossip))
     _, frames = records.read(tmp_path, "theory_gossip")

@@ -1,17 +1,12 @@
 """The landscapes and batch methods behind the claims of LSGD, and how those are judged."""
 
-import sys
-
 import numpy as np
 import pandas as pd
 import pytest
 
-from aldsgd.theory import records
 from aldsgd.theory.landscapes import descend, egg_box, factorisation, wells
 from baselines.related.easgd import EASGD
 from baselines.related.lgd import LGD
-from experiments.shared import theory_common
-from experiments.theory import lsgd as theory_lsgd
 from experiments.theory.lsgd import statements as lsgd_statements
 from tests.helpers.leading import Problem, walk
 
@@ -87,18 +82,6 @@ def test_mirrored_starts_stay_mirrored_to_the_last_bit(name):
         assert not path.x.sum(axis=1).any() and not np.nan_to_num(path.centre).any()
 
 
-@pytest.mark.long
-def test_the_script_writes_what_the_statements_read(monkeypatch, tmp_path):
-    arguments = ["theory_lsgd", "--preset", "smoke", "--seeds", "0", "1", "--results", str(tmp_path)]
-    monkeypatch.setattr(sys, "argv", arguments)
-    theory_common.main(vars(theory_lsgd))
-    record, frames = records.read(tmp_path, "theory_lsgd")
-    assert set(frames) == {"lsgd_rest", "lsgd_speed", "lsgd_symmetry", "lsgd_traffic"}
-    statements = lsgd_statements(frames)
-    assert len({statement.text for statement in statements}) == len(statements) == 22
-    assert all(statement.verdict != "not measured" for statement in statements)
-
-
 def rest(**columns) -> pd.DataFrame:
     row = {"landscape": "a", "method": "LGD", "strength": 1.0, "best_gradient": 1e-9, "mean_gradient": 1e-9,
            "centre_gradient": 1e-9, "off": 0.0, "kept": 0.0}  # fmt: skip
@@ -122,6 +105,16 @@ def traffic(models: float, seconds: float) -> pd.DataFrame:
     return pd.DataFrame([{"workers": 4, "method": m, "models": a, "seconds": b} for m, a, b in rows])
 
 
+GOOD = {"lsgd_rest": rest(), "lsgd_speed": speed(), "lsgd_symmetry": symmetry(), "lsgd_traffic": traffic(0.5, 0.5)}
+
+
+def test_good_numbers_refute_nothing():
+    assert {s.text: s.verdict for s in lsgd_statements(GOOD) if s.verdict != "confirmed"} == {
+        f"L2, {method}: reaching that loss takes longer than without communication": "no difference found"
+        for method in ("LGD", "EASGD")
+    }
+
+
 @pytest.mark.long
 @pytest.mark.parametrize(
     "name, bad, said, word",
@@ -140,11 +133,5 @@ def traffic(models: float, seconds: float) -> pd.DataFrame:
     ],
 )
 def test_a_verdict_follows_the_numbers(name, bad, said, word):
-    good = {"lsgd_rest": rest(), "lsgd_speed": speed(), "lsgd_symmetry": symmetry(), "lsgd_traffic": traffic(0.5, 0.5)}
-    before = {s.text: s.verdict for s in lsgd_statements(good)}
-    assert {text: verdict for text, verdict in before.items() if verdict != "confirmed"} == {
-        f"L2, {method}: reaching that loss takes longer than without communication": "no difference found"
-        for method in ("LGD", "EASGD")
-    }
-    found = {s.text: s.verdict for s in lsgd_statements(good | {name: bad})}
+    found = {s.text: s.verdict for s in lsgd_statements(GOOD | {name: bad})}
     assert {verdict for text, verdict in found.items() if said in text} == {word}

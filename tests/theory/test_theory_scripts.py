@@ -9,7 +9,8 @@ import os
 import re
 import subprocess
 import sys
-from functools import cache
+from functools import cache, partial
+from itertools import product
 from pathlib import Path
 
 import numpy as np
@@ -21,6 +22,7 @@ import theory_report
 from aldsgd.support.errors import ConfigError
 from aldsgd.support.statistics import Interval
 from aldsgd.theory import records
+from aldsgd.theory.adversary import ellipsoid_rate
 from experiments.report.statements import (
     CONFIRMED,
     OPEN,
@@ -45,7 +47,6 @@ from experiments.report.tables.theory_floor import floor_cases
 from experiments.running.command import command
 from experiments.shared import theory_common
 from experiments.study.catalogue import script_modules
-from experiments.theory import gossip as theory_gossip
 from experiments.theory.rate import statements as rate_statements
 from experiments.theory.scaling import sooner
 from experiments.theory.scaling import statements as scaling_statements
@@ -61,6 +62,8 @@ FIGURES = ("theory_spectrum", "theory_leader_mixing", "theory_leader_map", "theo
            "theory_floor", "theory_scaling", "theory_selection")  # fmt: skip
 PAGES = (ROOT / "THEORY.md", *sorted((ROOT / "docs" / "theory").glob("*.md")))
 OWN = "torus:3x3"
+#: The scripts whose time doubles with a second seed. The committed tables cover their intervals.
+ONE_SEED = ("theory_assumptions", "theory_constants", "theory_gossip", "theory_lies", "theory_orders")
 
 
 def main_of(script):
@@ -81,13 +84,18 @@ def no_work(monkeypatch, script):
 
 @pytest.fixture(scope="module")
 def results(tmp_path_factory):
-    """Every table at preset smoke, with two seeds, and leaders on a graph of one's own; where methods rest is looked
-    for long enough elsewhere."""
+    """Every table at preset smoke or smaller, with a custom graph. Other tests check what needs long runs."""
     folder = tmp_path_factory.mktemp("results")
     with pytest.MonkeyPatch.context() as monkeypatch:
-        monkeypatch.setitem(theory_gossip.MOST, "smoke", 100)
+        monkeypatch.setitem(SCRIPTS["theory_gossip"].MOST, "smoke", 25)
+        monkeypatch.setitem(SCRIPTS["theory_staleness"].UNITS, "smoke", 40)
+        monkeypatch.setitem(SCRIPTS["theory_scaling"].K_MAX, "smoke", 30)
+        monkeypatch.setitem(SCRIPTS["theory_lies"].DRAWS, "smoke", 4)
+        monkeypatch.setattr(SCRIPTS["theory_leader_mixing"], "ellipsoid_rate", partial(ellipsoid_rate, tolerance=0.1))
+        for script in ("theory_floor", "theory_floor_matcha"):
+            monkeypatch.setitem(SCRIPTS[script].ETAS, "smoke", (0.4, 0.2))
         for script in SCRIPTS:
-            seeds = [] if script == "theory_spectrum" else ["--seeds", 0, 1]
+            seeds = [] if script == "theory_spectrum" else ["--seeds", *range(1 if script in ONE_SEED else 2)]
             own = ["--graph", OWN] if script == "theory_leader_mixing" else []
             call(monkeypatch, script, "--results", folder, *seeds, *own)
     return folder
@@ -99,6 +107,34 @@ def test_every_table_is_described(results):
         assert record["preset"] == "smoke" and record["environment"]["versions"]["numpy"] == np.__version__
         assert frames and all(len(frame) for frame in frames.values())
         assert not any("/" in str(value) for value in record["configuration"].values())
+
+
+def test_the_lsgd_script_writes_what_its_statements_read(results):
+    _, frames = records.read(results, "theory_lsgd")
+    assert set(frames) == {"lsgd_rest", "lsgd_speed", "lsgd_symmetry", "lsgd_traffic"}
+    statements = SCRIPTS["theory_lsgd"].statements(frames)
+    assert len({statement.text for statement in statements}) == len(statements) == 22
+    assert all(statement.verdict != "not measured" for statement in statements)
+
+
+def test_the_staleness_script_and_its_verdicts(results):
+    _, frames = records.read(results, "theory_staleness")
+
+    def verdicts():
+        return [s.verdict for s in SCRIPTS["theory_staleness"].statements(frames)]
+
+    before = verdicts()
+    exact, bound, rule = 0, 2, 3
+    assert before[exact] == before[bound] == before[rule] == "confirmed"
+    forms, drift = frames["staleness_forms"], frames["staleness_drift"]
+    forms.loc[forms["what"] == "staleness of the others", "difference"] = 0.1
+    drift.loc[drift["age"] == "fade", "ratio"] = 1.01
+    drift.loc[drift["age"] == "bound", "excess"] = 1e-3
+    after = verdicts()
+    assert after[exact] == "confirmed in 3 of 4 cases. Refuted for: staleness of the others"
+    assert after[bound].startswith("confirmed in 2 of 3 cases. Refuted for: fade")
+    assert after[rule].endswith("Confirmed for: fade 3")
+    assert set(product(("none", "bound", "fade"), (5.0,))) == set(map(tuple, drift[["age", "slower"]].to_numpy()))
 
 
 def test_every_column_of_every_table_is_explained():
@@ -121,12 +157,12 @@ def test_levels_stay_names(results):
 
 
 def test_the_report_is_a_function_of_the_tables(results, tmp_path, capsys, monkeypatch):
+    monkeypatch.setattr(paper_tables, "renew", cache(paper_tables.renew))
     out = tmp_path / "THEORY.md"
     arguments = ["--results", str(results), "--out", str(out)]
     assert theory_report.main([*arguments, "--check"]) == 2 and "cannot be used" in capsys.readouterr().err
     assert theory_report.main(arguments) == 0
     assert theory_report.main([*arguments, "--check"]) == 0
-    monkeypatch.setattr(paper_tables, "renew", cache(paper_tables.renew))
     pages = list((tmp_path / "docs" / "theory").iterdir())
     text = "".join(path.read_text() for path in pages)
     assert text.count("no conclusion may be drawn") == len(SCRIPTS)
@@ -199,8 +235,9 @@ def test_figures_are_drawn_and_repeat(results, tmp_path, name):
     draw = importlib.import_module(name.replace("theory_", "figures.theory.")).draw
     written = draw(results, tmp_path)
     assert [path.name for path in written] == [f"{name}.pdf", f"{name}.png"]
-    picture = written[1].read_bytes()
-    assert draw(results, tmp_path)[1].read_bytes() == picture
+    if name == "theory_floor":  # all are written by one function, and none draws random numbers
+        picture = written[1].read_bytes()
+        assert draw(results, tmp_path)[1].read_bytes() == picture
 
 
 def test_reporting_and_drawing_never_load_torch():

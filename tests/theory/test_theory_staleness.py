@@ -1,18 +1,13 @@
 """Staleness and what old leaders do to the mean of the models, against plain arithmetic, and how that is judged."""
 
 import math
-import sys
-from itertools import product
 
 import numpy as np
 import pytest
 
-from aldsgd.theory import records
 from aldsgd.theory import virtual_time as watched
 from aldsgd.theory.staleness import geometric, harmonic, led, most_drag, others_staleness, speed_up
-from experiments.shared import theory_common
 from experiments.theory import staleness as theory_staleness
-from experiments.theory.staleness import statements as staleness_statements
 
 
 def test_closed_forms_are_consistent():
@@ -92,29 +87,3 @@ def test_an_event_against_a_plain_account_of_who_was_where(clock):
         found = [row["moved"], row["drag"], row["bound"]]
         np.testing.assert_allclose(found, [np.linalg.norm(moved), np.linalg.norm(drag), bound], rtol=1e-9, atol=1e-12)
     assert len(told) > 50 and events["unlike"].max() < 1e-15
-
-
-@pytest.mark.long
-def test_the_script_and_its_verdicts(tmp_path, monkeypatch):
-    monkeypatch.setattr(theory_staleness, "UNITS", {"smoke": 40})
-    monkeypatch.setattr(
-        sys, "argv", ["theory_staleness", "--preset", "smoke", "--seeds", "0", "1", "--results", str(tmp_path)]
-    )
-    theory_common.main(vars(theory_staleness))
-    _, frames = records.read(tmp_path, "theory_staleness")
-
-    def verdicts():
-        return [s.verdict for s in staleness_statements(frames)]
-
-    before = verdicts()
-    exact, bound, rule = 0, 2, 3
-    assert before[exact] == before[bound] == before[rule] == "confirmed"
-    forms, drift = frames["staleness_forms"], frames["staleness_drift"]
-    forms.loc[forms["what"] == "staleness of the others", "difference"] = 0.1
-    drift.loc[drift["age"] == "fade", "ratio"] = 1.01
-    drift.loc[drift["age"] == "bound", "excess"] = 1e-3
-    after = verdicts()
-    assert after[exact] == "confirmed in 3 of 4 cases. Refuted for: staleness of the others"
-    assert after[bound].startswith("confirmed in 2 of 3 cases. Refuted for: fade")
-    assert after[rule].endswith("Confirmed for: fade 3")
-    assert set(product(("none", "bound", "fade"), (5.0,))) == set(map(tuple, drift[["age", "slower"]].to_numpy()))
