@@ -105,6 +105,8 @@ class PeerStepper(Steps):
 
     ``algorithm.meets``: "pairs", with ``near``, whom each worker may ask, or "server", whose model is the centre's.
 
+    Attributes: asked, refused: how often this process asked, and was told that the other was asking itself.
+
     Raises ConfigError where there is not one process for each worker, on a CPU.
     """
 
@@ -127,7 +129,7 @@ class PeerStepper(Steps):
         self.local = self.rule(x[:1], workers.hosted)
         self.rank, self.asking, self.lock = network.rank, False, threading.Lock()
         self.draw = uniform("random neighbour", settings.seed)
-        self.served = self.sent = 0
+        self.asked = self.refused = self.served = self.sent = 0
         self.waiting: list[tuple[int, Tensor]] = []  # who asked while this process did, and with what
         self.server = algorithm.n - 1  # the last process has the centre
         if algorithm.meets == "server":
@@ -163,6 +165,8 @@ class PeerStepper(Steps):
             self.asking = True
         if near:
             answer = listener.ask(near[int(self.draw(self.rank, t) * len(near))], x)
+            self.asked += 1
+            self.refused += answer is None
             if answer is not None:
                 x.copy_(answer)
         with self.lock:
@@ -176,6 +180,7 @@ class PeerStepper(Steps):
         """The gradient to the server, and its model back."""
         gradient, here = self.workers.gradients[0], self.rank == self.server
         self.state.x[0].copy_(self._answer(self.rank, gradient) if here else listener.ask(self.server, gradient))
+        self.asked += 1
 
     def _answer(self, rank: int, row: Tensor) -> Tensor | None:
         with self.lock:
