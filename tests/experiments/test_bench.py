@@ -38,7 +38,7 @@ def measured(monkeypatch, tmp_path):
             wide, f"measure_{part}", lambda *_, part=part, **__: (began.append(part) or ROW for _ in "1")
         )
     monkeypatch.setattr(agreement, "measure", lambda name: began.append("agreement") or [])
-    monkeypatch.setattr(gpu, "ceilings", lambda *_: began.append("gpu") or ({}, 1.0))
+    monkeypatch.setattr(gpu, "rows", lambda *_: began.append("gpu") or [])
     return began
 
 
@@ -90,8 +90,6 @@ def small(monkeypatch, tmp_path):
         monkeypatch.setattr(wide, name, value)
     monkeypatch.setattr(wide, "on_ranks", lambda *_: [defaultdict(lambda: 1.0)] * 2)  # tested below, in processes
     monkeypatch.setattr(wide, "run_python", lambda *_: None)
-    ceilings = gpu.ceilings
-    monkeypatch.setattr(gpu, "ceilings", lambda *given: ceilings(*given) and (dict.fromkeys(given[1], 1e9), 1e9))
 
 
 @pytest.mark.parametrize("script, name, arguments, rows", [

@@ -203,23 +203,10 @@ def test_comparison_of_precisions_needs_three_pairs(tmp_path):
     assert "3 are needed" in paper_grid.comparison(lines[:2], "bf16", tmp_path)
 
 
-def test_bench_counts_operations_and_bytes():
+def test_the_gpu_bench_has_every_model_for_images():
     from experiments.tools.bench import gpu as bench_gpu
 
-    counted = bench_gpu.count("logistic")
-    features = 3 * 32 * 32
-    assert counted["parameters"] == features * 10 + 10
-    # One product forward; of the backward pass the weights' gradient alone, since images need none.
-    assert counted["test"] == 2 * features * 10 and counted["train"] == 2 * counted["test"]
-    assert counted["outputs"] == features + 10
-    narrow = bench_gpu.count("resnet50_narrow")
-    assert narrow["test"] / 2 == pytest.approx(65e6, rel=0.01)
-    assert 2.9 < narrow["train"] / narrow["test"] < 3
-    compute = bench_gpu.floor_seconds(narrow, 8, 16, "float32", 1e12, 1e18)
-    assert compute == pytest.approx(narrow["train"] * 128 / 1e12)
-    memory = bench_gpu.floor_seconds(narrow, 8, 16, "bf16", 1e18, 1e12)
-    assert memory == pytest.approx((5 * 2 * 128 * narrow["outputs"] + 11 * 4 * 8 * narrow["parameters"]) / 1e12)
-    assert set(bench_gpu.MODELS) == set(models.NAMES) - set(models.TOKEN_MODELS)  # all that take images
+    assert set(bench_gpu.MODELS) == set(models.NAMES) - set(models.TOKEN_MODELS)
 
 
 def test_bench_tries_itself_on_a_cpu_and_refuses_to_measure_without_a_gpu(tmp_path):
@@ -263,7 +250,6 @@ def test_gpu_bench_goes_on_after_a_case_that_fails_and_frees_the_memory_of_each(
         return run, workers
 
     monkeypatch.setattr(bench_gpu, "our_steps", our_steps)
-    monkeypatch.setattr(bench_gpu, "floor_seconds", lambda *_: 0.1)  # few steps
     words = "--quick --models logistic --workers 2 --precisions float32 --repeats 1 --results".split()
     assert call(bench_gpu, *words, tmp_path).code == 0
     with open(tmp_path / "bench" / "gpu_quick.csv", newline="") as file:

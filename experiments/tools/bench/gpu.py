@@ -1,4 +1,4 @@
-"""Measure how fast all workers train on one GPU, compared with the limit that the hardware sets.
+"""Measure how fast all workers train on one GPU, compared with plain PyTorch.
 
     python -m experiments.tools.bench --gpu
     python -m experiments.tools.bench --gpu --quick                  a few small cases; also works on a CPU
@@ -7,19 +7,10 @@
 For each engine, this times a whole AL-DSGD step of n workers on a ring: loading and augmenting the
 batch, forward and backward pass, choice of leaders, SGD and mixing. The reference is n sequential
 steps of plain PyTorch on prepared batches. Evaluating all workers is also timed. The table shows
-milliseconds, images per second, the fraction of the hardware limit, and peak memory.
+milliseconds, images per second, the speedup, and peak memory. Cases that would take seconds for a
+step are skipped.
 
-The hardware limit (the "floor") is the larger of operations / throughput and bytes / bandwidth.
-Throughput is measured first by a large matrix product in the same precision, and bandwidth by a
-copy. The operations are those of convolutions and matrix products, forward and backward. The bytes
-count each layer's output five times (written and read in the forward pass; read, and its gradient
-written and read, in the backward pass). They count each parameter eleven times (2 reads, 1 gradient
-write, 3 for weight decay, 3 for SGD, 2 for mixing). Cases whose floor exceeds one second are
-skipped.
-
-Target: for 8 narrow ResNet-50 at batch size 16, the best engine is at least 8 times as fast as the
-loop and takes at most 3.8 ms. This benchmark needs one CUDA device, and has not been run on one
-yet.
+This benchmark needs one CUDA device, and has not been run on one yet.
 """
 
 import argparse
@@ -32,7 +23,6 @@ from functools import partial
 from pathlib import Path
 
 import torch
-from torch.utils.flop_counter import FlopCounterMode
 
 if not __package__:  # started by its path instead of with python -m
     sys.path.insert(0, "")
@@ -44,6 +34,7 @@ from aldsgd.data.tasks import task_of
 from aldsgd.graphs import line, ring
 from aldsgd.network.one_process import LocalNetwork
 from aldsgd.support.errors import ConfigError, one_line
+from aldsgd.training.engine_choice import count_operations
 from aldsgd.training.gradients import Passes
 from aldsgd.training.samples import Samples
 from aldsgd.training.settings import Settings
@@ -51,7 +42,7 @@ from aldsgd.training.stepper import Stepper
 from aldsgd.workers.engine_names import obstacle_to
 from aldsgd.workers.engines import WARM_UP
 from aldsgd.workers.evaluation import Evaluator, mean_statistics
-from aldsgd.workers.precision import Arithmetic, prepare_device
+from aldsgd.workers.precision import prepare_device
 from aldsgd.workers.virtual_workers import Workers
 from baselines.dpsgd import DPSGD
 from baselines.single import Single
@@ -74,52 +65,13 @@ MODELS = (
     "resnet50_narrow", "mlp", "mlp_narrow", "logistic", "cnn", "resnet_small", "resnet_small_gn", "vgg16_bn",
     "wrn28_10", "wrn28_10_authors",
 )  # fmt: skip
-LONGEST_FLOOR = 1.0
-
-
-def count(name: str) -> dict[str, float]:
-    """For one image: operations of a training step and of a test, elements of all layers' outputs; and parameters."""
-    with torch.device("meta"):
-        model, images = model_of(name), torch.empty(2, *SHAPE)
-        outputs: list[int] = []
-        for layer in model.modules():
-            if not list(layer.children()):
-                layer.register_forward_hook(lambda _m, _i, out: outputs.append(out.numel()))
-        with FlopCounterMode(display=False) as forward:
-            scores = model(images)
-        with FlopCounterMode(display=False) as backward:
-            scores.sum().backward()
-    parameters = sum(p.numel() for p in model.parameters())
-    training = (forward.get_total_flops() + backward.get_total_flops()) / 2
-    return {
-        "train": training, "test": forward.get_total_flops() / 2, "outputs": sum(outputs) / 2, "parameters": parameters
-    }  # fmt: skip
-
-
-def floor_seconds(counted: dict, n: int, b: int, precision: str, rate: float, bandwidth: float) -> float:
-    """The least time of a step of n workers with b images each, at ``rate`` (1/s) and ``bandwidth`` (bytes/s)."""
-    width = 2 if precision == "bf16" else 4
-    traffic = 5 * counted["outputs"] * n * b * width + 11 * counted["parameters"] * n * 4
-    return max(counted["train"] * n * b / rate, traffic / bandwidth)
+#: What a GPU does in about a second. It only decides how many steps are timed, and which cases are skipped.
+OPERATIONS_PER_SECOND = 2e13
 
 
 def seconds_of(function: Callable[[], object], device: str, repeats: int, calls: int = 1) -> float:
     """Median seconds of one of so many calls of ``function``, all work of the device included."""
     return medians({"it": function}, repeats, torch.get_device_module(device).synchronize, calls)["it"]
-
-
-def ceilings(device: str, precisions, quick: bool) -> tuple[dict[str, float], float]:
-    """Measured operations per second of a matrix product in each precision, and bytes per second of a copy."""
-    side, size = (512, 2**22) if quick else (8192, 2**28)
-    a, b = torch.randn(side, side, device=device), torch.randn(side, side, device=device)
-    rates = {}
-    for precision in precisions:
-        arithmetic = Arithmetic(precision, device)
-        with arithmetic.flags(), arithmetic.forward():
-            rates[precision] = 2 * side**3 / seconds_of(lambda: a @ b, device, 5, calls=10)
-    source = torch.empty(size, device=device)
-    target = torch.empty_like(source)
-    return rates, 2 * 4 * size / seconds_of(lambda: target.copy_(source), device, 5)
 
 
 def random_data(samples: int, tests: int, device: str) -> Data:
@@ -166,17 +118,9 @@ def attempt(measurement: Callable[..., dict], *arguments) -> dict:
         return {"note": f"{type(error).__name__}: {one_line(error)}"}
 
 
-def speed(seconds: float, images: int, least: float) -> dict:
-    """The columns of so many images in so many seconds, whose floor is ``least``."""
-    rates = {"images_per_s": images / seconds, "fraction_of_floor": least / seconds}
-    return {"ms": 1e3 * seconds, "floor_ms": 1e3 * least} | rates
-
-
-def measure(case: tuple, data: Data, device: str, least: float, repeats: int) -> dict:
+def measure(case: tuple, data: Data, device: str, steps: int, repeats: int) -> dict:
     """Milliseconds of a step and peak bytes of one case."""
     name, n, b, precision, path = case
-    # The first call, which does not count, has room for the plain runs before a capture, and for the capture.
-    steps = max(WARM_UP + 2, min(50, int(0.2 / max(least, 1e-6))))
     if path == "plain":
         images, labels = torch.randn(n, b, *SHAPE, device=device), torch.randint(10, (n, b), device=device)
         optimizer = partial(torch.optim.SGD, lr=LR, weight_decay=DECAY)
@@ -185,32 +129,26 @@ def measure(case: tuple, data: Data, device: str, least: float, repeats: int) ->
     else:
         run, _ = our_steps(path, name, n, b, precision, device, steps, data)
         seconds = seconds_of(run, device, repeats) / steps
-    found = speed(seconds, n * b, least)
-    return found | {"peak_MB": torch.cuda.max_memory_allocated() / 1e6 if device == "cuda" else None}
+    peak = torch.cuda.max_memory_allocated() / 1e6 if device == "cuda" else None
+    return {"ms": 1e3 * seconds, "images_per_s": n * b / seconds, "peak_MB": peak}
 
 
-def measure_test(case: tuple, data: Data, device: str, least: float, repeats: int) -> dict:
+def measure_test(case: tuple, data: Data, device: str, repeats: int) -> dict:
     """Milliseconds to test all workers on all test images."""
     name, n, _, precision, path = case
     _, workers = our_steps(path, name, n, 1, precision, device, 1, data)
     statistic, evaluator = mean_statistics(workers.modules), Evaluator(data, task_of(data), "own")
     seconds = seconds_of(lambda: evaluator.workers(workers, statistic), device, repeats)
-    return speed(seconds, n * len(data.test_targets), least)
+    return {"ms": 1e3 * seconds, "images_per_s": n * len(data.test_targets) / seconds}
 
 
-COLUMNS = (
-    "what", "model", "workers", "batch", "precision", "path", "ms", "images_per_s", "times_plain", "floor_ms",
-    "fraction_of_floor", "peak_MB", "note",
-)  # fmt: skip
+CASE = ("what", "model", "workers", "batch", "precision", "path")
+COLUMNS = (*CASE, "ms", "images_per_s", "times_plain", "peak_MB", "note")
 
 
 def rows(options: argparse.Namespace, device: str) -> Iterator[dict]:
     """Every case that was asked for, printed as it is measured."""
     quick = options.quick
-    rates, bandwidth = ceilings(device, options.precisions, quick)
-    for precision, rate in rates.items():
-        print(f"matrix product, {precision}: {rate / 1e12:.3g} TFLOP/s", flush=True)
-    print(f"copy: {bandwidth / 1e9:.4g} GB/s", flush=True)
     plain: dict[tuple, float | None] = {}
     data = random_data(256 if quick else 16384, 64 if quick else 10000, device)
     order = itertools.product(options.models, options.workers, options.batches, options.precisions, options.paths)
@@ -218,26 +156,25 @@ def rows(options: argparse.Namespace, device: str) -> Iterator[dict]:
         name, n, b, precision, path = case
         with torch.device("meta"):
             model = model_of(name)
+            seconds_per_image = count_operations(model, torch.empty(2, *SHAPE)) / OPERATIONS_PER_SECOND
         engine, captured = PATHS[path]
         if engine and obstacle_to(engine, model) or captured and device != "cuda":
             continue
-        counted = count(name)
-        least = floor_seconds(counted, n, b, precision, rates[precision], bandwidth)
-        measured = (
-            {"note": "left out: its floor is too long"}
-            if least > LONGEST_FLOOR
-            else attempt(measure, case, data, device, least, options.repeats)
-        )
+        if (expected := n * b * seconds_per_image) > 1:
+            measured = {"note": "skipped, because a step would take seconds"}
+        else:
+            # The first call, which does not count, has room for the plain runs before a capture, and for the capture.
+            steps = max(WARM_UP + 2, 0 if quick else min(50, int(0.2 / expected)))
+            measured = attempt(measure, case, data, device, steps, options.repeats)
         if path == "plain":
             plain[case[:-1]] = measured.get("ms")
         reference = plain.get(case[:-1])
         if reference and "ms" in measured:
             measured["times_plain"] = reference / measured["ms"]
         yield show("step", case, measured)
-        if b == options.batches[0] and path in ("loop", "stacked"):
-            least = counted["test"] * n * len(data.test_targets) / rates[precision]
-            if least < 5 * LONGEST_FLOOR:
-                yield show("test", case, attempt(measure_test, case, data, device, least, options.repeats))
+        is_short = n * len(data.test_targets) * seconds_per_image < 15  # an evaluation takes a third of that
+        if b == options.batches[0] and path in ("loop", "stacked") and is_short:
+            yield show("test", case, attempt(measure_test, case, data, device, options.repeats))
 
 
 def profile(options: argparse.Namespace, device: str) -> str:
@@ -254,14 +191,13 @@ def profile(options: argparse.Namespace, device: str) -> str:
 
 def show(what: str, case: tuple, measured: dict) -> dict:
     """One printed line, and the row of the CSV."""
-    row = dict.fromkeys(COLUMNS) | dict(zip(COLUMNS, (what, *case), strict=False)) | measured
+    row = dict.fromkeys(COLUMNS) | dict(zip(CASE, (what, *case), strict=True)) | measured
     if measured.get("note"):
         text = measured["note"]
     else:
         times = "" if row["times_plain"] is None else f"{row['times_plain']:6.2f} x plain"
         peak = "" if row["peak_MB"] is None else f"{row['peak_MB']:8.0f} MB"
-        text = f"{row['ms']:10.3f} ms {row['images_per_s']:10.0f} img/s {row['fraction_of_floor']:6.3f} of floor "
-        text += f"{times:>14s} {peak}"
+        text = f"{row['ms']:10.3f} ms {row['images_per_s']:10.0f} img/s {times:>14s} {peak}"
     print(f"{what} {case[0]:16s} n {case[1]:<3d} b {case[2]:<4d} {case[3]:8s} {case[4]:18s} {text}", flush=True)
     return row
 
@@ -269,7 +205,7 @@ def show(what: str, case: tuple, measured: dict) -> dict:
 def save(row: dict, context: dict, path: Path) -> None:
     """Put one row into the CSV, in place of an earlier one of the same case on the same device."""
     row = {name: "" if value is None else str(value) for name, value in (row | context).items()}
-    key = [*COLUMNS[:6], "device"]
+    key = [*CASE, "device"]
     try:
         kept = list(csv.DictReader(path.read_text().splitlines())) if path.exists() else []
     except OSError as error:

@@ -54,7 +54,8 @@ def own_loop(model: str, algorithm: Algorithm | None, world: World) -> Callable[
 
 def time_steps(world: World, interfaces: Sequence[str], models: Sequence[str], repeats: int) -> list[dict[str, float]]:
     """Return, for each model, the median seconds of an all-reduce step with each interface and with DDP."""
-    found, makers = [], {"Trainer": ours, "own loop": own_loop}
+    makers: dict[str, Callable[..., Callable[[], float]]] = {"Trainer": ours, "own loop": own_loop}
+    found = []
     for model in models:
         steps = {name: makers[name](model, AllReduce(world.size), world) for name in interfaces}
         steps[DDP] = own_loop(model, None, world)
@@ -62,5 +63,5 @@ def time_steps(world: World, interfaces: Sequence[str], models: Sequence[str], r
         losses = {name: [step() for _ in range(2)][-1] for name, step in steps.items()}
         if any(abs(loss - losses[DDP]) > 1e-3 * losses[DDP] for loss in losses.values()):
             raise ConfigError(f"the losses of {model} differ ({losses}), so the times cannot be compared")
-        found.append(medians(steps, repeats, torch.distributed.barrier, calls=3))
+        found.append(medians(steps, repeats, torch.distributed.barrier, calls=2))
     return found

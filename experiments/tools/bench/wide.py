@@ -79,19 +79,18 @@ class Case(NamedTuple):
 PAPER = Case("resnet50_narrow", COLOUR, 8, 2)
 SHORT = Case("mlp", (1, 8, 8), 8, 12)
 TRAIN = (
-    Case("mlp", GREY, 8, 80),
-    Case("mlp", GREY, 64, 10),
+    Case("mlp", GREY, 8, 40),
+    Case("mlp", GREY, 64, 5),
     Case("lenet", GREY, 8, 16),
-    Case("resnet_small", COLOUR, 8, 8),
+    Case("resnet_small", COLOUR, 8, 4),
     PAPER,
-    Case("wrn28_10", COLOUR, 2, 1, large=True),
-    Case("gpt", TOKENS, 8, 1),
+    Case("gpt", TOKENS, 4, 1),
     # No engine was tuned to these.
-    Case("resnet_small_gn", COLOUR, 8, 8),
+    Case("resnet_small_gn", COLOUR, 8, 4),
     Case("vgg16_bn", COLOUR, 2, 2, large=True),
     Case("gru", TOKENS, 8, 2),
 )
-TRAINER = (Case("resnet_small", COLOUR, 8, 4), PAPER._replace(steps=1))
+TRAINER = (Case("resnet_small", COLOUR, 8, 4), PAPER._replace(workers=4, steps=1))
 ENGINES = ("loop", "stacked", "fused")
 
 
@@ -190,7 +189,7 @@ def run_python(*arguments: str) -> None:
 def measure_cores(repeats: int, data: str | None) -> Iterator[dict]:
     """A step of the paper's network on all cores: in the library and, given CIFAR-10, in a script."""
     with with_threads(available_cores()):
-        seconds = time_training(PAPER._replace(steps=3), ("auto",), repeats)
+        seconds = time_training(PAPER, ("auto",), repeats)
     yield result("Trainer", f"{PAPER}, a step, all cores", seconds["auto"], PLAIN, seconds[PLAIN])
     if data:
         samples = 40 * PAPER.workers * BATCH
