@@ -25,23 +25,20 @@ from figures.options import GENERATED, OWN_FIGURES, parser
 from figures.sheets import requested
 
 
-def figure(name: str = "", read: Callable[[Path, str], Any] = Experiment) -> Callable:
+def figure(name: str, read: Callable[[Path, str], Any] = Experiment) -> Callable:
     """Makes ``draw`` of a function of what ``read`` finds under a name, such as the runs of an experiment.
 
     ``draw`` takes the folder of results, that of figures, and the width. It returns the files written, and raises
-    ConfigError where nothing is recorded. With ``name`` it draws another experiment, and with ``preset``
-    the runs of that preset, into NAME.PRESET.pdf.
+    ConfigError where nothing is recorded. With ``preset`` it draws the runs of that preset, into NAME.PRESET.pdf.
     """
 
     def decorate(make: Callable[..., Figure]) -> Callable[..., list[Path]]:
         @wraps(make)
-        def draw(
-            results: Path, out: Path, width: float = style.PAGE_WIDTH, name: str = name, preset: str = "", **other: Any
-        ) -> list[Path]:
-            name = f"{name}.{preset}" if preset else name
-            found = read(results, name)
+        def draw(results: Path, out: Path, width: float = style.PAGE_WIDTH, preset: str = "") -> list[Path]:
+            stem = f"{name}.{preset}" if preset else name
+            found = read(results, stem)
             with style.sheet(width):
-                return style.save(make(found, **other), out / name)
+                return style.save(make(found), out / stem)
 
         return draw
 

@@ -43,11 +43,6 @@ def look(variant: str) -> Look:
     return ASSIGNED.get(variant) or discovery.look(variant)
 
 
-def look_of(config: Mapping[str, Any]) -> Look:
-    """Return the look of the method that a run was configured with, whatever the run is labelled."""
-    return look(variant_of(config))
-
-
 def has_fixed_look(variant: str) -> bool:
     """Return whether a method's look was chosen, and not derived from a hash of its name."""
     return variant in ASSIGNED or (variant in VARIANTS and VARIANTS[variant].look is not None)

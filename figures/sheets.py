@@ -22,7 +22,6 @@ from matplotlib.figure import Figure
 from matplotlib.lines import Line2D
 from matplotlib.text import Annotation
 
-from aldsgd.files.encodings import content_of, text_of
 from aldsgd.support.errors import ConfigError, one_line, plain
 from figures.options import PAGE_WIDTH, WIDTH_RANGE
 
@@ -86,6 +85,8 @@ _USER_SETTINGS: ContextVar[Mapping[str, Any] | None] = ContextVar("user_settings
 
 
 def _parse_style(path: Path) -> dict[str, Any]:
+    from aldsgd.files.encodings import content_of, text_of
+
     if not os.path.isfile(path):
         raise ConfigError(f"--style {path} is neither a file nor a built-in style, such as seaborn-v0_8-talk")
     content = content_of(path, _MOST_BYTES)

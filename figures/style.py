@@ -28,7 +28,7 @@ from aldsgd.support.statistics import Interval
 from experiments.report.escaping import escape_formula, printable
 from experiments.shared.forked import run_all
 from figures import source_data
-from figures.looks import Look, look, look_of, looks  # noqa: F401
+from figures.looks import Look, look, looks  # noqa: F401
 from figures.options import COLUMN_WIDTH, PAGE_WIDTH, WIDTHS  # noqa: F401
 from figures.sheets import SMALLEST, figure_size, magnification, magnify_marks, narrow, sheet, small, warn_if_too_high  # noqa: F401
 
@@ -51,24 +51,23 @@ def empty(height: float) -> Figure:
 
 
 def grid(
-    rows: int, columns: int, height: float, each: float = 1.5, *, across: int = 1, turned: bool = False,
+    rows: int, columns: int, height: float, each: float = 1.5, *, across: int = 1,
     sharex: str = "", sharey: str = "", width_ratios: Sequence[float] | None = None,
 ) -> tuple[Figure, np.ndarray]:  # fmt: skip
     """A figure and its panels, an array (rows, columns).
 
     On a page they stand like the array, in a figure ``height`` inches high with its title and legend. In a column they
-    stand ``across`` beside one another in reading order, or, ``turned``, each row of the array as a column, ``each``
-    inches high; title and legend add their own height. sharex, sharey: "all", "row" or "col" of the array.
+    stand ``across`` beside one another in reading order, ``each`` inches high; title and legend add their own
+    height. sharex, sharey: "all", "row" or "col" of the array.
     """
     shape = rows, columns
     if narrow():
-        shape, width_ratios = (columns, rows) if turned else (-(-rows * columns // across), across), None
+        shape, width_ratios = (-(-rows * columns // across), across), None
     fig = empty(shape[0] * each if narrow() else height)
     spec, panels = fig.add_gridspec(*shape, width_ratios=width_ratios), np.full((rows, columns), None)
     for number, (row, column) in enumerate(np.ndindex(rows, columns)):
         first = {"": None, "all": panels[0, 0], "row": panels[row, 0], "col": panels[0, column]}
-        place = spec[column, row] if turned and narrow() else spec[number]
-        panels[row, column] = fig.add_subplot(place, sharex=first[sharex], sharey=first[sharey])
+        panels[row, column] = fig.add_subplot(spec[number], sharex=first[sharex], sharey=first[sharey])
     return fig, panels
 
 
@@ -218,11 +217,11 @@ def epoch_axis(axes: Axes) -> None:
     axes.xaxis.set_major_locator(MaxNLocator(5, integer=True, steps=[1, 2, 5, 10]))
 
 
-def plain_log(axes: Axes, which: str = "x", ticks: int = 4, subs: Sequence[int] = (1, 2, 5)) -> None:
+def plain_log(axes: Axes, which: str = "x", subs: Sequence[int] = (1, 2, 5)) -> None:
     """A logarithmic axis, "x" or "y", with plain numbers, few and short enough to be read: 500, 1k, 20k."""
     axes.set(**{f"{which}scale": "log"})
     axis = axes.xaxis if which == "x" else axes.yaxis
-    axis.set_major_locator(LogLocator(10, subs=subs, numticks=ticks))
+    axis.set_major_locator(LogLocator(10, subs=subs, numticks=4))
     axis.set_minor_formatter("")
     axis.set_major_formatter(lambda x, _: f"{x / 1000:g}k" if x >= 1000 else f"{x:g}")
 

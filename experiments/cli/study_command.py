@@ -10,6 +10,7 @@ from experiments.cli.decision import Action
 from experiments.cli.request import Request, read_request
 from experiments.cli.showing import announce, show_request
 from experiments.running.command import Session, command
+from experiments.shared.forked import reporting
 from experiments.study.definition import Study, planning_once
 from figures.options import PAGE_WIDTH
 
@@ -29,7 +30,8 @@ def run_study(study: Study, description: str, session: Session, **defaults: obje
     parser.set_defaults(**defaults)
     options = parser.parse_args()
     with figure_style(options) as options.figure_width:
-        request = read_request(study, options)
+        with reporting():
+            request = read_request(study, options)
         # Each action loads only its own code, so that showing a recorded table is quick.
         if request.action is Action.LIST:
             from experiments.cli.listing import print_plan
@@ -41,8 +43,9 @@ def run_study(study: Study, description: str, session: Session, **defaults: obje
 
             train_and_show(request, session)
         else:
-            announce(request)
-            show_request(request)
+            with reporting():
+                announce(request)
+                show_request(request)
     return request
 
 

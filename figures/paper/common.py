@@ -28,7 +28,6 @@ from experiments.shared.setups.paper import islands
 from experiments.shared.trials import AUTHORS, EQUAL_TERMS, EQUAL_TERMS_ONE_GRAPH
 from experiments.study.catalogue import load_study
 from experiments.study.results import Measure, Results, Row
-from experiments.study.stored_trials import RecordedConfig
 from figures import source_data, style
 from figures.style import ends, within_percent
 
@@ -199,9 +198,9 @@ def column_title(results: Results, row: Row) -> str:
     return style.verbatim(SHORT_TITLES.get(name.lower(), name) if style.narrow() else name)
 
 
-def name_methods(axes: Axes, rows: Sequence[Row], *, upright: bool = False) -> None:
+def name_methods(axes: Axes, rows: Sequence[Row]) -> None:
     """Label the positions 0, 1, ... of the horizontal axis with the rows' methods."""
-    upright = upright or len(rows) > 4
+    upright = len(rows) > 4
     names = [
         fill(wording.name_of(row), 18 if upright else 8, break_long_words=False, break_on_hyphens=False) for row in rows
     ]
@@ -213,7 +212,7 @@ def name_methods(axes: Axes, rows: Sequence[Row], *, upright: bool = False) -> N
 
 def has_known_edges(config: RunConfig) -> bool:
     """Return whether a run's graph can be built. Of a graph from a file, a record has only the file's name."""
-    return not (isinstance(config, RecordedConfig) and config.graph.startswith("file:"))
+    return not (config.is_recorded and config.graph.startswith("file:"))
 
 
 def is_split(config: RunConfig) -> bool:

@@ -41,7 +41,6 @@ from figures.paper.common import (
 )
 from figures.paper.graph import MARKED, OTHERS, POSITIONS, UNUSED_EDGE, USED_EDGE, draw_edges, draw_workers
 
-PAPER_GRAPH = "paper:100"
 #: The authors' schedule uses this many matchings of a graph.
 USED_MATCHINGS = 2
 #: Label of a row -> the sentence of the caption that defines it.
@@ -73,7 +72,7 @@ def rows_to_draw(results: Results) -> list[Row]:
     return headline_rows(results) or list(results.rows)
 
 
-def plot_graph(axes: Axes, graph: str = PAPER_GRAPH, index: int = 0) -> None:
+def plot_graph(axes: Axes, graph: str, index: int) -> None:
     """Draw graph A (index 0) or graph B, with the workers marked that graph A disconnects."""
     matchings = parse_set(graph, index + 1, len(POSITIONS))[index].matchings
     for number, matching in enumerate(matchings):

@@ -11,8 +11,7 @@ from experiments.report.claimed import MARGIN, claims_of, looks, repeated
 from experiments.report.primary_comparisons import NO_DIFFERENCE
 from experiments.report.verdicts import CONFIRMED, REFUTED, verdicts
 from figures import style
-from figures.common import Figure, beyond, figure
-from figures.options import GENERATED
+from figures.common import Figure, beyond
 from figures.style import ends
 
 COLORS = {CONFIRMED: "#0072B2", NO_DIFFERENCE: "0.55", REFUTED: style.ALERT}
@@ -21,12 +20,10 @@ MARKERS = {CONFIRMED: "^", NO_DIFFERENCE: "o", REFUTED: "v"}
 LOWEST = -8
 
 
-def draw(results: Path, out: Path = GENERATED, width: float = style.PAGE_WIDTH, **naming: str) -> list[Path]:
-    """Draw the figure, and return the files written.
-
-    It combines all recorded presets, so the ``name`` and ``preset`` of other figures only change its file name.
-    """
-    return figure("referee", lambda folder, _: folder)(sorted_gains)(results, out, width, **naming)
+def draw(results: Path, out: Path, width: float = style.PAGE_WIDTH) -> list[Path]:
+    """Draw the figure, and return the files written. It combines all recorded presets, so it takes none."""
+    with style.sheet(width):
+        return style.save(sorted_gains(results), out / "referee")
 
 
 def sorted_gains(results: Path) -> Figure:
