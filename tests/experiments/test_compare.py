@@ -4,7 +4,6 @@ import cProfile
 import os
 from io import StringIO
 from pathlib import Path
-from types import SimpleNamespace
 
 import numpy as np
 import pandas as pd
@@ -23,6 +22,7 @@ from experiments.tools import compare
 from figures import style
 from figures.compare import curve_looks, draw_comparison
 from tests.helpers.calling import call
+from tests.helpers.pretended_runs import run_of
 
 BASE = {"dataset": "digits", "workers": 4, "graph": "ring", "graphs": 1, "epochs": 3, "lr": 0.1}
 
@@ -80,9 +80,9 @@ def test_differences_at_equal_cost_are_those_by_hand(store, axis):
 
 def test_runs_in_virtual_time_end_together(tmp_path):
     seconds, computing = 0.84, 0.28875
-    rows = pd.DataFrame({"modelled_compute_s": [computing], "modelled_communication_s": [seconds - computing]})
-    assert spent(SimpleNamespace(network=rows, config={}), "time") != seconds
-    assert spent(SimpleNamespace(network=rows.assign(virtual_s=seconds), config={}), "time") == seconds
+    row = {"modelled_compute_s": computing, "modelled_communication_s": seconds - computing}
+    assert spent(run_of([row]), "time") != seconds
+    assert spent(run_of([row | {"virtual_s": seconds}]), "time") == seconds
     for method, real in (("dpsgd", None), ("adpsgd", True)):
         write(tmp_path, method, range(2), real=real)
     selections = [select(tmp_path, f"method={method}") for method in ("dpsgd", "adpsgd")]
@@ -222,10 +222,8 @@ def test_a_run_says_which_way_its_metric_points_even_where_workers_are_alike(tmp
     assert not recorded.higher_is_better("rmse") and older.higher_is_better("rmse")
 
 
-def test_a_run_that_ends_in_nan_shows_no_earlier_value(tmp_path):
-    write(tmp_path, "dpsgd", [0])
-    run = select(tmp_path, "method=dpsgd").runs[0]
-    run.network.loc[run.network.index[-1], "mean_accuracy"] = np.nan
+def test_a_run_that_ends_in_nan_shows_no_earlier_value():
+    run = run_of([{"epoch": epoch, "mean_accuracy": mean} for epoch, mean in enumerate([0.3, 0.5, np.nan], start=1)])
     assert np.isnan(value_at(run, "mean_accuracy", "epochs", 3))
 
 

@@ -9,7 +9,6 @@ from dataclasses import replace
 from pathlib import Path
 from types import SimpleNamespace
 
-import pandas as pd
 import pytest
 from matplotlib.figure import Figure
 
@@ -51,6 +50,7 @@ from experiments.study.results import NO_ROW, ListedTrial, Results, Row
 from figures import all as figures
 from figures import style
 from tests.helpers.calling import surroundings
+from tests.helpers.pretended_runs import run_of
 
 pytestmark = [
     pytest.mark.long,
@@ -224,7 +224,7 @@ def test_a_repriced_link_is_what_training_with_it_would_record(label):
         rows[latency] = trainer.run().final
     recorded = config.but(latency=50e-6, bandwidth=1.25e9).record()
     extra = {"parameters": trainer.workers.parameters.shape[1]}
-    run = SimpleNamespace(config=recorded, meta={"extra": extra}, network=pd.DataFrame([rows[50e-6]]))
+    run = run_of([rows[50e-6]], recorded, **extra)
     expected = rows[5e-6]["modelled_compute_s"] + rows[5e-6]["modelled_communication_s"]
     assert seconds_on(run, Link(5e-6, 1.25e8))[-1] == pytest.approx(expected, rel=1e-12)
 

@@ -3,10 +3,8 @@
 from collections import defaultdict
 from dataclasses import asdict
 from pathlib import Path
-from types import SimpleNamespace
 
 import numpy as np
-import pandas as pd
 import pytest
 from scipy.stats import ttest_rel
 
@@ -29,6 +27,7 @@ from experiments.studies.heterogeneity import skew
 from experiments.studies.other_methods import compression, field, local_steps, schedules
 from experiments.studies.other_methods.field import LINKS
 from experiments.studies.other_methods.schedules import comparisons
+from tests.helpers.pretended_runs import run_of
 
 ROOT = Path(__file__).parents[2]
 CHOSEN = {search: values for (search, _), values in found_by("field_rates").items()}
@@ -61,15 +60,14 @@ def test_time_on_any_link_follows_from_the_counted_one(label):
     rows = {}
     for link in (COUNTED, LINKS["0.1 Gb/s"], Link(5e-3, 1e6)):
         rows[link] = prepare(base.but(**asdict(link)), Execution()).run().final
-    run = SimpleNamespace(config=asdict(COUNTED), network=pd.DataFrame([rows[COUNTED]]))
+    run = run_of([rows[COUNTED]], asdict(COUNTED))
     for link, row in list(rows.items())[1:]:
         expected = row["modelled_compute_s"] + row["modelled_communication_s"]
         assert seconds_on(run, link)[-1] == pytest.approx(expected, rel=1e-6)
 
 
 def test_what_is_reached_at_a_budget():
-    network = pd.DataFrame({"mean_accuracy": [0.2, 0.4, 0.8]})
-    run, spent = SimpleNamespace(metrics=["accuracy"], curve=network), np.array([10.0, 20.0, 40.0])
+    run, spent = run_of([{"mean_accuracy": mean} for mean in (0.2, 0.4, 0.8)]), np.array([10.0, 20.0, 40.0])
     assert [mean_at(run, spent, at) for at in (10, 15, 30, 40, 1000)] == pytest.approx([0.2, 0.3, 0.6, 0.8, 0.8])
     assert np.isnan(mean_at(run, spent, 9.9))
     assert mean_at(run, np.zeros(3), 5.0) == 0.8  # who never sends

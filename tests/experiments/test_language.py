@@ -1,7 +1,6 @@
 """The language experiment: time on links that differ, what is paid for a loss, and rates that were chosen."""
 
 from pathlib import Path
-from types import SimpleNamespace
 
 import pandas as pd
 import pytest
@@ -19,6 +18,7 @@ from experiments.shared.rates import NoRate, by_setting
 from experiments.shared.scales import method
 from experiments.studies.other_methods import language
 from experiments.study.results import NO_ROW, Row
+from tests.helpers.pretended_runs import run_of
 
 RESULTS = Path(__file__).parents[2] / "results"
 
@@ -41,19 +41,20 @@ def test_time_on_equal_links_is_what_the_run_recorded(label):
     trainer = prepare(config, Execution())
     final = trainer.run().final
     extra = {"steps_per_epoch": trainer.steps, "parameters": trainer.workers.parameters.shape[1]}
-    run = SimpleNamespace(config=config.record(), meta={"extra": extra}, network={"epoch": [2]})
+    run = run_of([{"epoch": 2}], config.record(), **extra)
     expected = final["modelled_compute_s"] + final["modelled_communication_s"]
     assert language.replayed(run, (link,) * 8) == pytest.approx([expected], rel=1e-9)
 
 
 def test_a_method_that_a_record_names_is_not_imported():
-    run = SimpleNamespace(config={"method": "absent_module:Method"}, network=[1, 2])
+    run = run_of([{"epoch": 1}, {"epoch": 2}], {"method": "absent_module:Method"})
     assert pd.isna(language.replayed(run, [])).tolist() == [True, True]
 
 
 def test_what_is_paid_lies_between_two_tests():
-    workers = pd.DataFrame({"epoch": [1, 1, 2, 2, 3, 3], "test_loss": [2.9, 3.1, 1.9, 2.1, 1.4, 1.6]})
-    run = SimpleNamespace(workers=workers, network=pd.DataFrame({"step": [10, 20, 30]}))
+    losses = [2.9, 3.1, 1.9, 2.1, 1.4, 1.6]
+    workers = [{"epoch": 1 + i // 2, "worker": i % 2, "test_loss": loss} for i, loss in enumerate(losses)]
+    run = run_of([*workers, *({"epoch": epoch, "step": 10 * epoch} for epoch in (1, 2, 3))])
     own, spent = Row(NO_ROW.trial, [4], {4: run}), lambda run: run.network["step"].to_numpy()
     for target, steps in ((3.5, 10), (3.0, 10), (2.5, 15), (1.75, 25), (1.5, 30)):
         assert language.paid(own, target, spent) == {4: pytest.approx(steps)}

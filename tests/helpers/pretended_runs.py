@@ -4,7 +4,16 @@ from pathlib import Path
 
 import numpy as np
 
+from aldsgd.records.runs import Run
 from aldsgd.records.store import RunStore
+from aldsgd.records.writer import lines_of
+
+
+def run_of(rows: list[dict], config: dict | None = None, **extra) -> Run:
+    """Return a run with these rows, which is stored nowhere."""
+    names = list(dict.fromkeys(["epoch", "worker", "test_accuracy", *(name for row in rows for name in row)]))
+    text = "\n".join([",".join(names), *lines_of(rows, names), ""])
+    return Run(config or {}, {"extra": extra}, Path("run.csv"), "run", text)
 
 
 def record(root: Path, config: dict, level: float, draws: np.random.Generator) -> None:
