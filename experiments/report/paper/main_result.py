@@ -36,8 +36,8 @@ def third_party_line() -> wording.Line:
     with THIRD_PARTY_LOG.open(encoding="utf-8", newline="") as file:
         *_, last = csv.DictReader(line for line in file if not line.startswith("#"))
     accuracies = [float(last["workers_0_and_4" if worker in DISCONNECTED else "other_six"]) for worker in range(8)]
-    columns = {**dict(enumerate(accuracies)), "mean": sum(accuracies) / len(accuracies)}
-    cells = {str(title): Cell(accuracy, "{:.1f}".format) for title, accuracy in columns.items()}
+    columns = [*enumerate(accuracies), ("mean", sum(accuracies) / len(accuracies))]
+    cells = {str(title): Cell(accuracy, "{:.1f}".format) for title, accuracy in columns}
     return {"method": "AL-DSGD, their code", "graphs": "A", **cells}
 
 
