@@ -42,12 +42,17 @@ def draw_comparison(
 
 
 def plot_comparison(
-    rows: Sequence[Row], axis: str = "epochs", metric: str | None = None, target: float | None = None
+    rows: Sequence[Row],
+    axis: str = "epochs",
+    metric: str | None = None,
+    target: float | None = None,
+    *,
+    most_looks: int = MOST_LOOKS,
 ) -> Figure:
     """Return a figure with one curve per row. A metric of the task gets a panel for each of ``MODELS``."""
     rows, runs = distinct(rows), runs_of(rows)
-    quantity, is_crowded = Quantity.of(runs, metric), len(rows) > MOST_LOOKS
-    looks, legend = curve_looks([row.label for row in rows], {row.label: row.record for row in rows})
+    quantity, is_crowded = Quantity.of(runs, metric), len(rows) > most_looks
+    looks, legend = curve_looks([row.label for row in rows], {row.label: row.record for row in rows}, most_looks)
     # Short curves are shifted apart, which beside a long one would look like a lead.
     shifted = len(rows) if all(len(run.network) <= style.FEW for run in runs) else 1
     last_values, means = [], []
@@ -92,12 +97,12 @@ def plot_comparison(
 
 
 def curve_looks(
-    labels: Sequence[str], configs: Mapping[str, Mapping] | None = None
+    labels: Sequence[str], configs: Mapping[str, Mapping] | None = None, most_looks: int = MOST_LOOKS
 ) -> tuple[dict[str, style.Look], dict[str, style.Look]]:
     """Return the look of each curve, and that of each entry of the legend."""
-    named = [labels[i] for i in np.linspace(0, len(labels) - 1, min(len(labels), MOST_LOOKS)).round().astype(int)]
+    named = [labels[i] for i in np.linspace(0, len(labels) - 1, min(len(labels), most_looks)).round().astype(int)]
     looks, grey = style.looks(named, configs), style.Look(style.ASIDE, ".", "-", 2)
-    if len({look.color for look in looks.values()}) < len(looks):  # related methods share a colour
+    if len({look.color for look in looks.values()}) < len(looks) <= len(SPARE):  # related methods share a colour
         looks = {label: looks[label]._replace(color=color) for label, color in zip(named, SPARE, strict=False)}
     others = {amount(len(labels) - len(named), "other run"): grey} if len(named) < len(labels) else {}
     return dict.fromkeys(labels, grey) | looks, looks | others

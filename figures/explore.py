@@ -113,7 +113,7 @@ def over_epochs(runs: Results, title: str, width: float = style.PAGE_WIDTH) -> b
     with style.sheet(width):
         if len(runs.recorded_rows) > MOST or all(len(entry.run.curve) == 1 for entry in runs):
             return picture(general.plot(filled(runs, ENDS, "", head="method"), runs), title)
-        return picture(plot_comparison(runs.recorded_rows), title)
+        return picture(plot_comparison(runs.recorded_rows, most_looks=MOST), title)
 
 
 def measured(unit: Unit) -> str:
