@@ -1,43 +1,191 @@
-"""Every shell command of README.md and experiments/README.md does what the page says.
+"""Every command and listing on every page works as it is printed.
 
-The commands are taken from the pages and run in a copy of the checkout. Long training is replaced by its plan.
+A reader follows each page from top to bottom in a fresh clone. Whatever a page gains is run too, unless ``NOT_RUN``
+gives a reason. ``SMALLER`` shortens the training, so every command is also parsed as printed, by its real parser.
 """
 
+import argparse
+import io
 import os
 import pty
 import re
+import runpy
 import shlex
 import shutil
 import subprocess
 import sys
 import termios
-from contextlib import suppress
+import warnings
+from contextlib import redirect_stdout
+from multiprocessing.connection import wait
 from pathlib import Path
+from unittest.mock import patch
 
 import pytest
 
 import paper_tables
 from aldsgd.records.store import RunStore
+from aldsgd.support.commands import find
 from experiments.running.run_options import configuration, run_parser
 from experiments.study.catalogue import load_study
-from tests.helpers.studies import PAPER_OUTPUTS
+from tests.helpers import warm
+from tests.helpers.clone import ROOT, fresh_clone, git
+from tests.helpers.pages import EXAMPLES, GENERATED, PAGES, Listing, commands_of, snippets_of
 
-pytestmark = pytest.mark.long
+WRITTEN = [page for page in PAGES if page not in GENERATED]
+README, GUIDE = Path("README.md"), Path("experiments/README.md")
 
-ROOT = Path(__file__).parents[1]
-README, GUIDE = ((ROOT / name).read_text(encoding="utf-8") for name in ("README.md", "experiments/README.md"))
-SETTINGS = {
-    "smoke": r"MLP on digits \(256 samples\), 2 epochs",
-    "cpu": r"small CNN on CIFAR-10.* \(6,000 samples\), 8 epochs",
-    "mid": r"small ResNet on CIFAR-10.*, 20 epochs",
-    "paper": r"narrow ResNet-50.* on CIFAR-10.*, 200 epochs",
+#: The commands that are only parsed, and why. A test that a reason names runs that program at a smaller size.
+NOT_RUN = {
+    r"--gpus all|--device cuda|tools\.half_hour": "needs a GPU; tests/experiments/test_several_gpus.py simulates some",
+    r"sbatch |^srun |^mpirun ": "needs Slurm or MPI, which tests/network/test_slurm.py starts",
+    r"^torchrun .* -m ": "loads torch in several processes, as tests/network/test_distributed.py does",
+    r"^torchrun .* mine\.py": "tests/own_loop/test_decentralized.py runs it",
+    r"own_loop\.launch|tools\.lost_workers": "needs torchft; tests/own_loop/test_lost_workers.py",
+    r"pip install|^source ": "downloads; .ci/run and tests/support/test_install.py install in these ways",
+    r"^make (test|test-all|lint)$": ".ci/run runs it",
+    r"^make (api|tables|figures|clean)": "rewrites or deletes files of the checkout, which other tests compare",
+    r"^make (experiments|theory)|experiments\.all ": "trains many studies; tests/experiments/test_experiment_tables.py",
+    r"--certify|--write ": "rewrites the certificate or the reference; tests/baselines/test_reference.py",
+    r"run OPTIONS|theory\.constants": "trains the paper's network for hours",
+    r"--dataset cifar10|tools\.verify_models": "needs CIFAR; tests/experiments/test_verify_models.py",
+    r"other_methods\.referee": "takes minutes; tests/experiments/test_referee.py",
+    r"tools\.bench": "takes minutes; tests/experiments/test_bench.py",
+    r"tools\.soak": "takes minutes; tests/experiments/test_soak.py",
+    r"jupyter lab": "starts a server; tests/figures/test_notebook.py executes the notebook",
+}
+#: What a reader would put in the place of words in capitals, or add to the bare name of a program.
+PLACEHOLDERS = {
+    "experiments.NAME": "experiments.replication",
+    "aldsgd NAME --help": "aldsgd NAME",
+    "aldsgd NAME": "aldsgd momentum --help",
+    "--table NAME": "--table heterogeneous",
+    "check FILE": "check results/reference/diloco.json",
+    "run OPTIONS": "run",
+    r"own_loop\.launch$": "own_loop.launch --help",
+}
+#: Substitutions that make a command take about a second. They apply in this order.
+SMALLER = {
+    r"--preset (mid|cpu)(.*) --data DIR( --download)?": r"--preset smoke\2",
+    r"quickstart --preset cpu": "quickstart --preset smoke",
+    r"(experiments\.\w+ --preset smoke.*)": r"\1 --seeds 0",
+    r"--seeds 0 1 2": "--seeds 0 1",
+    r"(--lr 0\.05) 0\.1 (0\.2)": r"\1 \2",
+    r"(--lambda-n \S+) 0\.1 0\.2 0\.4": r"\1 0.4",
+    r"(--lambda-n 0 .*)": r"\1 --seeds 0 --epochs 1",
+    r"((?:experiments\.run|aldsgd run|--dataset digits)(?!.*--epochs).*)": r"\1 --epochs 1",
+    r"(sparsity --preset smoke --results) mine": r"\1 my_results",
+    r"(experiments\.(sparsity --preset smoke|final_accuracy .*--lambda-n|convergence --dataset).*)": (
+        r"\1 --methods dpsgd aldsgd"
+    ),
+    r"(experiments\.\w+) --show": r"\1 --preset paper --show",
+    r"replication --preset paper": "replication",
+    # tests/support/test_install.py draws all six experiments from the recorded runs.
+    r"(figures\.all --page$|figures\.all --paper)": r"\1 --results my_results",
+    r"--results results --add": "--results mine --add",  # as printed, it is meant to change the recorded runs
+}
+#: The files that the pages expect a reader to have.
+READERS_FILES = {
+    "my_table.csv": "rooms,area,price\n" + "".join(f"{i % 5},{30 + i},{1000.5 + 7 * i}\n" for i in range(100)),
+    "ring.txt": "0 1\n1 2\n2 3\n3 0\n",
+    "FILE": "<!-- table: paper_sparsity -->\n<!-- end -->\n",
+    **{f"THEIR_FOLDER/dsgd-r{worker}-acc.log": "50\n60\n70\n75\n80\n" for worker in range(8)},
 }
 
 
-def commands_of(page):
-    blocks = "".join(re.findall(r"```bash\n(.*?)```", page, re.DOTALL)).replace("\\\n", " ")
-    inline = re.findall(r"`((?:python3?|make|pip|aldsgd|source) [^`]+)`", page)
-    return [shlex.join(shlex.split(line, comments=True)) for line in [*blocks.splitlines(), *inline]]
+def reason_not_to_run(line):
+    return next((reason for pattern, reason in NOT_RUN.items() if re.search(pattern, line)), None)
+
+
+def filled_in(line):
+    for placeholder, value in PLACEHOLDERS.items():
+        line = re.sub(placeholder, value, line)
+    return line
+
+
+def recipe_of(line, folder=ROOT):
+    """Return the commands that ``make`` would run once the environment is installed."""
+    words = [*shlex.split(line), "--dry-run", "--assume-old=.venv/installed", "--no-print-directory"]
+    done = subprocess.run(words, cwd=folder, env={"PATH": os.environ["PATH"]}, capture_output=True, text=True)
+    assert done.returncode == 0, done.stderr
+    return [each.replace(".venv/bin/python", "python") for each in done.stdout.replace("\\\n", " ").splitlines()]
+
+
+class Parsed(BaseException):
+    """Ends a script as soon as its options have been read."""
+
+
+def parse(line):
+    """Give the options of a command to the script that it starts, be it through a launcher."""
+    if line.startswith("make "):
+        return recipe_of(line)
+    if line.startswith("torchrun "):
+        from torch.distributed.run import get_args_parser
+
+        get_args_parser().parse_args(shlex.split(line)[1:])
+    line = re.sub(r"^(python -m )?aldsgd (\w+)", lambda found: f"-m {find(found[2]).module}", line)
+    line = line.replace("tests.helpers.pretended_gpu ", "").removesuffix(")").removesuffix("'")
+    found = re.search(r"(?:-m|\.sbatch|python) ((?:experiments|figures|aldsgd)\.[\w.]+|\w+(?=\.py))(?:\.py)?(.*)", line)
+    if not found:
+        return None
+    module, options = found.groups()
+    parse_args = argparse.ArgumentParser.parse_args
+
+    def parse_and_stop(*arguments):
+        parse_args(*arguments)
+        raise Parsed
+
+    with (
+        patch.object(argparse.ArgumentParser, "parse_args", parse_and_stop),
+        patch.object(sys, "argv", [module, *shlex.split(options)]),
+        warnings.catch_warnings(action="ignore"),  # runpy warns if another test has imported the script
+        redirect_stdout(io.StringIO()),
+        pytest.raises((Parsed, SystemExit)) as ended,
+    ):
+        runpy.run_module(module, run_name="__main__")
+    assert ended.type is Parsed or (ended.value.code == 0 and "--help" in options), line
+
+
+@pytest.mark.parametrize("page", [*PAGES, *EXAMPLES], ids=str)
+def test_the_real_parsers_accept_every_command(page, tmp_path, monkeypatch):
+    listings = [each for each in snippets_of(page) if isinstance(each, Listing)] if page in PAGES else []
+    for listing in listings:
+        if listing.file:
+            (tmp_path / Path(listing.file).name).write_text(listing.code, encoding="utf-8")
+    monkeypatch.chdir(tmp_path)
+    for line in dict.fromkeys(commands_of(page)):
+        # The reader writes this script, so only the run below can parse its options.
+        if "experiments.larger" not in line:
+            parse(filled_in(line))
+        for path in re.findall(r"\S+\.sbatch|docs/examples/\S+|\S+\.ipynb|requirements\.txt", line):
+            assert (ROOT / path).is_file(), line
+
+
+def test_every_exception_is_needed_and_names_a_test_that_exists():
+    lines = [line for page in WRITTEN for line in commands_of(page)]
+    for pattern, reason in NOT_RUN.items():
+        assert any(re.search(pattern, line) for line in lines), pattern
+        assert all((ROOT / path).is_file() for path in re.findall(r"tests/\S+\.py", reason)), reason
+
+
+def test_every_named_listing_and_example_has_a_test_that_runs_it():
+    """Those tests check its numbers, so the reader below runs only the listings that have no name."""
+    tests = "".join(path.read_text(encoding="utf-8") for path in (ROOT / "tests").rglob("test_*.py"))
+    names = {each.name for page in WRITTEN for each in snippets_of(page) if isinstance(each, Listing) and each.name}
+    for name in names | {path.stem for path in EXAMPLES}:
+        framework = name.removeprefix("with_")
+        is_framework = framework != name and f'"{framework}"' in tests and 'listing(f"with_{name}")' in tests
+        assert is_framework or re.search(rf'(listing|run)\("{name}"\)|listing: {name} |"{name}\.py"', tests), name
+
+
+def test_the_options_in_the_table_give_the_keys_of_the_recorded_runs():
+    (line,) = [line for line in commands_of(GUIDE) if "OPTIONS" in line]
+    rows = re.findall(r"\| `(--method .*)` \| `(\w{12})` \|", (ROOT / GUIDE).read_text(encoding="utf-8"))
+    recorded = re.findall(r"-(\w{12})\.worker", " ".join(path.name for path in (ROOT / "results" / "models").iterdir()))
+    assert rows and sorted(key for _, key in rows) == sorted(recorded)
+    for options, key in rows:
+        words = line.replace("OPTIONS", options).split()[3:]
+        assert configuration(run_parser("", words).parse_args(words)).key == key
 
 
 def table_rows(text):
@@ -48,179 +196,138 @@ def recorded_rows(*names):
     return [row for name in names for row in table_rows(paper_tables.render(name, ROOT / "results"))]
 
 
-@pytest.fixture(scope="module")
-def checkout(tmp_path_factory):
-    """A copy of the checkout whose ``.venv`` leads to the running Python."""
-    folder = tmp_path_factory.mktemp("pages") / "checkout"
-    for name in ("aldsgd", "baselines", "experiments", "figures", "results"):
-        shutil.copytree(ROOT / name, folder / name, ignore=shutil.ignore_patterns("__pycache__"))
-    for path in filter(Path.is_file, ROOT.iterdir()):
-        if path.name != ".git":  # a file in a worktree
-            shutil.copy2(path, folder)
-    subprocess.run("git init -q && git -c core.compression=0 add -Af", shell=True, cwd=folder, check=True)
-    (programs := folder / ".venv" / "bin").mkdir(parents=True)
-    for name, arguments in {"python": "", "python3": "", "aldsgd": "-m aldsgd"}.items():
-        (programs / name).write_text(f'#!/bin/sh\nexec {shlex.quote(sys.executable)} {arguments} "$@"\n')
-        (programs / name).chmod(0o755)
-    (folder / ".venv" / "installed").touch()
-    return folder
+def check_quickstart(line, output, clone):
+    ending = output.partition("from our recorded runs")[2]
+    assert re.search(r"AL-DSGD .* \+2\.25[ |]+\+5\.80", ending)
+    assert re.search("Next: (.*)", ending)[1].strip() in commands_of(README)
+    assert len(RunStore(clone / "my_results").runs()) == 8
 
 
-@pytest.fixture
-def in_checkout(checkout, monkeypatch):
-    monkeypatch.chdir(checkout)
-    monkeypatch.setenv("PATH", str(checkout / ".venv" / "bin"), prepend=os.pathsep)
-    for name in ("ALDSGD_DATA", "VENV", "MAKEFLAGS", "MAKELEVEL", "PYTHONPATH"):
-        monkeypatch.delenv(name, raising=False)
+def check_recorded_table(line, output, clone):
+    script, preset = re.search(r"experiments\.(\w+) --preset (\w+)", line).groups()
+    table = load_study(script).output
+    assert output.startswith(f"Preset {preset}: ") and table_rows(output) == recorded_rows(f"{table}.{preset}")
+    assert (clone / f"my_figures/{table}_{preset}.pdf").is_file()
 
 
-def shell(command):
-    done = subprocess.run(command, shell=True, capture_output=True, text=True, timeout=900)
-    assert done.returncode == 0, done.stderr
-    return done.stdout
+def check_smoke_run(line, output, clone):
+    assert output.startswith("Preset smoke: MLP on digits") and table_rows(output) and "Not recorded" not in output
 
 
-def on_terminal(command):
-    """Return the lines that a command prints on a terminal of 80 columns."""
-    reader, writer = pty.openpty()
-    termios.tcsetwinsize(writer, (24, 80))
-    printed = b""
-    with subprocess.Popen(f"COLUMNS=80 {command}", shell=True, stdout=writer, stderr=writer) as process:
-        os.close(writer)
-        with suppress(OSError):  # how Linux reports that the other side has closed
-            while chunk := os.read(reader, 65536):
-                printed += chunk
-    os.close(reader)
-    assert process.returncode == 0, printed[-2000:]
-    return printed.decode().replace("\x1b[A", "").splitlines()
-
-
-def script_and_preset(command, output):
-    """Return the script and the preset that a command names, after checking the first line of its output."""
-    name, preset = re.search(r"(?:experiments\.|aldsgd )(\w+).* --preset (\w+)", command).groups()
-    assert re.fullmatch(f"Preset {preset}: {SETTINGS[preset]}", output.splitlines()[0])
-    return name, preset
-
-
-def check_quickstart(command):
-    lines = on_terminal(command)
-    assert max(map(len, lines)) <= 80 and lines[0] == "Preset cpu: MLP on digits, 30 epochs"
-    ending = "\n".join(lines).partition("from our recorded runs")[2]
-    assert re.search(r"AL-DSGD .* \+2\.25 +\+5\.80", ending)
-    assert re.search("Next: (.*)", ending)[1] in commands_of(README)
-    assert sum(run.config["epochs"] == 30 for run in RunStore("my_results").runs()) == 40
-
-
-def check_make_paper(command):
-    folder = Path("my_figures/paper")
-    assert f"{folder}/index.html" in shell(command).splitlines()[-1]
-    assert {path.stem for path in folder.glob("*.pdf")} == set(PAPER_OUTPUTS)
-    assert table_rows((folder / "tables.md").read_text(encoding="utf-8")) == recorded_rows(*PAPER_OUTPUTS)
-    assert re.findall(r"label{tab:([\w.]+)}", (folder / "tables.tex").read_text(encoding="utf-8")) == PAPER_OUTPUTS
-
-
-def check_make_test(command):
-    assert "-m pytest" in shell(f"{command} --dry-run")
-
-
-def check_activation(command):
-    assert f"{Path(command.split()[1]).parent}/python -m pip install" in shell(
-        "make quickstart --dry-run --always-make"
-    )
-
-
-def check_installation(command):
-    arguments = command.partition("pip ")[2]
-    output = shell(f"python -m pip {arguments} --dry-run --no-index --no-build-isolation")
-    assert "already satisfied: torch" in output
-
-
-def check_recorded_table(command):
-    output = shell(f"ALDSGD_DATA=somewhere {command}")
-    table = load_study(re.search(r"(?:experiments\.|aldsgd )(\w+)", command)[1]).output
-    presets = re.findall(r"--preset (\w+)", command) or ["paper", "mid"]
-    assert re.match("".join(f"Preset {preset}: {SETTINGS[preset]}\n" for preset in presets), output)
-    assert "to train on" not in output and "README" not in output
-    assert table_rows(output) == recorded_rows(*(f"{table}.{preset}" for preset in presets))
-    assert all(Path(f"my_figures/{table}_{preset}.pdf").exists() for preset in presets)
-
-
-def check_plan(command):
-    output = shell(f"{command} --list")
-    name, preset = script_and_preset(command, output)
-    if name == "all":
-        assert re.search(r"only (\d+ runs)", GUIDE)[1] + " to train" in output
-    elif name == "paper_grid":
-        assert "the three runs of the main result" in output and " 0 recorded" in output
-    elif "--lambda-n" in command:
-        reused = re.findall(r"(?m)^  recorded .*", output)
-        assert reused and not any("AL-DSGD" in line for line in reused)
-    else:
-        stated = rf"`{name}` trains (\d+) runs" if preset == "paper" else rf"experiments\.{name} .*\| (\d+) runs"
-        count = re.search(stated, GUIDE)[1]
-        assert f"Preset {preset}: {count} runs, {count} missing." in output
-        recorded = load_study(name).load(ROOT / "results", preset)
-        assert all(run.key in output for row in recorded.rows for run in row.runs.values())
-
-
-def check_smoke_run(command):
-    output = shell(f"{command} --seeds 0")
-    script_and_preset(command, output)
-    assert "use --preset paper or mid" in output.splitlines()[1] and table_rows(output) and "Not recorded" not in output
-
-
-def check_sweep_on_digits(command):
-    output = shell(f"{command} --epochs 1 --seeds 0")
+def check_sweep(line, output, clone):
     assert "MLP on digits" in output.splitlines()[0] and "minus default" in output and "Not recorded" not in output
-    script = re.search(r"experiments\.(\w+)", command)[1]
-    assert list(Path("my_figures").glob(f"*{script}*_effect.pdf"))
+    script = re.search(r"experiments\.(\w+)", line)[1]
+    assert list((clone / "my_figures").glob(f"*{script}*_effect.pdf"))
 
 
-def check_run_on_digits(command):
-    assert "MLP on digits" in shell(f"{command} --seeds 0").splitlines()[0]
-
-
-def check_preregistered_runs(command):
-    rows = re.findall(r"\| `(--method .*)` \| `(\w{12})` \|", GUIDE)
-    recorded = re.findall(r"-(\w{12})\.worker", " ".join(path.name for path in (ROOT / "results" / "models").iterdir()))
-    assert rows and sorted(key for _, key in rows) == sorted(recorded)
-    for options, key in rows:
-        words = command.replace("OPTIONS", options).split()[3:]
-        assert configuration(run_parser("", words).parse_args(words)).key == key
-
-
-def check_make_experiments(command):
-    assert re.search(r"(?s)experiments.all .*--results my_results", shell(f"{command} --dry-run"))
-
-
-def check_assumptions(command):
-    output = shell(command)
+def check_assumptions(line, output, clone):
     assert "paper:100:A" in output and "Bound:" in output
 
 
-#: The first entry that a command contains selects its check.
+#: What the output of a command must show, beyond its exit code. The first pattern that matches decides.
 CHECKS = {
-    "quickstart": check_quickstart,
-    "make paper": check_make_paper,
-    "make test": check_make_test,
-    "source ": check_activation,
-    "pip install": check_installation,
-    "--show": check_recorded_table,
-    "experiments.run OPTIONS": check_preregistered_runs,
-    "--validation": check_sweep_on_digits,
-    "experiments.run ": check_run_on_digits,
-    "--dataset digits": check_run_on_digits,
-    "make experiments": check_make_experiments,
-    "--data DIR": check_plan,
-    "--preset smoke": check_smoke_run,
-    "--lambda-n": check_sweep_on_digits,
-    "check_assumptions": check_assumptions,
+    r"quickstart": check_quickstart,
+    r"--preset \w+ --show": check_recorded_table,
+    r"--lambda-n 0 |--validation": check_sweep,
+    r"experiments\.(main_result|sparsity|convergence) --preset smoke": check_smoke_run,
+    r"check_assumptions$": check_assumptions,
 }
 
 
-@pytest.mark.parametrize("command", list(dict.fromkeys(commands_of(README) + commands_of(GUIDE))))
-def test_a_command_does_what_its_page_says(command, in_checkout):
-    checks = [check for text, check in CHECKS.items() if text in command]
-    assert checks, "add a check for this command"
-    checks[0](command)
-    assert shell("git diff --name-only && git ls-files --others --exclude-standard") == ""
+def check_output(line, output, clone):
+    if checks := [check for pattern, check in CHECKS.items() if re.search(pattern, line)]:
+        checks[0](line, output, clone)
+
+
+def lines_to_run(printed):
+    """Return what a printed command amounts to here: nothing, its smaller form, or that of the recipe of ``make``."""
+    if reason_not_to_run(printed):
+        return []
+    lines = recipe_of(printed) if printed.startswith("make ") else [filled_in(printed)]
+    for pattern, replacement in SMALLER.items():
+        lines = [re.sub(pattern, replacement, line.strip()) for line in lines]
+    return lines
+
+
+def on_terminal(arguments, clone):
+    """Run Python on a terminal of 80 columns, which its output must fit."""
+    reader, writer = pty.openpty()
+    termios.tcsetwinsize(writer, (24, 80))
+    streams, printed = [os.ttyname(writer)] * 2, b""
+    variables = os.environ | {"COLUMNS": "80"}
+    process = warm.CONTEXT.Process(target=warm.begin, args=(arguments, str(clone), variables, *streams))
+    process.start()
+    while reader in wait([reader, process.sentinel]):
+        printed += os.read(reader, 65536)
+    process.join()
+    os.close(reader)
+    os.close(writer)
+    output = printed.decode().replace("\x1b[A", "")
+    assert max(map(len, output.splitlines())) <= 80, output
+    return subprocess.CompletedProcess(arguments, process.exitcode, output, output)
+
+
+def execute(line, clone):
+    """Run a command in the clone. Python starts with the libraries loaded, and anything else in a shell."""
+    if "/RUN/" in line:
+        line = line.replace("RUN", next((clone / "my_models").iterdir()).name)
+    program, *arguments = shlex.split(line)
+    if program not in ("python", "aldsgd"):
+        return subprocess.run(line, shell=True, cwd=clone, capture_output=True, text=True)
+    if "experiments.quickstart" in arguments:
+        return on_terminal(arguments, clone)
+    return warm.run(arguments if program == "python" else ["-m", program, *arguments], clone, COLUMNS="120")
+
+
+@pytest.fixture(scope="module")
+def clone(tmp_path_factory):
+    """A fresh clone, and beside it a ``my_results`` for the pages whose reader has trained something."""
+    folder = fresh_clone(tmp_path_factory.mktemp("pages") / "clone")
+    with pytest.MonkeyPatch.context() as monkeypatch:
+        for name in ("ALDSGD_DATA", "ALDSGD_CACHE", "PYTHONPATH"):
+            monkeypatch.delenv(name, raising=False)
+        done = execute("python -m experiments.main_result --preset smoke --seeds 0 --results ../my_results", folder)
+        assert done.returncode == 0, done.stderr
+        yield folder
+
+
+@pytest.fixture(scope="module")
+def already_run():
+    """The commands that several pages print are run once, unless a later command needs their runs."""
+    return set()
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("page", sorted(WRITTEN, key=lambda page: page != README), ids=str)
+def test_a_reader_can_follow_the_page(page, clone, already_run):
+    git(clone, "clean", "-dfx", "--exclude=__pycache__", "--exclude=.cache")
+    snippets = snippets_of(page)
+    text = (ROOT / page).read_text(encoding="utf-8")
+    files = {name: content for name, content in READERS_FILES.items() if Path(name).parts[0] in text}
+    files |= {each.file: each.code for each in snippets if isinstance(each, Listing) and each.file}
+    for name, content in files.items():
+        (clone / name).parent.mkdir(exist_ok=True)
+        (clone / name).write_text(content, encoding="utf-8")
+    if page.parts[0] == "results" or page.name == "upgrading.md":
+        shutil.copytree(clone.parent / "my_results", clone / "my_results")
+
+    for snippet in snippets:
+        if isinstance(snippet, Listing):
+            if not snippet.name and not snippet.file:
+                (clone.parent / "listing.py").write_text(snippet.code, encoding="utf-8")
+                done = warm.run([clone.parent / "listing.py"], clone, PYTHONPATH=str(clone))
+                assert done.returncode == 0, snippet.code + done.stderr
+            continue
+        for line in lines_to_run(snippet.line):
+            if line in already_run and "experiments.run " not in line:
+                continue
+            already_run.add(line)
+            done = execute(line, clone)
+            # The checker exits with 1 for the faulty schedules that its page uses as examples.
+            assert done.returncode == (" NO, " in snippet.shown), f"{line}\n{done.stderr}"
+            assert all(row in done.stdout.splitlines() for row in snippet.shown.splitlines()), line + done.stdout
+            check_output(line, done.stdout, clone)
+
+    # Git may report only new files that the page itself names, and none after the README.
+    for change in git(clone, "status", "--porcelain").splitlines():
+        assert page != README and change.startswith("?? ") and change[3:].rstrip("/") in text, change

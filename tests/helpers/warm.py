@@ -3,6 +3,7 @@ tested. They are forked from one that has done so."""
 
 import atexit
 import contextlib
+import gc
 import os
 import runpy
 import signal
@@ -13,9 +14,10 @@ from multiprocessing import forkserver, get_context
 from pathlib import Path
 from unittest.mock import patch
 
+ROOT = Path(__file__).resolve().parents[2]
 CONTEXT = get_context("forkserver")
 #: torch's first optimizer loads the first.
-CONTEXT.set_forkserver_preload(["torch._dynamo", "pandas", "matplotlib.figure", "networkx", "torch.distributed.run"])
+CONTEXT.set_forkserver_preload(["torch._dynamo", "torch.distributed.run", "networkx", "seaborn", "sklearn.datasets"])
 
 
 def run(arguments, cwd, limit: float = 300, **extra: str) -> subprocess.CompletedProcess:
@@ -40,17 +42,22 @@ def run(arguments, cwd, limit: float = 300, **extra: str) -> subprocess.Complete
 
 def begin(arguments: list[str], cwd: str, environment: dict[str, str], *said: str) -> None:
     """What an interpreter does with its arguments, in the process that was forked for them."""
+    gc.freeze()  # or the first collection would visit, and so copy, every object of the loaded libraries
     os.setpgid(0, 0)
     for stream, path in enumerate(said, 1):
         os.dup2(os.open(path, os.O_WRONLY | os.O_CREAT | os.O_APPEND), stream)
+    if os.isatty(1):  # the inherited streams would still treat it as a file
+        sys.stdout, sys.stderr = (open(stream, "w", buffering=1, closefd=False) for stream in (1, 2))
     os.chdir(cwd)
     os.environ.clear()
     os.environ.update(environment)
     sys.dont_write_bytecode = bool(environment.get("PYTHONDONTWRITEBYTECODE"))
     module = arguments[0] == "-m"
     sys.argv = arguments[module:]
-    first = cwd if module else str(Path(arguments[0]).resolve().parent)
-    sys.path[:0] = [first, *filter(None, environment.get("PYTHONPATH", "").split(os.pathsep))]
+    first = [cwd if module else str(Path(arguments[0]).resolve().parent)]
+    if environment.get("PYTHONSAFEPATH"):  # then the checkout, which pytest has put on the path, is left out too
+        first, sys.path[:] = [], [entry for entry in sys.path if Path(entry).resolve() != ROOT]
+    sys.path[:0] = [*first, *filter(None, environment.get("PYTHONPATH", "").split(os.pathsep))]
     try:
         if module:
             runpy.run_module(sys.argv[0], run_name="__main__", alter_sys=True)

@@ -1,116 +1,148 @@
-"""What an installation brings: one top-level name, the console command, and a cache folder of the user's."""
+"""An installation, from a wheel or from a git URL, runs the README's commands outside the checkout.
+
+It brings one top-level name, the console command, and a cache folder of the user's. The environments take the
+libraries from the running Python, so pip installs only this project.
+"""
 
 import ast
 import os
 import re
+import shlex
 import shutil
 import signal
 import subprocess
 import sys
+import sysconfig
 import tomllib
-import zipfile
+import venv
 from importlib import import_module
 from pathlib import Path
+from site import getsitepackages
 
 import pytest
 
 import aldsgd
-import paper_tables
 from aldsgd.support.commands import registry
 from aldsgd.support.console import listed as shown
+from tests.helpers import warm
+from tests.helpers.clone import ROOT, fresh_clone
+from tests.helpers.pages import commands_of
 from tests.helpers.studies import PAPER_OUTPUTS
 from tests.helpers.user_project import CHECK_MOVED, CHECK_OURS, CHECK_USERS, write_project
 from tests.support.test_packaging import source_files
+from tests.test_page_commands import README, check_output, lines_to_run, recorded_rows, table_rows
+from tests.test_readme import listing
 
 pytestmark = pytest.mark.long
 
-ROOT = Path(__file__).resolve().parents[2]
+SHORT = ("--train-images", "64", "--test-images", "20", "--epochs", "1", "--batch", "4", "--quiet")
 
 
-def linked_source(source: Path) -> Path:
-    """Make a folder with links to what a build reads, so that the build leaves nothing in the checkout."""
-    pytest.importorskip("setuptools")
-    source.mkdir()
-    folders = ("aldsgd", "baselines", "experiments", "figures", "results")
-    for name in (
-        *folders,
-        "pyproject.toml",
-        "README.md",
-        "LICENSE",
-        "paper_tables.py",
-        "theory_report.py",
-        "THEORY.md",
-        "docs",
-    ):
-        (source / name).symlink_to(ROOT / name)
-    return source
+def install(source: Path | str, environment: Path, *options: str) -> Path:
+    """Install the project into a new environment, and return its site-packages."""
+    venv.create(environment, symlinks=True)
+    site = Path(sysconfig.get_path("purelib", "venv", {"base": environment}))
+    (site / "libraries.pth").write_text("\n".join(getsitepackages()))
+    pip = [environment / "bin" / "python", "-m", "pip", "install", "--no-deps", "--no-build-isolation", "--no-index"]
+    done = subprocess.run([*pip, "--no-cache-dir", *options, source], cwd=environment, capture_output=True, text=True)
+    assert done.returncode == 0, done.stderr
+    return site
+
+
+def build(kind: str, source: Path, folder: Path) -> Path:
+    """Build an "sdist" or a "wheel" into a new folder, without any warning."""
+    code = f"from setuptools import build_meta; build_meta.build_{kind}({str(folder)!r})"
+    done = subprocess.run([sys.executable, "-c", code], cwd=source, capture_output=True, text=True)
+    assert done.returncode == 0 and not re.search("Warning|WARNING", done.stderr), done.stderr[-2000:]
+    (built,) = folder.iterdir()
+    return built
 
 
 @pytest.fixture(scope="module")
-def site(tmp_path_factory) -> Path:
-    """A folder with what ``pip install .`` puts into site-packages, of this package alone."""
-    root = tmp_path_factory.mktemp("install")
-    source = linked_source(root / "source")
+def clone(tmp_path_factory) -> Path:
+    return fresh_clone(tmp_path_factory.mktemp("install") / "clone")
+
+
+@pytest.fixture(scope="module")
+def wheel(clone) -> Path:
+    """A wheel that is built from the source package, in a folder where an earlier build has left a file."""
+    shutil.unpack_archive(build("sdist", clone, clone.parent / "sdist"), clone.parent / "unpacked")
+    (source,) = (clone.parent / "unpacked").iterdir()
     (source / "build/lib/aldsgd").mkdir(parents=True)
     (source / "build/lib/aldsgd/of_an_earlier_version.py").touch()
-    command = [sys.executable, "-m", "pip", "wheel", "-q", "--no-deps", "--no-build-isolation", "--no-index",
-               "-w", str(root), str(source)]  # fmt: skip
-    done = subprocess.run(command, capture_output=True, text=True)
-    assert done.returncode == 0, done.stderr
-    (wheel,) = root.glob("*.whl")
-    assert f"-{aldsgd.__version__}-" in wheel.name
-    with zipfile.ZipFile(wheel) as packed:
-        packed.extractall(root / "site")
-    return root / "site"
+    return build("wheel", source, clone.parent / "wheel")
 
 
-def called(site: Path | str, folder: Path, *words: str) -> subprocess.CompletedProcess:
-    environment = {
-        **os.environ,
-        "PYTHONPATH": str(site),
-        "OMP_NUM_THREADS": "1",
-        "XDG_CACHE_HOME": str(folder / "cache"),
-    }
-    environment.pop("ALDSGD_CACHE", None)
-    command = [sys.executable, "-P", *words]
-    return subprocess.run(command, cwd=folder, env=environment, capture_output=True, text=True, timeout=600)
+@pytest.fixture(scope="module")
+def site(wheel, tmp_path_factory) -> Path:
+    return install(wheel, tmp_path_factory.mktemp("environment"), "--no-compile")
+
+
+@pytest.fixture(autouse=True)
+def without_our_variables(monkeypatch):
+    for name in ("ALDSGD_CACHE", "ALDSGD_DATA", "PYTHONPATH"):
+        monkeypatch.delenv(name, raising=False)
+
+
+def console_of(site: Path) -> Path:
+    return site.parents[2] / "bin" / "aldsgd"
+
+
+def called(site: Path | str, folder: Path, *words: object) -> subprocess.CompletedProcess:
+    """Run Python with the libraries loaded, and with ``site`` on its path instead of the checkout."""
+    if words[0] == "-c":
+        (folder / "program.py").write_text(str(words[1]), encoding="utf-8")
+        words = ("program.py", *words[2:])
+    return warm.run(words, folder, PYTHONSAFEPATH="1", PYTHONPATH=str(site), XDG_CACHE_HOME=str(folder / "cache"))
+
+
+def test_a_git_url_installs_the_same_files_as_a_wheel(clone, wheel, site, tmp_path):
+    def contents(folder: Path) -> dict[Path, bytes]:
+        files = (path for path in (folder / "aldsgd").rglob("*") if path.is_file() and path.suffix != ".pyc")
+        return {path.relative_to(folder): path.read_bytes() for path in files}
+
+    assert f"-{aldsgd.__version__}-" in wheel.name and wheel.stat().st_size < 10_000_000
+    from_git = install(f"git+{clone.as_uri()}", tmp_path / "environment", "--no-compile")
+    expected, found = contents(site), contents(from_git)
+    assert found.keys() == expected.keys() and [path for path in found if found[path] != expected[path]] == []
+    done = subprocess.run([console_of(from_git), "--version"], cwd=tmp_path, capture_output=True, text=True)
+    assert done.stdout == f"aldsgd {aldsgd.__version__}\n"
+
+
+def test_the_commands_of_the_readme_work_in_any_folder(site, tmp_path):
+    (tmp_path / "results").mkdir()  # another project's
+    names = {script.module: name for name, script in registry().items()}
+    lines = [line for printed in commands_of(README) for line in lines_to_run(printed) if line.startswith("python -m")]
+    assert len(lines) >= 6
+    for line in lines:
+        if "--page" in line:
+            continue  # the next test runs it at full size
+        module, *options = shlex.split(line)[2:]
+        done = called(site, tmp_path, console_of(site), names[module], *options)
+        assert done.returncode == 0, f"{line}\n{done.stderr}"
+        assert "--show" not in options or "warning" not in done.stderr, done.stderr
+        check_output(line, done.stdout.replace("Next: aldsgd ", "Next: python -m experiments."), tmp_path)
+
+
+def test_the_page_of_the_paper_has_the_tables_of_a_checkout(site, tmp_path):
+    done = called(site, tmp_path, console_of(site), "figures", "--page")
+    assert done.returncode == 0 and not done.stderr, done.stderr
+    assert "my_figures/paper/index.html" in done.stdout.splitlines()[-1]
+    folder = tmp_path / "my_figures" / "paper"
+    page, markdown, latex = ((folder / name).read_text("utf-8") for name in ("index.html", "tables.md", "tables.tex"))
+    assert page.count('class="answer"') == 6 and "<code>aldsgd main_result --preset paper --show</code>" in page
+    assert {path.stem for path in folder.glob("*.pdf")} == set(PAPER_OUTPUTS)
+    assert table_rows(markdown) == recorded_rows(*PAPER_OUTPUTS)
+    assert re.findall(r"label{tab:([\w.]+)}", latex) == PAPER_OUTPUTS
+    done = called(site, tmp_path, console_of(site), "tables")
+    assert table_rows(done.stdout)[: len(table_rows(markdown))] == table_rows(markdown) and not done.stderr
 
 
 def test_only_one_name_is_taken(site):
-    assert sorted(path.name for path in site.iterdir() if not path.name.endswith(".dist-info")) == ["aldsgd"]
+    assert sorted(path.name for path in site.iterdir() if path.suffix not in (".dist-info", ".pth")) == ["aldsgd"]
     (points,) = site.glob("*.dist-info/entry_points.txt")
     assert "aldsgd = aldsgd.support.console:main" in points.read_text()
     assert not list(site.rglob("test*.py"))
-
-
-def test_the_source_package_gives_the_same_wheel_and_no_build_warns(site, tmp_path):
-    def build(kind: str, source: Path) -> Path:
-        code = f"from setuptools import build_meta; build_meta.build_{kind}('dist')"
-        done = subprocess.run([sys.executable, "-c", code], cwd=source, capture_output=True, text=True)
-        assert done.returncode == 0 and not re.search("Warning|WARNING", done.stderr), done.stderr[-2000:]
-        (built,) = (source / "dist").iterdir()
-        return built
-
-    shutil.unpack_archive(build("sdist", linked_source(tmp_path / "source")), tmp_path / "unpacked")
-    (unpacked,) = (tmp_path / "unpacked").iterdir()
-    with zipfile.ZipFile(build("wheel", unpacked)) as rebuilt, zipfile.ZipFile(*site.parent.glob("*.whl")) as direct:
-        assert sorted(rebuilt.namelist()) == sorted(direct.namelist())
-
-
-def test_the_papers_results_are_shown_in_any_folder(site, tmp_path):
-    (wheel,) = site.parent.glob("*.whl")
-    assert wheel.stat().st_size < 10_000_000
-    (tmp_path / "results").mkdir()  # another project's
-    done = called(site, tmp_path, "-m", "aldsgd", "main_result")
-    assert "Does the result reproduce? Yes." in done.stdout and "warning" not in done.stderr, done.stderr
-    tables = paper_tables.render_tables(PAPER_OUTPUTS, ROOT / "results", "markdown", 6.5)
-    done = called(site, tmp_path, "-m", "aldsgd", "tables")
-    assert done.stdout.startswith(tables) and not done.stderr, done.stderr
-    done = called(site, tmp_path, "-m", "aldsgd", "figures", "--page")
-    assert done.returncode == 0 and not done.stderr, done.stderr
-    page = (tmp_path / "my_figures/paper/index.html").read_text(encoding="utf-8")
-    assert page.count('class="answer"') == 6 and "<code>aldsgd main_result --preset paper --show</code>" in page
-    assert {path.stem for path in tmp_path.glob("my_figures/paper/*.pdf")} == set(PAPER_OUTPUTS)
 
 
 def test_the_grid_counts_the_installed_runs_and_says_where_the_models_are(site, tmp_path):
@@ -123,47 +155,43 @@ def test_the_grid_counts_the_installed_runs_and_says_where_the_models_are(site, 
     assert done.returncode == 2 and "clone" in done.stderr
 
 
-@pytest.mark.parametrize("name", ["main_result", "sparsity"])
-def test_every_way_to_train_and_to_report_gives_the_same_table_and_figure(name, site, tmp_path):
-    # What differs between a checkout and an installation is the same for all studies, so one compares the two.
-    outputs, places = [], (ROOT, site) if name == "main_result" else (site,)
-    for place in places:
-        (folder := tmp_path / str(len(outputs))).mkdir()
-        done = called(place, folder, str(ROOT / "tests" / "helpers" / "every_way.py"), name)
-        assert done.returncode == 0, done.stderr
-        outputs += sorted(folder.glob("reports/*/*"))
-    tables = [path.read_text(encoding="utf-8") for folder in outputs for path in folder.glob("*.tex")]
-    figures = [path.read_bytes() for folder in outputs for path in folder.glob(f"*{name}*.png")]
-    assert len(tables) == len(figures) == len(places) * 3 * 2  # ways to train, ways to make each
+def test_every_way_to_train_and_to_report_gives_the_table_and_figure_of_a_checkout(site, tmp_path):
+    done = called(site, tmp_path, ROOT / "tests" / "helpers" / "every_way.py", "main_result")
+    assert done.returncode == 0, done.stderr
+    options = ("--preset", "smoke", "--results", "checkout", "--out", "reports/checkout/script")
+    done = called(ROOT, tmp_path, "-m", "experiments.main_result", *options)
+    assert done.returncode == 0, done.stderr
+    tables = [path.read_text(encoding="utf-8") for path in tmp_path.glob("reports/*/*/*.tex")]
+    figures = [path.read_bytes() for path in tmp_path.glob("reports/*/*/*main_result*.png")]
+    assert len(tables) == len(figures) == 3 * 2 + 1  # ways to train, ways to report each, and the checkout
     assert len(set(tables)) == len(set(figures)) == 1
     assert "Means over 2 seeds" in tables[0] and "not recorded" not in tables[0]
 
 
 def test_the_command_trains_and_compares(site, tmp_path):
-    short = ("--train-images", "64", "--test-images", "20", "--epochs", "1", "--batch", "4", "--quiet")
     for method in ("dpsgd", "aldsgd"):
-        done = called(site, tmp_path, "-m", "aldsgd.support.console", "run", "--method", method, *short)
+        done = called(site, tmp_path, console_of(site), "run", "--method", method, *SHORT)
         assert done.returncode == 0 and "worst_accuracy" in done.stdout, done.stderr
     assert len(list((tmp_path / "my_results" / "runs").glob("*.csv"))) == 2
     both = ("my_results:method=dpsgd", "my_results:method=aldsgd")
-    done = called(site, tmp_path, "-m", "aldsgd.support.console", "compare", *both, "--out", "drawn")
+    done = called(site, tmp_path, console_of(site), "compare", *both, "--out", "drawn")
     assert done.returncode == 0 and "minus D-PSGD" in done.stdout, done.stderr
     assert (tmp_path / "drawn" / "compare.png").is_file()
 
 
 def test_a_trajectory_is_compared_with_the_reference_that_is_installed(site, tmp_path):
     [path] = site.rglob("reference/diloco.json")
-    done = called(site, tmp_path, "-m", "aldsgd.support.console", "check", str(path))
+    done = called(site, tmp_path, console_of(site), "check", str(path))
     assert done.returncode == 0 and "as diloco in 20 steps, to 0" in done.stdout, done.stderr
 
 
-def test_pools_and_caches_work_where_it_is_installed(site, tmp_path):
-    words = ("matcha_run", "--preset")
-    done = called(site, tmp_path, "-m", "aldsgd.support.console", *words)
+def test_an_unknown_command_is_rejected(site, tmp_path):
+    done = called(site, tmp_path, console_of(site), "matcha_run", "--preset")
     assert done.returncode == 2 and "there is no command 'matcha_run'; aldsgd --help lists them" in done.stderr
-    done = called(
-        site, tmp_path, "-m", "aldsgd.support.console", "momentum", "--preset", "smoke", "--seeds", "0", "--jobs", "2"
-    )
+
+
+def test_smoke_runs_go_to_the_users_cache(site, tmp_path):
+    done = called(site, tmp_path, console_of(site), "momentum", "--preset", "smoke", "--seeds", "0")
     assert done.returncode == 0, done.stderr
     assert (tmp_path / "cache" / "aldsgd" / "smoke" / "experiments" / "momentum.json").is_file()
 
@@ -193,7 +221,7 @@ def test_the_wheel_has_every_source_and_data_file(site):
 @pytest.mark.parametrize("with_init", [True, False])
 def test_the_readme_example_runs_in_a_project_with_packages_named_like_ours(with_init, site, tmp_path):
     project = write_project(tmp_path / "project", with_init)
-    example = re.search(r"```python\n(.*?)```", (ROOT / "README.md").read_text(encoding="utf-8"), re.DOTALL)[1]
+    example = listing("first")
     program = example + CHECK_OURS + CHECK_USERS if with_init else CHECK_USERS + CHECK_OURS + example
     done = called(f"{site}{os.pathsep}{project}", project, "-c", program)
     assert done.returncode == 0 and "worst" in done.stdout, done.stderr
@@ -235,9 +263,11 @@ assert trainer.begun == 3
 
 
 def test_worker_processes_of_a_command_find_our_packages_and_the_users_method(site, tmp_path):
-    short = ("--train-images", "64", "--test-images", "20", "--epochs", "1", "--batch", "4", "--quiet")
-    words = ("run", "--method", "baselines.fedavg:FedAvg", "--seeds", "0", "1", "--jobs", "2", *short)
-    done = called(site, write_project(tmp_path), "-m", "aldsgd", *words)
+    """This starts the console command as a shell does, in the Python of its own environment."""
+    words = ("run", "--method", "baselines.fedavg:FedAvg", "--seeds", "0", "1", "--jobs", "2", *SHORT)
+    variables = os.environ | {"XDG_CACHE_HOME": str(tmp_path / "cache")}
+    project = write_project(tmp_path)
+    done = subprocess.run([console_of(site), *words], cwd=project, env=variables, capture_output=True, text=True)
     assert done.returncode == 0 and len(list((tmp_path / "my_results" / "runs").glob("*.csv"))) == 2, done.stderr
 
 
@@ -276,7 +306,8 @@ def test_libraries_may_lie_in_any_folder(tmp_path):
         "train(DPSGD(ring(4)), 'logistic', load('digits').subset(64, 20), epochs=1, batch=4)\n"
         "print(torch.__file__)"
     )
-    done = called(f"{tmp_path / 'lib'}{os.pathsep}{ROOT}", tmp_path, "-c", code)
+    variables = os.environ | {"PYTHONPATH": f"{tmp_path / 'lib'}{os.pathsep}{ROOT}"}
+    done = subprocess.run([sys.executable, "-c", code], cwd=tmp_path, env=variables, capture_output=True, text=True)
     assert done.returncode == 0 and done.stdout.startswith(str(tmp_path / "lib")), done.stderr
 
 
