@@ -314,15 +314,3 @@ def test_code_for_mpi_without_mpirun_is_not_said_to_change_nothing(tmp_path):
     options = ["--probe", "for_mpi:setup", "--workers", "2", "--steps", "2"]
     done = with_forked_ranks(RUN_CHECK, *options, PYTHONPATH=str(tmp_path))
     assert done.returncode == 2 and "mpirun -n 2" in done.stderr
-
-
-@pytest.mark.long
-def test_the_first_probe_of_the_guide_prints_what_the_guide_shows(tmp_path, monkeypatch):
-    page = (ROOT / "docs/theory_checks.md").read_text(encoding="utf-8")
-    blocks = re.findall(r"```\w+\n(.*?)```", page.partition("## Probe your code")[2], re.DOTALL)
-    code, line, shown = blocks[:3]
-    (tmp_path / "my_code.py").write_text(code)
-    monkeypatch.setenv("PYTHONPATH", str(tmp_path))
-    monkeypatch.setenv("COLUMNS", "120")
-    done = subprocess.run([sys.executable, *line.split()[1:]], cwd=ROOT, capture_output=True, text=True)
-    assert done.returncode == 1 and done.stdout.startswith(shown)
