@@ -75,9 +75,6 @@ SMALLER = {
     r"(--lambda-n 0 .*)": r"\1 --seeds 0 --epochs 1",
     r"((?:experiments\.run|aldsgd run|--dataset digits)(?!.*--epochs).*)": r"\1 --epochs 1",
     r"(sparsity --preset smoke --results) mine": r"\1 my_results",
-    r"(experiments\.(sparsity --preset smoke|final_accuracy .*--lambda-n|convergence --dataset).*)": (
-        r"\1 --methods dpsgd aldsgd"
-    ),
     r"(experiments\.\w+) --show": r"\1 --preset paper --show",
     r"replication --preset paper": "replication",
     # tests/support/test_install.py draws all six experiments from the recorded runs.
