@@ -111,7 +111,7 @@ def _check(workers: Workers, inputs: Tensor, targets: Tensor) -> None:
     with forked(), ExitStack() as restored:
         for module in workers.modules:
             restored.enter_context(lent(module))
-        if workers.engine == "fused":  # which compares its first pass with float64
+        if workers.engine == "fused":  # which compares its first pass with torch
             workers.compute_gradients(inputs, targets, 0, [0])
         workers.train(False)
         expected, actual = workers.outputs(inputs[0], Loop(workers)), workers.outputs(inputs[0])

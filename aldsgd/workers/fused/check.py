@@ -1,4 +1,4 @@
-"""Compare the forward and backward pass of a stretch with torch in float64.
+"""Compare the forward and backward pass of a stretch with torch, usually in float64.
 
 Rounding can move the input of a ReLU across zero, which changes the gradients of a deep network by a few percent in any
 float32 implementation. A tolerance that allows for this would hide real errors. So the reference lets through exactly
