@@ -17,7 +17,7 @@ _KEYS: dict[str, list[str]] = {}
 
 def _keys_of(config: RunConfig) -> list[str]:
     """Return the keys of ``equivalent_configs``."""
-    if config.contents():  # these depend on files, which may change
+    if config.is_recorded or config.contents():  # their fields alone do not decide their keys
         return [equivalent.key for equivalent in equivalent_configs(config)]
     if (fields := repr(config)) not in _KEYS:
         _KEYS[fields] = [equivalent.key for equivalent in equivalent_configs(config)]

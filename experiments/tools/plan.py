@@ -1,6 +1,8 @@
 """Estimate whether more machines would speed up your training, and which method suits your model and network.
 
     python -m experiments.tools.plan --parameters 50M --step 0.35 --workers 4 --bandwidth 100Mb/s
+    python -m experiments.tools.plan --model mine:build --dataset cifar10 ...    measure your model on this machine
+    torchrun --nnodes 2 ... -m experiments.tools.plan --parameters 50M --step 0.35    measure your network
 
 From the model size, the time per step and the network links, this estimates each method's traffic,
 its share of time spent waiting, and its throughput relative to a single worker. It then recommends
@@ -12,7 +14,9 @@ emulated networks, and the last row of the table compares it with times that oth
 networks.
 """
 
+import argparse
 import sys
+import time
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
 from pathlib import Path
@@ -30,8 +34,9 @@ from experiments.report.layouts import LAYOUTS, layout
 from experiments.report.runs import experiment
 from experiments.running.command import Session, command
 from experiments.running.configuration import RunConfig
-from experiments.running.options import Parser, add_wide, positive
+from experiments.running.options import TIMEOUT, Execution, Parser, add_wide, launched, positive
 from experiments.running.quantities import SIZES, TIMES, bandwidth, quantity
+from experiments.running.run_options import named_data
 from experiments.shared.step_times import errors, modelled, usual_link
 
 #: Periods of rare exchanges that are tried, the last that of DiLoCo's paper.
@@ -109,6 +114,82 @@ def advised(parameters: int, step: float, links: Sequence[Link]) -> tuple[list[P
     return found + seldom, best if best.speedup >= WORTH else None
 
 
+def links_of(options: argparse.Namespace, workers: int) -> list[Link]:
+    """The link of each worker, as typed. Raises ConfigError for a slow link of no worker."""
+    if options.bandwidth is None:
+        raise ConfigError("--bandwidth is missing, such as 100Mb/s; torchrun measures it between its processes")
+    speed = bandwidth(options.bandwidth)
+    latency = quantity(options.latency, TIMES, "--latency") if options.latency else usual_link(speed).latency
+    links = [Link(latency, speed)] * workers
+    for text in options.slow_link or ():
+        worker, _, slower = text.partition("=")
+        if not (worker.isdecimal() and int(worker) < workers):
+            raise ConfigError(f"--slow-link {text!r} names no worker of 0 to {workers - 1}; write 2=10Mb/s")
+        links[int(worker)] = Link(latency, bandwidth(slower))
+    return links
+
+
+def measured_links(timeout: float) -> list[Link]:
+    """The link of each process of this job: what it sends to the next while it receives from the one before."""
+    import torch
+    import torch.distributed as dist
+
+    from aldsgd.network.world import join
+
+    with join("cpu", timeout) as world:
+
+        def seconds(numbers: int) -> torch.Tensor:
+            """Of each process, for a message of so many numbers."""
+            sent, received = torch.zeros(numbers), torch.empty(numbers)
+            dist.barrier()
+            started = time.perf_counter()
+            works = [
+                dist.isend(sent, (world.rank + 1) % world.size),
+                dist.irecv(received, (world.rank - 1) % world.size),
+            ]
+            for work in works:
+                work.wait()
+            taken = torch.zeros(world.size, dtype=torch.float64)
+            taken[world.rank] = time.perf_counter() - started
+            dist.all_reduce(taken)
+            return taken
+
+        latency = torch.stack([seconds(1) for _ in range(10)]).median(0).values
+        numbers = 2**14
+        while (taken := seconds(numbers)).max() < LONG_ENOUGH and numbers < 2**28:
+            numbers *= 4
+    speeds = (4 * numbers / (taken - latency).clamp(min=1e-9)).tolist()
+    # A process whose neighbour is slow is not slow itself: the better of its two links.
+    return [Link(float(latency[i]), max(speeds[i], speeds[i - 1])) for i in range(len(speeds))]
+
+
+def told_links(links: Sequence[Link]) -> str:
+    """Speed and latency of links, from the least to the most, in units that the options take."""
+
+    def span(values: list[float]) -> str:
+        return " to ".join(dict.fromkeys(f"{value:.3g}" for value in (min(values), max(values))))
+
+    speed, latency = span([8e-6 * link.bandwidth for link in links]), span([1e3 * link.latency for link in links])
+    return f"{speed} Mb/s, latency {latency} ms"
+
+
+#: Seconds that a message takes from which its speed can be read.
+LONG_ENOUGH = 0.2
+
+
+def measured_step(options: argparse.Namespace) -> tuple[int, float]:
+    """(parameters, seconds of a step) of the model that the options name, trained for a moment on this machine."""
+    from experiments.running.one_run import prepare
+
+    dataset = named_data(options) or options.dataset or "digits"
+    config = RunConfig(dataset=dataset, model=options.model, batch=options.batch, workers=1, method="single")
+    few = dict(train_images=8 * options.batch, test_images=8 * options.batch, epochs=2, lr=0.0)
+    trainer = prepare(config.but(**few), Execution(data=options.data, quiet=True))
+    rows = [row for row in trainer.run().rows if row.get("seconds_compute") is not None]
+    first, last = (row["seconds_compute"] for row in (rows[0], rows[-1]))
+    return trainer.workers.parameters.shape[1], (last - first) / trainer.steps
+
+
 def lines_of(best: Planned) -> list[str]:
     """The lines of Python that take the advice."""
     n, graph, tau = best.workers, graph_of(best.workers), best.changes.get("tau")
@@ -184,29 +265,50 @@ def compared(found: Sequence[Planned], best: Planned | None) -> Table:
 
 def main(session: Session) -> None:
     p = Parser(description=__doc__)
-    p.add_argument("--parameters", required=True, metavar="NUMBER", help="number of parameters, such as 50M or 1.2B")
+    p.add_argument("--parameters", metavar="NUMBER", help="number of parameters, such as 50M or 1.2B")
+    p.add_argument("--step", metavar="TIME", help="time per step without communication, such as 0.35 or 350ms")
+    p.add_argument("--model", help="measure size and step time on this model, named as in experiments.run")
+    p.add_argument("--dataset", help="dataset for --model (default: digits)")
+    p.add_argument("--data", metavar="DIR", help="folder of the datasets, or any value of --dataset")
+    p.add_argument("--batch", type=int, default=16, help="batch size per worker (default: 16)")
+    p.add_argument("--workers", type=positive, help="number of workers (default: the processes of torchrun)")
     p.add_argument(
-        "--step", required=True, metavar="TIME", help="time per step without communication, such as 0.35 or 350ms"
-    )
-    p.add_argument("--workers", required=True, type=positive, help="number of workers")
-    p.add_argument(
-        "--bandwidth",
-        required=True,
-        metavar="SPEED",
-        help="bandwidth of a worker's link in each direction: 100Mb/s, 12.5MB/s",
+        "--bandwidth", metavar="SPEED", help="bandwidth of a worker's link in each direction: 100Mb/s, 12.5MB/s"
     )
     p.add_argument("--latency", metavar="TIME",
                    help="latency per message (default: 1ms, or 10us at 10 Gb/s and above)")  # fmt: skip
+    p.add_argument(
+        "--slow-link", nargs="+", metavar="WORKER=SPEED", help="a different bandwidth for one worker, such as 2=10Mb/s"
+    )
+    p.add_argument("--timeout", type=float, default=TIMEOUT, help="seconds to wait for another process of torchrun")
     p.add_argument("--format", choices=FORMATS, help="how to print the table (default: markdown)")
     add_wide(p)
     options = p.parse_args()
-    if options.workers < 2:
-        raise ConfigError("--workers must be at least 2")
-    link = usual_link(bandwidth(options.bandwidth))
-    if options.latency:
-        link = Link(quantity(options.latency, TIMES, "--latency"), link.bandwidth)
-    parameters = round(quantity(options.parameters, SIZES, "--parameters"))
-    found, best = advised(parameters, quantity(options.step, TIMES, "--step"), [link] * options.workers)
+    if (options.model is None) == (options.parameters is None or options.step is None):
+        raise ConfigError("give --parameters and --step, or --model to measure both")
+    workers = options.workers or launched()
+    if workers < 2:
+        raise ConfigError("--workers is missing, or below 2: give the number of workers")
+    if options.bandwidth is None and launched() > 1:
+        if workers != launched() or options.slow_link or options.latency:
+            raise ConfigError(
+                f"the links between {launched()} processes are measured, without --workers, --slow-link and --latency; "
+                "leave these out, or add --bandwidth"
+            )
+        links = measured_links(options.timeout)
+        print(f"measured between the processes: {told_links(links)}", file=sys.stderr if options.format else sys.stdout)
+    else:
+        links = links_of(options, workers)
+    parameters, step = measured_step(options) if options.model else (0, 0.0)
+    if options.parameters:
+        parameters = round(quantity(options.parameters, SIZES, "--parameters"))
+    if options.step:
+        step = quantity(options.step, TIMES, "--step")
+    if options.model:
+        measured = {f"{parameters:,} parameters": options.parameters, f"{step:.3g} s a step": options.step}
+        told = ", ".join(what for what, given in measured.items() if not given)
+        print(f"measured here: {told}", file=sys.stderr if options.format else sys.stdout)
+    found, best = advised(parameters, step, links)
     print(LAYOUTS[options.format or layout(options.wide)](compared(found, best)))
     if options.format is None and best:
         print("\n" + "\n".join(lines_of(best)))

@@ -91,7 +91,7 @@ def test_a_few_shared_runs_do_not_make_a_study_recorded():
 
 def test_the_name_of_an_extended_study_points_to_the_papers_table(capsys):
     assert paper_tables.main(["--table", "sparsity"]) == 0
-    assert "--table paper_sparsity" in capsys.readouterr().err
+    assert "paper_sparsity" in capsys.readouterr().out.splitlines()[0]
 
 
 @pytest.mark.parametrize("script", [main_result, convergence, ablation])
@@ -115,7 +115,8 @@ def test_a_custom_method_with_an_option_gets_a_row_and_a_curve_beside_dpsgd(scri
 
 def test_the_settings_of_a_single_run_apply_to_every_row():
     settings = {"graph": "ring", "split": "dirichlet", "dirichlet_alpha": 5.0, "momentum": 0.5, "batch": 8}
-    ended = run_study(main_result, *SMOKE, *(f"--{name}={value}" for name, value in settings.items()))
+    options = [f"--{name.replace('_', '-')}={value}" for name, value in settings.items()]
+    ended = run_study(main_result, *SMOKE, *options)
     assert ended.code == 0 and "--preset paper without --batch" in ended.out, ended.err
     assert [settings.items() <= run.config.items() for run in RunStore("mine").runs()] == [True] * 5
     assert "disconnects no worker" in next(Path("mine").glob("*.caption.txt")).read_text(encoding="utf-8")

@@ -59,6 +59,12 @@ def test_the_lines_of_python_make_the_method_that_was_compared(place):
     assert names["optimizer"].n == 4
 
 
+def test_one_slow_link_holds_up_its_neighbours():
+    assert advice("--bandwidth", "100Gb/s", "--slow-link", "2=10Mb/s").startswith(
+        "A second machine pays here: with DiLoCo"
+    )
+
+
 def test_speeds_and_sizes_are_read_as_people_write_them():
     tenth = [plan.bandwidth(text) for text in ("10Gb/s", "10 GBit/s", "10 Gbps", "1.25GB/s", "1.25 GBytes/s")]
     assert tenth == [pytest.approx(1.25e9)] * 5
@@ -76,15 +82,43 @@ def test_half_as_many_bytes_take_half_as_long():
     [
         (("--bandwidth", "100"), "bits or bytes"),
         (("--bandwidth", "fast"), "cannot be read"),
-        (("--bandwidth", "1Gb/s", "--workers", "1"), "at least 2"),
+        (("--bandwidth", "1Gb/s", "--slow-link", "4=1Mb/s"), "names no worker of 0 to 3"),
         (("--bandwidth", "1Gb/s", "--latency", "1 hour"), "--latency '1 hour' cannot be read"),
         (("--bandwidth", "1Gb/s", "--parameters", "1,5M"), "--parameters '1,5M' cannot be read"),
-        ((), "--bandwidth"),
+        (("--bandwidth", "1Gb/s", "--model", "mlp"), "or --model to measure both"),
+        ((), "--bandwidth is missing"),
     ],
 )
 def test_what_has_two_readings_is_asked(arguments, words):
     ended = call(plan, "--parameters", "50M", "--step", "0.35", "--workers", "4", *arguments)
     assert ended.refused and words in ended.err
+
+
+def test_a_model_is_measured_where_its_size_is_not_typed():
+    out = call(plan, "--model", "logistic", "--workers", "2", "--bandwidth", "1Gb/s").out
+    assert out.startswith("measured here: 650 parameters, ")
+
+
+def test_what_is_given_beside_a_model_counts(tmp_path):
+    """Its data by name, and a step that was timed elsewhere."""
+    (tmp_path / "few.csv").write_text("size,kind\n" + "1.5,a\n2.5,b\n" * 40)
+    links = ("--workers", "4", "--bandwidth", "1Gb/s", "--format", "csv")
+    ended = call(plan, "--model", "logistic", "--step", "1s", "--data", f"table:{tmp_path}/few.csv,kind", *links)
+    assert ended.err == "measured here: 4 parameters\n"
+    rows = pd.read_csv(StringIO(ended.out), comment="#").set_index("method")
+    assert rows.loc["all-reduce", "seconds a step"] == pytest.approx(1 + 6 * LATENCY, rel=1e-5)
+
+
+def test_links_are_measured_between_the_processes_that_there_are(monkeypatch):
+    monkeypatch.setenv("WORLD_SIZE", "4")
+    monkeypatch.setattr(plan, "measured_links", lambda _: [Link(LATENCY, SLOW)] * 4)
+    model = ("--parameters", "50M", "--step", "0.35")
+    told, out = call(plan, *model).out.split("\n", 1)
+    assert told == f"measured between the processes: 100 Mb/s, latency {1e3 * LATENCY:g} ms"
+    assert out == call(plan, *model, "--bandwidth", "100Mb/s").out
+    for further in (("--workers", "8"), ("--latency", "1ms"), ("--slow-link", "1=1Mb/s")):
+        ended = call(plan, *model, *further)
+        assert ended.refused and "links between 4 processes are measured" in ended.err
 
 
 def test_the_model_s_error_follows_from_what_others_measured():

@@ -18,6 +18,7 @@ from experiments import run
 from experiments.running import samples, side_by_side
 from experiments.running.configuration import RunConfig
 from experiments.running.options import Execution
+from experiments.running.placement import Placement
 from tests.helpers.calling import call
 from tests.helpers.crashing import crash
 from tests.training.test_checkpoint import without_clocks
@@ -80,9 +81,8 @@ def test_data_that_seed_themselves_stay_as_they_were(tmp_path, monkeypatch, requ
 def test_a_process_that_has_other_samples_than_the_first_does_not_train(tmp_path, monkeypatch):
     monkeypatch.setattr(side_by_side.signal, "signal", lambda *_: None)
     tasks, ended = iter([("run", 0, RunConfig(train_images=64, test_images=16), "others"), None]), []
-    side_by_side.work(
-        SimpleNamespace(recv=lambda: next(tasks), send=ended.append, poll=bool), Execution(results=str(tmp_path))
-    )
+    connection = SimpleNamespace(recv=lambda: next(tasks), send=ended.append, poll=bool)
+    side_by_side.work(connection, Placement(Execution(results=str(tmp_path)), {}), None)
     assert "digits gives other samples in each process" in ended[0][1] and not (tmp_path / "runs").exists()
 
 
