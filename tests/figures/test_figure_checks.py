@@ -1,6 +1,7 @@
 """What a machine can check of every figure at both widths; each is drawn once, from what is recorded, and not saved."""
 
 import io
+from functools import cache
 from itertools import combinations, product
 from pathlib import Path
 
@@ -31,6 +32,17 @@ APART = {("final_accuracy", "test accuracy (%)"), ("faults", "accuracy lost (poi
          ("losses", "test accuracy (%)"), ("staleness", "test accuracy (%)")}  # fmt: skip
 
 
+@cache
+def text_of_pages():
+    pages = [*ROOT.glob("*.md"), *ROOT.glob("docs/**/*.md"), *ROOT.glob("experiments/*.md")]
+    return "".join(page.read_text(encoding="utf-8") for page in pages)
+
+
+def is_shown(name, width):
+    """Whether a page shows this PNG file. Git ignores the others."""
+    return width == style.PAGE_WIDTH and f"generated/{name}.png" in text_of_pages()
+
+
 @pytest.fixture(scope="module")
 def drawn() -> dict:
     """(name, width) -> figure, laid out, with the boxes of its texts (pixels)."""
@@ -40,7 +52,7 @@ def drawn() -> dict:
         style.lay_out(fig)
         fig.draw_without_rendering()
         fig.boxes = [(text, text.get_window_extent()) for text in texts(fig)]
-        if fig.get_figwidth() == style.PAGE_WIDTH:
+        if is_shown(Path(stem).name, fig.get_figwidth()):
             fig.savefig(png := io.BytesIO(), format="png")
             fig.pixels = matplotlib.image.imread(io.BytesIO(png.getvalue()))
         found[Path(stem).name, fig.get_figwidth()] = fig
@@ -61,11 +73,9 @@ def test_committed_figures_show_what_is_recorded(drawn):
     """Other versions of matplotlib smooth edges in another way, and texts that are laid out again move by a pixel; but
     hardly a pixel gets another colour."""
     stale = []
-    pages = [*ROOT.glob("*.md"), *ROOT.glob("docs/**/*.md"), *ROOT.glob("experiments/*.md")]
-    text = "".join(page.read_text(encoding="utf-8") for page in pages)
     for (name, width), fig in drawn.items():
         path = ROOT / "figures" / "generated" / f"{name}.png"
-        if width == style.PAGE_WIDTH and f"generated/{name}.png" in text:  # Git ignores the other PNG files
+        if is_shown(name, width):
             committed = matplotlib.image.imread(path)
             same = committed.shape == fig.pixels.shape and (abs(committed - fig.pixels) > 0.5).any(axis=2).mean() < 5e-4
             stale += [] if same else [name]

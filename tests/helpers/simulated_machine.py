@@ -95,7 +95,7 @@ def simulated_machine():
         after_epoch(checkpointer, epoch)
         if os.environ.get("SIMULATED_PAUSE") and checkpointer.trainer.network.rank == 0:
             deadline = time.monotonic() + 300
-            while not checkpointer.control.request.pending():
+            while not checkpointer._request.pending():
                 assert time.monotonic() < deadline, "the paused run was not asked to stop"
                 time.sleep(0.02)
 
