@@ -18,6 +18,7 @@ import os
 import re
 import shutil
 import sys
+from collections import Counter
 from functools import partial
 from pathlib import Path
 
@@ -98,8 +99,13 @@ def table_names(name: str, root: Path | str, *, paper: bool = False) -> list[str
 def render_tables(found: list[str], root: Path | str, layout: str, page_width: float) -> str:
     import pandas  # noqa: F401  # once, and not in each forked process
 
-    tables = run_all([partial(table, name, root) for name in found])
-    return join_tables(dict(zip(found, tables, strict=True)), layout, page_width)
+    # The largest logs go first, or one process would be left alone with them at the end.
+    sizes: Counter[str] = Counter()
+    for path in (user_path(root) / "experiments").glob("*.jsonl"):
+        sizes[path.name.partition(".")[0]] += path.stat().st_size
+    order = sorted(found, key=lambda name: -sizes[name])
+    tables = dict(zip(order, run_all([partial(table, name, root) for name in order]), strict=True))
+    return join_tables({name: tables[name] for name in found}, layout, page_width)
 
 
 def renew(text: str, root: Path | str = "results") -> str:

@@ -13,7 +13,6 @@ import numpy as np
 from aldsgd.graphs import paper_graph
 from aldsgd.support.statistics import Interval, mean_interval, paired_interval, position
 from aldsgd.theory.bounds import largest_step
-from aldsgd.theory.spectra import fastest_rho, spectrum
 from experiments.shared.theory_common import Frame, Series
 
 BELOW_ONE = 1 - 1e-9
@@ -222,6 +221,8 @@ PLAIN, LED, SECOND = "D-PSGD", "AL-DSGD on D-PSGD", "AL-DSGD, losses of a second
 
 def allowed_step() -> float:
     """The largest ηL of the bound on the graph that was trained on."""
+    from aldsgd.theory.spectra import fastest_rho, spectrum  # it loads scipy.linalg, which most tables do not need
+
     return largest_step(1.0, fastest_rho(spectrum(paper_graph("53.8"))))
 
 

@@ -26,8 +26,8 @@ def speed_table(root: Path) -> Table:
     ]
     machine = rows[0]
     caption = (
-        "The speedup is the baseline's time divided by ours. Unless a case says otherwise, `train` and `Trainer` use "
-        f"one core, and `train` times an evaluated epoch. Measured on {machine['cores']} cores of an {machine['cpu']}, "
-        f"with torch {machine['torch']}."
+        "The speedup is the baseline's time divided by ours. Unless a case says otherwise, train and Trainer use one "
+        f"core, and train times an evaluated epoch. Processor: {machine['cpu']}, {machine['cores']} cores. "
+        f"Version of torch: {machine['torch']}."
     )
     return Table.of(caption, lines)
