@@ -57,12 +57,14 @@ def test_each_signal_stops_a_command_with_one_line_and_it_resumes(tmp_path, whol
     assert rows(tmp_path) == {0: whole[0]} and not (tmp_path / "checkpoints").exists()
 
 
+@pytest.mark.long
 def test_without_checkpoints_a_signal_stops_at_once(tmp_path):
     done = start(tmp_path, "--checkpoint-every", "0", signal="SIGTERM:6:0:self")
     assert done.returncode == 143 and done.stderr.startswith("stopped by SIGTERM; complete runs are kept")
     assert not checkpointed_steps(tmp_path)
 
 
+@pytest.mark.long
 def test_tasks_leak_no_semaphore_where_multiprocessing_spawns_as_on_macos(tmp_path):
     program = (
         "import multiprocessing, runpy; multiprocessing.set_start_method('spawn'); "
