@@ -60,6 +60,7 @@ PLACEHOLDERS = {
     "aldsgd NAME --help": "aldsgd NAME",
     "aldsgd NAME": "aldsgd momentum --help",
     "--table NAME": "--table heterogeneous",
+    "--only NAME": "--only theory_spectrum",
     "check FILE": "check results/reference/diloco.json",
     "run OPTIONS": "run",
     r"own_loop\.launch$": "own_loop.launch --help",
