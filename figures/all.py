@@ -1,6 +1,6 @@
 """Draw every figure that the recorded results allow: those of the experiments, the theory and the benchmarks.
 
-python -m figures.all                                     all figures, into figures/generated
+python -m figures.all                                     all figures, into my_figures
 python -m figures.all --paper                             the paper's six figures
 python -m figures.all --page                              the same with their tables, on one page
 python -m figures.all --only sparsity theory_floor        the figures of some scripts

@@ -21,7 +21,7 @@ from experiments.study.catalogue import BUNDLED, folder_for
 from experiments.study.definition import loading_once
 from experiments.study.results import Results
 from figures import style
-from figures.options import GENERATED, OWN_FIGURES, parser
+from figures.options import OWN_FIGURES, parser
 from figures.sheets import requested
 
 
@@ -100,10 +100,7 @@ def script(name: str, draw: Callable[[Path, Path, float], list[Path]], arguments
                 options.out = OWN_FIGURES / name_of_page
         options.results = options.results or folder_for([name.removeprefix("paper.")])
         with requested(options.figure_width, options.figure_style) as width:
-            # Only the runs of results/, in the usual style, may replace the committed figures.
-            is_usual = width in style.WIDTHS and options.figure_style is None
-            folder = GENERATED if is_usual and options.results.resolve() == Path("results").resolve() else OWN_FIGURES
-            out = options.out or (folder / "column" if width == style.COLUMN_WIDTH else folder)
+            out = options.out or (OWN_FIGURES / "column" if width == style.COLUMN_WIDTH else OWN_FIGURES)
             style.check_out(out)
             written = draw(options.results, out, width)
         is_page = name == "all" and options.page

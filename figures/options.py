@@ -12,7 +12,6 @@ COLUMN_WIDTH = 3.5  # one of them
 WIDTHS = (PAGE_WIDTH, COLUMN_WIDTH)
 WIDTH_RANGE = (1.0, 60.0)
 WIDTHS_HELP = "width of the figures in inches, such as 3.5 for one of two columns (default: that of --style, else 7)"
-GENERATED = Path("figures", "generated")
 OWN_FIGURES = Path("my_figures")
 DESCRIPTION_OF_ALL = """Draw the figures of all experiments and theory scripts from their recorded results.
 
@@ -58,8 +57,7 @@ def parser(name: str) -> Parser:
     p.add_argument(
         "--out",
         type=Path,
-        help="output folder (default: figures/generated for the recorded runs in the usual style, else my_figures; "
-        "with --width 3.5, its subfolder column)",
+        help="output folder (default: my_figures; with --width 3.5, its subfolder column)",
     )
     if name == "all":
         selection = p.add_mutually_exclusive_group()
