@@ -25,6 +25,7 @@ import os
 import pickle
 import shutil
 import warnings
+from collections import deque
 from collections.abc import Callable, Iterable, Mapping
 from pathlib import Path
 from typing import Any
@@ -32,6 +33,7 @@ from typing import Any
 import torch
 from torch import Tensor
 
+from aldsgd.network.one_process import LocalNetwork
 from aldsgd.support.as_python import digest
 from aldsgd.support.errors import ConfigError, checked_format, difference, one_line, writing
 from aldsgd.support.opened_files import INPUTS_FILE
@@ -179,6 +181,22 @@ class Checkpoints:
             if other not in kept:  # older, or of a later epoch and passed over when the run went on from an earlier one
                 _drop(other)
 
+    def gather_and_save(self, network: LocalNetwork, state: dict, tensors: Iterable[Mapping[str, Tensor]]) -> None:
+        """Send each worker's tensors to rank 0, which saves them. Every process must call this.
+
+        ``tensors`` has an entry for every worker and centre. Those that another process hosts only give the shapes.
+        """
+        workers = (
+            (i, dict(zip(own, network.bring(i, list(own.values())), strict=True))) for i, own in enumerate(tensors)
+        )
+        try:
+            if network.rank == 0:
+                self.save(state["epoch"], state, workers)
+        except ConfigError:
+            deque(workers, maxlen=0)  # the other processes send their tensors even if the disk is full
+            raise
+        deque(workers, maxlen=0)
+
     def newest(
         self,
         check: Callable[[Snapshot], None] = lambda snapshot: None,
@@ -213,8 +231,7 @@ class Checkpoints:
             except ConfigError:
                 raise
             except DAMAGED as error:
-                reason = " ".join(str(error).split()) or type(error).__name__
-                warnings.warn(f"the checkpoint {path} is skipped: {reason}", stacklevel=2)
+                warnings.warn(f"the checkpoint {path} is skipped: {one_line(error)}", stacklevel=2)
                 continue
             advice = "remove the folder to start from scratch, choose another folder, or give the settings of that run"
             if isinstance(there, dict) and isinstance(here, dict) and there.get("data") != here.get("data"):

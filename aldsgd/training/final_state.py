@@ -5,7 +5,6 @@ other, or not at all, so that even its log equals that of an uninterrupted run.
 """
 
 import math
-from collections import deque
 from dataclasses import asdict, dataclass
 from typing import Any, Self
 
@@ -43,15 +42,7 @@ class FinalState:
 
     def save(self, checkpoints: Checkpoints, network: LocalNetwork) -> None:
         """Write it as a checkpoint. Every process must call this, and rank 0 writes."""
-        workers = (
-            (i, dict(zip(tensors, network.bring(i, list(tensors.values())), strict=True)))
-            for i, tensors in enumerate(self.tensors)
-        )
-        try:
-            if network.rank == 0:
-                checkpoints.save(self.progress["epoch"], self.progress, workers)
-        finally:
-            deque(workers, maxlen=0)  # the other processes send their tensors even if the disk is full
+        checkpoints.gather_and_save(network, self.progress, self.tensors)
 
 
 def _on_cpu(tensors: dict[str, Tensor]) -> dict[str, Tensor]:

@@ -2,7 +2,6 @@
 
 import time
 import warnings
-from collections import deque
 from collections.abc import Callable, Iterator
 from contextlib import AbstractContextManager, contextmanager, nullcontext
 from copy import copy
@@ -475,16 +474,8 @@ class Trainer:
         progress = self.progress(epoch, rows)
         if mid_epoch is not None:
             progress |= {"step": progress["step"] + mid_epoch.position, "mid_epoch": asdict(mid_epoch)}
-        workers = ((i, self._brought(i)) for i in range(self.stepper.files))
-        if self.network.rank == 0:
-            checkpoints.of(self.identity).save(epoch, progress, workers)
-        else:
-            deque(workers, maxlen=0)
-
-    def _brought(self, i: int) -> dict[str, Tensor]:
-        """What is kept of a worker or a centre, on rank 0."""
-        tensors = self.stepper.tensors(i)
-        return dict(zip(tensors, self.network.bring(i, list(tensors.values())), strict=True))
+        tensors = map(self.stepper.tensors, range(self.stepper.files))
+        checkpoints.of(self.identity).gather_and_save(self.network, progress, tensors)
 
     def progress(self, epoch: int, rows: list[dict]) -> dict:
         """How far the run is after ``epoch`` epochs (JSON-able): what a checkpoint keeps beside tensors."""
