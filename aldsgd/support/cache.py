@@ -23,10 +23,8 @@ def cache_dir() -> Path:
         return user_path(named)
     if not INSTALLED.is_dir():
         return INSTALLED.parents[1] / ".cache"
-    try:
-        from platformdirs import user_cache_dir
-    except ImportError:
-        return Path.home() / ".cache" / "aldsgd"
+    from platformdirs import user_cache_dir
+
     return Path(user_cache_dir("aldsgd"))
 
 

@@ -25,12 +25,6 @@ def baselines_folder() -> Path:
     return (PACKAGE if INSTALLED.is_dir() else PACKAGE.parent) / "baselines"
 
 
-def ready() -> None:
-    """Put ``folder()`` first on ``sys.path``. The console command calls this; importing the library never does."""
-    if sys.path[:1] != [str(folder())]:
-        sys.path.insert(0, str(folder()))
-
-
 def module_being_started() -> str:
     """Return the module of ``python -m MODULE`` while Python imports its parent packages, and "" at any other time."""
     if sys.argv[:1] != ["-m"] or len(sys.argv) > len(sys.orig_argv):

@@ -20,7 +20,8 @@ def claim_names() -> None:
     """Take the shared names for a command that the console is about to run, and for its worker processes."""
     global _claimed
     _claimed = True
-    installation.ready()
+    if sys.path[:1] != [str(installation.folder())]:
+        sys.path.insert(0, str(installation.folder()))
 
 
 def names_are_claimed() -> bool:
@@ -74,11 +75,6 @@ def share_name(name: str) -> None:
         if spec := find_users_module(name, [*sys.path, "."]):
             sys.modules[name].__path__ = [*sys.modules[name].__path__, *(spec.submodule_search_locations or ())]
     elif spec := find_users_module(name, sys.path):
-        replace_module(spec)
-
-
-def replace_module(spec: ModuleSpec) -> None:
-    """Let the import that is under way return the module of ``spec``."""
-    sys.modules[spec.name] = module = module_from_spec(spec)
-    if spec.loader:
-        spec.loader.exec_module(module)
+        sys.modules[name] = module = module_from_spec(spec)  # the import that is under way returns this module
+        if spec.loader:
+            spec.loader.exec_module(module)

@@ -33,7 +33,7 @@ _STANDARD_LIBRARY = sysconfig.get_path("stdlib") + os.sep
 #: The contents of source files, by their absolute paths.
 _copies: dict[str, bytes] = {}
 #: Files that this process had to load before it could use its parent's copies, and that differ from those.
-_loaded_too_early: list[str] = []
+loaded_too_early: list[str] = []
 #: What a frozen process has found out about its source, such as its commit. It is inherited with the copies.
 facts: dict[str, Any] = {}
 
@@ -60,7 +60,7 @@ def _inherit(path: str) -> None:
         os.unlink(path)
         _copies.update(copies)
         facts.update(known)
-        _loaded_too_early.extend(file for file in _loaded_files() if file in _copies and _is_edited(file))
+        loaded_too_early.extend(file for file in _loaded_files() if file in _copies and _is_edited(file))
 
 
 @contextmanager
@@ -80,11 +80,6 @@ def passed_on() -> Iterator[Path | None]:
         yield path
     finally:
         os.environ.pop(_INHERITED, None)
-
-
-def uninherited_file() -> str | None:
-    """Return a file of which this process runs another version than its parent, if there is one."""
-    return next(iter(_loaded_too_early), None)
 
 
 @cache

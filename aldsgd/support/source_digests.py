@@ -37,7 +37,8 @@ def project_digest() -> str:
 
 def require_inherited_source() -> None:
     """Raise ConfigError if this process was started by a command whose source it could not take over."""
-    if file := source.uninherited_file():
+    if source.loaded_too_early:
+        file = source.loaded_too_early[0]
         raise ConfigError(f"{file} was edited after the command began; run the command again to use the new code")
 
 
