@@ -117,9 +117,7 @@ class Settings(TrainingOptions, RecordsGiven):
             if not (whole_epoch and math.isfinite(share) and share >= 0):
                 raise ConfigError(f"lr_drops = {self.lr_drops} must be pairs (epoch, factor), neither of them negative")
         for name, known in CHOICES.items():
-            value = getattr(self, name)
-            if isinstance(value, str):
-                checked_choice(name, value, known)
+            checked_choice(name, getattr(self, name), known)
         for name, kind in (("link", Link), ("clock", Clock | None)):
             if not isinstance(value := getattr(self, name), kind):
                 raise ConfigError(f"{name} = {value!r:.80} must be an aldsgd.{name}s.{name.capitalize()}")

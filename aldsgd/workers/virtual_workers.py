@@ -16,8 +16,7 @@ import torch
 import torch.nn.functional as F
 from torch import Tensor, nn
 
-from aldsgd.support.choices import STARTS
-from aldsgd.support.errors import ConfigError, checked_choice, one_line
+from aldsgd.support.errors import ConfigError, one_line
 from aldsgd.support.streams import torch_seed
 from aldsgd.workers.engine_names import choose, path_of
 from aldsgd.workers.engines import Loop, Loss
@@ -85,7 +84,6 @@ class Workers:
         engine: str = "auto",
         centres: int = 0,
     ):
-        checked_choice("start", start, STARTS)
         self.build, self.hosted, self.n, self.seed, self.loss = build, tuple(hosted), n, seed, loss
         self.losses = Losses(loss, len(self.hosted))
         self.device = device_of(device)
