@@ -125,6 +125,8 @@ class Settings(TrainingOptions, RecordsGiven):
             raise ConfigError("virtual time needs compute_seconds above 0, the mean seconds of a gradient")
         self._take_optimizer_defaults()
         check_local(self)
+        if "schedule_per" in self.given:  # a new object, so that ``dataclasses.replace`` cannot take it for the default
+            object.__setattr__(self, "schedule_per", self.schedule_per.encode().decode())
         object.__setattr__(self, "faulty", tuple(self.faulty))
         fault_of(self)
         Defence(self.defence, self.radius, self.trim, self.lead_cap)

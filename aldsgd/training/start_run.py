@@ -5,7 +5,7 @@ import sys
 import tempfile
 import threading
 import warnings
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from dataclasses import fields, replace
 from typing import TYPE_CHECKING, Any
@@ -89,10 +89,10 @@ def _joined(algorithm: Algorithm, device: str) -> Iterator[tuple["World", LocalN
         yield world, ProcessNetwork(algorithm.n, world, algorithm.centres)
 
 
-def watched(trainer: Trainer, given: Mapping[str, Any], on_record: Watcher | None, progress: bool) -> Result:
-    """The result of a run, with warnings of what it was ``given`` in vain; the first process alone gives them."""
+def watched(trainer: Trainer, on_record: Watcher | None, progress: bool) -> Result:
+    """The result of a run, with warnings of what it was given in vain; the first process alone gives them."""
     first = trainer.network.rank == 0
-    for said in passed_over(trainer, given) if first else ():
+    for said in passed_over(trainer) if first else ():
         warnings.warn(said, stacklevel=3)
     default = trainer.workers.engine
     trainer.choose_engine()
@@ -146,11 +146,11 @@ def train(
     if (dist.get_world_size() if dist.is_available() and dist.is_initialized() else launched()[1]) == 1:
         with TURN, on_device(chosen.device):
             trainer = trainer_for(algorithm, build, data, chosen, loss)
-            return watched(trainer, settings, everyone(on_record), progress)
+            return watched(trainer, everyone(on_record), progress)
     with _joined(algorithm, chosen.device) as (world, network):
         chosen = replace(chosen, device=world.device)
         trainer = world.together(lambda: trainer_for(algorithm, build, data, chosen, loss, network))
-        result = watched(trainer, settings, everyone(on_record), progress and world.rank == 0)
+        result = watched(trainer, everyone(on_record), progress and world.rank == 0)
         return replace(result, rows=json.loads(world.first(lambda: json.dumps(result.rows))))
 
 

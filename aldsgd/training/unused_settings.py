@@ -2,7 +2,7 @@
 
 import math
 from collections import Counter
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Iterator
 from typing import Any
 
 from torch import optim
@@ -43,12 +43,12 @@ def _unfinished_schedule(trainer: Any) -> str:
     return f"the schedule has {length} steps, and this run takes {taken}" if length >= 2 * taken else ""
 
 
-def passed_over(trainer: Any, given: Mapping[str, Any]) -> Iterator[str]:
-    """What to say of settings that a run does not reach; given: those that the caller passed."""
+def passed_over(trainer: Any) -> Iterator[str]:
+    """What to say of settings that a run does not reach."""
     settings = trainer.settings
     for name, epoch in settings.unreached.items():
         yield f"{name} names epoch {epoch:g}, which a run of {settings.epochs} does not reach"
-    if "schedule_per" in given and (shortfall := _unfinished_schedule(trainer)):
+    if "schedule_per" in settings.given and (shortfall := _unfinished_schedule(trainer)):
         yield f"{shortfall}; an epoch has {trainer.steps} mini-batches, since the workers share the samples"
 
 

@@ -56,6 +56,13 @@ def test_a_default_stays_a_default_when_the_optimizer_is_replaced_later():
     assert replace(loaded, optimizer=torch.optim.AdamW).weight_decay == 0.01
 
 
+@pytest.mark.parametrize("how", COPIES)
+def test_a_schedule_per_epoch_stays_given(how):
+    """``train`` replaces the device under a launcher, and the clock for an asynchronous method."""
+    assert "schedule_per" in COPIES[how](Settings(schedule_per="epoch")).given
+    assert "schedule_per" not in COPIES[how](Settings()).given
+
+
 def test_positional_arguments_and_subclasses_are_recorded():
     @dataclass(frozen=True)
     class Mine(Settings):
