@@ -134,8 +134,8 @@ def _stop_now(number: int, frame: FrameType | None) -> None:
     stop = KeyboardInterrupt() if number == signal.SIGINT else Terminated(number)
     if (importing := _library_import(frame)) is None:
         raise stop
-    # C++ code such as torch's aborts on an exception while it initialises. Trying again after a delay is not enough:
-    # the next attempt may fall into the next import, while the program carries on between the two.
+    # An exception during an import makes torch abort, and matplotlib report an ImportError or swallow it. Trying again
+    # after a delay is not enough: the next attempt may fall into the next import, while the program carries on.
     _raise_on_return(importing, stop)
 
 
