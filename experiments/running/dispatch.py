@@ -12,7 +12,6 @@ from aldsgd.records.store import RunStore
 from aldsgd.support.errors import ConfigError
 from aldsgd.training.signals import StopRequest, TimeUp, deferred_signals
 from experiments.running.configuration import Planned, RunConfig
-from experiments.running.estimate import SETUP_SECONDS
 from experiments.running.options import Execution
 
 if TYPE_CHECKING:
@@ -87,10 +86,3 @@ def train_as_placed(
                     raise
                 warnings.warn(f"training in one process: {error}", stacklevel=2)
         train_run(store, config, execution, world, started, **display)
-
-
-def training_seconds(store: RunStore, config: RunConfig) -> float | None:
-    """Return what another run like this complete one will take, without starting processes and loading data."""
-    run = store.load(config.record())
-    seconds = run.meta.get("extra", {}).get("seconds_total") if run else None
-    return None if seconds is None else SETUP_SECONDS + float(seconds)

@@ -4,13 +4,17 @@ This module does not import torch, which alone takes seconds to load.
 """
 
 import os
+import sys
 import time
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from contextlib import contextmanager, nullcontext
 from dataclasses import dataclass, replace
-from functools import partial
+from importlib.util import find_spec
+from typing import Any
 
 from aldsgd.records.store import RunStore
 from aldsgd.support.errors import ConfigError, amount
+from aldsgd.training.watching import WIDTH
 from experiments.running import estimate
 from experiments.running.configuration import Planned, RunConfig
 from experiments.running.estimate import DAY, on_gpu, roughly, run_seconds, total_seconds
@@ -18,7 +22,7 @@ from experiments.running.gpus import idle_gpus_note
 from experiments.running.options import Execution, launched
 from experiments.running.placement import LONG_SECONDS, Job, Placement, place
 
-#: A run reports its speed after so many seconds and steps, and then again at this interval.
+#: A run reports its speed after so many seconds and steps, again at this interval, and after its last step.
 MEASURE_SECONDS, MEASURE_STEPS = 10.0, 3
 #: The total is announced again if it is off by this factor, but at most once in so many seconds.
 TOLERANCE, REPEAT_SECONDS = 1.25, 60.0
@@ -51,9 +55,10 @@ class Stopwatch:
 
     def __call__(self, step: int) -> None:
         now = time.perf_counter()
+        is_due = now - self._reported_at >= MEASURE_SECONDS or step + 1 == self.steps
         if self._first is None:
             self._first, self._reported_at = (step, now - self.evaluation_seconds()), now
-        elif now - self._reported_at >= MEASURE_SECONDS and step - self._first[0] >= MEASURE_STEPS:
+        elif is_due and step - self._first[0] >= MEASURE_STEPS:
             self._reported_at = now
             seconds = now - self.evaluation_seconds() - self._first[1]
             self.report(Pace(seconds / (step - self._first[0]), min(step + 1, self.steps), self.steps))
@@ -70,21 +75,20 @@ def kind_of(config: RunConfig) -> tuple:
 
 
 class Forecast:
-    """The time that the ``missing`` runs of a command will take. ``say`` prints its lines."""
+    """The time that the ``missing`` runs of a command will take, and the display of their progress."""
 
     def __init__(self, missing: Sequence[Planned], execution: Execution) -> None:
         self.configs = {config.key: config for *_, config in missing}
-        self.store = RunStore(execution.results)
-        self.say: Callable[[str], None] = partial(print, flush=True)
-        jobs = [Job.from_store(self.store, config) for config in self.configs.values()]
+        store = RunStore(execution.results)
+        jobs = [Job.from_store(store, config) for config in self.configs.values()]
         self._adopt(jobs, place(jobs, execution))
-        self._resumed = {job.config.key for job in jobs if job.left < 1 or job.engine}
         # Measured time divided by expected time: for each kind of run, and for the kinds not measured yet.
         self._factors: dict[tuple, float] = {}
         self._machine_factor = 1.0
         self._announced_end: float | None = None
         self._announced_at = 0.0
         self._advice: set[str] = set()
+        self._bar: Any = None
 
     def _adopt(self, jobs: Sequence[Job], placement: Placement) -> None:
         self.placement = placement
@@ -104,9 +108,38 @@ class Forecast:
             self.announce()
         self._advise()  # only now is the cost of a custom model known
 
-    def runs_done(self) -> float:
-        """Return the number of finished runs plus the finished shares of the others."""
-        return len(self._expected) - sum(self._left.values())
+    @contextmanager
+    def progress_bar(self, *, wanted: bool = True) -> Iterator[None]:
+        """Show the progress of all runs together within the block, if there is a terminal and tqdm is installed."""
+        if wanted and self._left and not self.execution.quiet and sys.stderr.isatty() and find_spec("tqdm"):
+            from tqdm import tqdm
+
+            self._bar = tqdm(total=1, ncols=WIDTH, bar_format="{percentage:3.0f}%|{bar}| {desc}", leave=False)
+            self._redraw()
+        with nullcontext() if self._bar is None else self._bar:
+            yield
+
+    def _redraw(self) -> None:
+        if self._bar is not None:
+            self._bar.n = self.share_done()
+            self._bar.set_description_str(self._time_left())
+
+    def say(self, line: str) -> None:
+        """Print a line, above the bar if there is one."""
+        (print if self._bar is None else self._bar.write)(line)
+        sys.stdout.flush()
+
+    def say_progress(self, progress: str) -> None:
+        """Print the progress and the time left, unless the bar shows them."""
+        if self._bar is None and not self.execution.quiet:
+            self.say(f"{progress} about {roughly(self.seconds())} left")
+
+    def _time_left(self) -> str:
+        return f"about {roughly(self.seconds())} left for {amount(len(self._left), 'run')}"
+
+    def share_done(self) -> float:
+        """Return the finished share of all runs, including the steps of those that are under way."""
+        return 1 - sum(self._left.values()) / max(len(self._expected), 1)
 
     def seconds(self) -> float:
         """Return the expected seconds until all runs are complete."""
@@ -159,22 +192,20 @@ class Forecast:
         """Correct the estimate with the speed of a run that is under way."""
         if (key := config.key) not in self._left:
             return
-        seconds = pace.step_seconds * pace.steps * (1 + estimate.evaluation_share(config))
+        seconds = estimate.SETUP_SECONDS + pace.step_seconds * pace.steps * (1 + estimate.evaluation_share(config))
         self._factors[kind_of(config)] = factor = seconds / self._expected[key]
         if estimate.is_predictable(config):
             self._machine_factor = factor
         self._left[key] = 1 - pace.done / pace.steps
-        milliseconds = 1000 * pace.step_seconds
-        self._correct(f"measured {milliseconds:,.{0 if milliseconds >= 10 else 1}f} ms per step")
+        self._redraw()
+        self._correct(1000 * pace.step_seconds)
 
-    def finished(self, config: RunConfig, seconds: float | None = None) -> None:
-        """Remove a run from the estimate. ``seconds``: how long it trained, without the start-up."""
-        key = config.key
-        if self._left.pop(key, None) is not None and seconds is not None and key not in self._resumed:
-            self._factors[kind_of(config)] = seconds / self._expected[key]
-            self._correct(f"the last run took {roughly(seconds)}")
+    def finished(self, config: RunConfig) -> None:
+        """Remove a run from the estimate."""
+        self._left.pop(config.key, None)
+        self._redraw()
 
-    def _correct(self, measurement: str) -> None:
+    def _correct(self, step_ms: float) -> None:
         now, seconds = time.perf_counter(), self.seconds()
         if self.execution.quiet or seconds <= REPEAT_SECONDS / 2:
             return
@@ -183,7 +214,7 @@ class Forecast:
             if close or now - self._announced_at < REPEAT_SECONDS:
                 return
         self._announced_at, self._announced_end = now, now + seconds
-        self.say(f"{measurement}: about {roughly(seconds)} left for {amount(len(self._left), 'run')}")
+        self.say(f"measured {step_ms:,.{0 if step_ms >= 10 else 1}f} ms per step: {self._time_left()}")
         self._advise()
 
 

@@ -15,7 +15,6 @@ from pathlib import Path
 from textwrap import shorten
 from typing import TYPE_CHECKING
 
-from aldsgd.files.data_names import own_data
 from aldsgd.graphs import parse
 from aldsgd.network.cluster import independence_hint
 from aldsgd.records.listings import check_experiment
@@ -28,7 +27,6 @@ from aldsgd.support.choices import BY_COLUMN
 from aldsgd.support.errors import ConfigError, package
 from aldsgd.support.pool import avoid_tqdm_semaphore
 from aldsgd.training.signals import signals_as_exceptions
-from aldsgd.training.watching import bar
 from experiments.running.command import Session
 from experiments.running.configuration import Planned
 from experiments.running.dispatch import (
@@ -38,7 +36,6 @@ from experiments.running.dispatch import (
     stop_for_others,
     stop_requests,
     train_as_placed,
-    training_seconds,
 )
 from experiments.running.estimate import cores
 from experiments.running.exports import check_kept, export_curves
@@ -182,28 +179,20 @@ def train_in_turn(
     world, placement, elsewhere = session.world, forecast.placement, []
     shown = world.rank == 0 and not placement.common.quiet and sys.stderr.isatty()
     apart = 60.0 if len(entries) > 1 else 0.0  # of many runs a line each tells enough
-    with bar(len(entries), "run", shown and len(entries) > 1) as runs:
-
-        def say(line: str) -> None:
-            runs.write(line)
-            sys.stdout.flush()
-
-        forecast.say = say
+    with forecast.progress_bar(wanted=len(entries) > 1):
         for i, entry in enumerate(entries, 1):
-            say(f"[{i}/{len(entries)}] {named(entry)}")
+            forecast.say(f"[{i}/{len(entries)}] {named(entry)}")
             config = entry[2]
             try:
                 on_pace = partial(forecast.measured, config)
-                display = {"bars": shown, "apart": apart, "on_pace": on_pace, "say": say}
+                display = {"bars": shown, "apart": apart, "on_pace": on_pace, "say": forecast.say}
                 train_as_placed(store, config, placement.of(config), world=world, started=session.started, **display)
-                forecast.finished(config, training_seconds(store, config) if world.rank == 0 else None)
             except Busy:
                 if not skip_busy:
                     raise
-                say(SKIPPED)
-                forecast.finished(config)
+                forecast.say(SKIPPED)
                 elsewhere.append(config)
-            runs.update()
+            forecast.finished(config)
     for config in elsewhere:
         with suppress(Busy):
             train_as_placed(store, config, placement.of(config), started=session.started)
@@ -241,15 +230,10 @@ def absent(store: RunStore, entries: list[Planned], execution: Execution) -> set
             continue
         known = run.meta.get("extra", {}).get("content", {}).get("data")
         now = known and content(config, execution)
-        if now and now != known and own_data(config.dataset):  # its files are the same, by the key of the run
-            raise ConfigError(
-                f"{run.file} was recorded by a version that read {config.dataset} differently; use --results DIR to "
-                "retrain it in another folder"
-            )
         if now and now != known and not in_other_order(config, execution, known):
             raise ConfigError(
-                f"{run.file} was trained on other data than {config.dataset} is now (content {known}, now {now}); name "
-                "another folder with --results, or the data of that run with --data"
+                f"{run.file} was trained on other data than {config.dataset} is now, or by a version that read it "
+                "differently; name another folder with --results, or the data of that run with --data"
             )
         check_builder(run, config, execution)
         checkpoints_of(store, config).remove()

@@ -3,14 +3,13 @@
 import os
 import re
 import signal
-import sys
 import threading
 import time
 import traceback
 import warnings
 from collections import Counter
-from collections.abc import Callable, Iterator
-from contextlib import closing, suppress
+from collections.abc import Iterator
+from contextlib import suppress
 from dataclasses import replace
 from multiprocessing.connection import Connection
 from typing import Any
@@ -24,7 +23,6 @@ from aldsgd.support.source_digests import require_inherited_source
 from aldsgd.support.terminal import survive_closed_terminal
 from aldsgd.support.visible_gpus import VISIBLE
 from aldsgd.training.signals import Stopped, TimeUp, has_hung_up, raise_stop, signals_as_exceptions
-from aldsgd.training.watching import WIDTH, duration
 from experiments.running.configuration import Planned, RunConfig
 from experiments.running.dispatch import (
     SKIPPED,
@@ -33,7 +31,6 @@ from experiments.running.dispatch import (
     stop_for_others,
     stop_requests,
     train_as_placed,
-    training_seconds,
 )
 from experiments.running.estimate import cores
 from experiments.running.forecast import Forecast, Pace
@@ -45,53 +42,16 @@ from experiments.running.placement import Placement
 LINE_SECONDS = 60.0
 
 
-class PoolProgress:
-    """The progress of all runs together: a bar on a terminal, and otherwise a line now and then."""
-
-    def __init__(self, forecast: Forecast, runs: int, *, quiet: bool) -> None:
-        self.forecast, self.runs, self.quiet = forecast, runs, quiet
-        self.printed_at = time.monotonic()
-        self.bar: Any = None
-        if runs and not quiet and sys.stderr.isatty():
-            with suppress(ImportError):
-                from tqdm import tqdm
-
-                self.bar = tqdm(total=runs, ncols=WIDTH, bar_format="{percentage:3.0f}%|{bar}| {desc}", leave=False)
-
-    def say(self, line: str) -> None:
-        (print if self.bar is None else self.bar.write)(line)
-        sys.stdout.flush()
-        self.printed_at = time.monotonic()
-
-    def update(self) -> None:
-        done, left = self.forecast.runs_done(), f"about {duration(self.forecast.seconds())} left"
-        if self.bar is not None:
-            self.bar.n = min(done, self.runs)
-            self.bar.set_description_str(left)
-        elif not self.quiet and time.monotonic() - self.printed_at >= LINE_SECONDS:
-            self.say(f"{100 * done / self.runs:.1f} % done, {left}")
-
-    def report_finished(self, count: int) -> None:
-        if self.bar is None and not self.quiet:
-            self.say(f"[{count}/{self.runs}] about {duration(self.forecast.seconds())} left")
-        self.update()
-
-    def close(self) -> None:
-        if self.bar is not None:
-            self.bar.close()
-
-
 def train_in_pool(entries: list[Planned], forecast: Forecast, *, started: float | None) -> None:
     """Train ``entries`` in worker processes, as the forecast has placed them.
 
     Raises ConfigError at the end if any of them failed.
     """
     failed = []
-    with closing(PoolProgress(forecast, len(entries), quiet=forecast.execution.quiet)) as progress:
-        forecast.say = progress.say
-        for count, (entry, error) in enumerate(_pooled(entries, forecast, started, progress.update), start=1):
+    with forecast.progress_bar():
+        for count, (entry, error) in enumerate(_pooled(entries, forecast, started), start=1):
             failed += [f"{named(entry)} ({error})"] if error else []
-            progress.report_finished(count)
+            forecast.say_progress(f"[{count}/{len(entries)}]")
     if not failed:
         return
     advice = ""
@@ -105,9 +65,7 @@ def train_in_pool(entries: list[Planned], forecast: Forecast, *, started: float 
     )
 
 
-def _pooled(
-    entries: list[Planned], forecast: Forecast, started: float | None, on_progress: Callable[[], None]
-) -> Iterator[tuple[Planned, str | None]]:
+def _pooled(entries: list[Planned], forecast: Forecast, started: float | None) -> Iterator[tuple[Planned, str | None]]:
     """Train ``entries`` in worker processes, and yield (entry, error or None) as each one ends.
 
     After a signal, or at the time limit counted from ``started``, every run under way writes a checkpoint. Then
@@ -120,15 +78,19 @@ def _pooled(
     tasks = [(*entry, content(entry[2], execution) if entry[2].dataset in own else None) for entry in entries]
     stop: Stopped | TimeUp | None = None
     refusals: Counter[str] = Counter()
+    printed_at = time.monotonic()
 
     def on_note(task: tuple, note: Pace | Warning | str) -> None:
+        nonlocal printed_at
         if isinstance(note, Warning):
             warnings.showwarning(note, type(note), "", 0)
         elif isinstance(note, str):
             forecast.say(f"{named(task)}: {note}")
         else:
             forecast.measured(task[2], note)
-            on_progress()
+            if time.monotonic() - printed_at >= LINE_SECONDS:
+                printed_at = time.monotonic()
+                forecast.say_progress(f"{100 * forecast.share_done():.1f} % done,")
 
     with stop_requests(execution) as request:
 
@@ -159,7 +121,7 @@ def _pooled(
                 elif not (error and signalled()):  # else the signal has ended a process that was still starting
                     outcome = f"FAILED{where}: {error}" if error else f"{seconds:.1f} s{where}"
                     forecast.say(f"{named(entry)} ({outcome})")
-                    forecast.finished(config, None if error else training_seconds(forecast.store, config))
+                    forecast.finished(config)
                     yield entry, error
             pool.close(patience=30)
         except BaseException:

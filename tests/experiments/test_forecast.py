@@ -95,8 +95,8 @@ def test_a_measurement_corrects_the_total_and_is_repeated_only_if_it_changes(how
     forecast.measured(config, Pace(5.0, 1000, steps))
     said = capsys.readouterr().out
     assert "about 42 hours left" in said and "Cheaper choices" in said
-    forecast.finished(config, 600.0)
-    assert forecast.seconds() == pytest.approx(3 * 600)
+    forecast.finished(config)
+    assert forecast.seconds() == pytest.approx(3 * 5.0 * steps, rel=0.01) and forecast.share_done() == 0.25
 
 
 def test_checkpoints_and_jobs_shorten_the_estimate(how, monkeypatch):
@@ -120,6 +120,15 @@ def test_the_stopwatch_leaves_out_the_first_step_and_evaluations(clock):
     for step, clock[0], evaluating[0] in ((40, 60.0, 0.0), (41, 62.0, 0.0), (42, 94.0, 30.0), (43, 96.0, 30.0)):
         stopwatch(step)
     assert paces == [Pace(2.0, 44, 100)]
+
+
+def test_a_short_run_reports_its_speed_after_its_last_step(clock):
+    paces = []
+    stopwatch = Stopwatch(5, paces.append, lambda: 0.0)
+    for step in range(5):
+        clock[0] += 0.5
+        stopwatch(step)
+    assert paces == [Pace(0.5, 5, 5)]
 
 
 @pytest.mark.long
