@@ -32,28 +32,20 @@ def checkpointed_epochs(store: RunStore, config: RunConfig) -> int | None:
     return None
 
 
-def checkpointed_engine(store: RunStore, config: RunConfig) -> str | None:
-    """Return the CPU engine of a run's newest readable checkpoint; None if there is none, or if a GPU wrote it.
+def checkpointed_setup(store: RunStore, config: RunConfig) -> tuple[str | None, Layout | None]:
+    """Return the CPU engine and the layout of a run's newest readable checkpoint; None for what is not known.
 
-    Versions up to 0.6 did not note the engine. Their runs get "auto", the library's default, as they did then.
+    A GPU notes neither. Versions up to 0.7 did not note the layout, and those up to 0.6 not the engine either. Their
+    runs get "auto", the library's default, as they did then.
     """
-    state = _newest_state(store, config)
-    engine = None if state is None else state.get("cpu_engine", "auto")
-    return engine if engine in ENGINES else None
-
-
-def checkpointed_layout(store: RunStore, config: RunConfig) -> Layout | None:
-    """Return how a run's newest checkpoint was trained on a CPU; None if that is not known, as before version 0.8."""
-    match (_newest_state(store, config) or {}).get("cpu_layout"):
-        case [int(processes), int(threads)] if processes > 0 and threads > 0:
-            return Layout(processes, threads)
-    return None
-
-
-def _newest_state(store: RunStore, config: RunConfig) -> dict | None:
     folder = store.root / "checkpoints" / store.stem(config.record())
     with suppress(OSError):
         for path in sorted(folder.glob("epoch-*/state.json"), reverse=True):
             with suppress(OSError, ValueError, LookupError, TypeError, RecursionError):
-                return dict(json.loads(path.read_bytes())["state"])
-    return None
+                state = dict(json.loads(path.read_bytes())["state"])
+                engine, layout = state.get("cpu_engine", "auto"), None
+                match state.get("cpu_layout"):
+                    case [int(processes), int(threads)] if processes > 0 and threads > 0:
+                        layout = Layout(processes, threads)
+                return engine if engine in ENGINES else None, layout
+    return None, None

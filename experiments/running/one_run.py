@@ -44,7 +44,7 @@ from baselines import discovery as registry
 from experiments.running.configuration import RunConfig
 from experiments.running.extending import KEEP_AFTER_SECONDS, keep_state
 from experiments.running.forecast import Pace, Stopwatch
-from experiments.running.interrupted import Layout, checkpointed_layout
+from experiments.running.interrupted import Layout, checkpointed_setup
 from experiments.running.model_builders import gets_data_by_position
 from experiments.running.options import Execution
 from experiments.running.present import check_inputs, inputs_of, note_inputs
@@ -155,7 +155,8 @@ def train_run(
         stopwatch = Stopwatch(config.epochs * trainer.steps, on_pace, lambda: trainer.seconds_evaluation)
 
         planned_engine = trainer.workers.engine
-        earlier_layout, layout = checkpointed_layout(store, config), Layout(world.size, torch.get_num_threads())
+        _, earlier_layout = checkpointed_setup(store, config)
+        layout = Layout(world.size, torch.get_num_threads())
 
         @cache  # said once, at the first step or the first rows
         def report_resuming() -> None:

@@ -16,7 +16,7 @@ from experiments.running import estimate
 from experiments.running.configuration import RunConfig
 from experiments.running.estimate import Workload
 from experiments.running.gpus import expected_gpu_count
-from experiments.running.interrupted import Layout, checkpointed_engine, checkpointed_epochs, checkpointed_layout
+from experiments.running.interrupted import Layout, checkpointed_epochs, checkpointed_setup
 from experiments.running.options import Execution, launched
 
 #: A run is long if plain PyTorch needs this many seconds for it on one core.
@@ -49,7 +49,7 @@ class Job:
         workload, epochs = estimate.tabulated_workload(config), checkpointed_epochs(store, config)
         if epochs is None:
             return cls(config, workload)
-        engine, layout = checkpointed_engine(store, config), checkpointed_layout(store, config)
+        engine, layout = checkpointed_setup(store, config)
         return cls(config, workload, 1 - epochs / config.epochs, engine, layout)
 
     @property
