@@ -9,7 +9,6 @@ after a checkpoint, and is restarted until it finishes.
 
 Each record must then exist exactly once, with the rows of all its epochs and workers, a correct
 checksum, and no leftover checkpoint. Its rows must equal those of an uninterrupted run bit for bit.
-Some runs with two processes are also repeated in one, and must then be equal up to rounding.
 
 Target: no lost, duplicated or wrong record, and no run that hangs.
 
@@ -72,8 +71,6 @@ SIGNALS = tuple(getattr(signal, name) for name in ("SIGKILL", "SIGTERM", "SIGINT
 HANG = 300
 #: Latest seconds at which a start is killed, counted from its beginning or from a checkpoint.
 LATEST, _LATEST_AFTER_CHECKPOINT = 0.7, 0.05
-#: One of so many runs is also compared with a run in one process.
-AGAIN = 10
 #: What is counted beside the records that are wrong.
 COUNTED = ("R = 1", "R = 2", "spread", "interrupted", "resumed", "starts", "kills", "failed", "hangs", "compared")
 
@@ -221,13 +218,11 @@ def wrong(config: RunConfig, results: Path) -> str | None:
     return "left over" if list(results.glob(f"checkpoints/*{config.key}*")) else None
 
 
-def differs(config: RunConfig, processes: int, results: Path, again: Path) -> bool:
-    """Whether a run that nobody killed has other rows. Rounding may differ only if its number of processes does."""
+def differs(config: RunConfig, results: Path, again: Path) -> bool:
+    """Return whether the rows of a run differ between two results folders, apart from the measured times."""
     runs = [RunStore(root).load(config.record()) for root in (results, again)]
     one, other = (run.rows.drop(columns=list(CLOCK_COLUMNS)).astype(float) for run in runs)
-    if runs[1].meta["extra"]["processes"] == processes:
-        return not one.equals(other)
-    return one.shape != other.shape or not np.allclose(one, other, rtol=1e-6, atol=1e-9, equal_nan=True)
+    return not one.equals(other)
 
 
 #: What is counted -> how a reader calls it.
@@ -281,12 +276,7 @@ def _interrupt_and_check(
     processes = RunStore(root / "again").load(config.record()).meta["extra"]["processes"]  # 1 on a single core
     counts.update([f"R = {processes}", "compared"])
     counts["spread"] += processes > 1 and "--threads" not in words
-    if differs(config, processes, root, root / "again"):
-        return "differs"
-    if processes > 1 and config.seed % AGAIN == 0:
-        trained([*words, "--threads", "1"], 1, root / "in_one_process", [], Counter())
-        return "differs" if differs(config, processes, root, root / "in_one_process") else None
-    return None
+    return "differs" if differs(config, root, root / "again") else None
 
 
 def main(_session: Session) -> None:

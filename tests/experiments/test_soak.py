@@ -47,11 +47,11 @@ def test_what_is_counted_stands_in_the_table(soaked, tmp_path):
 
 
 def test_every_kind_of_wrong_record_is_found(soaked):
-    words, processes = drawn(1, 0)
+    words, _ = drawn(1, 0)
     config = configured(words)
     store, folder = RunStore(soaked), soaked / "runs"
     stem = store.stem(config.record())
-    assert wrong(config, soaked) is None and not differs(config, processes, soaked, soaked / "again")
+    assert wrong(config, soaked) is None and not differs(config, soaked, soaked / "again")
     left = soaked / "checkpoints" / stem
     left.mkdir(parents=True)
     assert wrong(config, soaked) == "left over"
