@@ -1,7 +1,7 @@
 """The first half hour on a GPU: test the GPU code, measure its speed, start the paper's runs, and pack the results.
 
-What:     the tests that need a GPU, a benchmark and a profile of the paper's setting, and then the CIFAR-10 runs of the
-          paper's scripts, the most informative first. Nothing is trained unless the tests pass. The next call continues
+What:     the tests that need a GPU, a benchmark of the paper's setting, and then the CIFAR-10 runs of the paper's
+          scripts, the most informative first. Nothing is trained unless the tests pass. The next call continues
           whatever this one leaves unfinished.
 Command:  python -m experiments.tools.half_hour --data DIR --download   on the GPU; repeat while the exit code is 3
           python -m experiments.tools.half_hour --pretend               a small dry run on the simulated GPU
@@ -37,20 +37,19 @@ CASE = ("experiments.tools.bench.gpu", "--models", "resnet50_narrow", "--workers
 SMALL = ("experiments.tools.bench.gpu", "--quick", "--models", "mlp", "--workers", "2", "--precisions", "float32")
 #: Seconds that a step needs to be worth its start.
 LEAST = 30
+DONE, FAILED, UNFINISHED = 0, 1, 3
 
 
 def steps(folder: Path, data: Path | None, pretend: bool) -> dict[str, list[str]]:
     """Name -> module and its arguments, in order; ``paper_grid`` comes last and gets the rest of the time."""
     chosen = ["-k", "gpu and dpsgd"] if pretend else ["-k", "gpu", "--every-variant"]
     chosen += ["-n", "4"] if find_spec("xdist") and not pretend else []
-    case = [*(SMALL if pretend else CASE), "--results", str(folder)]
     grid = ["experiments.paper_grid", "--device", "cuda", "--results", str(folder), "--quiet"]
     there = cifar10_stages()  # CIFAR-10, which is all that travels
     grid += ["--preset", "smoke", "--stages", "1"] if pretend else ["--stages", *map(str, there)]
     return {
         "checks": ["pytest", "-q", *TESTS, *chosen],
-        "bench": case,
-        "profile": [*case, "--profile"],
+        "bench": [*(SMALL if pretend else CASE), "--results", str(folder)],
         "grid": grid + (["--data", str(data)] if data else []),
     }
 
@@ -118,43 +117,42 @@ def main(session: Session) -> None:
         surroundings["ALDSGD_CACHE"] = str(arrived / "cache")
     waiting = LOADS.is_dir() and not (arrived or options.data or options.download or options.pretend)
     data = Path(options.data) if options.data else arrived and arrived / "data"
-    left = failed = False
-    checks_passed = False
-    for name, words in steps(folder, data, options.pretend).items():
+
+    def run_step(name: str, words: list[str]) -> int:
+        """Run a step unless it is done, and return the exit code that it means for this command."""
         log, rest = folder / f"{name}.log", session.started + 60 * options.minutes - time.perf_counter()
         if name != "grid" and log.exists() and (name != "checks" or shows_success(log)):
             print(f"{name}: done before; delete {log} to do it again")
-            checks_passed |= name == "checks"
-            continue
-        if name != "checks" and not checks_passed:
-            print(f"{name}: not started, because the checks {'failed' if failed else 'have not finished'}")
-            continue
+            return DONE
         if rest < LEAST or name == "grid" and waiting:
             print(f"{name}: left for the next call" + " and load" * waiting)
-            left = True
-            continue
+            return UNFINISHED
         if name == "grid":
             words = [*words, "--time-limit", f"{rest - LEAST / 2:.0f}", *["--download"] * options.download]
         if options.pretend and words[0] != "pytest":
             words = ["tests.helpers.pretended_gpu", *words]
         code = finished(words, log, rest, surroundings)
-        left |= code is None or name == "grid" and code == 3
-        checks_passed |= name == "checks" and code == 0
-        # Exit code 3 means "unfinished" only for the grid; for pytest it is an internal error.
-        step_failed = code not in (None, 0) and (name, code) != ("grid", 3)
-        failed |= step_failed
-        lines = log.read_text(errors="replace").splitlines()[-30:] if code is not None else []
-        if step_failed:  # under another name, so that the next call tries the step again
-            log.replace(log.with_suffix(".failed.log"))
-        elif code == 0:
+        if code is None:
+            print(f"{name}: out of time", flush=True)
+            return UNFINISHED
+        print(f"{name}: exit code {code}", *log.read_text(errors="replace").splitlines()[-30:], sep="\n", flush=True)
+        if code == DONE:
             attempt.record_progress()
             log.with_suffix(".failed.log").unlink(missing_ok=True)
-        print(f"{name}: {'out of time' if code is None else f'exit code {code}'}", *lines, sep="\n", flush=True)
-        pack(folder, out)
-    if not out.exists():  # where nothing was begun
+        elif (name, code) != ("grid", UNFINISHED):  # for pytest, that exit code is an internal error
+            log.replace(log.with_suffix(".failed.log"))  # so that the next call tries the step again
+            return FAILED
+        return code
+
+    codes: dict[str, int] = {}
+    for name, words in steps(folder, data, options.pretend).items():
+        if codes.get("checks", DONE) != DONE:
+            print(f"{name}: not started, because the checks have not passed")
+            continue
+        codes[name] = run_step(name, words)
         pack(folder, out)
     print(f"everything is in {out}")
-    session.end(1 if failed else 3 if left else 0)
+    session.end(FAILED if FAILED in codes.values() else max(codes.values()))
 
 
 if __name__ == "__main__":

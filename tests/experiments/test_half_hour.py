@@ -91,7 +91,7 @@ def test_nothing_is_trained_until_the_checks_have_passed(code, expected, run_wit
         ended, commands = run_with_codes(checks=code)
         assert (ended.code, list(commands)) == (expected, ["checks"]) and "grid: not started" in ended.out
     ended, commands = run_with_codes()
-    assert (ended.code, list(commands)) == (0, ["checks", "bench", "profile", "grid"])
+    assert (ended.code, list(commands)) == (0, ["checks", "bench", "grid"])
 
 
 def test_failed_checks_of_an_earlier_version_are_run_again(run_with_codes, tmp_path):

@@ -18,7 +18,7 @@ from aldsgd.network.one_process import LocalNetwork
 from aldsgd.records.provenance import environment
 from aldsgd.records.store import check_folder
 from aldsgd.support.cache import replace_file
-from aldsgd.support.errors import ConfigError
+from aldsgd.support.errors import ConfigError, writing
 from aldsgd.training.gradients import Passes
 from aldsgd.training.settings import Settings
 from aldsgd.training.stepper import Stepper
@@ -145,10 +145,8 @@ def write(rows: list[dict], path: Path) -> None:
     writer = csv.DictWriter(text := io.StringIO(), list(rows[0]))
     writer.writeheader()
     writer.writerows(rows)
-    try:
+    with writing(path, "; choose another --results"):
         replace_file(path, lambda temporary: temporary.write_text(text.getvalue(), newline=""))
-    except OSError as error:
-        raise ConfigError(f"{path} cannot be written ({error.strerror}); choose another --results") from None
 
 
 def machine() -> dict:

@@ -177,18 +177,6 @@ def rows(options: argparse.Namespace, device: str) -> Iterator[dict]:
             yield show("test", case, attempt(measure_test, case, data, device, options.repeats))
 
 
-def profile(options: argparse.Namespace, device: str) -> str:
-    """What the time of recorded steps of the first case goes to, kernel by kernel."""
-    case = options.models[0], options.workers[0], options.batches[0], options.precisions[0], device, WARM_UP + 2
-    path = "stacked, captured" if device == "cuda" else "stacked"
-    steps, _ = our_steps(path, *case, random_data(16 * case[1] * case[2], 64, device))
-    steps()
-    with torch.profiler.profile() as found:
-        steps()
-        torch.get_device_module(device).synchronize()
-    return found.key_averages().table(sort_by=f"self_{device}_time_total", row_limit=20, max_name_column_width=80)
-
-
 def show(what: str, case: tuple, measured: dict) -> dict:
     """One printed line, and the row of the CSV."""
     row = dict.fromkeys(COLUMNS) | dict(zip(CASE, (what, *case), strict=True)) | measured
@@ -206,10 +194,7 @@ def save(row: dict, context: dict, path: Path) -> None:
     """Put one row into the CSV, in place of an earlier one of the same case on the same device."""
     row = {name: "" if value is None else str(value) for name, value in (row | context).items()}
     key = [*CASE, "device"]
-    try:
-        kept = list(csv.DictReader(path.read_text().splitlines())) if path.exists() else []
-    except OSError as error:
-        raise ConfigError(f"{path} cannot be read ({error.strerror}); choose another --results") from None
+    kept = list(csv.DictReader(path.read_text().splitlines())) if path.exists() else []
     write([*(old for old in kept if [old[k] for k in key] != [row[k] for k in key]), row], path)
 
 
@@ -238,8 +223,6 @@ def run(options: argparse.Namespace) -> None:
     path = place(options.results, "gpu_quick.csv" if options.quick else "gpu.csv")
     device = "cuda" if available else "cpu"
     prepare_device(device, deterministic=False)
-    if getattr(options, "profile", False):
-        return print(profile(options, device))
     made = machine()
     name = torch.cuda.get_device_name() if available else made["cpu"]
     context = {"device": name, "torch": made["torch"], "commit": made["commit"]}
@@ -258,7 +241,6 @@ def main(_session) -> None:
     p.add_argument("--batches", nargs="+", type=positive)
     p.add_argument("--precisions", nargs="+", choices=("float32", "tf32", "bf16"))
     p.add_argument("--paths", nargs="+", choices=PATHS)
-    p.add_argument("--profile", action="store_true", help="only print a profile of the first case")
     run(p.parse_args())
 
 
