@@ -5,7 +5,7 @@ from itertools import product
 from typing import Any
 
 from aldsgd.records.keys import canonical, key
-from aldsgd.records.same_data import DifferentData, check_same_data, differing_settings, without_seed
+from aldsgd.records.same_data import data_conflict, differing_settings, without_seed
 from aldsgd.records.store import RunStore
 
 Config = Mapping[str, Any]
@@ -50,7 +50,7 @@ def fitting_seeds(
             left_out[seed] = f"trained with other settings ({', '.join(sorted(differing))})"
         elif any(entry["key"] not in _keys_with_seed(configs[entry["label"]], seed) for entry in damaged):
             left_out[seed] = "trained with other settings"
-        elif not _have_same_data([*new_runs, *(run for run, _ in readable)]):
+        elif data_conflict([*new_runs, *(run for run, _ in readable)]):
             left_out[seed] = "trained with different data"
         else:
             present = [entry for entry in own if entry["key"] in stored]
@@ -70,14 +70,6 @@ def entries_from_runs(store: RunStore, configs: Mapping[str, Config]) -> list[di
         for label, config in configs.items()
         for seed, run_key in by_settings.get(canonical(without_seed(config)), {}).items()
     ]
-
-
-def _have_same_data(runs: Sequence[Any]) -> bool:
-    try:
-        check_same_data(runs)
-    except DifferentData:
-        return False
-    return True
 
 
 def _keys_with_seed(config: Config, seed: int) -> set[str]:

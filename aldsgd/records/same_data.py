@@ -24,10 +24,6 @@ WRONG_LABELS = (
 )
 
 
-class DifferentData(ConfigError):
-    """Runs that should be combined were trained on different data."""
-
-
 def data_hash(run: Run) -> str | None:
     """Return the hash of the samples that a run was trained and evaluated on, if its record has one."""
     return run.meta.get("extra", {}).get("content", {}).get("data")
@@ -51,19 +47,25 @@ def _cached_hashes(run: Run) -> tuple[tuple[str, str | None], ...]:
     return vars(run)["data_hashes"]
 
 
-def check_same_data(runs: Iterable[Run], advice: str = "keep them in separate results folders") -> None:
-    """Raise DifferentData if two runs name the same samples but were trained on different ones."""
+def data_conflict(runs: Iterable[Run]) -> str | None:
+    """Describe two runs that name the same samples but were trained on different ones, if there are any."""
     first: dict[str, tuple[str, Run]] = {}
     for run in runs:
         for subject, content in _cached_hashes(run):
             if content:
                 other_content, other = first.setdefault(subject, (content, run))
                 if other_content != content:
-                    raise DifferentData(
+                    return (
                         f"{_name(other)} and {_name(run)} were trained on different data: their copies of "
-                        f"{run.config.get('dataset')} differ in content or order (hashes {other_content} and "
-                        f"{content}), so they cannot be averaged or paired; {advice}"
+                        f"{run.config.get('dataset')} differ in content or order (hashes {other_content} and {content})"
                     )
+    return None
+
+
+def check_same_data(runs: Iterable[Run], advice: str = "keep them in separate results folders") -> None:
+    """Raise ConfigError if two runs name the same samples but were trained on different ones."""
+    if conflict := data_conflict(runs):
+        raise ConfigError(f"{conflict}, so they cannot be averaged or paired; {advice}")
 
 
 def _name(run: Run) -> str:

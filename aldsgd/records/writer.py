@@ -8,12 +8,11 @@ import hashlib
 import json
 import math
 import os
-import re
 import uuid
 from collections.abc import Mapping, Sequence
 from functools import partial
 from pathlib import Path
-from typing import Any, BinaryIO
+from typing import Any, BinaryIO, Literal
 
 import numpy as np
 
@@ -51,14 +50,7 @@ def columns(metrics: Sequence[str] = ("accuracy",), also: Sequence[str] = (), vi
 
     ``also``: further policies of BatchNorm, each with columns of its own for what is tested. ``virtual``: with those of
     runs in virtual time.
-
-    Raises ConfigError where a metric has no usable name, or two have the same.
     """
-    for metric in metrics:
-        if not re.fullmatch(r"[A-Za-z0-9_]+", str(metric)) or metric == "loss":
-            raise ConfigError(f"a metric cannot be called {metric!r}: letters, digits and _ make a name, except 'loss'")
-    if not metrics or len(set(metrics)) < len(metrics):
-        raise ConfigError(f"a task needs at least one metric, each with its own name, not {list(metrics)}")
     tested = [f"test_{metric}" for metric in ("loss", *metrics)]
     summaries = [f"{which}_{metric}" for metric in metrics for which in ("worst", "mean", "best", "averaged")]
     found = [*tested, *summaries, "averaged_loss"]
@@ -67,9 +59,6 @@ def columns(metrics: Sequence[str] = ("accuracy",), also: Sequence[str] = (), vi
         "consensus_distance", "logical_bytes", "rounds", "modelled_compute_s", "modelled_communication_s",
         *(VIRTUAL_COLUMNS if virtual else ()), *CLOCK_COLUMNS,
     )  # fmt: skip
-
-
-COLUMNS = columns()
 
 
 class RunWriter:
@@ -85,13 +74,13 @@ class RunWriter:
     when another process is recording the same run; nothing is touched then. A full disk is a ConfigError at any time.
     """
 
-    def __init__(self, store: Any, config: Mapping, environment: Mapping, columns: Sequence[str] = COLUMNS):
+    def __init__(self, store: Any, config: Mapping, environment: Mapping, columns: Sequence[str]):
         self.store, self.config, self.environment = store, dict(config), dict(environment)
         self.columns = tuple(columns)
         self.path = store.folder / f"{store.stem(config)}.csv"
         self.part = self.path.with_suffix(".csv.part")
-        self._file: BinaryIO | None = None
-        self._foreign: BinaryIO | None = None
+        self._opened: list[BinaryIO] = []
+        self._hash = hashlib.sha256()
         self._locked = self._begun = False
 
     def __enter__(self) -> "RunWriter":
@@ -101,21 +90,12 @@ class RunWriter:
         for path in (self.path, self.path.with_suffix(".json"), self.part):
             if path.is_dir():
                 raise ConfigError(f"{path} is a folder, where the run's file should be: move it away")
-        foreign = self.part.exists() and not permitted(self.part, os.W_OK)
-        if foreign:
-            self._beside_foreign_part()
-        with writing(self.part, MAKE_ROOM):
-            self._file = open(self.part, "ab")
         try:
-            self._locked = not foreign and self._lock()
-            if not self._locked and not foreign:
-                self._apart()
+            with writing(self.part, MAKE_ROOM):
+                self._open_part()
             if run := self.store.load(self.config):
                 self.part.unlink(missing_ok=True)
                 raise AlreadyComplete(run)
-            with writing(self.part, MAKE_ROOM):
-                self._file.truncate(0)
-            self._hash = hashlib.sha256()
             self._write([",".join(self.columns)])
         except BaseException:
             self.__exit__()
@@ -126,10 +106,9 @@ class RunWriter:
         if isinstance(error, ConfigError) and not self._begun:
             with contextlib.suppress(OSError):
                 self.part.unlink(missing_ok=True)
-        with contextlib.suppress(OSError):  # a full disk has been reported; what is left is no complete run
-            self._file.close()
-        if self._foreign is not None:
-            self._foreign.close()
+        for file in self._opened:
+            with contextlib.suppress(OSError):  # a full disk has been reported; what is left is no complete run
+                file.close()
 
     def append(self, rows: list[dict]) -> None:
         """Add rows: dictionaries of column to number, blank where None. ValueError: no such column."""
@@ -176,29 +155,29 @@ class RunWriter:
             self._file.write(data)
             self._file.flush()
 
-    def _apart(self) -> None:
-        """Write to a file of one's own where nothing tells whether somebody else writes to the usual one."""
-        self._file.close()
-        with contextlib.suppress(OSError):
-            if not os.path.getsize(self.part):
-                self.part.unlink()
+    def _open_part(self) -> None:
+        """Open and lock the usual part, or else one of this writer's own. Raises Busy if another process holds it."""
+        if self.part.exists() and not permitted(self.part, os.W_OK):
+            # It belongs to another user. Its lock is held until the run ends, so that no third process starts the run.
+            with contextlib.suppress(OSError):
+                self._open("rb")
+                self._lock()
+        else:
+            self._open("ab")
+            self._locked = self._lock()
+            if self._locked:
+                self._file.truncate(0)
+                return
+            self._file.close()
+            with contextlib.suppress(OSError):
+                if not os.path.getsize(self.part):
+                    self.part.unlink()
         self.part = self.path.with_name(f"{self.path.stem}.{uuid.uuid4().hex[:12]}.csv.part")
-        with writing(self.part, MAKE_ROOM):
-            self._file = open(self.part, "ab")
+        self._open("ab")
 
-    def _beside_foreign_part(self) -> None:
-        """Use another file, because the usual one belongs to another user. Raises Busy if they are still writing it."""
-        try:
-            self._foreign = open(self.part, "rb")
-            if fcntl is not None:  # held until the run ends, so that no third process starts the same run
-                fcntl.flock(self._foreign, fcntl.LOCK_EX | fcntl.LOCK_NB)
-        except BlockingIOError:
-            if self._foreign is not None:
-                self._foreign.close()
-            raise Busy(f"{self.path.stem} is being recorded by another user: wait for it to finish") from None
-        except OSError:  # unreadable, or a file system without such locks
-            pass
-        self.part = self.path.with_name(f"{self.path.stem}.{uuid.uuid4().hex[:12]}.csv.part")
+    def _open(self, mode: Literal["ab", "rb"]) -> None:
+        self._file: BinaryIO = open(self.part, mode)
+        self._opened.append(self._file)
 
     def _lock(self) -> bool:
         """Whether the part is locked now: not where the system, or the file system, has no locks."""

@@ -16,7 +16,7 @@ from aldsgd.records import provenance as environment
 from aldsgd.records import store as records
 from aldsgd.records.listings import write_experiment
 from aldsgd.records.store import RunStore, key
-from aldsgd.records.writer import COLUMNS, _cell, columns
+from aldsgd.records.writer import _cell, columns
 from aldsgd.support.errors import ConfigError
 from aldsgd.training import migrations as identity
 from aldsgd.training.identity import first_steps
@@ -32,6 +32,7 @@ ROOT = Path(__file__).resolve().parents[2]
 CONFIG = {"dataset": "digits", "method": "dpsgd", "lr": 0.4, "lr_drops": [[100, 0.1]], "augment": False,
           "graph": "paper:53.8", "budget": None, "seed": 0}  # fmt: skip
 ENVIRONMENT = {"commit": "abc", "clean": True}
+COLUMNS = columns()
 
 
 def epoch_rows(epoch, workers=2):
@@ -189,7 +190,6 @@ def test_what_was_read_is_kept_until_the_files_change(tmp_path, monkeypatch):
 
 
 def test_metrics_by_name(tmp_path):
-    assert columns() == COLUMNS
     names = columns(("accuracy", "top5"))
     assert [name for name in names if "top5" not in name] == list(COLUMNS)
     assert [name for name in names if "top5" in name] == ["test_top5", "worst_top5", "mean_top5", "best_top5",
@@ -203,12 +203,6 @@ def test_metrics_by_name(tmp_path):
     assert run.metrics == ("r2", "rmse") and record(RunStore(tmp_path / "old")).metrics == ("accuracy",)
     assert run.workers[["test_r2", "test_rmse"]].to_numpy().tolist() == [[0.5, 2.0]]
     assert run.final["worst_r2"] == 0.25 and run.network["averaged_rmse"].item() == 1.5
-
-
-@pytest.mark.parametrize("metrics", [(), ("r2", "r2"), ("loss",), ("top 5",), ("",), (3.5,)])
-def test_metrics_that_cannot_be_columns(tmp_path, metrics):
-    with pytest.raises(ConfigError, match="metric"):
-        RunStore(tmp_path).writer(CONFIG, ENVIRONMENT, metrics)
 
 
 def test_a_centre_is_no_worker(tmp_path):
