@@ -27,19 +27,12 @@ ROUND_DIGITS = 8
 def equal_weight_alpha(laplacian: np.ndarray, rule: str = "nonzero") -> float:
     """Step of W = I - alpha L with the smallest rho: alpha = 2 / (lambda_2 + lambda_max) (Xiao and Boyd 2004).
 
-    laplacian: (n, n), also of weighted links, and sparse as networkx gives it. On a disconnected graph lambda_2 = 0
-    and no alpha averages over everyone. Rule "nonzero" takes the smallest non-zero eigenvalue, the best alpha inside
-    the components; rule "released" keeps lambda_2 = 0 as the released code does, whose W then has an eigenvalue -1
-    and oscillates even inside a component. The rules agree on connected graphs. Without edges alpha is 0. Raises
-    ConfigError for an unknown rule, and for a matrix that is no Laplacian of an undirected graph.
+    laplacian: that of a ``Topology``. On a disconnected graph lambda_2 = 0 and no alpha averages over everyone. Rule
+    "nonzero" takes the smallest non-zero eigenvalue, the best alpha inside the components; rule "released" keeps
+    lambda_2 = 0 as the released code does, whose W then has an eigenvalue -1 and oscillates even inside a component.
+    The rules agree on connected graphs. Without edges alpha is 0. Raises ConfigError for an unknown rule.
     """
     _check_rule(rule)
-    laplacian = square(laplacian.toarray() if hasattr(laplacian, "toarray") else laplacian, "a Laplacian")
-    error = max(abs(laplacian - laplacian.T).max(), abs(laplacian.sum(axis=1)).max())
-    if not error <= 1e-8 * abs(laplacian).max() or laplacian.diagonal().min() < 0:
-        raise ConfigError(
-            "a Laplacian is the degree matrix minus the adjacency matrix: symmetric, with rows that sum to zero"
-        )
     eigenvalues = np.linalg.eigvalsh(laplacian)
     nonzero = eigenvalues[eigenvalues > 1e-9 * eigenvalues[-1]]
     if not len(nonzero):
@@ -84,15 +77,9 @@ def check_gossip_matrix(w: np.ndarray) -> None:
 def rho(w: np.ndarray) -> float:
     """||W^T W - J||_2 of a fixed (n, n) gossip matrix, J = 11^T/n; below 1 means that repeated mixing averages.
 
-    MATCHA's rho without the expectation; of a symmetric W the square of its second largest absolute eigenvalue. Raises
-    ConfigError unless rows and columns sum to one: otherwise the number says nothing about averaging.
+    MATCHA's rho without the expectation; of a symmetric W the square of its second largest absolute eigenvalue.
     """
     w = square(w, "a gossip matrix")
-    if not all(np.allclose(w.sum(axis), 1, atol=1e-8) for axis in (0, 1)):
-        raise ConfigError(
-            "rho needs matrices whose rows and columns sum to one: if only the rows do, use "
-            "aldsgd.theory.spectra.period_contraction([w])"
-        )
     return _disagreement_norm(w.T @ w)
 
 
@@ -126,8 +113,6 @@ def matcha_weights(topology: Topology, budget: float, rule: str = "nonzero") -> 
     that the solvers do not solve to full accuracy.
     """
     _check_rule(rule)
-    if not isinstance(topology, Topology):
-        raise ConfigError(f"MATCHA needs a Topology, not {brief(topology)}: use Topology.from_networkx or from_edges")
     if not (isinstance(budget, numbers.Real) and 0 < budget <= 1):
         raise ConfigError(f"MATCHA's budget, the share of active matchings, must be in (0, 1], not {brief(budget)}")
     if topology.n > MOST_WORKERS:
@@ -159,8 +144,7 @@ def expected_matcha(topology: Topology, p: Sequence[float], alpha: float) -> tup
     """(E[W], E[W^T W]), each (n, n), of W = I - alpha sum_j B_j L_j with independent B_j ~ Bernoulli(p_j).
 
     Exact (MATCHA): E[W] = I - alpha Lbar and E[W^T W] = I - 2 alpha Lbar + alpha^2 (Lbar^2 + 2 Ltil), where
-    Lbar = sum_j p_j L_j, Ltil = sum_j p_j (1 - p_j) L_j, because L_j^2 = 2 L_j for a matching. Raises ConfigError
-    for p of another length than the matchings or outside [0, 1].
+    Lbar = sum_j p_j L_j, Ltil = sum_j p_j (1 - p_j) L_j, because L_j^2 = 2 L_j for a matching.
     """
     mean, second = _moments(topology, p)
     identity = np.eye(topology.n)
@@ -172,23 +156,17 @@ def matcha_rho(topology: Topology, p: Sequence[float], alpha: float) -> float:
     return _disagreement_norm(expected_matcha(topology, p, alpha)[1])
 
 
-def _real(values, what: str) -> np.ndarray:
-    """A float64 array; ConfigError for text, complex numbers, objects and rows of different length."""
+def square(values, what: str) -> np.ndarray:
+    """Return a float64 array (n, n), n >= 1. Raises ConfigError for another shape, text, complex numbers or objects."""
     try:
         array = np.asarray(values)
     except (TypeError, ValueError, RuntimeError):  # torch refuses with RuntimeError and TypeError.
         array = np.asarray(None)
     if array.dtype.kind not in "fiub":
         raise ConfigError(f"{what} must be a plain array of real numbers, not {brief(values)}")
-    return array.astype(float, copy=False)
-
-
-def square(values, what: str) -> np.ndarray:
-    """The same of shape (n, n), n of 1 or more; ConfigError for any other."""
-    array = _real(values, what)
     if array.ndim != 2 or array.shape[0] != array.shape[1] or not array.size:
         raise ConfigError(f"{what} must be square, not of shape {array.shape}")
-    return array
+    return array.astype(float, copy=False)
 
 
 def _disagreement_norm(second_moment: np.ndarray) -> float:
@@ -197,9 +175,7 @@ def _disagreement_norm(second_moment: np.ndarray) -> float:
 
 def _moments(topology: Topology, p: Sequence[float]) -> tuple[np.ndarray, np.ndarray]:
     """Lbar = E[L] and E[L^2] of the active Laplacian L, each (n, n)."""
-    p = _real(p, "MATCHA's probabilities")
-    if p.shape != (len(topology.matchings),) or not ((p >= 0) & (p <= 1)).all():
-        raise ConfigError(f"MATCHA needs one probability in [0, 1] for each of {len(topology.matchings)} matchings")
+    p = np.asarray(p, dtype=float)
     mean = np.tensordot(p, topology.matching_laplacians, 1)
     return mean, mean @ mean + 2 * np.tensordot(p * (1 - p), topology.matching_laplacians, 1)
 

@@ -1,6 +1,5 @@
 """Gossip matrices and MATCHA's weights against closed forms, sampling and a second optimiser; and refused input."""
 
-import networkx as nx
 import numpy as np
 import pandas as pd
 import pytest
@@ -15,7 +14,6 @@ from aldsgd.graphs import weights as mixing
 from aldsgd.graphs.weights import (
     check_gossip_matrix,
     equal_weight_alpha,
-    expected_matcha,
     gossip_matrix,
     matcha_weights,
     metropolis_matrix,
@@ -124,53 +122,13 @@ def test_rules_agree_on_connected_graphs_and_no_edges_give_zero():
     assert equal_weight_alpha(np.zeros((3, 3))) == equal_weight_alpha(np.zeros((1, 1))) == 0
 
 
-def test_weighted_and_sparse_laplacians():
-    path = nx.path_graph(20)
-    nx.set_edge_attributes(path, 1e-8, "weight")
-    laplacian = nx.laplacian_matrix(path)
-    spectrum = np.linalg.eigvalsh(laplacian.toarray())
-    assert equal_weight_alpha(laplacian) == pytest.approx(2 / (spectrum[1] + spectrum[-1]))
-
-
-# MATCHA's moments
-
-
 # Refused input
-
-
-def test_other_matrices_are_refused():
-    directed = np.array([[2, -1, -1], [0, 1, -1], [-1, 0, 1.0]])
-    adjacency = nx.to_numpy_array(nx.petersen_graph())
-    for matrix in (directed, adjacency, -ring(4).laplacian):
-        with pytest.raises(ConfigError, match="symmetric, with rows that sum to zero"):
-            equal_weight_alpha(matrix)
-    for matrix in ([[1, 0], [0.5, 0.5]], [[0.5, 0.2], [0.2, 0.5]]):
-        with pytest.raises(ConfigError, match="rows and columns sum to one"):
-            rho(matrix)
 
 
 def test_unknown_rule_is_refused():
     for call in (lambda: matcha_weights(ring(4), 0.5, "zero"), lambda: equal_weight_alpha(ring(4).laplacian, "zero")):
         with pytest.raises(ConfigError, match="unknown rule 'zero'.*nonzero or released"):
             call()
-
-
-@pytest.mark.parametrize("wrong", [None, np.eye(4), paper_graph(100).to_networkx(), [ring(4)]])
-def test_what_is_no_topology_is_refused(wrong):
-    with pytest.raises(ConfigError, match="MATCHA needs a Topology, not"):
-        matcha_weights(wrong, 0.5)
-
-
-@pytest.mark.parametrize("p", [None, ["0.5", "0.5"], [0.5, 0.5j], [0.5, None], [[0.5], [0.5, 0.5]]])
-def test_probabilities_that_are_no_numbers_are_refused(p):
-    with pytest.raises(ConfigError, match="MATCHA's probabilities must be a plain array of real numbers"):
-        expected_matcha(ring(4), p, 0.3)
-
-
-@pytest.mark.parametrize("p", [[0.5], [0.5, 1.5], [-0.1, 0.5], [float("nan"), 0.5]])
-def test_impossible_probabilities_are_refused(p):
-    with pytest.raises(ConfigError, match=r"one probability in \[0, 1\] for each of 2 matchings"):
-        expected_matcha(ring(4), p, 0.3)
 
 
 @pytest.mark.parametrize(
