@@ -2,6 +2,7 @@
 
 import os
 import warnings
+from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
 
@@ -46,23 +47,16 @@ def obtain(name: str, source: Source, root: Path, download: bool) -> CheckedCopy
     except ConfigError:
         if not download:
             raise
-    hub_error = None
     with fetching(source.torchvision_class, root):
-        try:
+        with suppress(ConfigError):
             return find(name, source, root)  # another process may have downloaded it while this one waited
-        except ConfigError:
-            pass
         if hub.offers(name):
             try:
                 hub.download(name, root, lambda folder: _verify_download(name, source, folder))
                 return find(name, source, root)
             except ConfigError as error:
-                hub_error = error
                 warnings.warn(f"the download from {error}; trying torchvision's source instead", stacklevel=2)
-    try:
         fetch(source, root)
-    except ConfigError as error:
-        raise ConfigError(f"{error}; before that, the download from {hub_error}") if hub_error else error from None
     hub.discard_partial(name, root)
     return find(name, source, root)
 

@@ -1,15 +1,13 @@
 """The data sets that torchvision can fetch, as it lays out their files."""
 
-import os
 from collections.abc import Iterator
-from contextlib import contextmanager, nullcontext
+from contextlib import contextmanager
 from dataclasses import dataclass
 from pathlib import Path
 
 import numpy as np
 
 from aldsgd.support.errors import ConfigError, one_line
-from aldsgd.support.paths import permitted
 
 
 @dataclass(frozen=True)
@@ -44,12 +42,11 @@ class Source:
 @contextmanager
 def fetching(name: str, root: Path) -> Iterator[None]:
     """Inside, torchvision fetches a data set into the folder ``root``. Raises ConfigError where it cannot."""
-    try:
-        from filelock import FileLock  # which torch needs too
+    from aldsgd.records.sharing import locked  # training does not need it
 
+    try:
         root.mkdir(parents=True, exist_ok=True)
-        # One process fetches, the others find it there. A folder that nobody can write to holds it already.
-        with FileLock(_lock_file(name, root)) if permitted(root, os.W_OK) else nullcontext():
+        with locked(root / f".{name}.downloading"):  # one process downloads, and the others find the files there
             yield
     except (PermissionError, FileExistsError, NotADirectoryError) as error:
         raise ConfigError(
@@ -62,24 +59,15 @@ def fetching(name: str, root: Path) -> Iterator[None]:
         ) from error
 
 
-def _lock_file(name: str, root: Path) -> Path:
-    """Return the lock of a download. In a shared folder, the usual one may belong to another user."""
-    path = root / f".{name}.lock"
-    if path.exists() and not permitted(path, os.R_OK | os.W_OK):
-        return root / f".{name}.{os.getuid() if hasattr(os, 'getuid') else 0}.lock"
-    return path
-
-
 def fetch(source: Source, root: Path) -> None:
-    """Download a data set with torchvision, which checks the files. Raises ConfigError."""
+    """Download a data set with torchvision, which checks the files. Call it inside ``fetching``."""
     from torchvision import datasets
 
-    with fetching(source.torchvision_class, root):
-        if source.torchvision_class == "SVHN":
-            for split in ("train", "test"):
-                datasets.SVHN(root / source.torchvision_folder, split, download=True)
-        else:
-            getattr(datasets, source.torchvision_class)(root, download=True)
+    if source.torchvision_class == "SVHN":
+        for split in ("train", "test"):
+            datasets.SVHN(root / source.torchvision_folder, split, download=True)
+    else:
+        getattr(datasets, source.torchvision_class)(root, download=True)
 
 
 def from_torchvision(source: Source, root: Path) -> tuple[list[np.ndarray], tuple[str, ...] | None]:

@@ -287,9 +287,8 @@ def test_a_bad_download_is_discarded_for_the_original_source(cifar, root, server
         server.offer_on_hub([cifar[0][:40], cifar[1][:40], *cifar[2:]])
     elif fault == "an error page":
         (server.offer_on_hub(cifar) / hub.FILES[1]).write_text("<html>Please log in</html>")
-    with pytest.warns(UserWarning, match="trying torchvision"):
-        message = error_of("cifar10", root, download=True)
-    assert "could not fetch" in message and server.url in message
+    with pytest.warns(UserWarning, match=f"{server.url}.*trying torchvision"):
+        assert "could not fetch" in error_of("cifar10", root, download=True)
     assert not [path for path in root.iterdir() if path.is_dir()]
 
     server.offer_archive(sets.shuffled(cifar), monkeypatch)
@@ -297,10 +296,10 @@ def test_a_bad_download_is_discarded_for_the_original_source(cifar, root, server
         assert_equal(load("cifar10", root, download=True), cifar)
 
 
-def test_another_users_lock_does_not_stop_a_download(cifar, root, server):
+def test_another_users_lock_does_not_stop_a_download(cifar, root, server, monkeypatch):
     server.offer_on_hub(cifar)
-    root.mkdir()
-    (root / ".CIFAR10.lock").touch(0o444)
+    monkeypatch.setattr("aldsgd.records.sharing.STALE_SECONDS", 0.1)
+    (root / ".CIFAR10.downloading").mkdir(0o555, parents=True)  # left by a job that was killed
     with as_ordinary_user():
         for _ in range(2):
             assert_equal(load("cifar10", root, download=True), cifar)
