@@ -266,32 +266,23 @@ def load(
     Raises:
         ConfigError: the name is unknown, or the data is missing, incomplete or damaged.
     """
-    if task is not None and (task not in OF_TABLES or not name.startswith("table:")):
-        raise ConfigError(
-            f"the task {task!r} of {name}: a task can be set only for tables, and must be classification or regression"
-        )
-    if image_size is not None and not (1 <= whole(image_size, "image_size") <= 4096 and name.startswith("folder:")):
-        raise ConfigError(
-            f"an image size of {image_size} for {name}: a size can be set only for image folders, and must be from 1 "
-            "to 4096"
-        )
     asked = Asked(decimal, day_first, sheet, no_header)
-    if asked != Asked() and not name.startswith("table:") or decimal not in (None, ".", ","):
-        raise ConfigError(
-            f"{name} cannot be read with {asked}: these options apply only to tables, and the decimal separator must "
-            "be '.' or ','"
-        )
+    for option, value in dict(vars(asked), task=task, table=table, image_size=image_size, classes=classes).items():
+        kinds = {"image_size": ["folder"], "classes": FILES}.get(option, ["table"])
+        if value is not None and not (own_data(name) and name.partition(":")[0] in kinds):
+            raise ConfigError(f"{option} applies only to {':PATH or '.join(kinds)}:PATH, not to {name}: leave it out")
+    if task not in (None, *OF_TABLES):
+        raise ConfigError(f"the task of a table must be classification or regression, not {brief(task)}")
+    if decimal not in (None, ".", ","):
+        raise ConfigError(f"the decimal separator must be '.' or ',', not {brief(decimal)}")
+    if image_size is not None and not 1 <= whole(image_size, "image_size") <= 4096:
+        raise ConfigError(f"the image size must be from 1 to 4096, not {image_size}")
     if isinstance(classes, set | frozenset):
         raise ConfigError("classes are a set, whose order changes from process to process: give a list")
     if classes is not None:
         classes = tuple(map(str, classes))
-        if not own_data(name) or len({*classes}) < max(len(classes), 2) or task == "regression":
-            raise ConfigError(
-                f"classes {brief(', '.join(classes), 100)} for {name}: classes can be set only for classification data "
-                "from files, and there must be at least two"
-            )
-    if table is not None and not name.startswith("table:"):
-        raise ConfigError(f"{name} is not a table: leave table=... out")
+        if len({*classes}) < max(len(classes), 2) or task == "regression":
+            raise ConfigError(f"classes {brief(classes, 100)} must be two or more different names, for classification")
     if table is not None and (table.scale is None) != (classes is not None):
         said = "classes: name all of them by classes=..." if table.scale is None else "numbers: leave classes=... out"
         raise ConfigError(f"the values of {brief(table.target)} are {said}")

@@ -156,7 +156,7 @@ def test_photographs_of_any_size_kind_and_orientation(tmp_path):
         every = torch.cat([data.train_inputs, data.test_inputs]).float()
         assert len(every) == 16
         assert every[:, :, : expected // 2 - 1].min() > 200 and every[:, :, expected // 2 + 1 :].max() < 50
-    with pytest.raises(ConfigError, match="only for image folders, and must be from 1 to 4096"):
+    with pytest.raises(ConfigError, match="must be from 1 to 4096"):
         load(f"folder:{tmp_path}", image_size=0)
 
 

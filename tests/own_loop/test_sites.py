@@ -82,7 +82,7 @@ def test_what_sites_call_otherwise_is_refused(north, tmp_path):
         load(f"table:{path}", table=north.table)
     with pytest.raises(ConfigError, match="classes are a set, whose order changes from process to process"):
         load(f"table:{path}", classes={*CLASSES}, table=north.table)
-    with pytest.raises(ConfigError, match="classes 'home, icu, ward' for digits"):
+    with pytest.raises(ConfigError, match="classes applies only to .* not to digits"):
         load("digits", classes=CLASSES)
 
 
