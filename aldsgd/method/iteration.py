@@ -1,7 +1,7 @@
-"""One iteration of any method, in place: what rows hear before the move, the move itself, and what they hear after it.
+"""One step of any synchronous method, X <- C_t (B_t X - eta G), where X holds the models as rows.
 
-X holds the models as rows: ``X <- C_t (B_t X - eta D)``. ``aldsgd.method.algorithm`` says what a method is; here
-``advance`` carries out the step that it gives for t, on whatever network the workers live. torch is never imported.
+``advance`` takes the optimizer's step, and ``carry_out`` has the network multiply X by the matrix of each exchange.
+Every synchronous training loop calls ``advance``, in one process or in many. This module does not import torch.
 """
 
 import math
@@ -18,6 +18,54 @@ if TYPE_CHECKING:
     from torch import Tensor
 
     from aldsgd.method.neighbourhood import Neighbourhood
+
+
+def advance(
+    algorithm: Algorithm,
+    step: Step,
+    network: Any,
+    state: SimpleNamespace,
+    gradients: "Tensor",
+    local: Any,
+    losses: "Tensor",
+) -> None:
+    """Take one step in place.
+
+    ``algorithm.update`` is a generator that moves the models and yields each exchange when it is due. For AL-DSGD,
+    D-PSGD and MATCHA, it yields ``step.before``, calls ``local(gradients)``, and yields ``step.after``.
+
+    Args:
+        step: ``algorithm.step(t)``.
+        network: Where the workers live: a ``LocalNetwork``, or a ``ProcessNetwork`` for several processes.
+        state: ``x`` (w + c, P), the models of the hosted workers and centres, and the method's own tensors. If the step
+            judges by them, it also has ``second`` (w,), the losses of the second mini-batches or the shared samples, or
+            ``receiver``: (positions of hosted workers, models) -> losses (E,) on each worker's next mini-batch.
+        gradients: G, of shape (w, P).
+        local: The optimizer. For plain SGD, ``local(gradients)`` is X <- X - eta G.
+        losses: The mini-batch losses (w,).
+    """
+    state.losses = losses
+    scores = LeaderScores(network, step, state)
+    held = algorithm.follows_gradients and getattr(local, "lost", False)
+    for exchange in step.exchanges if held else algorithm.update(step, state, gradients, local):
+        carry_out(exchange, network, state, scores, local.lr)
+
+
+def carry_out(exchange: Exchange, network: Any, state: SimpleNamespace, scores: "LeaderScores", lr: Any) -> None:
+    """Multiply each tensor of the payload, usually only X, by the matrix C of the exchange, in place."""
+    tensors = [getattr(state, name) for name in exchange.payload]
+    if isinstance(exchange.links, AllReduce):
+        for tensor in tensors:
+            network.average(tensor)
+        return
+    links: Any = exchange.links
+    if not exchange.fixed:
+        links = links.led_by(scores.of_all().tolist())
+    hood = network.neighbourhood(links)
+    # This calls ``exchange.rule.rows``, which for AL-DSGD is ``Averaging.rows`` in aldsgd/al_dsgd.py.
+    C = network.coefficients(exchange, hood, scores.over(hood), lr, tensors)
+    for tensor in tensors:
+        network.mix(tensor, C, hood, exchange.codec)  # X <- C X: see ``mix_rows`` in aldsgd/network/one_process.py
 
 
 class State(SimpleNamespace):
@@ -67,47 +115,6 @@ def send_ahead(step: Step, network: Any, state: SimpleNamespace) -> None:
     ahead = step.ahead
     if ahead is not None and ahead.codec is None and len(ahead.payload) == 1:
         network.post(getattr(state, ahead.payload[0]), network.neighbourhood(ahead.links))
-
-
-def advance(
-    algorithm: Algorithm,
-    step: Step,
-    network: Any,
-    state: SimpleNamespace,
-    gradients: "Tensor",
-    local: Any,
-    losses: "Tensor",
-) -> None:
-    """One iteration in place.
-
-    Args:
-        step: ``algorithm.step(t)``. network: where the workers live, and how rows pass between them
-        (``aldsgd.network.one_process``). state: ``x`` (w + c, P), the models of the hosted workers and centres, and the
-        method's own tensors; where the step judges by them also ``second`` (w,), the losses of the second mini-batches
-        or the shared samples, or ``receiver``: (positions of hosted workers, models (P,)) -> losses (E,) of each model
-        on the worker's next mini-batch. gradients: (w, P). local: the local rule. losses: (w,), of the mini-batches.
-    """
-    state.losses = losses
-    scores = LeaderScores(network, step, state)
-    held = algorithm.follows_gradients and getattr(local, "lost", False)
-    for exchange in step.exchanges if held else algorithm.update(step, state, gradients, local):
-        carry_out(exchange, network, state, scores, local.lr)
-
-
-def carry_out(exchange: Exchange, network: Any, state: SimpleNamespace, scores: "LeaderScores", lr: Any) -> None:
-    """Multiply each tensor of the payload by the matrix that the exchange describes, in place."""
-    tensors = [getattr(state, name) for name in exchange.payload]
-    if isinstance(exchange.links, AllReduce):
-        for tensor in tensors:
-            network.average(tensor)
-        return
-    links: Any = exchange.links
-    if not exchange.fixed:
-        links = links.led_by(scores.of_all().tolist())
-    hood = network.neighbourhood(links)
-    rows = network.coefficients(exchange, hood, scores.over(hood), lr, tensors)
-    for tensor in tensors:
-        network.mix(tensor, rows, hood, exchange.codec)
 
 
 class LeaderScores:

@@ -77,7 +77,7 @@ class Variants(Wrapper):
                 warn_caller(f"{names} = {total:g} is more than 1: the rest of the row gets a negative weight")
         self.judge, self.share = judge, share
         keep_seed(self, seed, is_random=judge == "random")
-        self.tells_time = bool(self._functions())
+        self.tells_time = bool(self.scheduled_arguments())
         if selection != "argmin" or shift:
             self.parts = dict(selection=selection, sharpness=sharpness if selection != "argmin" else 0.0, shift=shift)
         if self.order == "printed" and (self.parts or share):
@@ -90,11 +90,12 @@ class Variants(Wrapper):
             self.own = dict.fromkeys(_STATE_OF_JUDGE[judge], "number")
             self.update = self.remembering  # type: ignore[method-assign]
 
-    def _functions(self) -> dict[str, Callable[[int], float]]:
+    def scheduled_arguments(self) -> dict[str, Callable[[int], float]]:
         """Return the arguments that are functions of the step, by name."""
         return {name: value for name in (*COEFFICIENTS, "share") if callable(value := getattr(self, name))}
 
-    def _share_at(self, t: int) -> float:
+    def share_at(self, t: int) -> float:
+        """Return the factor of all coefficients at step t, which is 1 in the paper."""
         return self.share(t) if self.share else 1.0
 
     def coefficients_at(self, t: int) -> list[float]:
@@ -102,19 +103,11 @@ class Variants(Wrapper):
         given = {name: getattr(self, name) for name in COEFFICIENTS}
         values = {f"{name}({t})": float(value(t) if callable(value) else value) for name, value in given.items()}
         checked_numbers(values)
-        return [self._share_at(t) * value for value in values.values()]
+        return [self.share_at(t) * value for value in values.values()]
 
-    def with_leaders(self, step: Step, t: int) -> Step:
-        """Return ``around(step, t=t)``, from its cache if it does not depend on t."""
-        if not self._functions():
-            step = self.changed(step)
-        elif self._share_at(t) == 0:
-            return step
-        else:
-            step = self.around(step, t=t)  # type: ignore[call-arg]
-        if self.judge == "random":
-            return replace(step, judge=tuple(rng("random leader", self.seed, t).random(self.n).tolist()))
-        return step
+    def with_random_scores(self, step: Step, t: int) -> Step:
+        """Return the step with a random score for each worker in place of its loss."""
+        return replace(step, judge=tuple(rng("random leader", self.seed, t).random(self.n).tolist()))
 
     @property
     def scores(self) -> str | tuple[float, ...]:
@@ -125,7 +118,7 @@ class Variants(Wrapper):
         """Return the paper's matrix C, or its variant with another selection or a shift."""
         if not self.parts:
             return paper
-        return Following(paper, **self.parts | {"shift": self._share_at(t) * self.parts["shift"]})
+        return Following(paper, **self.parts | {"shift": self.share_at(t) * self.parts["shift"]})
 
     def remembering(self, step: Step, state: SimpleNamespace, gradients: "Tensor", local: Any) -> Iterator[Exchange]:
         """Take a step, and update the running average of the losses or the gradient norm. Pickles hold this name."""
@@ -141,7 +134,8 @@ class Variants(Wrapper):
         yield from exchanges
 
     def description(self) -> dict[str, Any]:
-        sampled = {f"{name}s": [float(at(t)) for t in _SAMPLED_STEPS] for name, at in self._functions().items()}
+        scheduled = self.scheduled_arguments()
+        sampled = {f"{name}s": [float(at(t)) for t in _SAMPLED_STEPS] for name, at in scheduled.items()}
         return super().description() | sampled
 
     measured = None  # a pickle of version 0.4 looks up this name before it calls __setstate__
