@@ -4,7 +4,8 @@ import hashlib
 import inspect
 import pkgutil
 import sys
-from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, MutableMapping
+from collections import UserDict
+from collections.abc import Callable, Iterable, Mapping
 from contextlib import suppress
 from dataclasses import replace
 from functools import cache, cached_property, reduce
@@ -47,30 +48,21 @@ def _variants_of(methods: Mapping[str, Method]) -> dict[str, Variant]:
     return reduce(or_, (entry.named() for entry in methods.values()))
 
 
-class Catalogue(MutableMapping[str, T]):
+class Catalogue(UserDict[str, T]):
     """A dictionary that has the entries of the paper's methods at once, and imports the others when they are needed."""
 
     def __init__(self, of_paper: dict[str, T], load_all: Callable[[], dict[str, T]]) -> None:
         self.of_paper, self._load_all = of_paper, load_all
 
     @cached_property
-    def _all(self) -> dict[str, T]:
+    def data(self) -> dict[str, T]:  # type: ignore[override]
         return self._load_all()
 
     def __getitem__(self, name: str) -> T:
-        return self.of_paper[name] if name in self.of_paper else self._all[name]
+        return self.of_paper[name] if name in self.of_paper else self.data[name]
 
-    def __setitem__(self, name: str, value: T) -> None:
-        self._all[name] = value
-
-    def __delitem__(self, name: str) -> None:
-        del self._all[name]
-
-    def __iter__(self) -> Iterator[str]:
-        return iter(self._all)
-
-    def __len__(self) -> int:
-        return len(self._all)
+    def __contains__(self, name: object) -> bool:
+        return name in self.of_paper or name in self.data
 
 
 _OF_PAPER = ["aldsgd.al_dsgd_variants", "aldsgd.baselines.dpsgd", "aldsgd.baselines.matcha"]
@@ -272,17 +264,6 @@ def look(label: str) -> Look:
         return VARIANTS[label].look
     place = int(hashlib.sha256(label.encode()).hexdigest(), 16)
     return Look(SPARE[place % len(SPARE)], MARKERS[place // 8 % len(MARKERS)], "-.", 5)
-
-
-def looks(labels: Collection[str]) -> dict[str, Look]:
-    """The looks of labels that stand beside one another: those without a fixed one have colours of their own, as long
-    as there are any."""
-    found = {label: look(label) for label in labels if label in VARIANTS and VARIANTS[label].look}
-    for label in labels:
-        own, used = look(label), {other.color for other in found.values()}
-        if label not in found:
-            found[label] = own._replace(color=next((c for c in (own.color, *SPARE) if c not in used), own.color))
-    return found
 
 
 def taken(own: type) -> list[inspect.Parameter]:
