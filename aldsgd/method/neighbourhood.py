@@ -7,8 +7,7 @@ import numpy as np
 import torch
 from torch import Tensor
 
-from aldsgd.graphs.links import Links, Pairs
-from aldsgd.graphs.matchings import Matching
+from aldsgd.graphs.links import Links
 from aldsgd.support.errors import ConfigError
 
 
@@ -24,16 +23,13 @@ class Neighbourhood:
         degree: (E,) float64, number of active links over which ``col[e]`` hears someone at this step.
 
     Args:
-        n: number of all workers, centres among them. links: who hears whom, or matchings. workers: whose rows
-        these are.
+        n: number of all workers, centres among them. links: who hears whom. workers: whose rows these are.
 
     Raises:
         ConfigError: links of other workers than 0..n-1, or that do not fit their kind.
     """
 
-    def __init__(self, n: int, links: Links | tuple[Matching, ...], workers: Sequence[int], device="cpu"):
-        if isinstance(links, tuple):
-            links = Pairs(links)
+    def __init__(self, n: int, links: Links, workers: Sequence[int], device="cpu"):
         links.check(n)
         rounds = links.rounds
         arcs = np.array([arc for hop in rounds for arc in hop], dtype=np.int64).reshape(-1, 2)
@@ -50,7 +46,6 @@ class Neighbourhood:
         row, col = local[heard_by[mine]], heard[mine]
 
         self.n, self.links, self.workers = n, links, tuple(workers)
-        self.matchings = getattr(links, "matchings", ())
         self.row = torch.as_tensor(row, device=device)
         self.col = torch.as_tensor(col, device=device)
         self.itself = torch.as_tensor(heard_by[mine] == col, device=device)
