@@ -6,36 +6,13 @@ above by norms in which every one of the matrices shrinks disagreement. All figu
 they compare with rho.
 """
 
-import itertools
 import math
 import warnings
 from collections.abc import Sequence
 
 import numpy as np
 
-from aldsgd.support.errors import ConfigError
-from aldsgd.theory.leaders import GossipStep, best_leaders, closed_neighbourhoods, selection
 from aldsgd.theory.spectra import check_sequence, disagreement_part
-
-MOST_ENUMERATED = 8
-
-
-def loss_orders(n: int, sample: int, seed: int = 0) -> tuple[np.ndarray, bool]:
-    """(orders (R, n), exhaustive): all n! rank vectors up to n = 8, above it ``sample`` random ones."""
-    if n <= MOST_ENUMERATED:
-        return np.array(list(itertools.permutations(range(n)))), True
-    rng = np.random.default_rng(seed)
-    return np.stack([rng.permutation(n) for _ in range(sample)]), False
-
-
-def reachable_matrices(step: GossipStep, weights, orders: np.ndarray) -> np.ndarray:
-    """Every C (D, n, n) of a step with certain edges that some loss order makes. ConfigError for random edges."""
-    if len(step.events) != 1:
-        raise ConfigError("the adversarial bounds need steps whose edges are certain: use D-PSGD's schedule")
-    active = step.events[0][1]
-    closed = closed_neighbourhoods(step.n, active)
-    parts = [best_leaders(closed, part) for part in np.array_split(orders, max(1, len(orders) // 4096))]
-    return step.led(active, selection(np.unique(np.concatenate(parts), axis=0)), weights)
 
 
 def fixed_order_rate(matrices: np.ndarray) -> float:

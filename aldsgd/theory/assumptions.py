@@ -11,6 +11,7 @@ from typing import Any, NamedTuple
 import numpy as np
 
 from aldsgd.graphs.groups import join_first
+from aldsgd.graphs.weights import matcha_rho
 from aldsgd.support.errors import amount, plain
 from aldsgd.theory import worst_case
 from aldsgd.theory.bounds import largest_step, rate_bound
@@ -231,7 +232,7 @@ def _check_gossip(setting: Setting) -> dict[str, _Result]:
 def _check_rho(setting: Setting) -> _Result:
     matrices = setting.matrices
     if setting.is_random:
-        rho = max(step.rho for step in distinct(setting.schedule))
+        rho = max(matcha_rho(step.graph, step.probabilities, step.alpha) for step in distinct(setting.schedule))
     elif _looks_independent(setting):
         rho = float(np.linalg.norm((matrices.transpose(0, 2, 1) @ matrices).mean(axis=0) - 1 / matrices.shape[1], 2))
     else:
@@ -345,11 +346,11 @@ def _check_sums(setting: Setting) -> dict[str, _Result]:
     """The row and column sums of the whole mixing matrix, including the pull of the printed order."""
     schedule, rng = setting.schedule, np.random.default_rng(0)
     listed, steps = can_list_outcomes(schedule), distinct(schedule)
-    count = min(max(2**20 // (schedule[0].graph.n ** 2 * len(steps)), 4), 1024)
+    count = min(max(2**20 // (schedule[0].n ** 2 * len(steps)), 4), 1024)
     row_errors, column_variance = [], {}
     for step in steps:
         outcomes = step.all_outcomes() if listed else step.sample(count, rng)
-        matrices = step.mixing_matrices(outcomes, setting.leading)
+        matrices = setting.leading.mixing_matrices(step, outcomes)
         row_errors.append(matrices.sum(axis=2) - 1)
         column_variance[step] = outcomes.probability @ np.square(matrices.sum(axis=1) - 1).mean(axis=1)
     error = math.sqrt(np.mean([column_variance[step] for step in schedule]))

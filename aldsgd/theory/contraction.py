@@ -11,10 +11,10 @@ from typing import NamedTuple
 
 import numpy as np
 
-from aldsgd.theory.leaders import compress, mean_square_radius, operator, selection, step_terms
-from aldsgd.theory.mixing import BaseStep, Outcomes, can_list_outcomes, distinct
+from aldsgd.theory.leaders import combine, compress, mean_square_radius, operator, step_terms
+from aldsgd.theory.mixing import GossipStep, Outcomes, can_list_outcomes, distinct, selection
 from aldsgd.theory.orders import CORE, Leading
-from aldsgd.theory.spectra import disagreement_part, union_components
+from aldsgd.theory.spectra import disagreement_part, groups_of_matrices
 
 #: A rate counts as below one if it is below this value, which leaves room for rounding.
 BELOW_ONE = 1 - 1e-9
@@ -40,9 +40,9 @@ class Contraction:
         force: the weights (f, h) of the pull that precedes the averaging in the printed order.
     """
 
-    def __init__(self, schedule: Sequence[BaseStep], force: tuple[float, float] = (0.0, 0.0)) -> None:
-        self.schedule, self.force, self.n = list(schedule), force, schedule[0].graph.n
-        self.is_connected = len(union_components(self.n, [step.graph.edges for step in distinct(schedule)])) == 1
+    def __init__(self, schedule: Sequence[GossipStep], force: tuple[float, float] = (0.0, 0.0)) -> None:
+        self.schedule, self.force, self.n = list(schedule), force, schedule[0].n
+        self.is_connected = groups_of_matrices([step.graph.laplacian for step in distinct(schedule)]).connected
         entries = sum(step.edge_set_count for step in distinct(schedule)) * self.n**4
         self._has_closed_form = not any(force) and self.n <= MOST_EXACT_WORKERS and entries <= MOST_EXACT_ENTRIES
 
@@ -56,7 +56,8 @@ class Contraction:
         if self._is_deterministic(weights):
             rate = self._deterministic_rate(alphas)
         elif self.is_exact(weights):
-            rate = self._exact_rate(weights, alphas)
+            operators = {step: combine(terms, alphas[step], weights) for step, terms in self._terms.items()}
+            rate = mean_square_radius([operators[step] for step in self.schedule])
         else:
             rate = max(self._simulated_rate(weights, alphas, start) for start in self._starts)
         # Groups without an edge between them keep their difference, whatever rounding or sampling suggests.
@@ -65,7 +66,7 @@ class Contraction:
     def _is_deterministic(self, weights: Sequence[float]) -> bool:
         return not (any(weights[1:]) or any(self.force) or any(step.is_random for step in self.schedule))
 
-    def _deterministic_rate(self, alphas: dict[BaseStep, float]) -> float:
+    def _deterministic_rate(self, alphas: dict[GossipStep, float]) -> float:
         if len(self.schedule) == 1:
             return float(np.abs(1 - alphas[self.schedule[0]] * self._first_eigenvalues).max() ** 2)
         identity = np.eye(self.n - 1)
@@ -73,31 +74,23 @@ class Contraction:
         return mean_square_radius(parts) ** 2
 
     @cached_property
-    def _laplacian_parts(self) -> dict[BaseStep, np.ndarray]:
+    def _laplacian_parts(self) -> dict[GossipStep, np.ndarray]:
         return {step: disagreement_part(step.laplacian) for step in distinct(self.schedule)}
 
     @cached_property
     def _first_eigenvalues(self) -> np.ndarray:
         return np.linalg.eigvals(self._laplacian_parts[self.schedule[0]])
 
-    def _exact_rate(self, weights: Sequence[float], alphas: dict[BaseStep, float]) -> float:
-        a, b, c = weights
-        operators = {}
-        for step, terms in self._terms.items():
-            factors = np.array([a, -a * alphas[step], c, b])
-            operators[step] = np.tensordot(np.outer(factors, factors), terms, 2)
-        return mean_square_radius([operators[step] for step in self.schedule])
-
     @cached_property
-    def _terms(self) -> dict[BaseStep, np.ndarray]:
+    def _terms(self) -> dict[GossipStep, np.ndarray]:
         """C is linear in Y = (I, Laplacian, S_tau, S_N), so the maps M -> E[(Y_u B)^T M (Y_v B)] give every rate."""
         terms = {}
         for step in distinct(self.schedule):
-            moments = compress(step_terms(step.as_gossip_step())) if self._has_closed_form else self._listed(step)
+            moments = compress(step_terms(step)) if self._has_closed_form else self._listed(step)
             terms[step] = _on_symmetric_matrices(np.array([[operator(moment) for moment in row] for row in moments]))
         return terms
 
-    def _listed(self, step: BaseStep) -> np.ndarray:
+    def _listed(self, step: GossipStep) -> np.ndarray:
         """The second moments of Y_u B on the disagreement space, summed over every outcome."""
         outcomes, size = step.all_outcomes(), self.n - 1
         best, largest = selection(outcomes.best), selection(outcomes.largest)
@@ -108,7 +101,7 @@ class Contraction:
         return moments.reshape(4, size, size, 4, size, size).transpose(0, 3, 1, 2, 4, 5)
 
     @cached_property
-    def _pools(self) -> dict[BaseStep, Outcomes]:
+    def _pools(self) -> dict[GossipStep, Outcomes]:
         """Outcomes that all simulations draw from, so that the estimate varies smoothly with the parameters."""
         steps, rng = distinct(self.schedule), np.random.default_rng(0)
         entries = sum(self.n * (int(step.graph.degrees.max()) + 1) for step in steps)
@@ -123,7 +116,7 @@ class Contraction:
         noise = np.random.default_rng(0).standard_normal((runs, self.n))
         return [smoothest + 1e-3 * noise, noise]
 
-    def _simulated_rate(self, weights: Sequence[float], alphas: dict[BaseStep, float], start: np.ndarray) -> float:
+    def _simulated_rate(self, weights: Sequence[float], alphas: dict[GossipStep, float], start: np.ndarray) -> float:
         """Estimate r from a population of runs that is resampled after every step in proportion to its growth.
 
         The expectation is dominated by rare runs, which a plain average over independent runs would miss.

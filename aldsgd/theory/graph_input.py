@@ -11,7 +11,8 @@ import numpy as np
 from aldsgd.graphs import KNOWN, SCHEDULES, Topology, parse, schedules
 from aldsgd.support.errors import ConfigError, brief, plain
 from aldsgd.support.paths import user_path
-from aldsgd.theory.sequence import MixingSequence, as_sequence, check_worker_count, order_by_name, split_array_name
+from aldsgd.theory.recordings import MixingSequence
+from aldsgd.theory.sequence import as_sequence, check_worker_count, order_by_name, split_array_name
 
 #: The graph names in KNOWN. A name that takes arguments ends in a colon, such as "torus:".
 GRAPH_NAMES = frozenset(re.findall(r"(?:^|, )([a-z_]+:?)", KNOWN))

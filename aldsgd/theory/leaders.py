@@ -7,51 +7,22 @@ losses is uniform and independent of the past. Then the chance that i follows k 
 nothing is sampled. That is a model; losses of a run are not independent from step to step.
 """
 
-import itertools
 import math
 from collections.abc import Iterable, Sequence
-from dataclasses import dataclass
 from functools import reduce
 
 import numpy as np
 
-from aldsgd.graphs import Matching, Rotation, Topology, as_graphs
-from aldsgd.graphs.weights import check_gossip_matrix, equal_weight_alpha, matcha_weights
+from aldsgd.graphs import Rotation, Topology, as_graphs
+from aldsgd.graphs.weights import check_gossip_matrix, equal_weight_alpha
 from aldsgd.support.errors import ConfigError
+from aldsgd.theory.mixing import GossipStep, base_schedule, closed_neighbourhoods, selection
 from aldsgd.theory.spectra import disagreement_basis
 
 #: c1, c2, p1 and p2 that the README of the released code names, which are the method's defaults here.
 README = (0.3, 0.1, 0.2, 0.2)
 MOST_MATCHINGS = 16  # whose subsets are all listed
 MOST_WORKERS = 64  # n^4 numbers for each of sixteen moments: 2.1 GB, twice
-Active = tuple[Matching, ...]
-
-
-@dataclass(frozen=True)
-class GossipStep:
-    """One step of a schedule on n workers: W = I - alpha L of the active edges, drawn from ``events``.
-
-    events: (probability, active matchings) pairs; probabilities sum to one. pull: rows of I - W, of a W of one's own,
-    in the place of L.
-    """
-
-    n: int
-    alpha: float
-    events: tuple[tuple[float, Active], ...]
-    pull: tuple[tuple[float, ...], ...] = ()
-
-    def laplacian(self, active: Active) -> np.ndarray:
-        """L (n, n) with these edges active."""
-        return np.array(self.pull) if self.pull else Topology(self.n, active).laplacian
-
-    def gossip(self, active: Active) -> np.ndarray:
-        """W (n, n) with these edges active."""
-        return np.eye(self.n) - self.alpha * self.laplacian(active)
-
-    def led(self, active: Active, best: np.ndarray, weights: Sequence[float]) -> np.ndarray:
-        """C (..., n, n) = a W + b S_N + c S_tau for ``best`` = S_N (..., n, n), or its mean; weights (a, b, c)."""
-        a, b, c = weights
-        return a * self.gossip(active) + b * best + c * selection(degree_leaders(self.n, active))
 
 
 def in_turn(graphs: Topology | Sequence[Topology]) -> tuple[Topology, ...]:
@@ -71,7 +42,7 @@ def dpsgd_schedule(graphs: Topology | Sequence[Topology], rotation: Rotation | N
     graphs = in_turn(graphs)
     rotation = Rotation.over(graphs, rotation)
     if matrix is None:
-        steps = [GossipStep(g.n, equal_weight_alpha(g.laplacian, rule), ((1.0, g.matchings),)) for g in graphs]
+        steps = [GossipStep(graph, equal_weight_alpha(graph.laplacian, rule)) for graph in graphs]
     else:
         steps = [weighted(graphs, matrix)]
     return [steps[rotation.at(t)] for t in range(period or rotation.period)]
@@ -80,46 +51,27 @@ def dpsgd_schedule(graphs: Topology | Sequence[Topology], rotation: Rotation | N
 def weighted(graphs: Sequence[Topology], matrix: np.ndarray) -> GossipStep:
     """A step with this W on the only graph. Raises ConfigError for one that ``DPSGD`` does not take."""
     check_gossip_matrix(matrix)
-    matrix = np.asarray(matrix, dtype=float)
+    matrix = np.array(matrix, dtype=float)
     if len(graphs) > 1:
         raise ConfigError(f"one matrix for {len(graphs)} graphs: add dpsgd_schedule(graph, matrix=W) of each")
     (graph,) = graphs
     if len(matrix) != graph.n:
         raise ConfigError(f"a matrix of shape {matrix.shape} for {graph.n} workers: give n rows of n numbers")
-    if matrix[~closed_neighbourhoods(graph.n, graph.matchings)].any():
+    if matrix[~closed_neighbourhoods(graph)].any():
         raise ConfigError("the matrix has weight between workers that no edge joins: add the edge, or 0")
-    return GossipStep(graph.n, 1.0, ((1.0, graph.matchings),), tuple(map(tuple, (np.eye(graph.n) - matrix).tolist())))
-
-
-def released_schedule(graphs: Topology | Sequence[Topology], rule: str = "nonzero") -> list[GossipStep]:
-    """The released code's "D-PSGD": matchings 0 and 1 in turn, alpha of the whole graph (``baselines.dpsgd``)."""
-    graphs = in_turn(graphs)
-    if any(len(graph.matchings) < 2 for graph in graphs):
-        raise ConfigError("the released two-matching schedule needs a graph with at least two matchings")
-    count = len(graphs)
-    first = 0 if count == 1 else 1
-    alphas = [equal_weight_alpha(graph.laplacian, rule) for graph in graphs]
-    turns = [(t % count, (t // count + first) % 2) for t in range(2 * count)]
-    return [GossipStep(graphs[i].n, alphas[i], ((1.0, (graphs[i].matchings[half],)),)) for i, half in turns]
+    return GossipStep(graph, 1.0, matrix=matrix)
 
 
 def matcha_schedule(graphs: Topology | Sequence[Topology], budget: float) -> list[GossipStep]:
     """MATCHA: every subset of matchings with its probability. Raises ConfigError for more than 16 matchings."""
-    steps = []
-    for graph in in_turn(graphs):
+    graphs = in_turn(graphs)
+    for graph in graphs:
         if len(graph.matchings) > MOST_MATCHINGS:
             raise ConfigError(
                 f"graph {graph.name} has {len(graph.matchings)} matchings, whose subsets are too many to list: "
                 f"up to {MOST_MATCHINGS} are; matcha_weights gives rho of any graph"
             )
-        weights = matcha_weights(graph, budget)
-        events = []
-        for on in itertools.product((False, True), repeat=len(graph.matchings)):
-            chance = math.prod(p if x else 1 - p for p, x in zip(weights.probabilities, on, strict=True))
-            if chance > 0:
-                events.append((chance, tuple(itertools.compress(graph.matchings, on))))
-        steps.append(GossipStep(graph.n, weights.alpha, tuple(events)))
-    return steps
+    return base_schedule(graphs, "matcha", budget=budget)
 
 
 def pulls(c1: float, c2: float, p1: float, p2: float) -> tuple[float, float, float]:
@@ -128,44 +80,10 @@ def pulls(c1: float, c2: float, p1: float, p2: float) -> tuple[float, float, flo
     return force * (1 - c1 - c2), force * c1 + p1, force * c2 + p2
 
 
-def check_weights(weights: Sequence[float]) -> None:
-    """Raise ConfigError unless these are three weights, of W, S_N and S_tau, that sum to one."""
-    if len(weights) != 3 or not abs(sum(weights) - 1) <= 1e-9:
-        raise ConfigError(
-            f"{weights} are not weights of W, S_N and S_tau, which sum to one: give pulls(c1, c2, p1, p2)"
-        )
-
-
 def check_workers(n: int, schedule: Sequence[GossipStep]) -> None:
     """Raise ConfigError unless each step has n workers."""
     if other := next((step.n for step in schedule if step.n != n), 0):
         raise ConfigError(f"a step has {other} workers instead of {n}: use graphs of the same size")
-
-
-def closed_neighbourhoods(n: int, active: Active) -> np.ndarray:
-    """Boolean (n, n): row i marks worker i and its active neighbours, its candidates."""
-    return (Topology(n, active).laplacian != 0) | np.eye(n, dtype=bool)
-
-
-def degree_leaders(n: int, active: Active) -> np.ndarray:
-    """(n,): each worker's candidate of largest instantaneous degree; ties to the worker, then by matching order."""
-    candidates = [[i] for i in range(n)]
-    for i, j in itertools.chain.from_iterable(active):
-        candidates[i].append(j)
-        candidates[j].append(i)
-    return np.array([max(own, key=lambda k: len(candidates[k])) for own in candidates])
-
-
-def best_leaders(closed: np.ndarray, losses: np.ndarray) -> np.ndarray:
-    """(R, n): for R vectors of distinct losses (R, n) whose is the smallest among the candidates ``closed`` (n, n)."""
-    if losses.shape[-1] != len(closed):
-        raise ConfigError(f"{losses.shape[-1]} losses for {len(closed)} workers: give one each")
-    return np.where(closed, losses[:, None, :], np.inf).argmin(axis=2)
-
-
-def selection(leaders: np.ndarray) -> np.ndarray:
-    """S (..., n, n) of leaders (..., n): row i is one at ``leaders[..., i]``."""
-    return np.eye(np.shape(leaders)[-1])[leaders]
 
 
 def random_rank_moments(closed: np.ndarray) -> tuple[np.ndarray, np.ndarray]:
@@ -200,9 +118,9 @@ def step_terms(step: GossipStep) -> np.ndarray:
             "leaders use aldsgd.theory.spectra.period_contraction"
         )
     total = np.zeros((4, 4, n, n, n, n))
-    for chance, active in step.events:
-        mean, joint = random_rank_moments(closed_neighbourhoods(n, active))
-        known = np.stack([np.eye(n), step.laplacian(active), selection(degree_leaders(n, active)), mean])
+    for chance, event in step.events():
+        mean, joint = random_rank_moments(closed_neighbourhoods(event.graph))
+        known = np.stack([np.eye(n), event.laplacian, selection(event.degree_leaders), mean])
         terms = np.einsum("uik,vjl->uvikjl", known, known)
         terms[3, 3] = joint
         total += chance * terms
@@ -305,7 +223,7 @@ def column_moments(moment: np.ndarray, mean: np.ndarray) -> dict:
 def mean_matrix(step: GossipStep, weights) -> np.ndarray:
     """E[C] (n, n) under random loss ranks."""
     total = np.zeros((step.n, step.n))
-    for chance, active in step.events:
-        closed = closed_neighbourhoods(step.n, active)
-        total += chance * step.led(active, closed / closed.sum(axis=1, keepdims=True), weights)
+    for chance, event in step.events():
+        closed = closed_neighbourhoods(event.graph)
+        total += chance * event.led(closed / closed.sum(axis=1, keepdims=True), weights)
     return total

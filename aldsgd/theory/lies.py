@@ -28,8 +28,8 @@ import numpy as np
 from scipy.sparse.csgraph import shortest_path
 
 from aldsgd.graphs import Topology
-from aldsgd.graphs.weights import equal_weight_alpha
-from aldsgd.theory.leaders import closed_neighbourhoods, degree_leaders, dpsgd_schedule
+from aldsgd.theory.leaders import dpsgd_schedule
+from aldsgd.theory.mixing import closed_neighbourhoods
 
 #: How the attacker is heard.
 WAYS = ("D-PSGD", "AL-DSGD, truth", "AL-DSGD, lie")
@@ -42,12 +42,12 @@ def mean_matrix(graph: Topology, attacker: int, way: str, weights: Sequence[floa
     """
     (step,) = dpsgd_schedule(graph)
     if way == "D-PSGD":
-        return step.gossip(graph.matchings)
-    closed = closed_neighbourhoods(graph.n, graph.matchings)
+        return step.gossip
+    closed = closed_neighbourhoods(graph)
     best = closed / closed.sum(axis=1, keepdims=True)
     if way == "AL-DSGD, lie":
         best[closed[:, attacker]] = np.eye(graph.n)[attacker]
-    return step.led(graph.matchings, best, weights)
+    return step.led(best, weights)
 
 
 def share(matrix: np.ndarray, attacker: int) -> float:
@@ -58,10 +58,11 @@ def share(matrix: np.ndarray, attacker: int) -> float:
 def factor(graph: Topology, attacker: int, weights: Sequence[float]) -> float:
     """kappa of the lie over that of D-PSGD, by the closed form A + (B + C s) / alpha."""
     a, b, c = weights
-    near = closed_neighbourhoods(graph.n, graph.matchings)[attacker]
+    (step,) = dpsgd_schedule(graph)
+    near = closed_neighbourhoods(graph)[attacker]
     near[attacker] = False
-    led = float((degree_leaders(graph.n, graph.matchings)[near] == attacker).mean())
-    return a + (b + c * led) / equal_weight_alpha(graph.laplacian, "nonzero")
+    led = float((step.degree_leaders[near] == attacker).mean())
+    return a + (b + c * led) / step.alpha
 
 
 def stubborn(matrix: np.ndarray, attacker: int, most: int = 10_000) -> tuple[float, int]:
@@ -78,5 +79,5 @@ def stubborn(matrix: np.ndarray, attacker: int, most: int = 10_000) -> tuple[flo
 
 def hops(graph: Topology, attacker: int) -> np.ndarray:
     """(n,): over how many links each worker hears the attacker, -1 for never."""
-    found = shortest_path(closed_neighbourhoods(graph.n, graph.matchings), unweighted=True, indices=attacker)
+    found = shortest_path(closed_neighbourhoods(graph), unweighted=True, indices=attacker)
     return np.where(np.isinf(found), -1, found).astype(int)

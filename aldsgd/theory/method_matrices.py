@@ -20,7 +20,8 @@ from aldsgd.method.step import Exchange, Step
 from aldsgd.support.errors import ConfigError
 from aldsgd.support.users_modules import of_the_user
 from aldsgd.theory.gossip import BareStepper
-from aldsgd.theory.sequence import MixingSequence, check_worker_count, sample_steps
+from aldsgd.theory.recordings import MixingSequence
+from aldsgd.theory.sequence import check_worker_count, sample_steps
 from aldsgd.training.settings import Settings
 
 #: Methods whose schedule depends on the length of the run are built for the paper's.

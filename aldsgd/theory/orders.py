@@ -16,23 +16,17 @@ with its share of them, exact too.
 import math
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
-from functools import lru_cache, reduce
+from functools import reduce
 from typing import NamedTuple, TypeVar
 
 import numpy as np
 
 from aldsgd.support.errors import ConfigError, brief
-from aldsgd.theory.adversary import MOST_ENUMERATED, loss_orders
 from aldsgd.theory.leaders import (
-    Active,
-    GossipStep,
-    check_weights,
     check_workers,
-    closed_neighbourhoods,
     column_moments,
     combine,
     compress,
-    degree_leaders,
     influence,
     mean_matrix,
     mean_square_radius,
@@ -40,10 +34,10 @@ from aldsgd.theory.leaders import (
     operator,
     period_norm,
     pulls,
-    selection,
     settled,
     step_terms,
 )
+from aldsgd.theory.mixing import GossipStep, Outcomes, leader_choices, selection
 
 T = TypeVar("T")
 
@@ -65,7 +59,10 @@ class Leading:
     period: int = 1
 
     def __post_init__(self) -> None:
-        check_weights(self.weights)
+        if len(self.weights) != 3 or not abs(sum(self.weights) - 1) <= 1e-9:
+            raise ConfigError(
+                f"{self.weights} are not weights of W, S_N and S_tau, which sum to one: give pulls(c1, c2, p1, p2)"
+            )
 
     @classmethod
     def released(cls, c1: float, c2: float, p1: float, p2: float, period: int = 1) -> "Leading":
@@ -83,6 +80,12 @@ class Leading:
         eye = np.eye(gossip.shape[-1])
         return eye - f * (eye - best) - h * (eye - largest), a * gossip + b * best + c * largest
 
+    def mixing_matrices(self, step: GossipStep, outcomes: Outcomes) -> np.ndarray:
+        """C B of each outcome of a step, (D, n, n)."""
+        gossip = np.eye(step.n) - step.alpha * step.laplacians(outcomes)
+        force, averaging = self.matrices(gossip, selection(outcomes.best), selection(outcomes.largest))
+        return averaging @ force if any(self.force) else averaging
+
 
 #: No leaders at all.
 CORE = Leading()
@@ -99,23 +102,6 @@ class Moments(NamedTuple):
     entry: np.ndarray
 
 
-@lru_cache(maxsize=4096)
-def leader_choices(n: int, active: Active) -> tuple[np.ndarray, np.ndarray]:
-    """(chance (D,), best workers (D, n)): every choice that an order of n distinct losses makes, all orders equally
-    likely. Raises ConfigError above n = 8, where n! orders are too many."""
-    if n > MOST_ENUMERATED:
-        raise ConfigError(
-            f"all orders of {n} losses are too many where the force comes first: use at most {MOST_ENUMERATED} "
-            "workers, or the released order"
-        )
-    orders, _ = loss_orders(n, 0)
-    near = [np.flatnonzero(row) for row in closed_neighbourhoods(n, active)]
-    best = np.column_stack([own[orders[:, own].argmin(axis=1)] for own in near])
-    # Choices as numbers in base n: far quicker to tell apart than rows.
-    _, first, counts = np.unique(best @ n ** np.arange(n), return_index=True, return_counts=True)
-    return counts / len(orders), best[first]
-
-
 def step_moments(step: GossipStep, leading: Leading) -> Moments:
     """Exact moments of a step with these leaders; where a force comes first, n <= 8."""
     n = step.n
@@ -123,9 +109,9 @@ def step_moments(step: GossipStep, leading: Leading) -> Moments:
         moment, mean = combine(step_terms(step), step.alpha, leading.weights), mean_matrix(step, leading.weights)
         return Moments(moment, moment, moment, mean, mean)
     total = [np.zeros((n,) * 4) for _ in range(3)] + [np.zeros((n, n)) for _ in range(2)]
-    for chance, active in step.events:
-        shares, best = leader_choices(n, active)
-        b, c = leading.matrices(step.gossip(active), selection(best), selection(degree_leaders(n, active)))
+    for chance, event in step.events():
+        shares, best = leader_choices(event.graph)
+        b, c = leading.matrices(event.gossip, selection(best), selection(event.degree_leaders))
         m = c @ b
         weighted = (chance * shares)[:, None, None]
         for place, (one, two) in enumerate(((m, m), (m, c), (c, c))):

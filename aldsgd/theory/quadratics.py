@@ -12,7 +12,8 @@ from functools import cached_property
 import numpy as np
 
 from aldsgd.support.errors import ConfigError
-from aldsgd.theory.leaders import GossipStep, check_workers, closed_neighbourhoods, degree_leaders, operator
+from aldsgd.theory.leaders import check_workers, operator
+from aldsgd.theory.mixing import GossipStep, closed_neighbourhoods
 from aldsgd.theory.orders import CORE, Leading, Moments
 
 Mixer = Callable[[int, np.ndarray, np.ndarray, np.ndarray, np.random.Generator], np.ndarray]
@@ -234,9 +235,12 @@ def leader_mixer(schedule: list[GossipStep], leading: Leading) -> Mixer:
 
     def table(step: GossipStep) -> list[np.ndarray]:
         """Cumulated chances, W, candidates and maximum-degree workers, each stacked over the events of a step."""
-        events = [(step.gossip(active), closed_neighbourhoods(step.n, active), degree_leaders(step.n, active))
-                  for _, active in step.events]  # fmt: skip
-        return [np.cumsum([chance for chance, _ in step.events]), *map(np.stack, zip(*events, strict=True))]
+        events = [
+            (chance, event.gossip, closed_neighbourhoods(event.graph), event.degree_leaders)
+            for chance, event in step.events()
+        ]
+        chances, *stacked = map(np.stack, zip(*events, strict=True))
+        return [chances.cumsum(), *stacked]
 
     tables = [table(step) for step in schedule]
 

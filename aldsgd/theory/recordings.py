@@ -4,9 +4,10 @@ A warm-up such as one initial all-reduce can hide a permanent split, so the firs
 """
 
 import hashlib
+import math
 from collections.abc import Iterable
 from itertools import pairwise
-from typing import NamedTuple
+from typing import Any, NamedTuple
 
 import numpy as np
 
@@ -22,32 +23,51 @@ _FEWEST_BLOCKS = 3
 _OPENING_STEPS = 64
 
 
-class Excerpt(NamedTuple):
-    """The steps that are checked.
+class MixingSequence(NamedTuple):
+    """Mixing matrices that are repeated for ever.
 
     Attributes:
-        steps: Their numbers.
-        note: What was assumed in choosing them.
-        is_sample: Whether they are a sample of a schedule without a known period.
-        drifts: Whether that sample changes over time, so that it says nothing about the long run.
-        is_short: Whether the sample is too short to count as independent random draws.
-        is_inconclusive: Whether it is too short even to show the groups.
-        is_after_split: Whether the steps before them connect more workers.
+        matrices: one period, (T, n, n).
+        names: the workers' labels, if they have any.
+        notes: a sentence for each assumption that was made.
+        is_sample: whether the matrices are only a sample of a schedule that does not repeat.
+        drifts: whether that sample changes over time, so that it says nothing about the long run.
+        is_short: whether that sample is too short to count as independent random draws.
+        is_inconclusive: whether it is too short even to show which workers are connected.
+        is_abridged: whether the period is too long to be stored, so that each of its matrices is given only once.
+        may_be_recording: whether the matrices are a list of which nobody has said that it repeats.
+        first_step: the number of the first matrix among the steps that were read.
+        is_after_split: whether the steps before that one connect more workers.
     """
 
-    steps: range
-    note: str = ""
+    matrices: np.ndarray
+    names: tuple[str, ...] = ()
+    notes: tuple[str, ...] = ()
     is_sample: bool = False
     drifts: bool = False
     is_short: bool = False
     is_inconclusive: bool = False
+    is_abridged: bool = False
+    may_be_recording: bool = False
+    first_step: int = 0
     is_after_split: bool = False
+
+    @property
+    def looks_independent(self) -> bool:
+        """Whether a sample may count as independent draws. Steps without an exchange suggest a fixed rhythm."""
+        if not self.is_sample or self.drifts or self.is_short:
+            return False
+        return bool((self.matrices != np.eye(self.matrices.shape[1])).any(axis=(1, 2)).all())
 
 
 class Recording:
-    """The matrices of consecutive steps. Matrices with the same edges and equal ``decimals`` are stored once."""
+    """The matrices of consecutive steps. Matrices with the same edges and equal ``decimals`` are stored once.
 
-    def __init__(self, matrices: Iterable[np.ndarray] = (), *, decimals: int = 12) -> None:
+    ``capacity`` is the number of matrices that an excerpt may hold.
+    """
+
+    def __init__(self, matrices: Iterable[np.ndarray], *, decimals: int = 12, capacity: float = math.inf) -> None:
+        self.capacity = capacity
         self.distinct: list[np.ndarray] = []
         self.ids: list[int] = []
         self._decimals = decimals
@@ -66,6 +86,13 @@ class Recording:
             self._known[key] = len(self.distinct)
             self.distinct.append(matrix.copy())  # a function may return the same array with new entries
         self.ids.append(self._known[key])
+
+    def excerpt(self, steps: range, *notes: str, **flags: Any) -> MixingSequence:
+        """Return these steps as the sequence to check. ``flags`` are further attributes of it."""
+        ids = [self.ids[step] for step in steps]
+        is_abridged = len(ids) > self.capacity
+        matrices = np.array([self.distinct[index] for index in (dict.fromkeys(ids) if is_abridged else ids)])
+        return MixingSequence(matrices, notes=notes, is_abridged=is_abridged, first_step=steps.start, **flags)
 
     def groups(self, steps: range) -> Groups:
         used = np.zeros(self.distinct[0].shape, dtype=bool)
@@ -131,7 +158,7 @@ def _fades(recording: Recording) -> bool:
     return len(recording) >= 2 * _SHORTEST_SPLIT and shrinks and movement[0] > 1.5 * movement[-1]
 
 
-def judge_list(recording: Recording) -> Excerpt:
+def judge_list(recording: Recording) -> MixingSequence:
     """Choose the steps of a list that may be one period, or the recording of a run."""
     length, blocks = len(recording), recording.blocks()
     everything, if_period = range(length), f"If they are one period, add --period {length}."
@@ -140,28 +167,28 @@ def judge_list(recording: Recording) -> Excerpt:
             f"The {length} matrices are a recording that does not repeat, so its warm-up, {_named(range(rest.start))}, "
             f"is left out. {if_period}"
         )
-        return Excerpt(rest, note, is_after_split=True)
+        return recording.excerpt(rest, note, is_after_split=True)
     if _fades(recording):
         note = f"The {length} matrices are a recording whose weights shrink over time. {if_period}"
-        return Excerpt(everything, note, is_sample=True, drifts=True)
+        return recording.excerpt(everything, note, is_sample=True, drifts=True)
     if length >= 3 * blocks[-1].stop and len(blocks) == 1:
         note = f"The {length} matrices repeat. The groups that they form depend on {_named(blocks[0])}."
-        return Excerpt(everything, note)
+        return recording.excerpt(everything, note)
     if length <= _SHORTEST_SPLIT or recording.period():
-        return Excerpt(everything)
+        return recording.excerpt(everything)
     apart = max(*(block[:-1] for block in blocks), range(blocks[-1].stop, length), key=len)
     if len(apart) >= _SHORTEST_SPLIT and 3 * len(apart) > length:  # as before one final all-reduce
         groups = recording.groups(apart).describe(most=16)
-        return Excerpt(
-            everything, f"The {length} matrices repeat. As a recording, {_named(apart)} would leave {groups}."
-        )
-    return Excerpt(everything, f"The rates take the {length} matrices as one period. They show no shorter one.")
+        note = f"The {length} matrices repeat. As a recording, {_named(apart)} would leave {groups}."
+        return recording.excerpt(everything, note)
+    note = f"The rates take the {length} matrices as one period. They show no shorter one."
+    return recording.excerpt(everything, note)
 
 
-def judge_long_read(recording: Recording) -> Excerpt:
+def judge_long_read(recording: Recording) -> MixingSequence:
     """Choose the period of an endless schedule, or else take its second half as a sample of a random one."""
     if periodic := _find_period(recording):
-        return periodic
+        return recording.excerpt(*periodic)
     steps = range(len(recording) // 2, len(recording))
     notes = [f"No period was found, so the results describe {_named(steps)}."]
     early, *_, late = recording.movement_by_quarter(steps)
@@ -172,10 +199,10 @@ def judge_long_read(recording: Recording) -> Excerpt:
             if not (groups := recording.groups(quarter)).connected:
                 notes.append(f"Steps {quarter[0]} to {quarter[-1]} leave {groups.describe(most=16)}.")
                 break
-    return Excerpt(steps, " ".join(notes), is_sample=True, drifts=len(notes) > 1)
+    return recording.excerpt(steps, " ".join(notes), is_sample=True, drifts=len(notes) > 1)
 
 
-def judge_short_read(recording: Recording, *, is_cut_short: bool = False) -> Excerpt:
+def judge_short_read(recording: Recording, *, is_cut_short: bool = False) -> MixingSequence:
     """Choose the steps of an endless schedule of which few were read.
 
     ``is_cut_short`` says that the limit on memory ended the reading, and not a number of steps that the user chose.
@@ -183,22 +210,22 @@ def judge_short_read(recording: Recording, *, is_cut_short: bool = False) -> Exc
     everything, blocks = range(len(recording)), recording.blocks()
     groups, periodic = recording.groups(everything), _find_period(recording)
     may_connect_later = not groups.connected and (is_cut_short or len(recording) < _SHORTEST_SPLIT)
-    if periodic and recording.groups(periodic.steps) == groups and not may_connect_later:
-        return periodic
+    if periodic and recording.groups(periodic[0]) == groups and not may_connect_later:
+        return recording.excerpt(*periodic)
     if rest := _late_split(recording, blocks):
         note = f"The warm-up, {_named(range(rest.start))}, does not recur in later steps, and is left out."
-        return Excerpt(rest, note, is_sample=True, is_short=True, is_after_split=True)
+        return recording.excerpt(rest, note, is_sample=True, is_short=True, is_after_split=True)
     if len(blocks) < _FEWEST_BLOCKS or may_connect_later:
         note = f"The reading ended after {amount(len(recording), 'step')}, which is too early to see the long run."
-        return Excerpt(everything, note, is_sample=True, is_short=True, is_inconclusive=True)
+        return recording.excerpt(everything, note, is_sample=True, is_short=True, is_inconclusive=True)
     fades = _fades(recording)
     note = f"No period was found, so the results describe {_named(everything)}."
     note += " The weights shrink over these steps." if fades else ""
-    return Excerpt(everything, note, is_sample=True, drifts=fades, is_short=True)
+    return recording.excerpt(everything, note, is_sample=True, drifts=fades, is_short=True)
 
 
-def _find_period(recording: Recording) -> Excerpt | None:
-    """Return one period of all steps, or else of the second half."""
+def _find_period(recording: Recording) -> tuple[range, str] | None:
+    """Return one period of all steps, or else of the second half, and a note on it."""
     length = len(recording)
     for start in (0, length // 2):
         if period := recording.period(start):
@@ -207,5 +234,5 @@ def _find_period(recording: Recording) -> Excerpt | None:
             if recording.groups(range(length)).connected and not recording.groups(range(start, length)).connected:
                 note += " They do connect all workers, which suffices if they recur with a longer period."
             first = start + -start % period
-            return Excerpt(range(first, first + period), note)
+            return range(first, first + period), note
     return None

@@ -33,7 +33,7 @@ import numpy as np
 from scipy.optimize import minimize
 from scipy.special import expit, ndtr
 
-from aldsgd.theory.leaders import GossipStep, closed_neighbourhoods
+from aldsgd.theory.mixing import GossipStep, closed_neighbourhoods
 from aldsgd.theory.orders import Leading, perron_weights
 from aldsgd.theory.quadratics import Mixer, leader_mixer
 
@@ -43,9 +43,8 @@ def selection_weights(schedule: Sequence[GossipStep], leading: Leading) -> dict[
     period = perron_weights(schedule, leading)
     found: dict[int, float] = {}
     for t in range(0, len(period), leading.period):
-        step = schedule[t % len(schedule)]
-        for chance, active in step.events:
-            sizes = closed_neighbourhoods(step.n, active).sum(axis=1)
+        for chance, event in schedule[t % len(schedule)].events():
+            sizes = closed_neighbourhoods(event.graph).sum(axis=1)
             for size, weight in zip(sizes.tolist(), period[t], strict=True):
                 found[size] = found.get(size, 0.0) + leading.weights[1] * chance * float(weight) / len(period)
     return dict(sorted(found.items()))

@@ -4,7 +4,7 @@ W[i, j] is the weight that worker i gives to the model of worker j, so a step is
 """
 
 import os
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from itertools import count, islice
 from typing import Any, NamedTuple
@@ -16,7 +16,7 @@ from aldsgd.files.stored_arrays import to_numpy
 from aldsgd.graphs.weights import square
 from aldsgd.support.errors import ConfigError, amount, plain
 from aldsgd.support.paths import user_path
-from aldsgd.theory.recordings import Excerpt, Recording, judge_list, judge_long_read, judge_short_read
+from aldsgd.theory.recordings import MixingSequence, Recording, judge_list, judge_long_read, judge_short_read
 
 MOST_WORKERS = 1024
 #: This limit on a weight keeps every product within the range of floats.
@@ -49,45 +49,6 @@ class ProbeResult(NamedTuple):
     name: str = ""
 
 
-class MixingSequence(NamedTuple):
-    """Mixing matrices that are repeated for ever.
-
-    Attributes:
-        matrices: one period, (T, n, n).
-        names: the workers' labels, if they have any.
-        notes: a sentence for each assumption that was made.
-        is_sample: whether the matrices are only a sample of a schedule that does not repeat.
-        drifts: whether that sample changes over time, so that it says nothing about the long run.
-        is_short: whether that sample is too short to count as independent random draws.
-        is_inconclusive: whether it is too short even to show which workers are connected.
-        is_abridged: whether the period is too long to be stored, so that each of its matrices is given only once.
-        may_be_recording: whether the matrices are a list of which nobody has said that it repeats.
-        first_step: the number of the first matrix among the steps that were read.
-        is_after_split: whether the steps before that one connect more workers.
-    """
-
-    matrices: np.ndarray
-    names: tuple[str, ...] = ()
-    notes: tuple[str, ...] = ()
-    is_sample: bool = False
-    drifts: bool = False
-    is_short: bool = False
-    is_inconclusive: bool = False
-    is_abridged: bool = False
-    may_be_recording: bool = False
-    first_step: int = 0
-    is_after_split: bool = False
-
-    @property
-    def looks_independent(self) -> bool:
-        """Whether a sample may count as independent draws. Steps without an exchange suggest a fixed rhythm."""
-        return self.is_sample and not (self.drifts or self.is_short) and bool(_movement(self.matrices).all())
-
-
-def _movement(matrices: np.ndarray) -> np.ndarray:
-    return np.abs(matrices - np.eye(matrices.shape[1])).sum(axis=(1, 2))
-
-
 def check_worker_count(workers: int) -> None:
     if not 2 <= workers <= MOST_WORKERS:
         raise ConfigError(f"the check needs 2 to {MOST_WORKERS} workers, not {workers}")
@@ -115,7 +76,7 @@ def as_sequence(source: Any, period: int | None = None) -> MixingSequence:
     if isinstance(source, ProbeResult):
         recording = Recording(sequence.matrices, decimals=_PROBED_DECIMALS)
         judge = judge_long_read if len(recording) >= SAMPLED_STEPS else judge_short_read
-        return _as_excerpt(recording, judge(recording), advice="--steps probes more of them.")
+        return _with_advice(judge(recording), "--steps probes more of them.")
     return sequence._replace(may_be_recording=True)
 
 
@@ -124,14 +85,8 @@ def without_warm_up(sequence: MixingSequence) -> MixingSequence:
     if not sequence.may_be_recording or len(sequence.matrices) == 1:
         return sequence
     excerpt = judge_list(Recording(sequence.matrices))
-    return sequence._replace(
-        matrices=sequence.matrices[excerpt.steps.start :],
-        notes=(*sequence.notes, excerpt.note) if excerpt.note else sequence.notes,
-        is_sample=excerpt.is_sample,
-        drifts=excerpt.drifts,
-        first_step=excerpt.steps.start,
-        is_after_split=excerpt.is_after_split,
-    )
+    matrices = sequence.matrices[excerpt.first_step :]  # the recording has merged those that are nearly equal
+    return excerpt._replace(matrices=matrices, names=sequence.names, notes=(*sequence.notes, *excerpt.notes))
 
 
 def _convert_list(source: Any) -> MixingSequence:
@@ -175,23 +130,24 @@ def _stack(values: Any, name: str) -> np.ndarray:
     while isinstance(first, list) and first:
         first, depth = first[0], depth + 1
     if depth + np.ndim(first) != 3 or not len(values):
-        matrices = [square(values, f"the matrix {name}")]
-    else:
-        if isinstance(values, np.ndarray) and values.shape[0] == values.shape[1] != values.shape[2]:
-            raise ConfigError(f"{name} has the shape {values.shape}: put the steps first, as in (steps, n, n)")
-        _check_length(len(values), len(values[0]))
-        matrices = [square(matrix, f"step {t} of {name}") for t, matrix in enumerate(values)]
-    for t, matrix in enumerate(matrices):
-        _check_step(matrix, t, name, workers=len(matrices[0]))
-    return np.array(matrices)
+        values = [square(values, f"the matrix {name}")]
+    elif isinstance(values, np.ndarray) and values.shape[0] == values.shape[1] != values.shape[2]:
+        raise ConfigError(f"{name} has the shape {values.shape}: put the steps first, as in (steps, n, n)")
+    _check_length(len(values), len(values[0]))
+    return np.array(list(_validated(values, name)))
 
 
-def _check_step(matrix: np.ndarray, t: int, name: str, *, workers: int) -> None:
-    check_worker_count(workers)
-    if len(matrix) != workers:
-        raise ConfigError(f"step {t} of {name} has {len(matrix)} workers, but step 0 has {workers}")
-    if not -LARGEST_WEIGHT <= matrix.min() <= matrix.max() <= LARGEST_WEIGHT:
-        raise ConfigError(f"every entry of {name} must be a number from -{LARGEST_WEIGHT:g} to {LARGEST_WEIGHT:g}")
+def _validated(steps: Iterable[Any], name: str) -> Iterator[np.ndarray]:
+    workers = 0
+    for t, values in enumerate(steps):
+        matrix = square(values, f"step {t} of {name}")
+        workers = workers or len(matrix)
+        check_worker_count(workers)
+        if len(matrix) != workers:
+            raise ConfigError(f"step {t} of {name} has {len(matrix)} workers, but step 0 has {workers}")
+        if not -LARGEST_WEIGHT <= matrix.min() <= matrix.max() <= LARGEST_WEIGHT:
+            raise ConfigError(f"every entry of {name} must be a number from -{LARGEST_WEIGHT:g} to {LARGEST_WEIGHT:g}")
+        yield matrix
 
 
 def split_array_name(text: str) -> tuple[str, str | None]:
@@ -250,58 +206,36 @@ def _concatenate(sources: Sequence[Any]) -> MixingSequence:
 
 def sample_steps(steps: Iterator[Any], period: int | None = None) -> MixingSequence:
     """Read the first steps of an endless schedule and find its period, unless that is given."""
-    matrices, recording = _validated(steps), Recording()
+    matrices = _validated(map(to_numpy, steps), "the sequence")
     first = next(matrices, None)
     if first is None:
         raise ConfigError("the sequence holds no matrix")
     _check_length(period or 1, len(first))
-    recording.append(first)
-    most_distinct = most_steps(len(first))
+    recording = Recording([first], capacity=most_steps(len(first)))
 
     def read_until(length: int) -> bool:
         """Return False if the different matrices reach the limit on memory before that."""
         for matrix in islice(matrices, length - len(recording)):
             recording.append(matrix)
-            if len(recording.distinct) == most_distinct and len(recording) < length:
+            if len(recording.distinct) == recording.capacity and len(recording) < length:
                 return False
         return True
 
     advice = "--period sets a period."
     if not read_until(period or SAMPLED_STEPS):
-        return _as_excerpt(recording, judge_short_read(recording, is_cut_short=True), advice=advice)
+        return _with_advice(judge_short_read(recording, is_cut_short=True), advice)
     if period is not None or len(recording) < SAMPLED_STEPS:  # a list that has ended
-        whole = _as_excerpt(recording, Excerpt(range(len(recording))))
+        whole = recording.excerpt(range(len(recording)))
         return whole._replace(may_be_recording=period is None and not whole.is_abridged)
     if suspected := recording.suspected_period():
         read_until(2 * suspected)
-    return _as_excerpt(recording, judge_long_read(recording), advice=advice)
+    return _with_advice(judge_long_read(recording), advice)
 
 
-def _validated(steps: Iterator[Any]) -> Iterator[np.ndarray]:
-    workers = 0
-    for t, values in enumerate(steps):
-        matrix = square(to_numpy(values), f"the matrix of step {t}")
-        workers = workers or len(matrix)
-        _check_step(matrix, t, "the sequence", workers=workers)
-        yield matrix
-
-
-def _as_excerpt(recording: Recording, excerpt: Excerpt, *, advice: str = "") -> MixingSequence:
-    """Collect the chosen steps. ``advice`` ends the note on a sample."""
-    ids = [recording.ids[step] for step in excerpt.steps]
-    is_abridged = len(ids) > most_steps(len(recording.distinct[0]))
-    sequence = MixingSequence(
-        np.array([recording.distinct[index] for index in (dict.fromkeys(ids) if is_abridged else ids)]),
-        is_sample=excerpt.is_sample,
-        drifts=excerpt.drifts,
-        is_short=excerpt.is_short,
-        is_inconclusive=excerpt.is_inconclusive,
-        is_abridged=is_abridged,
-        first_step=excerpt.steps.start,
-        is_after_split=excerpt.is_after_split,
-    )
-    sentences = [excerpt.note]
-    if sequence.looks_independent and not is_abridged:
+def _with_advice(sequence: MixingSequence, advice: str) -> MixingSequence:
+    """Complete the note on which steps were chosen. ``advice`` ends the note on a sample."""
+    sentences = list(sequence.notes)
+    if sequence.looks_independent and not sequence.is_abridged:
         sentences.append("They count as independent random draws.")
-    sentences.append(advice if excerpt.is_sample else "--period sets another.")
-    return sequence._replace(notes=(" ".join(sentences),) if excerpt.note else ())
+    sentences.append(advice if sequence.is_sample else "--period sets another.")
+    return sequence._replace(notes=(" ".join(sentences),))

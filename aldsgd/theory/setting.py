@@ -23,12 +23,12 @@ from aldsgd.theory.graph_input import (
     load_graph,
     match_to_matrices,
 )
-from aldsgd.theory.mixing import BaseStep, base_schedule, distinct
+from aldsgd.theory.mixing import GossipStep, base_schedule, distinct
 from aldsgd.theory.orders import Leading
+from aldsgd.theory.recordings import MixingSequence
 from aldsgd.theory.rounding import in_full
 from aldsgd.theory.sequence import (
     LARGEST_WEIGHT,
-    MixingSequence,
     ProbeResult,
     as_sequence,
     check_worker_count,
@@ -307,7 +307,7 @@ class Setting:
         return self.intended_graphs or (graph_of_weights(np.abs(self.matrices).sum(axis=0)),)
 
     @cached_property
-    def schedule(self) -> list[BaseStep]:
+    def schedule(self) -> list[GossipStep]:
         """One period of the base algorithm, with the graph on which each step chooses its leaders."""
         if self.sequence is None:
             return base_schedule(
@@ -321,7 +321,7 @@ class Setting:
         is_fixed = self.matrix is not None and len(self.matrices) == 1 and not self.outside_edges
         for key, matrix in {matrix.tobytes(): matrix for matrix in self.matrices}.items():
             graph = self.topologies[0] if is_fixed else graph_of_weights(matrix)
-            steps[key] = BaseStep(graph, (1.0,) * len(graph.matchings), 1.0, matrix)
+            steps[key] = GossipStep(graph, 1.0, matrix=matrix)
         return [steps[matrix.tobytes()] for matrix in self.matrices]
 
     @cached_property

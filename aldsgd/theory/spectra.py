@@ -89,8 +89,7 @@ def period_contraction(matrices: np.ndarray | Sequence[np.ndarray]) -> dict:
 
     norm: ||(I - J) C_T ... C_1||_2^2, for doubly stochastic matrices ||product - J||_2^2. rate: norm^(1/T), comparable
     to a static rho. radius: (spectral radius of the product on the disagreement space)^(2/T), the asymptotic rate;
-    below one exactly where the workers agree. mean_shift: sqrt(n) ||(1/n) 1^T product - (1/n) 1^T||, zero exactly
-    when the period keeps the mean.
+    below one exactly where the workers agree.
     """
     matrices = check_sequence(matrices)
     product = reduce(lambda product, matrix: matrix @ product, matrices)
@@ -100,8 +99,7 @@ def period_contraction(matrices: np.ndarray | Sequence[np.ndarray]) -> dict:
     radius = float(np.abs(np.linalg.eigvals(part)).max()) if n > 1 else 0.0
     if len(groups_of_matrices(matrices).sources) > 1 or radius > 1 - 1e-13:  # rounding must not suggest consensus
         norm, radius = max(norm, 1.0), max(radius, 1.0)
-    shift = float(math.sqrt(n) * np.linalg.norm(product.mean(axis=0) - 1 / n))
-    return {"norm": norm, "rate": norm ** (1 / steps), "radius": radius ** (2 / steps), "mean_shift": shift}
+    return {"norm": norm, "rate": norm ** (1 / steps), "radius": radius ** (2 / steps)}
 
 
 def groups_of_matrices(matrices: np.ndarray | Sequence[np.ndarray]) -> Groups:
@@ -111,12 +109,6 @@ def groups_of_matrices(matrices: np.ndarray | Sequence[np.ndarray]) -> Groups:
     receives = (used & (labels[:, None] != labels)).any(axis=1)
     members = sorted(np.flatnonzero(labels == label).tolist() for label in range(count))
     return Groups(members, [group for group in members if not receives[group].any()])
-
-
-def union_components(n: int, edge_sets: Sequence) -> list[list[int]]:
-    """Components of the union of some edge sets: nothing of a worker ever reaches those of another."""
-    edges = sorted({tuple(sorted(edge)) for edges in edge_sets for edge in edges})
-    return Topology.from_edges(n, edges).components()
 
 
 def effective_neighbours(second_moment: np.ndarray, decay: float) -> float:

@@ -14,25 +14,25 @@ from scipy.optimize import minimize
 
 from aldsgd.theory.adversary import greedy_rate
 from aldsgd.theory.leaders import mean_square_radius, operator
-from aldsgd.theory.mixing import BaseStep, can_list_outcomes, distinct
+from aldsgd.theory.mixing import GossipStep, can_list_outcomes, distinct
 from aldsgd.theory.orders import Leading
-from aldsgd.theory.spectra import disagreement_part, union_components
+from aldsgd.theory.spectra import disagreement_part, groups_of_matrices
 
 #: Matrices that the search for a norm may examine in total, which limits its time to about a second.
 NORM_SEARCH_BUDGET = 100_000
 SMOOTHING_POWER = 200
 
 
-def lower_bound(schedule: Sequence[BaseStep], leading: Leading) -> float:
+def lower_bound(schedule: Sequence[GossipStep], leading: Leading) -> float:
     """The largest rate among the strategies that were tried; 0 if the problem is too large to try any."""
-    steps, n, rng = distinct(schedule), schedule[0].graph.n, np.random.default_rng(0)
+    steps, n, rng = distinct(schedule), schedule[0].n, np.random.default_rng(0)
     listed = can_list_outcomes(schedule)
     if any(step.is_random for step in steps):
         # The adversary cannot choose MATCHA's edges, so it keeps one order of the losses throughout.
         return max(_fixed_order_rate(schedule, leading, rng.permutation(n)) for _ in range(24)) if listed else 0.0
     count = min(max(2**20 // (n * n * len(steps)), 2), 1024)
     matrices = {
-        step: step.mixing_matrices(step.all_outcomes() if listed else step.sample(count, rng), leading)
+        step: leading.mixing_matrices(step, step.all_outcomes() if listed else step.sample(count, rng))
         for step in steps
     }
     # Scaling keeps the products of a diverging schedule within the range of floats.
@@ -41,17 +41,17 @@ def lower_bound(schedule: Sequence[BaseStep], leading: Leading) -> float:
     return scale**2 * greedy_rate([matrices[step] / scale for step in schedule], starts=starts)
 
 
-def _fixed_order_rate(schedule: Sequence[BaseStep], leading: Leading, losses: np.ndarray) -> float:
+def _fixed_order_rate(schedule: Sequence[GossipStep], leading: Leading, losses: np.ndarray) -> float:
     """The exact rate, averaged over the random edges, when the order of the losses never changes."""
     operators = {}
     for step in distinct(schedule):
         outcomes = step.outcomes_for(losses)
-        parts = disagreement_part(step.mixing_matrices(outcomes, leading))
+        parts = disagreement_part(leading.mixing_matrices(step, outcomes))
         operators[step] = operator(np.tensordot(outcomes.probability[:, None, None] * parts, parts, (0, 0)))
     return mean_square_radius([operators[step] for step in schedule])
 
 
-def upper_bound(schedule: Sequence[BaseStep], leading: Leading) -> float:
+def upper_bound(schedule: Sequence[GossipStep], leading: Leading) -> float:
     """A rate that no sequence of leaders exceeds; infinite if the outcomes are too many to list.
 
     For any invertible F_t, step t multiplies ||F x||^2 by at most the largest ||F_(t+1) M F_t^(-1)||^2 over its
@@ -62,7 +62,7 @@ def upper_bound(schedule: Sequence[BaseStep], leading: Leading) -> float:
     if not can_list_outcomes(schedule):
         return math.inf
     choices = {step: _list_choices(step, leading) for step in distinct(schedule)}
-    size, period, bounds = schedule[0].graph.n - 1, len(schedule), []
+    size, period, bounds = schedule[0].n - 1, len(schedule), []
 
     def smoothed_bound(flat: np.ndarray) -> tuple[float, np.ndarray]:
         factors = flat.reshape(period, size, size)
@@ -86,11 +86,11 @@ def upper_bound(schedule: Sequence[BaseStep], leading: Leading) -> float:
     return min(bounds, default=math.inf)
 
 
-def _list_choices(step: BaseStep, leading: Leading) -> tuple[np.ndarray, np.ndarray, np.ndarray]:
+def _list_choices(step: GossipStep, leading: Leading) -> tuple[np.ndarray, np.ndarray, np.ndarray]:
     """Every matrix of a step on the disagreement space, the edge set that each belongs to, and the sets' chances."""
     groups = step.outcomes_by_edge_set
     group = np.repeat(np.arange(len(groups)), [len(outcomes.best) for outcomes in groups])
-    parts = disagreement_part(step.mixing_matrices(step.all_outcomes(), leading))
+    parts = disagreement_part(leading.mixing_matrices(step, step.all_outcomes()))
     return parts, group, np.array([outcomes.probability.sum() for outcomes in groups])
 
 
@@ -112,18 +112,17 @@ def _largest_growth(
     return float(probability @ largest), float(probability @ smoothed), gradient
 
 
-def always_contracts(schedule: Sequence[BaseStep], leading: Leading) -> bool:
+def always_contracts(schedule: Sequence[GossipStep], leading: Leading) -> bool:
     """Whether nonnegative weights guarantee consensus for any leaders (see ``adversary.guaranteed_rate``).
 
     Every mixing matrix is then at least a positive multiple of W, entry by entry. If each W is symmetric with a
     positive diagonal and their edges connect all workers, a long enough product has only positive entries.
     """
     gossip = [step.gossip for step in distinct(schedule)]
-    edges = [np.argwhere(np.triu(matrix, 1) > 0).tolist() for matrix in gossip]
     return (
         leading.weights[0] > 0
         and min(*leading.weights, *leading.force) >= 0
         and sum(leading.force) < 1
         and all(w.min() >= 0 and w.diagonal().min() > 1e-9 and np.allclose(w, w.T) for w in gossip)
-        and len(union_components(len(gossip[0]), edges)) == 1
+        and groups_of_matrices(gossip).connected
     )

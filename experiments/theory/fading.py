@@ -27,7 +27,7 @@ import numpy as np
 if not __package__:  # started by its path instead of with python -m
     sys.path.insert(0, "")
 
-from aldsgd.graphs import Topology, complete, paper_graph
+from aldsgd.graphs import complete, paper_graph
 from aldsgd.support.statistics import Interval
 from aldsgd.theory.fading import RULES, contraction_bound, drift_bound, faded, falling, safe_share, step_norms
 from aldsgd.theory.leaders import README, compress, dpsgd_schedule, step_terms
@@ -73,7 +73,7 @@ def mixing(preset: str) -> list[dict]:
     rows = []
     for level, (core, graphs) in product(LEVELS[preset], (("dpsgd", 1), ("dpsgd", 3), ("matcha", 1))):
         steps = schedule_of(core, level, graphs)
-        first, graph = steps[0], Topology(8, steps[0].events[-1][1])  # of MATCHA: with all edges, which is its worst
+        first = steps[0]
         terms = compress(step_terms(first))
         for s in SCALES:
             weights = faded(README, s)
@@ -84,7 +84,7 @@ def mixing(preset: str) -> list[dict]:
                 "rate": led_rate(steps, Leading(weights)), "one_step": alone["one_step"],
                 "bound": contraction_bound(lam, kappa, weights[0]), "lead": 1 - weights[0],
                 "lam": lam, "kappa": kappa, "safe": safe_share(lam, kappa, README),
-                "drift": alone["drift"], "drift_bound": drift_bound(graph, README, s),
+                "drift": alone["drift"], "drift_bound": drift_bound(first.graph, README, s),
             })  # fmt: skip
     return rows
 

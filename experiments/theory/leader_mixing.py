@@ -32,21 +32,11 @@ from aldsgd.graphs import Topology, parse, parse_set
 from aldsgd.graphs.schedules import KINDS
 from aldsgd.graphs.weights import metropolis_matrix
 from aldsgd.support.errors import ConfigError
-from aldsgd.theory.adversary import (
-    ellipsoid_rate,
-    fixed_order_rate,
-    greedy_rate,
-    guaranteed_rate,
-    loss_orders,
-    reachable_matrices,
-    worst_one_step,
-)
+from aldsgd.theory.adversary import ellipsoid_rate, fixed_order_rate, greedy_rate, guaranteed_rate, worst_one_step
 from aldsgd.theory.leaders import (
     README,
-    GossipStep,
     combine,
     compress,
-    degree_leaders,
     dpsgd_schedule,
     mean_square_radius,
     operator,
@@ -54,6 +44,7 @@ from aldsgd.theory.leaders import (
     pulls,
     step_terms,
 )
+from aldsgd.theory.mixing import MOST_ENUMERATED, GossipStep, all_orders, base_schedule
 from aldsgd.theory.orders import Leading, described, period_moments
 from experiments.report.statements import (
     ANY,
@@ -112,11 +103,8 @@ def check_graph(spec: str, workers: int | None) -> None:
 
 def degree_leads(schedule: list[GossipStep]) -> float:
     """Expected share of workers whose maximum-degree leader is another worker."""
-    shares = [
-        chance * (degree_leaders(step.n, active) != np.arange(step.n)).mean()
-        for step in schedule
-        for chance, active in step.events
-    ]
+    events = [event for step in schedule for event in step.events()]
+    shares = [chance * (event.degree_leaders != np.arange(event.n)).mean() for chance, event in events]
     return float(sum(shares) / len(schedule))
 
 
@@ -129,7 +117,7 @@ def head(core: str, level: str, graphs: Sequence[Topology], coefficients: str, l
 
 def random_ranks(core: str, level: str, graphs: Sequence[Topology]) -> list[dict]:
     """One line for each set of coefficients, exact."""
-    rows, schedule = [], CORES[core](graphs)
+    rows, schedule = [], base_schedule(graphs, CORES[core])
     for name, coefficients in COEFFICIENTS.items():
         moments = period_moments(schedule, Leading.released(*coefficients))
         found, operators = described(moments), [operator(compress(own.state)) for own in moments]
@@ -147,9 +135,10 @@ def random_ranks(core: str, level: str, graphs: Sequence[Topology]) -> list[dict
 
 def adversarial(level: str, graphs: Sequence[Topology], sample: int, most_pairs: int) -> dict:
     """Bounds on the rate of the worst leaders on the D-PSGD core."""
-    n = graphs[0].n
-    orders, exhaustive = loss_orders(n, sample)
-    steps = [reachable_matrices(step, pulls(*README), orders) for step in dpsgd_schedule(graphs)]
+    n, rng = graphs[0].n, np.random.default_rng(0)
+    exhaustive = n <= MOST_ENUMERATED
+    orders = all_orders(n) if exhaustive else np.stack([rng.permutation(n) for _ in range(sample)])
+    steps = [step.reachable_matrices(pulls(*README), orders) for step in dpsgd_schedule(graphs)]
     low = greedy_rate(steps)
     how = f"{len(steps[0])} matrices from all {len(orders)} orders" if exhaustive else f"{len(orders)} sampled orders"
     if len(steps) == 1:
@@ -176,7 +165,7 @@ def any_leaders(level: str, graphs: Sequence[Topology]) -> dict:
 
 def map_rows(core: str, level: str, graphs: Sequence[Topology], alphas, cells: int) -> Iterator[dict]:
     """The rate under random ranks over the triangle best + degree <= 1."""
-    steps = [(compress(step_terms(step)), step.alpha) for step in CORES[core](graphs)]
+    steps = [(compress(step_terms(step)), step.alpha) for step in base_schedule(graphs, CORES[core])]
     for factor, i, j in product(alphas, range(cells + 1), range(cells + 1)):
         if i + j <= cells:
             weights = (1 - (i + j) / cells, i / cells, j / cells)

@@ -20,15 +20,11 @@ import numpy as np
 if not __package__:  # started by its path instead of with python -m
     sys.path.insert(0, "")
 
-from aldsgd.graphs import Rotation, Topology, parse, parse_set
+from aldsgd.graphs import Topology, parse, parse_set
 from aldsgd.graphs.weights import check_gossip_matrix, matcha_weights
-from aldsgd.theory.leaders import (
-    GossipStep,
-    dpsgd_schedule,
-    matcha_schedule,
-    released_schedule,
-)
-from aldsgd.theory.spectra import effective_neighbours, period_contraction, spectrum, union_components
+from aldsgd.theory.leaders import dpsgd_schedule, matcha_schedule
+from aldsgd.theory.mixing import GossipStep, base_schedule
+from aldsgd.theory.spectra import effective_neighbours, groups_of_matrices, period_contraction, spectrum
 from experiments.report.statements import ANY, BELOW_ONE, Case, Statement, at_most, each, graph_name, label, named
 from experiments.shared.theory.schedules import LEVELS
 from experiments.shared.theory_common import Frame, Frames, script
@@ -44,27 +40,27 @@ MOST_EVENTS = 10  # matchings whose subsets are all listed
 
 def cut_off(schedule: list[GossipStep]) -> str:
     """The groups of workers between which no step of a schedule has a link; "" where all are joined."""
-    parts = union_components(schedule[0].n, [matching for step in schedule for matching in step.events[0][1]])
+    parts = groups_of_matrices([step.laplacian for step in schedule]).members
     return " | ".join(" ".join(map(str, part)) for part in parts) if len(parts) > 1 else ""
 
 
 def gossip_square(step: GossipStep) -> np.ndarray:
     """E[W (x) W] (n^2, n^2)."""
-    squares = (chance * np.kron(step.gossip(active), step.gossip(active)) for chance, active in step.events)
+    squares = (chance * np.kron(event.gossip, event.gossip) for chance, event in step.events())
     return sum(squares, np.zeros((step.n**2, step.n**2)))
 
 
 def period_row(method: str, spec: str, graphs, schedule: list[GossipStep], order: str = "uniform") -> dict:
     """One line for a periodic schedule with certain edges."""
     n = schedule[0].n
-    matrices = [step.gossip(step.events[0][1]) for step in schedule]
+    matrices = [step.gossip for step in schedule]
     for w in matrices:
         check_gossip_matrix(w)
     found = period_contraction(matrices)
     static = len(schedule) == 1
     return {
         "graph": spec, "method": method, "graphs": len(graphs), "order": order, "workers": n, "period": len(schedule),
-        "edges_per_step": np.mean([sum(map(len, step.events[0][1])) for step in schedule]),
+        "edges_per_step": np.mean([len(step.graph.edges) for step in schedule]),
         "alpha": schedule[0].alpha, "smallest_entry": min(w.min() for w in matrices),
         "row_error": max(abs(w.sum(axis=0) - 1).max() for w in matrices),
         "norm": found["norm"], "rate": found["rate"], "rho": found["radius"],
@@ -80,16 +76,15 @@ def schedules(spec: str, workers: int) -> list[dict]:
     if not base.is_connected:
         rows.append(period_row("dpsgd, released alpha", spec, [base], dpsgd_schedule([base], rule="released")))
     if len(base.matchings) > 1:
-        rows.append(period_row("dpsgd_released", spec, [base], released_schedule([base])))
+        rows.append(period_row("dpsgd_released", spec, [base], base_schedule([base], "authors")))
     for count in (2, 3):
         graphs = parse_set(spec, count, workers)
         rows.append(period_row("dpsgd", spec, graphs, dpsgd_schedule(graphs)))
         if spec in PAPER:
-            # Within an epoch the released order repeats after two batches, with three graphs after six.
-            released = dpsgd_schedule(graphs, Rotation(count, "released", 6 if count == 3 else 2))
+            released = base_schedule(graphs, "dpsgd", rotation="released")
             rows.append(period_row("dpsgd", spec, graphs, released, "released"))
         if all(len(graph.matchings) > 1 for graph in graphs):
-            rows.append(period_row("dpsgd_released", spec, graphs, released_schedule(graphs)))
+            rows.append(period_row("dpsgd_released", spec, graphs, base_schedule(graphs, "authors")))
     return rows
 
 

@@ -29,9 +29,9 @@ from aldsgd.theory.leaders import (
     dpsgd_schedule,
     matcha_schedule,
     operator,
-    released_schedule,
     step_terms,
 )  # fmt: skip
+from aldsgd.theory.mixing import base_schedule
 from aldsgd.theory.orders import CORE, Leading, led_rate, period_moments
 from aldsgd.theory.quadratics import exact_trajectory
 from baselines.dpsgd import DPSGD, ReleasedDPSGD
@@ -70,24 +70,24 @@ def test_matcha_at_budget_one_is_dpsgd_with_the_best_alpha(graph):
     weights = matcha_weights(graph, 1.0)
     assert weights.rho == pytest.approx(spectra.fastest_rho(spectra.spectrum(graph)), abs=1e-7)
     (step,) = matcha_schedule([graph], 1.0)
-    assert step.events == ((1.0, graph.matchings),)
+    assert step.graph == graph and not step.is_random
 
 
 def test_a_disconnected_graph_never_agrees():
     graph = paper_graph(38.5)
     for rule in ("nonzero", "released"):
         (step,) = dpsgd_schedule([graph], rule=rule)
-        w = step.gossip(graph.matchings)
+        w = step.gossip
         found = spectra.period_contraction([w, w])
         assert [found[key] for key in ("norm", "rate", "radius")] == pytest.approx([1, 1, 1])
-    assert spectra.union_components(8, graph.matchings) == [[0, 1, 2, 3, 5, 6], [4], [7]]
-    together = [s.gossip(s.events[0][1]) for s in dpsgd_schedule(paper_set(38.5))]
+    assert spectra.groups_of_matrices([w]).members == [[0, 1, 2, 3, 5, 6], [4], [7]]
+    together = [s.gossip for s in dpsgd_schedule(paper_set(38.5))]
     assert spectra.period_contraction(together)["radius"] < 0.8
 
 
 def test_the_released_schedule_cuts_workers_0_and_4_off():
-    matchings = [matching for step in released_schedule([paper_graph(100)]) for matching in step.events[0][1]]
-    assert spectra.union_components(8, matchings) == [[0, 4], [1, 2, 3, 5, 6, 7]]
+    matrices = [step.gossip for step in base_schedule([paper_graph(100)], "authors")]
+    assert spectra.groups_of_matrices(matrices).members == [[0, 4], [1, 2, 3, 5, 6, 7]]
 
 
 @pytest.mark.parametrize(
@@ -99,13 +99,13 @@ def test_schedules_are_those_of_the_methods(count, order):
     period = 6
     method = DPSGD(graphs, rotation)
     for t, step in enumerate(dpsgd_schedule(graphs, rotation, period)):
-        assert step.events == ((1.0, method.step(t).links.matchings),)
+        assert step.graph.matchings == method.step(t).links.matchings and not step.is_random
         assert step.alpha == method.alphas[rotation.at(t)]
     if order == "uniform":
         released = ReleasedDPSGD(graphs)
-        schedule = released_schedule(graphs)
+        schedule = base_schedule(graphs, "authors")
         for t in range(12):
-            assert schedule[t % len(schedule)].events == ((1.0, released.step(t).links.matchings),)
+            assert schedule[t % len(schedule)].graph.matchings == released.step(t).links.matchings
 
 
 def test_the_released_order_agrees_over_an_epoch():
@@ -156,8 +156,6 @@ def test_products_of_a_period_are_in_the_order_of_time():
     norm = spectra.period_contraction([first, second])["norm"]
     assert norm == pytest.approx(np.linalg.norm((np.eye(4) - 0.25) @ second @ first, 2) ** 2)
     assert norm != pytest.approx(spectra.period_contraction([second, first])["norm"])
-    shift = spectra.period_contraction([first])["mean_shift"]
-    assert shift == pytest.approx(np.linalg.norm(first.sum(axis=0) / 4 - 0.25) * 2)
 
 
 def test_finite_time_averaging_is_seen():
@@ -254,7 +252,7 @@ def test_bad_input_is_named():
     with pytest.raises(ConfigError, match="given as Graph, not as a Topology"):
         dpsgd_schedule(nx.path_graph(3))
     with pytest.raises(ConfigError, match="two matchings"):
-        released_schedule(line(2))
+        base_schedule([line(2)], "authors")
     with pytest.raises(ConfigError, match="19 matchings"):
         matcha_schedule(star(20), 0.5)
     with pytest.raises(ConfigError, match="sum to one"):

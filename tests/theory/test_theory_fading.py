@@ -19,18 +19,15 @@ from aldsgd.theory.fading import (
     step_norms,
 )
 from aldsgd.theory.leaders import (
-    best_leaders,
-    closed_neighbourhoods,
     combine,
     compress,
-    degree_leaders,
     dpsgd_schedule,
     mean_square_radius,
     operator,
     pulls,
-    selection,
     step_terms,
 )
+from aldsgd.theory.mixing import best_leaders, closed_neighbourhoods, selection
 from aldsgd.theory.orders import Leading
 from aldsgd.theory.quadratics import Quadratics, leader_mixer
 from aldsgd.theory.selection import RareClass
@@ -86,7 +83,7 @@ def test_a_falling_rate_by_a_loop(name, label):
     start = np.full(4 if name == "quadratics" else 3, 0.2)
     found = falling(problem, GRAPH, README, rule, eta, shares, 0.9, 1, start, (5,))
     rng, x = np.random.default_rng([5, 8, 1]), [start.copy() for _ in range(8)]
-    gossip, largest = gossip_matrix(GRAPH, DPSGD(GRAPH).alphas[0]), degree_leaders(8, GRAPH.matchings)
+    gossip, largest = gossip_matrix(GRAPH, DPSGD(GRAPH).alphas[0]), dpsgd_schedule(GRAPH)[0].degree_leaders
     following = problem.sample((1, 8), rng)[0]
     for s, stage in zip(shares, found, strict=True):
         steps, kept = round(0.9 / (s * eta)), []
@@ -132,17 +129,16 @@ def test_the_exchange_is_the_library_s_with_scaled_coefficients():
 def test_norms_and_rate_by_all_orders_of_five_losses():
     (step,), n = dpsgd_schedule([complete(5)]), 5
     terms, P = compress(step_terms(step)), np.eye(n) - 1 / n
-    active = step.events[0][1]
-    closed, largest = closed_neighbourhoods(n, active), selection(degree_leaders(n, active))
+    largest = selection(step.degree_leaders)
     for s in (0.2, 1.0):
         a, b, c = faded(README, s)
         led, whole, count = np.zeros((n, n)), np.zeros((n * n, n * n)), 0
         for order in itertools.permutations(range(n)):
-            best = best_leaders(closed, np.array([order], dtype=float))[0]
+            best = best_leaders(step.graph, np.array([order], dtype=float))[0]
             R = (b * selection(best) + c * largest) / (1 - a)
-            C = step.led(active, selection(best), (a, b, c))
+            C = step.led(selection(best), (a, b, c))
             led, whole, count = led + R.T @ P @ R, whole + np.kron((P @ C).T, (P @ C).T), count + 1
-        W = step.gossip(active)
+        W = step.gossip
         lam, kappa = step_norms(terms, step.alpha, (a, b, c))
         assert lam**2 == pytest.approx(np.linalg.norm(W.T @ P @ W, 2), abs=1e-12)
         assert kappa**2 == pytest.approx(np.linalg.norm(P @ (led / count) @ P, 2), abs=1e-12)
@@ -153,7 +149,7 @@ def test_norms_and_rate_by_all_orders_of_five_losses():
 
 @pytest.mark.parametrize("graph", [GRAPH, *paper_set(38.5), complete(8)])
 def test_any_choice_of_leaders_moves_the_mean_within_the_bound(graph):
-    rng, closed = np.random.default_rng(4), closed_neighbourhoods(8, graph.matchings)
+    rng, closed = np.random.default_rng(4), closed_neighbourhoods(graph)
     for s in (1.0, 0.1):
         for _ in range(100):
             y, score = rng.standard_normal((1, 8, 3)), rng.random((1, 8, 8))

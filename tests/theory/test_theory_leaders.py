@@ -12,7 +12,7 @@ from aldsgd.graphs import Topology, complete, erdos_renyi, paper_graph, paper_se
 from aldsgd.graphs.weights import metropolis_matrix
 from aldsgd.network.one_process import LocalNetwork
 from aldsgd.support.errors import ConfigError
-from aldsgd.theory import adversary, leaders, lies
+from aldsgd.theory import adversary, leaders, lies, mixing
 from aldsgd.theory.spectra import disagreement_basis, disagreement_part, fastest_rho, spectrum
 from baselines.discovery import METHODS
 from baselines.dpsgd import DPSGD
@@ -34,12 +34,12 @@ def rows_of(algorithm, t, losses):
 
 def sampled(step, weights, rng, count):
     """So many C (count, n, n) under random loss ranks: what the exact moments are the moments of."""
-    events = rng.choice(len(step.events), count, p=[chance for chance, _ in step.events])
-    drawn = np.empty((count, step.n, step.n))
-    for event in np.unique(events):
-        active, own = step.events[event][1], events == event
-        best = leaders.best_leaders(leaders.closed_neighbourhoods(step.n, active), rng.random((own.sum(), step.n)))
-        drawn[own] = step.led(active, leaders.selection(best), weights)
+    chances, events = zip(*step.events(), strict=True)
+    picked, drawn = rng.choice(len(events), count, p=chances), np.empty((count, step.n, step.n))
+    for number in np.unique(picked):
+        event, own = events[number], picked == number
+        best = mixing.best_leaders(event.graph, rng.random((own.sum(), step.n)))
+        drawn[own] = event.led(mixing.selection(best), weights)
     return drawn
 
 
@@ -49,9 +49,8 @@ def test_leader_matrices_are_those_that_train(level):
     core, (step,) = DPSGD(graph, allow_disconnected=True), leaders.dpsgd_schedule(graph)
     for coefficients in (README, (0.3, 0.1, 0.1, 0.1), (0.0, 0.5, 0.0, 0.3)):
         losses = rng.random(8)
-        closed = leaders.closed_neighbourhoods(8, graph.matchings)
-        best = leaders.best_leaders(closed, losses[None])[0]
-        ours = step.led(graph.matchings, leaders.selection(best), leaders.pulls(*coefficients))
+        best = mixing.best_leaders(graph, losses[None])[0]
+        ours = step.led(mixing.selection(best), leaders.pulls(*coefficients))
         assert np.allclose(ours, rows_of(ALDSGD(core, *coefficients), 0, losses))
 
 
@@ -59,9 +58,9 @@ def test_leaders_on_a_matrix_of_ones_own():
     graph, losses = paper_graph(69.2), np.random.default_rng(0).random(8)
     w = metropolis_matrix(graph)
     (step,) = leaders.dpsgd_schedule(graph, matrix=w)
-    best = leaders.best_leaders(leaders.closed_neighbourhoods(8, graph.matchings), losses[None])[0]
+    best = mixing.best_leaders(graph, losses[None])[0]
     trained = rows_of(ALDSGD(DPSGD(graph, matrix=w), *README), 0, losses)
-    assert np.allclose(step.led(graph.matchings, leaders.selection(best), WEIGHTS), trained)
+    assert np.allclose(step.led(mixing.selection(best), WEIGHTS), trained)
     mean = leaders.combine(leaders.step_terms(step), step.alpha, WEIGHTS).sum(axis=(2, 3)) / 8
     assert np.allclose(mean, leaders.mean_matrix(step, WEIGHTS))
 
@@ -72,7 +71,8 @@ def test_ties_of_degrees_under_random_matchings_are_those_that_train():
     alone = ALDSGD(core, 0, 1.0, 0, 0)  # C_t = S_tau
     for t in range(20):
         expected = rows_of(alone, t, np.ones(8))
-        assert np.array_equal(leaders.selection(leaders.degree_leaders(8, core.step(t).links.matchings)), expected)
+        step = mixing.GossipStep(Topology(8, core.step(t).links.matchings), 0.0)
+        assert np.array_equal(mixing.selection(step.degree_leaders), expected)
 
 
 def test_four_coefficients_act_through_two_numbers():
@@ -86,9 +86,9 @@ def test_four_coefficients_act_through_two_numbers():
 @pytest.mark.parametrize("graph", [ring(5), star(6), complete(4), erdos_renyi(6, 0.4, seed=2)])
 def test_random_rank_moments_by_enumeration(graph):
     n = graph.n
-    closed = leaders.closed_neighbourhoods(n, graph.matchings)
+    closed = mixing.closed_neighbourhoods(graph)
     orders = np.array(list(itertools.permutations(range(n))))
-    chosen = np.eye(n)[leaders.best_leaders(closed, orders)]
+    chosen = np.eye(n)[mixing.best_leaders(graph, orders)]
     mean, joint = leaders.random_rank_moments(closed)
     assert np.allclose(mean, chosen.mean(axis=0))
     assert np.allclose(joint, np.einsum("rik,rjl->ikjl", chosen, chosen) / len(orders))
@@ -204,9 +204,9 @@ def test_drift_of_the_mean_is_bounded_and_the_bound_is_met():
 @pytest.mark.long
 def test_adversarial_bounds_enclose_what_adversaries_can_play():
     (step,) = leaders.dpsgd_schedule([paper_graph(84.6)])
-    orders, exhaustive = adversary.loss_orders(8, 0)
-    assert exhaustive and len(orders) == math.factorial(8)
-    matrices = adversary.reachable_matrices(step, WEIGHTS, orders)
+    orders = mixing.all_orders(8)
+    assert len(orders) == math.factorial(8)
+    matrices = step.reachable_matrices(WEIGHTS, orders)
     low = max(adversary.fixed_order_rate(matrices), adversary.greedy_rate([matrices]))
     high = adversary.ellipsoid_rate([matrices], tolerance=0.05)
     assert low <= high < 1 < adversary.worst_one_step(matrices)
@@ -228,9 +228,7 @@ def test_the_ellipsoid_bound_is_tight_for_one_matrix():
 
 def test_an_adversary_of_a_period():
     schedule = leaders.dpsgd_schedule(paper_set(100, 2))
-    orders, exhaustive = adversary.loss_orders(9, 50)
-    assert not exhaustive and orders.shape == (50, 9)
-    steps = [adversary.reachable_matrices(step, WEIGHTS, np.array([range(8), range(7, -1, -1)])) for step in schedule]
+    steps = [step.reachable_matrices(WEIGHTS, np.array([range(8), range(7, -1, -1)])) for step in schedule]
     fixed = math.sqrt(adversary.fixed_order_rate(steps[1] @ steps[0]))
     assert fixed <= adversary.ellipsoid_rate(steps) + 1e-9
     assert adversary.greedy_rate(steps) <= adversary.ellipsoid_rate(steps) + 1e-9
@@ -244,7 +242,7 @@ def test_nonnegative_weights_contract_whoever_leads():
     product, steps = np.eye(8), 40
     for _ in range(steps):
         best = rng.integers(0, 8, 8)  # any leaders at all, not even neighbours
-        product = (WEIGHTS[0] * w + WEIGHTS[1] * leaders.selection(best) + WEIGHTS[2] * np.eye(8)) @ product
+        product = (WEIGHTS[0] * w + WEIGHTS[1] * mixing.selection(best) + WEIGHTS[2] * np.eye(8)) @ product
     corners = np.array(list(itertools.product((0, 1), repeat=8))).T  # of the cube: some corner is stretched the most
     assert np.ptp(product @ corners, axis=0).max() ** (2 / steps) <= bound
     assert math.isnan(adversary.guaranteed_rate([np.eye(8) - 0.44 * graph.laplacian], 0.36))
@@ -252,11 +250,6 @@ def test_nonnegative_weights_contract_whoever_leads():
 
 
 def test_bad_input_is_named():
-    with pytest.raises(ConfigError, match="3 losses for 8 workers"):
-        leaders.best_leaders(np.eye(8, dtype=bool), np.ones((1, 3)))
-    (step,) = leaders.matcha_schedule([paper_graph(53.8)], 0.5)
-    with pytest.raises(ConfigError, match="certain"):
-        adversary.reachable_matrices(step, WEIGHTS, np.array([range(8)]))
     with pytest.raises(ConfigError, match="row 0 of the mixing matrix"):
         adversary.guaranteed_rate([np.full((2, 2), 0.6)], 0.5)
 
@@ -264,15 +257,15 @@ def test_bad_input_is_named():
 def test_a_lie_gains_what_the_closed_form_says():
     """kappa by counting selections over all orders of losses, n = 8, against the matrix and the factor."""
     weights, graph = WEIGHTS, paper_graph(84.6)
-    closed, rng = leaders.closed_neighbourhoods(8, graph.matchings), np.random.default_rng(0)
+    rng = np.random.default_rng(0)
     (step,) = leaders.dpsgd_schedule(graph)
     for attacker in (1, 4):
         losses = rng.random((20_000, 8)) + 0.1
         told = losses.copy()
         told[:, attacker] = 0
         for way, reported in (("AL-DSGD, truth", losses), ("AL-DSGD, lie", told)):
-            best = leaders.best_leaders(closed, reported)
-            mean = step.led(graph.matchings, leaders.selection(best[:4000]), weights).mean(axis=0)
+            best = mixing.best_leaders(graph, reported)
+            mean = step.led(mixing.selection(best[:4000]), weights).mean(axis=0)
             own = lies.mean_matrix(graph, attacker, way, weights)
             assert abs(lies.share(own, attacker) - lies.share(mean, attacker)) < (1e-12 if "lie" in way else 0.01)
         plain = lies.share(lies.mean_matrix(graph, attacker, "D-PSGD", weights), attacker)

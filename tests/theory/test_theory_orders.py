@@ -10,12 +10,11 @@ from aldsgd.al_dsgd import ALDSGD
 from aldsgd.graphs import Topology, complete, paper_graph, paper_set, ring
 from aldsgd.network.one_process import LocalNetwork
 from aldsgd.support.errors import ConfigError
-from aldsgd.theory import leaders
+from aldsgd.theory import leaders, mixing
 from aldsgd.theory.orders import (
     CORE,
     Leading,
     described,
-    leader_choices,
     led_rate,
     period_moments,
     perron_weights,
@@ -52,13 +51,13 @@ def test_matrices_are_those_that_train(order, scale, lr):
     core = DPSGD(graph)
     algorithm = ALDSGD(core, *README, order=order, force_scale=scale, period=2)
     ours = Leading.released(*README) if order == "released" else Leading.printed(*README, lr if scale == "lr" else 1.0)
-    w = leaders.dpsgd_schedule([graph])[0].gossip(graph.matchings)
-    largest = leaders.selection(leaders.degree_leaders(8, graph.matchings))
+    (step,) = leaders.dpsgd_schedule([graph])
+    w, largest = step.gossip, mixing.selection(step.degree_leaders)
     for _ in range(5):
         losses = rng.random(8)
-        best = leaders.best_leaders(leaders.closed_neighbourhoods(8, graph.matchings), losses[None])[0]
+        best = mixing.best_leaders(graph, losses[None])[0]
         expected = trained(algorithm, 0, losses, lr)
-        np.testing.assert_allclose(ours.matrices(w, leaders.selection(best), largest), expected, atol=1e-12)
+        np.testing.assert_allclose(ours.matrices(w, mixing.selection(best), largest), expected, atol=1e-12)
         np.testing.assert_allclose(trained(algorithm, 1, losses, lr), [np.eye(8), w], atol=1e-12)
 
 
@@ -67,7 +66,7 @@ def test_moments_by_a_loop_over_all_orders(leading):
     graph = Topology.from_edges(5, [(0, 1), (1, 2), (1, 3), (3, 4)])
     (step,) = leaders.dpsgd_schedule([graph])
     near = [[i] + [a + b - i for a, b in graph.edges if i in (a, b)] for i in range(5)]
-    w, largest = step.gossip(graph.matchings), leaders.selection(leaders.degree_leaders(5, graph.matchings))
+    w, largest = step.gossip, mixing.selection(step.degree_leaders)
     state, cross, noise, orders = np.zeros((25, 25)), np.zeros((25, 25)), np.zeros((25, 25)), 0
     for losses in itertools.permutations(range(5)):
         s = np.eye(5)[[min(own, key=lambda j: losses[j]) for own in near]]
@@ -98,7 +97,7 @@ def test_a_period_is_the_joint_one_and_gossip_between():
     found = period_moments(schedule, Leading.printed(*README, period=2))
     assert len(found) == 6
     for t, moment in enumerate(found):
-        w = schedule[t % 3].gossip(schedule[t % 3].events[0][1])
+        w = schedule[t % 3].gossip
         plain = np.allclose(moment.state, np.einsum("ik,jl->ikjl", w, w))
         assert plain == (t % 2 == 1)
 
@@ -111,11 +110,10 @@ def test_perron_weights_and_influence_against_products(leading):
     products, entry = np.repeat(np.eye(8)[None], runs, axis=0), None
     for t in range(24):
         step = schedule[t % 2]
-        active = step.events[0][1]
-        best = leaders.best_leaders(leaders.closed_neighbourhoods(8, active), rng.random((runs, 8)))
+        best = mixing.best_leaders(step.graph, rng.random((runs, 8)))
         how = leading if t % leading.period == 0 else CORE
-        largest = leaders.selection(leaders.degree_leaders(8, active))
-        b, c = how.matrices(step.gossip(active), np.eye(8)[best], largest)
+        largest = mixing.selection(step.degree_leaders)
+        b, c = how.matrices(step.gossip, np.eye(8)[best], largest)
         entry, products = (c, products) if t == 0 else (entry, c @ b @ products)
     first = products[:, 0]
     through = np.einsum("ri,...rij->rj", first, entry)
@@ -149,4 +147,4 @@ def test_the_rate_of_two_workers_by_hand():
 
 def test_too_many_orders_are_named():
     with pytest.raises(ConfigError, match="at most 8 workers"):
-        leader_choices(9, paper_graph(100).matchings)
+        led_rate(leaders.dpsgd_schedule(ring(9)), Leading.printed(*README))

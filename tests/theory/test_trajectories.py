@@ -152,7 +152,7 @@ def test_rates_of_products_that_occurred():
 
 def test_a_run_with_losses_in_random_order():
     schedule = dpsgd_schedule(paper_set(53.8, 2))
-    matrices = np.stack([schedule[t % 2].gossip(schedule[t % 2].events[0][1]) for t in range(9)])
+    matrices = np.stack([schedule[t % 2].gossip for t in range(9)])
     assert random_rate(schedule, CORE, 9, runs=2) == pytest.approx(product_rate(matrices))
     pair = dpsgd_schedule(line(2))  # W = J, and both follow one: they agree at once
     assert random_rate(pair, Leading((0.5, 0.5, 0.0)), 1, runs=2) == pytest.approx(0, abs=1e-20)

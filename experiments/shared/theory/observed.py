@@ -10,7 +10,8 @@ from aldsgd.al_dsgd import ALDSGD
 from aldsgd.data.datasets import load
 from aldsgd.graphs import parse_set
 from aldsgd.network.one_process import LocalNetwork
-from aldsgd.theory.leaders import GossipStep, mean_square_radius, operator
+from aldsgd.theory.leaders import mean_square_radius, operator
+from aldsgd.theory.mixing import GossipStep
 from aldsgd.theory.orders import Leading
 from aldsgd.theory.quadratics import leader_mixer
 from aldsgd.theory.spectra import disagreement_basis, disagreement_part

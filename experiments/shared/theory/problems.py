@@ -11,7 +11,8 @@ from aldsgd.graphs import Topology
 from aldsgd.graphs.weights import matcha_weights
 from aldsgd.support.statistics import mean_interval
 from aldsgd.theory.bounds import largest_step, rate_bound
-from aldsgd.theory.leaders import README, GossipStep, dpsgd_schedule, matcha_schedule
+from aldsgd.theory.leaders import README, dpsgd_schedule, matcha_schedule
+from aldsgd.theory.mixing import GossipStep
 from aldsgd.theory.orders import CORE, Leading, period_moments
 from aldsgd.theory.quadratics import Logistic, Mixer, Quadratics, exact_trajectory, leader_mixer, simulate
 from aldsgd.theory.spectra import fastest_rho, spectrum
