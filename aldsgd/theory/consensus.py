@@ -6,7 +6,6 @@ All functions take one period as an array (T, n, n) whose rows sum to 1. Factors
 import math
 from collections.abc import Sequence
 from itertools import cycle, islice, takewhile
-from typing import NamedTuple
 
 import numpy as np
 
@@ -16,13 +15,6 @@ from aldsgd.theory.spectra import disagreement_part, groups_of_matrices
 
 #: The search for tau ends after about this many multiplications, which take a few seconds.
 SEARCH_BUDGET = 2e10
-
-
-class Window(NamedTuple):
-    """A number of steps, and the largest factor by which a block of so many multiplies the consensus distance."""
-
-    steps: int
-    factor: float
 
 
 def steps_to_exact_consensus(matrices: np.ndarray) -> int | None:
@@ -67,7 +59,7 @@ def sampled_rate(matrices: np.ndarray) -> float:
 
 def shortest_contracting_window(
     matrices: np.ndarray, deviations: Sequence[np.ndarray] = (), *, is_sample: bool = False
-) -> Window:
+) -> tuple[int, float]:
     """Find the smallest tau for which each block of steps k tau, ..., (k + 1) tau - 1 contracts.
 
     Args:
@@ -77,7 +69,8 @@ def shortest_contracting_window(
         is_sample: whether the matrices are a sample of a random schedule. All starts are then averaged.
 
     Returns:
-        tau and its factor. If the search finds none, the largest tau that it tried and an infinite factor.
+        tau, and the largest factor by which a block multiplies the consensus distance. If the search finds none, the
+        largest tau that it tried and an infinite factor.
     """
     parts, noise = disagreement_part(matrices), [disagreement_part(step) for step in deviations]
     period, size = parts.shape[:2]
@@ -95,5 +88,5 @@ def shortest_contracting_window(
         factors = (float(np.linalg.eigvalsh(blocks[k])[-1]) for k in largest_first)
         contracting = list(takewhile(lambda factor: factor < BELOW_ONE, factors))
         if len(contracting) == len(blocks):
-            return Window(tau, max(0.0, *contracting))
-    return Window(tau, math.inf)
+            return tau, max(0.0, *contracting)
+    return tau, math.inf

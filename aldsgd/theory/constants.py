@@ -52,10 +52,6 @@ class BatchedObjective(Objective):
         self.criterion, self.batch = loss, batch
         self._latest: tuple[Tensor, float, Tensor] | None = None
 
-    def loss(self, theta: Tensor, rows: Tensor | slice = ALL) -> Tensor:
-        outputs = self.outputs(theta, self.inputs[rows])
-        return self.criterion(outputs, self.targets[rows]) + 0.5 * self.decay * theta.square().sum()
-
     def _terms(self, theta: Tensor) -> Iterator[Tensor]:
         """Yield each mini-batch's part of the mean. Leftover samples are spread, because BatchNorm fails on one."""
         count = len(self.targets)

@@ -38,29 +38,7 @@ Derived here; the closed forms of queues are textbook arguments.
 import math
 from collections.abc import Sequence
 
-import numpy as np
-
 from aldsgd.theory.leaders import pulls
-
-
-def geometric(n: int, ages: Sequence[int]) -> np.ndarray:
-    """P(s) of each staleness s, with n workers and exponential times."""
-    return (1 / n) * (1 - 1 / n) ** np.asarray(ages, dtype=float)
-
-
-def harmonic(n: int) -> float:
-    """H_n: units of a step of n workers that wait for each other, with exponential times."""
-    return float(sum(1 / i for i in range(1, n + 1)))
-
-
-def others_staleness(n: int, k: int) -> float:
-    """Mean staleness of the n - 1 workers beside one that is k times slower."""
-    return n - 2 + 1 / k
-
-
-def speed_up(n: int, k: int) -> float:
-    """Gradients of asynchronous workers, one of which is k times slower, over those of workers that wait for it."""
-    return (k * (n - 1) + 1) / n
 
 
 def led(

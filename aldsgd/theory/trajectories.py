@@ -24,11 +24,12 @@ class Objective:
     """f(theta) = mean cross-entropy over fixed samples + decay/2 ||theta||^2, for flat theta (P,).
 
     module: gives the architecture, in training mode; its own parameters are not read, its running statistics are
-    overwritten. inputs (N, ...), targets (N,).
+    overwritten. inputs (N, ...), targets (N,). ``criterion`` may be replaced by another mean loss.
     """
 
     def __init__(self, module: nn.Module, inputs: Tensor, targets: Tensor, decay: float = 0.0):
         self.module, self.inputs, self.targets, self.decay = module, inputs, targets, decay
+        self.criterion: Callable[[Tensor, Tensor], Tensor] = nn.functional.cross_entropy
         self.shapes = {name: p.shape for name, p in module.named_parameters() if p.requires_grad}
 
     def outputs(self, theta: Tensor, inputs: Tensor, statistics: dict | None = None) -> Tensor:
@@ -41,7 +42,7 @@ class Objective:
     def loss(self, theta: Tensor, rows: Tensor | slice = slice(None)) -> Tensor:
         """f at theta, or over the samples ``rows`` alone."""
         scores = self.outputs(theta, self.inputs[rows])
-        return nn.functional.cross_entropy(scores, self.targets[rows]) + 0.5 * self.decay * theta.square().sum()
+        return self.criterion(scores, self.targets[rows]) + 0.5 * self.decay * theta.square().sum()
 
     def gradient(self, theta: Tensor, rows: Tensor | slice = slice(None)) -> Tensor:
         """grad f (P,) at theta."""

@@ -27,7 +27,6 @@ from aldsgd.network.clocks import Clock
 from aldsgd.support.statistics import mean_interval
 from aldsgd.theory.leaders import README
 from aldsgd.theory.quadratics import Quadratics
-from aldsgd.theory.staleness import geometric, harmonic, others_staleness, speed_up
 from baselines.dpsgd import DPSGD
 from baselines.related.async_aldsgd import AsynchronousALDSGD
 from baselines.related.async_server import AsynchronousServer
@@ -81,9 +80,9 @@ def forms(options) -> list[dict]:
                 row("staleness, equal workers", n, k, n - 1, others)
             else:
                 row("staleness of the slow worker", n, k, k * (n - 1), total[slow].sum() / uses[slow].sum())
-                row("staleness of the others", n, k, others_staleness(n, k), others)
+                row("staleness of the others", n, k, n - 2 + 1 / k, others)
             steps = round(PERIODS * k / (waiting(n, clock, 0, PERIODS) / PERIODS))
-            row("gradients, of those of workers that wait", n, k, speed_up(n, k), made / (n * steps))
+            row("gradients, of those of workers that wait", n, k, (k * (n - 1) + 1) / n, made / (n * steps))
         for seed in options.seeds:
             clock, units = Clock("exponential"), UNITS[options.preset]
             events = engine(Uses, AsynchronousServer(n), np.zeros((n + 1, 1)), clock, seed)
@@ -92,10 +91,10 @@ def forms(options) -> list[dict]:
             ages = np.array([staleness for begun, staleness in events.uses if begun <= units])
             row("mean staleness, exponential", n, 1, n - 1, ages.mean(), seed)
             for s, where in ((0, "0"), (n - 1, "n - 1"), (2 * n, "2 n")):
-                row(f"share of staleness {where}, exponential", n, 1, float(geometric(n, [s])[0]), (ages == s).mean(),
-                    seed)  # fmt: skip
+                share = (1 / n) * (1 - 1 / n) ** s
+                row(f"share of staleness {where}, exponential", n, 1, share, (ages == s).mean(), seed)
             step = waiting(n, clock, seed, units) / units
-            row("units of a step that waits, exponential", n, 1, harmonic(n), step, seed)
+            row("units of a step that waits, exponential", n, 1, sum(1 / i for i in range(1, n + 1)), step, seed)
     return rows
 
 

@@ -12,6 +12,7 @@ from matplotlib.axes import Axes
 from matplotlib.lines import Line2D
 
 from aldsgd.support.statistics import mean_interval
+from experiments.report.statements import graph_name
 from figures import style
 from figures.common import Figure, figure
 from figures.theory.common import LEADERS, Frames, frames
@@ -25,8 +26,7 @@ def cases(rows) -> list[tuple[str, int]]:
 
 def title(case: tuple[str, int]) -> str:
     level, count = case
-    name = f"{level} %" if level[0].isdigit() else level
-    return f"{name} ×{count}" if count > 1 else name
+    return f"{graph_name(level)} ×{count}" if count > 1 else graph_name(level)
 
 
 def rows_of(axes: Axes, shown) -> None:

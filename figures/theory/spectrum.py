@@ -8,7 +8,7 @@ averages (decay 0.9) against rho: the same rho can average different numbers.
 import numpy as np
 from matplotlib.axes import Axes
 
-from experiments.report.statements import CORES
+from experiments.report.statements import CORES, graph_name
 from figures import style
 from figures.common import Figure, figure
 from figures.theory.common import Frames, frames, plain
@@ -36,15 +36,11 @@ OFFSETS = {
 }
 
 
-def name(graph: str) -> str:
-    return f"{graph.removeprefix('paper:')} %" if graph.startswith("paper:") else graph
-
-
 def budgets(axes: Axes, rows) -> None:
     axes.set(title="(a) MATCHA's ρ by budget", xlabel="budget", ylabel=r"$\rho$")
     for k, graph in enumerate(graph for graph in SHOWN if (rows["graph"] == graph).any()):
         own = rows[rows["graph"] == graph].sort_values("budget")
-        axes.plot(own["budget"], own["rho"], **plain(k), label=name(graph))
+        axes.plot(own["budget"], own["rho"], **plain(k), label=graph_name(graph))
 
 
 def schedules(axes: Axes, rows) -> None:
@@ -75,7 +71,7 @@ def neighbours(axes: Axes, rows) -> None:
         axes.plot(group["rho"], group["neighbours"], linestyle="none", **plain(k), label=f"n = {workers}")
         for _, row in group.iterrows():
             offset = OFFSETS.get(row["graph"], (4, -2))
-            axes.annotate(name(row["graph"]), (row["rho"], row["neighbours"]), offset, textcoords="offset points",
+            axes.annotate(graph_name(row["graph"]), (row["rho"], row["neighbours"]), offset, textcoords="offset points",
                           ha="right" if offset[0] < 0 else "left", fontsize=style.small(), color="0.3")  # fmt: skip
     axes.set_xlim(-0.08, 1.25)
 

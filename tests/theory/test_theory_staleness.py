@@ -1,24 +1,22 @@
 """Staleness and what old leaders do to the mean of the models, against plain arithmetic, and how that is judged."""
 
 import math
+from argparse import Namespace
 
 import numpy as np
 import pytest
 
 from aldsgd.theory import virtual_time as watched
-from aldsgd.theory.staleness import geometric, harmonic, led, most_drag, others_staleness, speed_up
+from aldsgd.theory.staleness import led, most_drag
 from experiments.theory import staleness as theory_staleness
 
 
-def test_closed_forms_are_consistent():
-    n, k = 5, 7
-    assert geometric(n, range(1000)).sum() == pytest.approx(1) and geometric(n, [0])[0] == 1 / n
-    assert geometric(n, range(1000)) @ np.arange(1000) == pytest.approx(n - 1)
-    assert harmonic(1) == 1 and harmonic(4) == pytest.approx(25 / 12)
-    # Each step of the server counts once for each worker, so that the mean over all uses is n - 1, whatever the times.
-    uses = k * (n - 1)
-    assert (k * (n - 1) + uses * others_staleness(n, k)) / (uses + 1) == pytest.approx(n - 1)
-    assert others_staleness(n, 1) == n - 1 and speed_up(n, 1) == 1 and speed_up(n, k) == (uses + 1) / n
+def test_the_closed_forms_by_hand(monkeypatch):
+    monkeypatch.setitem(theory_staleness.UNITS, "smoke", 5)
+    rows = theory_staleness.forms(Namespace(preset="smoke", seeds=[0]))  # four workers, one of them five times slower
+    constant, exponential = [3, 1, 15, 2.2, 4], [3, 1 / 4, 27 / 256, 3**8 / 4**9, 25 / 12]
+    assert [row["form"] for row in rows] == pytest.approx(constant + exponential)
+    assert [row["measured"] for row in rows[:5]] == pytest.approx(constant)
 
 
 def test_leaders_of_each_rule_of_age():
