@@ -19,7 +19,7 @@ if not __package__:  # started by its path instead of with python -m
     sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
 
 from aldsgd.support.commands import call
-from experiments.cli.decision import Action
+from experiments.cli.request import Action
 from experiments.cli.study_command import run_study
 from experiments.report.columns import methods
 from experiments.report.paper.main_result import headline_table

@@ -53,7 +53,7 @@ def main(session: Session) -> None:
     if not sweep.names:
         print_final_metrics([store.load(config.record()) for _, _, config in entries], how.results)
     if sweep.names or edited_files:
-        from experiments.cli.run_effects import show_run_effect
+        from experiments.cli.effects import show_run_effect
 
         show_run_effect(sweep, options.seeds, how.results, figures=options.results)
 

@@ -2,7 +2,7 @@
 
 from collections.abc import Sequence
 
-from experiments.cli.override_options import add_method_options, add_override_options
+from experiments.cli.changes import add_method_options, add_override_options
 from experiments.running.options import OWN, RECORDED, Parser, add_wide, parser, positive
 from experiments.study.catalogue import has_extended
 from experiments.study.definition import Study

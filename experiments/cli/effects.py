@@ -7,19 +7,23 @@ from functools import partial
 from pathlib import Path
 
 from aldsgd.support.errors import amount
+from baselines.discovery import variant_of
 from experiments.cli import output
-from experiments.cli.decision import Action
-from experiments.cli.request import Request
+from experiments.cli.arguments import FIGURE_FOLDER
+from experiments.cli.request import Action, Request
 from experiments.cli.run_lists import reuses_recorded_runs
+from experiments.cli.run_sweep import RunSweep
 from experiments.report.captions import listed
 from experiments.report.cells import Table
 from experiments.report.layouts import print_table, to_csv, to_latex
 from experiments.report.paper.effect import effect_name, effect_table
+from experiments.running.configuration import RunConfig
 from experiments.running.wrapping import wrapped
+from experiments.shared.trials import Trial
 from experiments.study.catalogue import default_folder
 from experiments.study.changed import changed_experiments, remember
 from experiments.study.lookup import load_rows
-from experiments.study.overrides import Overrides
+from experiments.study.overrides import Overrides, as_flags
 from experiments.study.results import Results
 from experiments.study.sweep import CODE, Sweep, edits_digest, make_sweep
 
@@ -42,29 +46,31 @@ def _further_seeds(request: Request) -> Sequence[int]:
     return [seed for each in experiments if (each.script, each.preset, each.changes) == command for seed in each.seeds]
 
 
-def _described(request: Request, results: Results) -> Results:
+def _described(results: Results, flags: Sequence[str], notes: Sequence[str] = ()) -> Results:
     """Return results with the sentences that say what is changed, and with the words for their file names."""
-    words, notes = [*request.changes.flags(), *request.other_flags()], [request.changes.note()]
+    if edits := sorted({edit for row in results.rows for edit in row.config.record().get("edits", ())}):
+        flags = [*flags, "edited", edits_digest(edits)]
+        notes = [*notes, f"Edited code: {listed(edit.partition(':')[0] for edit in edits)}."]
+    return replace(results, changes=shlex.join(flags), change_note=" ".join(filter(None, notes)))
+
+
+def _load_changed(request: Request, overrides: Overrides, seeds: Sequence[int]) -> Results:
+    notes = [request.changes.note()]
     if epochs := request.execution.extend:
         notes.append(f"The runs were extended by {amount(epochs, 'epoch')} at their last learning rate.")
-    if request.edited_files:
-        words += ["edited", edits_digest(edit for row in results.rows for edit in row.config.record().get("edits", ()))]
-        notes.append(f"Edited code: {listed(request.edited_files)}.")
-    return replace(results, changes=shlex.join(words), change_note=" ".join(filter(None, notes)))
+    return _described(request.load(overrides, seeds), [*request.changes.flags(), *request.other_flags()], notes)
 
 
 def _compare_settings(request: Request, points: Sequence[Results], seeds: Sequence[int]) -> tuple[Sweep | None, str]:
     """Return the comparison with the closest default that has runs, and advice if that default lacks any."""
-    changes, names = request.changes, list(request.changes.axes)
-    if names and not request.defaults:
-        return replace(make_sweep(points[0], points, names), reference="first value"), ""
-    pairs = [(default, make_sweep(request.load(default, seeds), points, names)) for default in request.defaults]
-    if not pairs:
-        return None, ""
+    swept = request.changes.swept
+    if not request.defaults:
+        return make_sweep(None, points, swept) if swept else None, ""
+    pairs = [(default, make_sweep(request.load(default, seeds), points, swept)) for default in request.defaults]
     default, sweep = next((pair for pair in pairs if pair[1].series), pairs[0])
-    if names or not (sweep.series or changes.asks_question) or not _lacks_default_runs(sweep):
+    if swept or not (sweep.series or request.changes.asks_question) or not _lacks_default_runs(sweep):
         return sweep, ""
-    command = request.training_command(default.flags())
+    command = request.training_command(as_flags(default))
     return sweep, f"To compare with the default setting, train it and repeat this command: {command}"
 
 
@@ -84,22 +90,22 @@ def _original(request: Request, overrides: Overrides, seeds: Sequence[int]) -> R
 
 def _compare_code(request: Request, seeds: Sequence[int]) -> Sweep:
     """Return the edited code beside the unedited code. Of a sweep, that is at the default of its settings."""
-    overrides = (request.defaults if request.changes.axes and request.defaults else request.changes.points)[0]
-    edited = _described(request, request.load(overrides, seeds))
+    overrides = (request.defaults if request.changes.swept and request.defaults else request.changes.points)[0]
+    edited = _load_changed(request, overrides, seeds)
     return make_sweep(_original(replace(request, with_edits=False), overrides, seeds), [edited], [CODE])
 
 
 def show_changes(request: Request, destination: output.Destination) -> None:
     """Print the study's table, unless the command is a sweep, and then the effect of each kind of change."""
     study, changes, seeds = request.study, request.changes, _further_seeds(request)
-    points = [_described(request, request.load(overrides, seeds)) for overrides in changes.points]
+    points = [_load_changed(request, overrides, seeds) for overrides in changes.points]
     of_settings, advice = _compare_settings(request, points, seeds)
-    if request.execution.extend and not changes.axes and not (of_settings and of_settings.series):
+    if request.execution.extend and not changes.swept and not (of_settings and of_settings.series):
         shorter = replace(request, execution=replace(request.execution, extend=0))
-        of_settings = replace(make_sweep(_original(shorter, changes.points[0], seeds), points), reference="shorter run")
+        of_settings = make_sweep(_original(shorter, changes.points[0], seeds), points, reference="shorter run")
     sweeps = [of_settings] if of_settings else []
     of_edit = _compare_code(request, seeds) if request.edited_files else None
-    if of_edit and not changes.axes:
+    if of_edit and not changes.swept:
         sweeps.append(of_edit)
         advice = advice if of_edit.series else wrapped(NO_UNEDITED_RUNS)
 
@@ -108,13 +114,34 @@ def show_changes(request: Request, destination: output.Destination) -> None:
     is_new = request.edited_files or request.other_flags() or changes.adds_runs(study, request.preset)
     if request.action is Action.TRAIN and has_own_runs and is_new:
         remember(request.own_folder, name, script=study.name, changes=_arguments(request), points=points, sweeps=sweeps)
-    if not changes.axes and not study.by_label and points[0].has_runs:
+    if not changes.swept and not study.by_label and points[0].has_runs:
         output.show(study, points[0], destination)
-    for sweep in (of_settings, of_edit):
-        if sweep and sweep.series:
-            show_effect(sweep, name, destination)
+    _show_effects([of_settings, of_edit], name, destination)
     if advice and points[0].has_runs:
         print(f"\n{advice}")
+
+
+def show_run_effect(runs: RunSweep, seeds: Sequence[int], folder: str, *, figures: str | None) -> None:
+    """Compare the points of ``experiments.run`` with the default, and its edited code with the unedited code."""
+    reference = runs.default or runs.points[0]
+
+    def load(config: RunConfig) -> Results:
+        rows = load_rows([(Trial(variant_of(reference.record()), config, ""), seeds)], [folder])
+        return Results("", rows, chosen_seeds=seeds)
+
+    points, sweeps = [_described(load(config), runs.flags) for config in runs.points], []
+    if runs.names:
+        sweeps.append(make_sweep(load(runs.default) if runs.default else None, points, runs.names))
+    if reference.edited_files:
+        edited = _described(load(reference), runs.flags)
+        sweeps.append(make_sweep(load(replace(reference, edits=())), [edited], [CODE]))
+    if not sweeps[0].series:
+        print(wrapped("These values all give the same run." if runs.names else NO_UNEDITED_RUNS))
+        return
+    name, destination = output.file_stem("run", points[0]), output.Destination(folder=Path(figures or FIGURE_FOLDER))
+    remember(folder, name, script="run", changes=runs.flags, points=points, sweeps=sweeps[:1])
+    _show_effects(sweeps, name, destination)
+    output.write_pending(destination)
 
 
 def _write_effect(sweep: Sweep, table: Table, stem: Path, width: float) -> list[Path]:
@@ -124,15 +151,14 @@ def _write_effect(sweep: Sweep, table: Table, stem: Path, width: float) -> list[
     return output.write_beside(stem, save_effect(sweep, stem, width), texts)
 
 
-def show_effect(sweep: Sweep, name: str, destination: output.Destination) -> None:
-    """Print the table of a sweep, and write it with its figure. ``name`` is the stem of the command's files."""
-    table = effect_table(sweep)
-    subject, marker, notes = table.caption.partition(" Setting: ")
-    print()
-    print_table(table._replace(caption=subject), destination.wide)
-    print(f"\n{wrapped(f'{marker}{notes}'.strip())}", flush=True)
-    if destination.folder is not None:
-        write_them = partial(
-            _write_effect, sweep, table, destination.folder / effect_name(name, sweep), destination.width
-        )
-        output.report_files(write_them, strict=destination.strict)
+def _show_effects(sweeps: Sequence[Sweep | None], name: str, destination: output.Destination) -> None:
+    """Print the table of each sweep that has runs, and leave its files to ``write_pending``. ``name`` is their stem."""
+    for sweep in (sweep for sweep in sweeps if sweep and sweep.series):
+        table = effect_table(sweep)
+        subject, marker, notes = table.caption.partition(" Setting: ")
+        print()
+        print_table(table._replace(caption=subject), destination.wide)
+        print(f"\n{wrapped(f'{marker}{notes}'.strip())}", flush=True)
+        if destination.folder is not None:
+            stem = destination.folder / effect_name(name, sweep)
+            destination.pending.append(partial(_write_effect, sweep, table, stem, destination.width))

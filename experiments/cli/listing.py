@@ -18,7 +18,7 @@ def print_plan(request: Request) -> None:
     sections = {first.name: first.runs}
     if not study.by_label:
         sections = {}
-        for overrides in [*changes.points, *(request.defaults[:1] if changes.axes else [])]:
+        for overrides in [*changes.points, *(request.defaults[:1] if changes.swept else [])]:
             blocks = sections_of(request.load(overrides))
             sections |= {heading + changes.point_name(overrides): runs for heading, runs in blocks.items()}
     title = f"Preset {request.preset}" + (f" with {shlex.join(changes.flags())}" if changes else "")

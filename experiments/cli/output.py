@@ -72,18 +72,6 @@ def write_beside(stem: Path, figures: Sequence[Path], texts: Mapping[str, str]) 
     return [*figures, *filter(Path.exists, beside), *tables]
 
 
-def report_files(write_them: Callable[[], list[Path]], *, strict: bool) -> None:
-    """Write files and name them. Unless ``strict``, a failure is only a warning."""
-    try:
-        paths = write_them()
-    except (ConfigError, ImportError) as error:
-        if strict:
-            raise ConfigError(str(error)) from None
-        print(f"warning: no figure was written: {error}", file=sys.stderr)
-    else:
-        print("", *(f"wrote {path}" for path in paths), sep="\n", file=sys.stderr, flush=True)
-
-
 def print_with_notes_below(table: Table, results: Results, wide: bool | None) -> None:
     """Print the caption up to the setting, then the table, then the rest of the caption."""
     shown = results.without_missing_rows()
@@ -112,11 +100,15 @@ def show(study: Study, results: Results, destination: Destination) -> None:
 
 @reporting()
 def write_pending(destination: Destination) -> None:
-    """Write the files of the tables that were shown, in parallel."""
-
-    def write_all() -> list[Path]:
+    """Write the files of the tables that were shown, in parallel, and name them."""
+    if not destination.pending:
+        return
+    try:
         import_module("figures.catalogue")  # before forking, so that matplotlib is loaded only once
-        return [path for paths in run_all(destination.pending) for path in paths]
-
-    if destination.pending:
-        report_files(write_all, strict=destination.strict)
+        paths = [path for paths in run_all(destination.pending) for path in paths]
+    except (ConfigError, ImportError) as error:
+        if destination.strict:
+            raise ConfigError(str(error)) from None
+        print(f"warning: no figure was written: {error}", file=sys.stderr)
+    else:
+        print("", *(f"wrote {path}" for path in paths), sep="\n", file=sys.stderr, flush=True)

@@ -1,8 +1,13 @@
-"""Turn the options of a study's script into a request in which every default is decided."""
+"""Turn the options of a study's script into a request in which every default is decided.
+
+A command trains the missing runs of its preset and then shows them. ``--show`` and ``--list`` skip the training.
+``$ALDSGD_DATA`` and ``./data`` only say where the data is, and never affect this decision.
+"""
 
 from argparse import Namespace
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
+from enum import Enum
 from functools import cached_property, partial
 from pathlib import Path
 from typing import Any
@@ -13,7 +18,6 @@ from aldsgd.support.commands import call
 from aldsgd.support.errors import ConfigError
 from aldsgd.support.paths import user_path
 from experiments.cli.changes import Changes, read_changes
-from experiments.cli.decision import Action, action_of, names_data, preset_to_train
 from experiments.cli.run_lists import (
     RunList,
     asks_for_more_than_logs,
@@ -25,13 +29,20 @@ from experiments.cli.run_lists import (
 from experiments.running.configuration import Planned, RunConfig, named_code
 from experiments.running.options import OWN, Execution, execution
 from experiments.study.catalogue import default_folder, with_extended
-from experiments.study.definition import Study, loading_once
+from experiments.study.definition import Study
 from experiments.study.lookup import load_rows
-from experiments.study.overrides import Overrides
+from experiments.study.overrides import Overrides, as_flags
 from experiments.study.results import Results
 
 #: How many of the preset's seeds are trained on the digits. With fewer, the intervals are too wide to be of use.
 DIGITS_SEEDS = 3
+
+
+class Action(Enum):
+    LIST = "list"
+    SHOW = "show"
+    #: Train the missing runs, and then show the results.
+    TRAIN = "train"
 
 
 @dataclass(frozen=True)
@@ -163,8 +174,8 @@ class Request:
 
     def other_flags(self) -> list[str]:
         """Return the options that select other runs, but are no settings of a study."""
-        values = {"--link": self.options.link, "--extend": self.execution.extend}
-        return [word for flag, value in values.items() if value for word in (flag, str(value))]
+        values = {"link": self.options.link, "extend": self.execution.extend}
+        return as_flags({name: value for name, value in values.items() if value})
 
 
 def _adapt(configs: list[RunConfig], *, folder: str, with_edits: bool, extend: int | None = None) -> list[RunConfig]:
@@ -176,10 +187,6 @@ def _adapt(configs: list[RunConfig], *, folder: str, with_edits: bool, extend: i
 
     configs = present([extended(config, extend or None) for config in configs], folder)
     return configs if with_edits or not edits() else [replace(config, edits=()) for config in configs]
-
-
-def usual_preset(study: Study) -> str:
-    return next(preset for preset in ("mid", "cpu", *study.seeds) if preset in study.seeds)
 
 
 def _was_interrupted(studies: Sequence[Study], folder: str, seeds: Sequence[int] | None) -> bool:
@@ -197,7 +204,6 @@ def _was_interrupted(studies: Sequence[Study], folder: str, seeds: Sequence[int]
     )
 
 
-@loading_once()
 def _recorded_preset(study: Study, options: Namespace, changes: Changes) -> str | None:
     """Return the largest preset that has runs of the requested seeds, or None if there is something to train first."""
     study = with_extended(study)[-1] if options.details and not options.results else study
@@ -224,15 +230,11 @@ def check_options(study: Study, options: Namespace, changes: Changes) -> None:
         raise ConfigError("--out is empty; name a folder, or leave it out")
     if options.show and options.results and not user_path(options.results).is_dir():
         raise ConfigError(f"there is no results folder {options.results}; name another, or leave out --show to train")
-    if options.extend and (options.workers or options.details):
-        raise ConfigError(
-            "--extend is for the paper's tables and for experiments.run; leave out --workers and --details"
-        )
     if not (options.workers or options.details):
         return
     purpose = f"{'--workers' if options.workers else '--details'} is for the extended study"
-    if changes:
-        raise ConfigError(f"{purpose}, whose settings are fixed; omit {changes.flags()[0]}")
+    if changes or options.extend:
+        raise ConfigError(f"{purpose}, whose settings are fixed; omit {changes.flags()[0] if changes else '--extend'}")
     if options.preset and options.preset not in with_extended(study)[-1].seeds:
         raise ConfigError(f"{purpose}, which has no preset {options.preset}; use --preset cpu")
 
@@ -256,21 +258,32 @@ def read_request(study: Study, options: Namespace) -> Request:
     check_options(study, options, changes)
     if options.workers:
         study = with_extended(study)[-1].with_workers(options.workers)
-    usual = usual_preset(with_extended(study)[-1] if options.details else study)
-
+    presets = (with_extended(study)[-1] if options.details else study).seeds
+    usual = next(preset for preset in ("mid", "cpu", *presets) if preset in presets)
+    names_data = bool(options.data or options.download)
     adds_runs = not options.preset and changes.adds_runs(study, usual)
-    changes = replace(changes, on_digits=adds_runs and not (changes.typed.dataset or names_data(options)))
-    needs_new_runs = bool(adds_runs or options.link or options.workers or asks_for_more_than_logs(options))
-    recorded = None if options.preset or needs_new_runs else _recorded_preset(study, options, changes)
-    trained = preset_to_train(options, usual=usual, needs_new_runs=needs_new_runs, is_recorded=bool(recorded))
-    preset = trained or recorded
-    if preset is None or preset not in study.seeds:
+    changes = replace(changes, on_digits=adds_runs and not ("dataset" in changes.typed or names_data))
+
+    recorded = None
+    if options.preset:
+        preset = options.preset
+    elif adds_runs or options.link or options.workers or asks_for_more_than_logs(options):
+        preset = "cpu"
+    elif names_data:
+        preset = "cpu" if options.results else usual
+    else:
+        recorded = _recorded_preset(study, options, changes)
+        preset = recorded or "cpu"
+    if preset not in study.seeds:
         raise ConfigError(f"choose what to train: --preset {' or '.join(study.seeds)}")
 
+    # A run of preset long takes hours, so --preset alone does not start it.
+    is_held_back = preset == "long" and not (names_data or options.results)
+    only_shows = options.show or is_held_back or (recorded and not options.extend)
+    action = Action.LIST if options.list else Action.SHOW if only_shows else Action.TRAIN
     folder = f"{OWN}/workers_{options.workers}" if options.workers else None
     how = execution(Namespace(**vars(options) | {"preset": preset}), folder)
     seeds = options.seeds or (list(study.seeds[preset][:DIGITS_SEEDS]) if changes.on_digits else None)
-    action = action_of(options, preset if options.extend else trained)
     request = Request(study, options, changes, preset, seeds, how, action)
     if action is Action.SHOW and request.edited_files:
         edited = [run for run in request.run_lists[0].runs if run[2].edited_files]

@@ -5,12 +5,12 @@ from argparse import Namespace
 from collections.abc import Sequence
 from contextlib import suppress
 from dataclasses import dataclass, replace
-from typing import Any
 
 from aldsgd.support.errors import ConfigError
 from experiments.cli.sweep_options import at_default, at_each_point, take_axes
 from experiments.running.configuration import DEFAULTS, RunConfig, option_names
 from experiments.running.run_options import configuration
+from experiments.study.overrides import as_flags, shareable
 
 
 @dataclass(frozen=True)
@@ -18,11 +18,11 @@ class RunSweep:
     """The configurations of a command line. Without ``names``, it is no sweep and has one point.
 
     Attributes:
-        typed: The options of the configuration as they were typed.
+        flags: The options of the configuration as they were typed, without the folders of files.
         default: None if the swept settings cannot be left out, as when another option depends on them.
     """
 
-    typed: dict[str, Any]
+    flags: Sequence[str]
     points: Sequence[RunConfig]
     names: Sequence[str] = ()
     default: RunConfig | None = None
@@ -50,8 +50,6 @@ def read_sweep(options: Namespace) -> RunSweep:
         print("note: one learning rate for each worker gives a single run, and no sweep", file=sys.stderr)
     elif len(rates) > 1:
         axes["lr"], options.lr = [[rate] for rate in rates], None
-    if options.split is None and (options.dirichlet_alpha or "dirichlet_alpha" in axes):
-        options.split = "dirichlet"
 
     variants = [*at_each_point(options, axes)]
     default_options = at_default(options, axes)
@@ -60,8 +58,8 @@ def read_sweep(options: Namespace) -> RunSweep:
     typed = {name: getattr(options, name, None) for name in (*DEFAULTS, *sorted(option_names(points[0].method)))}
     typed |= axes | ({"lr": rates} if rates else {}) | {"link": options.link, "extend": options.extend}
     typed |= {"dataset": points[0].dataset} if points[0].dataset != DEFAULTS["dataset"] else {}
-    typed = {name: tuple(value) if isinstance(value, list) else value for name, value in typed.items()}
-    sweep = RunSweep({name: value for name, value in typed.items() if value is not None}, points, list(axes))
+    flags = as_flags(shareable({name: value for name, value in typed.items() if value is not None}))
+    sweep = RunSweep(flags, points, list(axes))
     if not axes:
         return sweep
     sweep = replace(sweep, points=list({config.key: config for config in points}.values()))

@@ -8,24 +8,25 @@ from aldsgd.records.listings import lists, shown
 from aldsgd.support.errors import amount
 from experiments.cli import output
 from experiments.cli.arguments import FIGURE_FOLDER
-from experiments.cli.decision import Action
 from experiments.cli.heading import print_edits, print_heading
-from experiments.cli.request import Request
+from experiments.cli.request import Action, Request
 from experiments.cli.run_lists import RunList
 from experiments.report.captions import listed
 from experiments.running.wrapping import wrapped
 from experiments.study.catalogue import default_folder
 from experiments.study.definition import Study
+from experiments.study.overrides import flag_of
 
 
 def announce(request: Request) -> None:
     """Print the heading of each preset that will be shown."""
     study, options = request.study, request.options
-    changed = request.changes.typed_flags() + (["--workers"] if options.workers else [])
+    names = [*request.changes.typed, *request.changes.swept, *(["workers"] if options.workers else [])]
+    changed = [flag_of(name) for name in names if name != "methods"]
     for preset in request.shown_presets:
         if preset == request.preset:
             configs, point = [config for *_, config in request.run_lists[0].runs], request.changes.points[0]
-            is_adapted = bool(point.dataset or point.model or point.epochs)
+            is_adapted = bool(point.keys() & {"dataset", "model", "epochs"})
             print_heading(preset, configs, [study.name], changed=changed, is_adapted=is_adapted)
         elif request.action is Action.SHOW:
             recorded = replace(request, preset=preset).load(request.changes.typed).without_missing_rows()

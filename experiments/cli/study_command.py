@@ -6,8 +6,7 @@ from contextlib import AbstractContextManager, nullcontext
 from functools import partial
 
 from experiments.cli.arguments import make_parser
-from experiments.cli.decision import Action
-from experiments.cli.request import Request, read_request
+from experiments.cli.request import Action, Request, read_request
 from experiments.cli.showing import announce, show_request
 from experiments.running.command import Session, command
 from experiments.shared.forked import reporting

@@ -4,8 +4,7 @@ import re
 from dataclasses import replace
 
 from aldsgd.support.errors import ConfigError, amount
-from experiments.cli.decision import Action
-from experiments.cli.request import Request
+from experiments.cli.request import Action, Request
 from experiments.cli.run_lists import RunList, asks_for_more_than_logs, complete_runs, distinct, lacking_runs
 from experiments.cli.showing import announce, show_request
 from experiments.cli.training import check_data_folder, train

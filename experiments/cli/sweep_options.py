@@ -34,13 +34,18 @@ def accept_several(parser: argparse.ArgumentParser, also: Collection[str] = ()) 
 
 
 def take_axes(options: argparse.Namespace) -> dict[str, list[Any]]:
-    """Return the options that have several values, and unset them. Those with one value become plain values."""
+    """Return the options that have several values, and unset them. Those with one value become plain values.
+
+    ``--dirichlet-alpha`` implies ``--split dirichlet``.
+    """
     axes = {}
     for name in getattr(options, "sweepable", ()):
         values = list(dict.fromkeys(getattr(options, name) or ()))
         setattr(options, name, values[0] if len(values) == 1 else None)
         if len(values) > 1:
             axes[name] = values
+    if options.split is None and (options.dirichlet_alpha is not None or "dirichlet_alpha" in axes):
+        options.split = "dirichlet"
     return axes
 
 

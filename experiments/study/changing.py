@@ -12,53 +12,38 @@ from baselines import discovery
 from experiments.running.configuration import RunConfig
 from experiments.shared.comparisons import on_graphs
 from experiments.shared.trials import Trial
-from experiments.study.overrides import LARGE_IMAGE_SETS, PAPER_METHODS, Overrides, flag_of, method_name
+from experiments.study.overrides import (
+    COEFFICIENTS,
+    LARGE_IMAGE_SETS,
+    PAPER_METHODS,
+    Overrides,
+    flag_of,
+    method_name,
+    method_options,
+)
 
 
 def apply_overrides(overrides: Overrides, trials: Iterable[Trial]) -> list[Trial]:
     """Return the trials with the changed settings. Raises ConfigError for a change that affects none of them."""
-    selected = list(trials)
-    if "graph" in overrides.settings and len({trial.config.graph for trial in selected}) > 1:
+    selected, methods, options = list(trials), overrides.get("methods", ()), method_options(overrides)
+    if "graph" in overrides and len({trial.config.graph for trial in selected}) > 1:
         raise ConfigError("this experiment compares graphs, so it takes no --graph; use final_accuracy instead")
-    if overrides.dataset:
-        selected = trials_for_dataset(selected, overrides.dataset)
-    added = [name for name in overrides.methods or () if name not in PAPER_METHODS]
-    of_added = {option for name in added for option in option_defaults(name)}
-    options = {name: value for name, value in overrides.method_options.items() if name not in of_added}
-    selected = [replace(trial, config=with_options(_change(overrides, trial.config), options)) for trial in selected]
-    if overrides.methods:
-        selected = select_methods(selected, overrides.methods, {**overrides.coefficients, **overrides.method_options})
-    if overrides.coefficients and not any(
-        overrides.coefficients.keys() & option_defaults(trial.config.method) for trial in selected
-    ):
-        flag = flag_of(next(iter(overrides.coefficients)))
-        raise ConfigError(f"{flag} is a coefficient of AL-DSGD, which --methods leaves out; add aldsgd")
-    for name, value in overrides.method_options.items():
+    if "dataset" in overrides:
+        selected = trials_for_dataset(selected, overrides["dataset"])
+    # An option of an added method goes to that method alone, unless it is a coefficient of AL-DSGD.
+    of_added = {option for name in methods if name not in PAPER_METHODS for option in option_defaults(name)}
+    shared = {name: value for name, value in options.items() if name in COEFFICIENTS or name not in of_added}
+    fields = {name: value for name, value in overrides.items() if name != "methods" and name not in options}
+    selected = [replace(trial, config=with_options(with_fields(trial.config, **fields), shared)) for trial in selected]
+    if methods:
+        selected = select_methods(selected, methods, options)
+    for name, value in options.items():
         if not any(uses_option(trial.config, name, value) for trial in selected):
             raise ConfigError(f"{flag_of(name)} has no effect with the other options; leave it out")
-    if "graph_order" in overrides.settings and all("graph_order" in trial.config.unused for trial in selected):
+    if "graph_order" in overrides and all("graph_order" in trial.config.unused for trial in selected):
         raise ConfigError("--graph-order has no effect, because none of these runs rotates graphs; leave it out")
     # Two groups become one if they differed only in the model.
     return list({(trial.group, trial.label): trial for trial in selected}.values())
-
-
-def _change(overrides: Overrides, config: RunConfig) -> RunConfig:
-    """Return one run with the changed settings."""
-    if overrides.dataset:
-        config = with_dataset(config, overrides.dataset)
-    if overrides.model:
-        config = config.but(model=overrides.model)
-    if overrides.epochs:
-        config = with_epochs(config, overrides.epochs)
-    if overrides.lr:
-        config = config.but(lr=overrides.lr)
-    if overrides.settings:
-        config = with_settings(config, overrides.settings)
-    if config.method == "aldsgd":
-        # A part that a row of the ablation switches off stays off.
-        active = {name: value for name, value in overrides.coefficients.items() if config.options.get(name) != 0}
-        config = config.but(**active)
-    return config
 
 
 def option_defaults(method: str) -> Mapping[str, Any]:
@@ -71,9 +56,10 @@ def options_of(config: RunConfig) -> dict[str, Any]:
 
 
 def with_options(config: RunConfig, options: Mapping[str, Any]) -> RunConfig:
-    """Return the run with those of the options that its method has."""
+    """Return the run with those of the options that its method has. A coefficient that a row sets to 0 stays 0."""
     known = options_of(config) if options else {}
-    return config.but(**{name: value for name, value in options.items() if name in known})
+    off = [name for name in COEFFICIENTS if config.options.get(name) == 0]
+    return config.but(**{name: value for name, value in options.items() if name in known and name not in off})
 
 
 def uses_option(config: RunConfig, name: str, value: Any) -> bool:
@@ -155,9 +141,13 @@ def with_dataset(config: RunConfig, dataset: str) -> RunConfig:
     return config.but(train_images=None, test_images=None, interim_images=None)
 
 
-def with_settings(config: RunConfig, settings: Mapping[str, Any]) -> RunConfig:
+def with_fields(config: RunConfig, dataset: str = "", epochs: int = 0, **settings: Any) -> RunConfig:
     """Return the run with other fields. Raises ConfigError for one that is invalid or has no effect."""
+    config = with_dataset(config, dataset) if dataset else config
+    config = with_epochs(config, epochs) if epochs else config
     config = config.but(**settings)
+    if settings.keys() <= {"model", "lr"}:  # the parser has checked these, so torch need not be loaded
+        return config
     config.settings()  # rejects invalid values before anything is listed or estimated
     for name, needed in config.unused.items():
         if name in settings and name not in ("graph", "graph_order"):  # these apply to the rows that can use them

@@ -28,7 +28,6 @@ DEFAULT_PRESETS = ("paper", "mid", "cpu", "smoke")
 MIN_SHARE = 1 / 3
 #: The presets that a study with ``full_size_first`` shows together, in this order.
 FULL_SIZE_AND_MID = ("paper", "mid")
-NO_OVERRIDES = Overrides()
 
 #: Returns the labelled runs for a preset and a seed.
 Configurations = Callable[[str, int], list[Entry]]
@@ -163,7 +162,7 @@ class Study:
         self,
         preset: str,
         *,
-        overrides: Overrides = NO_OVERRIDES,
+        overrides: Overrides | None = None,
         seeds: Sequence[int] | None = None,
         link: str | None = None,
         adapt: Callable[[list[RunConfig]], list[RunConfig]] | None = None,

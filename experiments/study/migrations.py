@@ -2,6 +2,7 @@
 
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
+from functools import partial
 from pathlib import Path
 from typing import Any
 
@@ -14,16 +15,17 @@ from experiments.study.changing import with_options
 from experiments.study.definition import Study
 from experiments.study.fields import Record, agree
 from experiments.study.lookup import load_rows
-from experiments.study.overrides import Overrides, shareable
+from experiments.study.overrides import Overrides, as_flags, describe, shareable
 from experiments.study.results import Results
 from experiments.study.stored_trials import RecordedConfig, store_trials
 from experiments.study.sweep import make_sweep, store_sweep
 
 
-def _read_overrides(fields: Mapping[str, Any]) -> Overrides:
-    options = fields["method_options"].items()  # JSON has no tuples
-    with_tuples = {name: tuple(value) if isinstance(value, list) else value for name, value in options}
-    return Overrides(**{**fields, "method_options": with_tuples})
+def _flatten(stored: Mapping[str, Any]) -> Overrides:
+    """Return the overrides that version 0.8 stored by kind, with None for what was not changed."""
+    overrides = {name: stored[name] for name in ("methods", "dataset", "model", "epochs", "lr") if stored[name]}
+    overrides |= stored["coefficients"] | stored["settings"] | stored["method_options"]
+    return {name: tuples(value) for name, value in overrides.items()}
 
 
 def _settings(record: Record) -> dict[str, Any]:
@@ -38,19 +40,17 @@ def _only_match(trial: Trial, matches: Sequence[Record]) -> list[Trial]:
     return [replace(trial, config=configs.popitem()[1])] if len(configs) == 1 else []
 
 
-def _trials(study: Study, fields: Mapping[str, Any], overrides: Overrides, records: Sequence[Record]) -> list[Trial]:
+def _trials(study: Study, fields: Mapping[str, Any], changes: Record, records: Sequence[Record]) -> list[Trial]:
     """Return the rows of a table. The key of a run with a user's code needs an import, so its fields identify it."""
-    custom = [name for name in overrides.methods or () if ":" in name]
-    if not custom and ":" not in f"{overrides.model}{overrides.dataset}":
-        return [trial for trial, _ in study.plan(fields["preset"], overrides=overrides, link=fields["link"])]
-    methods = overrides.methods and [
-        *(name for name in overrides.methods if name not in custom),
-        *["dpsgd"] * bool(custom),
-    ]
-    built_in = replace(overrides, methods=methods, method_options={})
+    plan = partial(study.plan, fields["preset"], link=fields["link"])
+    methods = changes["methods"] or []
+    custom = [name for name in methods if ":" in name]
+    if not custom and ":" not in f"{changes['model']}{changes['dataset']}":
+        return [trial for trial, _ in plan(overrides=_flatten(changes))]
+    built_in = ["dpsgd" if name in custom else name for name in methods]
     stored, trials = [(record, _settings(record)) for record in records], []
-    options = overrides.method_options
-    for trial, _ in study.plan(fields["preset"], overrides=built_in, link=fields["link"]):
+    options = {name: tuples(value) for name, value in changes["method_options"].items()}
+    for trial, _ in plan(overrides=_flatten({**changes, "methods": built_in, "method_options": {}})):
         config = trial.config.but(model="mlp", dataset="digits")
         config = with_options(config, options) if config.method not in ("aldsgd", "matcha") else config
         wanted = _settings(config.record() | {"model": trial.config.model, "dataset": trial.config.dataset})
@@ -76,26 +76,23 @@ def migrate_changed_settings(fields: Mapping[str, Any], folder: Path) -> dict[st
     folders: list[Path | str] = [folder, *([default_folder([study], preset)] if fields["uses_recorded_runs"] else [])]
     records = [run.config for run in RunStore(folder).runs()]
 
-    def load(overrides: Overrides, records: Sequence[Record]) -> Results:
-        trials = _trials(study, fields, overrides, records)
+    def load(changes: Record, records: Sequence[Record]) -> Results:
+        trials = _trials(study, fields, changes, records)
         return Results(preset, load_rows([(trial, seeds) for trial in trials], folders))
 
-    overrides = _read_overrides(fields["overrides"])
-    changed, sweeps = load(overrides, records), []
-    for default in map(_read_overrides, fields["defaults"]):
+    changes, overrides = fields["overrides"], _flatten(fields["overrides"])
+    changed, sweeps = load(changes, records), []
+    for default in fields["defaults"]:
         # The defaults of a user's method are not known without importing it.
-        is_known = default.method_options == overrides.method_options or ":" not in "".join(overrides.methods or ())
+        is_known = default["method_options"] == changes["method_options"] or ":" not in str(changes["methods"])
         taken = [] if is_known else [_settings(row.record) for row in changed.rows if ":" in row.config.method]
-        sweep = make_sweep(load(default, [record for record in records if _settings(record) not in taken]), [changed])
-        sweeps += [sweep if is_known else replace(sweep, reference="other value")] if sweep.series else []
+        others = load(default, [record for record in records if _settings(record) not in taken])
+        sweeps.append(make_sweep(others, [changed], reference="default" if is_known else "other value"))
     return {
         **fields,
-        "changes": [
-            *overrides.flags(**shareable(overrides.values())),
-            *(["--link", fields["link"]] if fields["link"] else []),
-        ],
-        "change_note": overrides.describe(),
+        "changes": as_flags(shareable(overrides) | ({"link": fields["link"]} if fields["link"] else {})),
+        "change_note": describe(overrides),
         "seeds": seeds,
         "points": [store_trials(changed)],
-        "comparisons": [*map(store_sweep, sweeps[:1])],
+        "comparisons": [store_sweep(sweep) for sweep in sweeps if sweep.series][:1],
     }

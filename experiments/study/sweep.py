@@ -5,7 +5,6 @@ from dataclasses import dataclass
 from functools import cached_property
 from typing import Any, NamedTuple
 
-from aldsgd.records.runs import Run
 from aldsgd.support.as_python import digest
 from aldsgd.support.statistics import Interval
 from experiments.running.configuration import NAMES, RunConfig
@@ -35,7 +34,7 @@ class Outcome(NamedTuple):
 
     @property
     def diverged_seeds(self) -> list[int]:
-        return [seed for seed, run in self.row.runs.items() if has_diverged(run)]
+        return [seed for seed, run in self.row.runs.items() if run.meta.get("extra", {}).get("diverged") is not None]
 
 
 @dataclass(frozen=True)
@@ -70,7 +69,7 @@ class Sweep:
 
     default: Point
     points: Sequence[Point]
-    #: What the table calls ``default``. It is "first value" if the settings are not valid with their defaults.
+    #: What the table calls ``default``.
     reference: str = "default"
 
     @property
@@ -113,8 +112,15 @@ def _settings_of(config: RunConfig) -> dict[str, Any]:
     return {name: value for name, value in settings.items() if name not in _DERIVED}
 
 
-def make_sweep(default: Results, changed: Sequence[Results], names: Sequence[str] = ()) -> Sweep:
-    """Return the sweep of planned results. Without ``names``, it is over all settings in which they differ."""
+def make_sweep(
+    default: Results | None, changed: Sequence[Results], names: Sequence[str] = (), *, reference: str = "default"
+) -> Sweep:
+    """Return the sweep of planned results. Without ``names``, it is over all settings in which they differ.
+
+    If the settings are not valid with their defaults, ``default`` is None, and the first point takes its place.
+    """
+    if default is None:
+        default, reference = changed[0], "first value"
     default_values: dict[str, Any] = {}
     changed_values: list[dict[str, Any]] = []
     for results in changed:
@@ -128,7 +134,7 @@ def make_sweep(default: Results, changed: Sequence[Results], names: Sequence[str
                         changed_values[-1].setdefault(name, after.get(name))
     default_values = {name: default_values[name] for name in names or default_values if name in default_values}
     points = [Point(default_values | values, results) for values, results in zip(changed_values, changed, strict=True)]
-    return Sweep(Point(default_values, default), points)
+    return Sweep(Point(default_values, default), points, reference)
 
 
 def store_sweep(sweep: Sweep) -> dict[str, Any]:
@@ -144,7 +150,3 @@ def store_sweep(sweep: Sweep) -> dict[str, Any]:
 def edits_digest(edits: Iterable[str]) -> str:
     """Return a short name for a state of the code."""
     return digest(repr(sorted(set(edits))))[:8]
-
-
-def has_diverged(run: Run) -> bool:
-    return run.meta.get("extra", {}).get("diverged") is not None

@@ -3,7 +3,6 @@
 import json
 import shutil
 import sys
-from dataclasses import asdict
 from pathlib import Path
 
 import pytest
@@ -11,7 +10,7 @@ import pytest
 from experiments import convergence, run
 from experiments.cli import output
 from experiments.study.changed import changed_experiments
-from experiments.study.overrides import Overrides
+from experiments.study.overrides import as_flags
 from figures import style
 from figures.page.sections import Writer
 from tests.helpers.calling import SHORT, call
@@ -51,17 +50,18 @@ def sections():
 def test_the_page_shows_a_custom_method_and_model_without_importing_them(version):
     module = f"sent_{version}"
     Path(f"{module}.py").write_text(OWN_CODE)
-    same = Overrides(methods=[f"{module}:Theirs"], model=f"{module}:model", epochs=1)
-    changed = Overrides(**asdict(same) | {"method_options": {"strength": 2.0}})
-    for overrides in (same, changed):
-        ended = run_study(convergence, "--preset", "smoke", "--seeds", 0, *overrides.flags(), "--results", "mine")
+    same = {"methods": [f"{module}:Theirs"], "model": f"{module}:model", "epochs": 1}
+    for overrides in (same, same | {"strength": 2.0}):
+        ended = run_study(convergence, "--preset", "smoke", "--seeds", 0, *as_flags(overrides), "--results", "mine")
         assert ended.code == 0, ended.err
         if overrides is same:
             shutil.rmtree("mine/changed_settings")
     if version == "0_8":
         (path,) = Path("mine/changed_settings").iterdir()
         fields = json.loads(next((RELEASED / "changed_settings").iterdir()).read_bytes())
-        path.write_text(json.dumps(fields | {"overrides": asdict(changed), "defaults": [asdict(same)]}))
+        default = fields["defaults"][0] | same
+        changed = default | {"method_options": {"strength": 2.0}}
+        path.write_text(json.dumps(fields | {"overrides": changed, "defaults": [default]}))
 
     del sys.modules[module]
     ((effect, table),) = (section.parts for section in sections())

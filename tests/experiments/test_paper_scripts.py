@@ -19,7 +19,6 @@ from experiments.shared.scales import CIFAR10
 from experiments.shared.trials import AUTHORS, EQUAL_TERMS, EQUAL_TERMS_ONE_GRAPH, equivalent_configs
 from experiments.studies.extended import main_result as extended
 from experiments.study.changed import changed_experiments
-from experiments.study.overrides import Overrides
 from experiments.study.results import Results
 from figures.paper.sparsity import missing_note
 from tests.helpers.calling import files
@@ -195,14 +194,7 @@ def test_changed_settings_leave_the_list_of_a_results_folder_alone(here):
 def test_every_script_takes_every_setting(script, here):
     changes = "--methods dpsgd aldsgd --dataset svhn --model cnn --epochs 40 --lr 0.3 --w-n 0.25 --lambda-tau 0.15"
     ended = run_study(script, "--preset", "paper", "--list", *changes.split())
-    overrides = Overrides(
-        methods=["dpsgd", "aldsgd"],
-        dataset="svhn",
-        model="cnn",
-        epochs=40,
-        lr=0.3,
-        coefficients={"c1": 0.25, "p2": 0.15},
-    )
+    overrides = dict(methods=["dpsgd", "aldsgd"], dataset="svhn", model="cnn", epochs=40, lr=0.3, c1=0.25, p2=0.15)
     configs = [trial.config for trial, _ in script.STUDY.plan("paper", overrides=overrides)]
     assert changes in ended.out and not list(here.iterdir())
     assert re.findall(r"(\w{12})  seed 0 ", ended.out) == [config.key for config in configs]
@@ -214,7 +206,7 @@ def test_every_script_takes_every_setting(script, here):
 
 
 def test_a_second_dataset_that_is_absent_only_skips_its_rows(here):
-    for trial, _ in final_accuracy.STUDY.plan("mid", overrides=Overrides(dataset="cifar10", methods=["dpsgd"])):
+    for trial, _ in final_accuracy.STUDY.plan("mid", overrides={"dataset": "cifar10", "methods": ["dpsgd"]}):
         write_run(Path("mine"), trial.config, [0.7] * 8)
     arguments = "--preset mid --seeds 0 --methods dpsgd --data nowhere --results mine"
     ended = run_study(final_accuracy, *arguments.split())
@@ -234,7 +226,7 @@ def test_equivalent_configurations_train_the_same_models(here):
 
 
 def test_another_method_is_added_where_it_can_run():
-    plan = convergence.STUDY.plan("cpu", overrides=Overrides(methods=["allreduce", "choco"]))
+    plan = convergence.STUDY.plan("cpu", overrides={"methods": ["allreduce", "choco"]})
     assert [(trial.config.method, trial.comparison) for trial, _ in plan] == [
         ("dpsgd", EQUAL_TERMS),
         ("allreduce", EQUAL_TERMS),
@@ -252,7 +244,7 @@ def test_another_method_is_added_where_it_can_run():
         ("--lr -1", "above zero"),
         ("--methods dpgsd", "unknown method 'dpgsd'"),
         ("--dataset tinyshakespeare", "choose one of: cifar10"),
-        ("--methods dpsgd --w-n 0.1", "which --methods leaves out"),
+        ("--methods dpsgd --w-n 0.1", "--w-n has no effect"),
         ("--dirichlet-alpha 0.1 --split iid", "no other split"),
         ("--split dirichlet --list", "--dirichlet-alpha"),
         ("--graph one_peer", "is a schedule"),

@@ -17,7 +17,6 @@ from experiments.cli.run_sweep import read_sweep
 from experiments.cli.sweep_options import accept_several
 from experiments.running.run_options import run_parser
 from experiments.study.changed import changed_experiments
-from experiments.study.overrides import Overrides
 from figures import source_data, style
 from tests.helpers.calling import SHORT, call, files
 from tests.helpers.made_up_runs import write_run
@@ -27,7 +26,7 @@ SELECTION = {"methods": ["aldsgd"], "dataset": "cifar10"}
 
 
 def record(folder, accuracies, **changes):
-    for trial, _ in final_accuracy.STUDY.plan("cpu", overrides=Overrides(**SELECTION, **changes)):
+    for trial, _ in final_accuracy.STUDY.plan("cpu", overrides=SELECTION | changes):
         for seed, accuracy in enumerate(accuracies):
             write_run(folder, trial.config.but(seed=seed), [accuracy] * 8)
 
@@ -62,12 +61,12 @@ def written_table(figures):
 @pytest.mark.parametrize(
     ("options", "changes", "column", "values"),
     [
-        ("--lambda-n 0.4", {"coefficients": {"p1": 0.4}}, "lambda_N", [0.2, 0.4]),
+        ("--lambda-n 0.4", {"p1": 0.4}, "lambda_N", [0.2, 0.4]),
         ("--epochs 4", {"epochs": 4}, "epochs", [8, 4]),
-        ("--graph ring", {"settings": {"graph": "ring"}}, "graph", ["paper:53.8", "ring"]),
+        ("--graph ring", {"graph": "ring"}, "graph", ["paper:53.8", "ring"]),
         ("--model mlp", {"model": "mlp"}, "model", ["cnn", "mlp"]),
-        ("--period 3", {"method_options": {"period": 3}}, "period", [1, 3]),
-        ("--momentum 0.9 --epochs 4", {"epochs": 4, "settings": {"momentum": 0.9}}, "momentum", [0, 0.9]),
+        ("--period 3", {"period": 3}, "period", [1, 3]),
+        ("--momentum 0.9 --epochs 4", {"epochs": 4, "momentum": 0.9}, "momentum", [0, 0.9]),
     ],
 )
 def test_one_changed_value_is_paired_with_the_default(options, changes, column, values, tmp_path, figures):
@@ -82,7 +81,7 @@ def test_one_changed_value_is_paired_with_the_default(options, changes, column, 
 def test_the_table_and_the_curves_have_the_paired_intervals(tmp_path, figures):
     accuracies = {0.0: [0.41, 0.66], 0.2: [0.50, 0.70], 0.4: [0.52, 0.74]}
     for value, own in accuracies.items():
-        record(tmp_path, own, coefficients={"p1": value})
+        record(tmp_path, own, p1=value)
     show(tmp_path, "--lambda-n", *accuracies)
     first = written_table(figures).iloc[0]
     expected = stats.ttest_rel([41, 66], [50, 70]).confidence_interval()
@@ -98,7 +97,7 @@ def test_the_table_and_the_curves_have_the_paired_intervals(tmp_path, figures):
 
 def test_two_settings_give_a_heat_map(tmp_path, figures):
     for p1, c1 in product((0.1, 0.2, 0.4), (0.0, 0.3)):
-        record(tmp_path, [0.2 + p1 + c1 / 10] * 2, coefficients={"p1": p1, "c1": c1})
+        record(tmp_path, [0.2 + p1 + c1 / 10] * 2, p1=p1, c1=c1)
     show(tmp_path, "--lambda-n", 0.4, 0.1, 0.2, "--w-n", 0, 0.3)
     axes = next(iter(figures.values())).axes[0]
     assert (axes.get_ylabel(), axes.get_xlabel()) == ("$w_N$", r"$\lambda_N$")
@@ -178,14 +177,14 @@ def test_a_bad_sweep_is_one_line_and_trains_nothing(options):
 
 
 def test_the_authors_order_goes_only_to_runs_that_rotate_graphs():
-    overrides = Overrides(settings={"graph_order": "released", "start_scaled": True})
+    overrides = {"graph_order": "released", "start_scaled": True}
     records = [trial.config.record() for trial, _ in main_result.STUDY.plan("smoke", overrides=overrides)]
     assert all(record["start_scaled"] for record in records)
     assert [record["graph_order"] == "released" for record in records] == [record["graphs"] > 1 for record in records]
 
 
 def test_without_the_default_runs_their_command_is_printed(tmp_path):
-    record(tmp_path, [0.52, 0.74], settings={"momentum": 0.9})
+    record(tmp_path, [0.52, 0.74], momentum=0.9)
     command = show(tmp_path, "--momentum", 0.9).splitlines()[-1]
     assert "experiments.final_accuracy --preset cpu" in command and "--momentum" not in command
     assert not list(tmp_path.glob("*_effect*"))

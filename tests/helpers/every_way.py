@@ -23,12 +23,12 @@ def main(name):
 
     from experiments.running.configuration import DEFAULTS
     from experiments.study.catalogue import load_study
-    from experiments.study.overrides import as_arguments
+    from experiments.study.overrides import as_flags
 
     study = load_study(name)
     for trial, seeds in study.plan("smoke"):
         fields = {field: value for field in DEFAULTS if (value := getattr(trial.config, field)) != DEFAULTS[field]}
-        words = [word for option in (fields | trial.config.options).items() for word in as_arguments(*option)]
+        words = as_flags(fields | trial.config.options)
         aldsgd("run", *words, "--seeds", *seeds, "--results", "run", "--quiet")
 
     for results in ("script", "all", "run"):
