@@ -33,7 +33,7 @@ from experiments.running.command import plain_warnings
 from experiments.running.options import Parser, add_wide
 from experiments.shared.forked import reporting, run_all
 from experiments.study.catalogue import BUNDLED, folder_for, recorded_studies
-from experiments.study.definition import loading_once
+from experiments.study.lookup import loading_once
 
 #: Option -> those that it leaves nothing to do.
 WITHOUT = {

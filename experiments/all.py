@@ -39,6 +39,7 @@ from experiments.running.present import present
 from experiments.shared.rates import NoRate
 from experiments.study.catalogue import default_folder, paper_studies, studies_of
 from experiments.study.definition import Study
+from experiments.study.lookup import loading_once
 
 Runs = Sequence[Planned]
 
@@ -101,6 +102,7 @@ def summary(totals: Mapping[str, int], run_lists: Sequence[RunList], missing: Ru
     return lines
 
 
+@loading_once()
 def main(session: Session) -> None:
     arguments = parser(__doc__, None, jobs=True)
     arguments.add_argument(
@@ -124,8 +126,8 @@ def main(session: Session) -> None:
     paper = {study.output for study in paper_studies()}
     run_lists = sorted((each for own in plans.values() for each in own), key=lambda each: each.name not in paper)
     configs = [config for _, _, config in labelled({each.name: each.runs for each in run_lists})]
-    print_heading(options.preset, configs, plans)
-    print_edits(sorted({file for each in run_lists for file in each.edited_files}))
+    print_heading(f"Preset {options.preset}", configs)
+    print_edits(configs)
 
     totals = {each.name: len(distinct(each.runs)) for each in run_lists}
     folders = [str(how.results)]

@@ -27,7 +27,7 @@ if not __package__:  # started by its path instead of with python -m
 from aldsgd.support.errors import ConfigError
 from experiments.cli.heading import print_edits, print_heading
 from experiments.cli.listing import format_plan
-from experiments.cli.paper_plan import PRESETS, SCRIPT_STAGES, SCRIPTS, STAGES, Line, grid, prepare_weights
+from experiments.cli.paper_plan import PRESETS, SCRIPT_STAGES, STAGES, Line, grid, prepare_weights
 from experiments.cli.run_lists import RunList, lacking_runs, reuses_recorded_runs
 from experiments.cli.training import train
 from experiments.running.command import Session, command
@@ -37,7 +37,7 @@ from experiments.running.options import Execution, Parser, execution, parser
 from experiments.running.present import present
 from experiments.shared.trials import Trial
 from experiments.study.catalogue import default_folder
-from experiments.study.lookup import as_stored, load_rows
+from experiments.study.lookup import as_stored, load_rows, loading_once
 
 COMPARED = ("worst", "mean", "averaged")
 MIN_PAIRS = 3
@@ -110,6 +110,7 @@ def comparison(lines: list[Line], precision: str, folder: str) -> str:
     return "\n".join(printed) or f"no run of the grid exists in float32 and in {precision} with the same seed"
 
 
+@loading_once()
 def main(session: Session) -> None:
     options = make_parser().parse_args()
     how = execution(options)
@@ -128,8 +129,8 @@ def main(session: Session) -> None:
         return print(comparison(lines, options.compare, folder))
     recorded = [default_folder()] if reuses_recorded_runs(options, how) else []
     how = how if options.list else with_working_gpus(how)
-    print_heading(options.preset, [config for _, _, config in lines], SCRIPTS)
-    print_edits(sorted({file for _, _, config in lines for file in config.edited_files}))
+    print_heading(f"Preset {options.preset}", [config for _, _, config in lines])
+    print_edits(config for _, _, config in lines)
     if not options.list:
         runs = lacking_runs(grid_runs(lines, folder), recorded)
         # The table `paper_grid` is made from this list, and ``pack`` finds the runs by it.

@@ -47,12 +47,11 @@ def main(session: Session) -> None:
     planned = [(sweep.label(config), seed, config.but(seed=seed)) for seed in options.seeds for config in configs]
     entries = as_present(planned, how)
     sweep = sweep.with_configs([config for _, _, config in entries[: len(configs)]])
-    edited_files = sweep.points[0].edited_files
-    print_edits(edited_files)
+    print_edits(sweep.points)
     store = train_missing(session, "run", distinct(entries) if sweep.names else entries, how)
     if not sweep.names:
         print_final_metrics([store.load(config.record()) for _, _, config in entries], how.results)
-    if sweep.names or edited_files:
+    if sweep.names or sweep.points[0].edited_files:
         from experiments.cli.effects import show_run_effect
 
         show_run_effect(sweep, options.seeds, how.results, figures=options.results)

@@ -43,11 +43,8 @@ class RunList:
     def is_stored_in(self, folder: str) -> bool:
         """Return whether a folder lists these runs under their labels, and has all of them."""
         listed = {(entry["label"], entry["key"]) for entry in list_entries(folder, [self.stored_name], self.preset)}
-        if not listed:
-            return False
-        planned = {(label, config.key) for label, _, config in self.runs}
-        keys = {key for _, key in planned}
-        return planned <= listed and len(RunStore(folder).found(keys)) == len(keys)
+        is_listed = listed and all((label, config.key) in listed for label, _, config in self.runs)
+        return bool(is_listed) and len(complete_runs(self.runs, folder)) == len(self.runs)
 
     def write(self, folder: str) -> None:
         """Store the list, if any of its runs is complete."""

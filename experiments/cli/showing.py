@@ -5,6 +5,7 @@ from dataclasses import replace
 from pathlib import Path
 
 from aldsgd.records.listings import lists, shown
+from aldsgd.support.commands import find
 from aldsgd.support.errors import amount
 from experiments.cli import output
 from experiments.cli.arguments import FIGURE_FOLDER
@@ -21,23 +22,31 @@ from experiments.study.overrides import flag_of
 def announce(request: Request) -> None:
     """Print the heading of each preset that will be shown."""
     study, options = request.study, request.options
-    names = [*request.changes.typed, *request.changes.swept, *(["workers"] if options.workers else [])]
-    changed = [flag_of(name) for name in names if name != "methods"]
     for preset in request.shown_presets:
         if preset == request.preset:
-            configs, point = [config for *_, config in request.run_lists[0].runs], request.changes.points[0]
-            is_adapted = bool(point.keys() & {"dataset", "model", "epochs"})
-            print_heading(preset, configs, [study.name], changed=changed, is_adapted=is_adapted)
+            is_adapted = request.changes.points[0].keys() & {"dataset", "model", "epochs"}
+            name = f"Adapted from preset {preset}" if is_adapted else f"Preset {preset}"
+            print_heading(name, [config for *_, config in request.run_lists[0].runs])
+            _print_readme_setting(request)
         elif request.action is Action.SHOW:
             recorded = replace(request, preset=preset).load(request.changes.typed).without_missing_rows()
-            print_heading(preset, [row.config for row in recorded.rows], [])
-    print_edits(request.edited_files)
+            print_heading(f"Preset {preset}", [row.config for row in recorded.rows])
+    print_edits(config for run_list in request.run_lists for *_, config in run_list.runs)
     if not request.with_edits:
         files = listed(replace(request, with_edits=True).edited_files)
         print(wrapped(f"Runs of the unedited code. Your edit of {files} has none yet; to train it, run:"))
         print(f"  {request.training_command(request.changes.flags())}")
     elif study.by_label and request.action is Action.SHOW and not (options.preset or options.results):
         print(f"These are recorded results. To retrain, use --results DIR --preset {request.preset}.")
+
+
+def _print_readme_setting(request: Request) -> None:
+    """If the README's results of this script have another setting, say how to select it."""
+    names = [*request.changes.typed, *request.changes.swept, *(["workers"] if request.options.workers else [])]
+    changed, script = [flag_of(name) for name in names if name != "methods"], find(request.study.name)
+    if script and script.readme_presets and (changed or request.preset not in script.readme_presets):
+        presets, without = " or ".join(script.readme_presets), f" without {listed(changed)}" if changed else ""
+        print(wrapped(f"For the README's setting of {script.name}, use --preset {presets}{without}."), flush=True)
 
 
 def show_request(request: Request, *, only_tables: bool = False) -> None:

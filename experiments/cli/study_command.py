@@ -10,7 +10,8 @@ from experiments.cli.request import Action, Request, read_request
 from experiments.cli.showing import announce, show_request
 from experiments.running.command import Session, command
 from experiments.shared.forked import reporting
-from experiments.study.definition import Study, planning_once
+from experiments.study.definition import Study
+from experiments.study.lookup import loading_once
 from figures.options import PAGE_WIDTH
 
 
@@ -19,7 +20,7 @@ def main(study: Study, description: str | None) -> None:
     command(partial(run_study, study, description or study.name))
 
 
-@planning_once()
+@loading_once()
 def run_study(study: Study, description: str, session: Session, **defaults: object) -> Request:
     """Carry out the command line of a study's script, and return what it asked for.
 

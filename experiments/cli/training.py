@@ -11,6 +11,7 @@ from experiments.running import runner
 from experiments.running.command import Session
 from experiments.running.configuration import Planned
 from experiments.running.options import Execution, launched
+from experiments.study.lookup import forget
 from experiments.study.overrides import LARGE_IMAGE_SETS
 
 
@@ -56,6 +57,7 @@ def train(
             should_list = len(complete_runs(runs, folder)) > complete_before
         for run_list in lists if should_list else ():
             run_list.write(folder)
+        forget()
 
 
 def check_data_folder(entries: Sequence[Planned], execution: Execution) -> None:

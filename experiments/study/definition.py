@@ -1,9 +1,7 @@
 """The declaration of an experiment: its runs, its seeds, its table and its figures."""
 
 import warnings
-from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
-from contextlib import contextmanager
-from contextvars import ContextVar
+from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, replace
 from functools import partial
 from inspect import signature
@@ -18,7 +16,8 @@ from experiments.running.configuration import RunConfig, linked
 from experiments.shared.scales import Entry, resized
 from experiments.shared.trials import Trial
 from experiments.study.listed import listed_results
-from experiments.study.lookup import list_entries, load_rows
+from experiments.study.lookup import list_entries, load_rows, remembered
+from experiments.study.lookup import loading_once as loading_once
 from experiments.study.overrides import Overrides
 from experiments.study.results import Results
 
@@ -31,30 +30,6 @@ FULL_SIZE_AND_MID = ("paper", "mid")
 
 #: Returns the labelled runs for a preset and a seed.
 Configurations = Callable[[str, int], list[Entry]]
-
-
-_LOADED: ContextVar[dict[tuple, Results] | None] = ContextVar("loaded", default=None)
-_PLANNED: ContextVar[dict[tuple, list[Trial]] | None] = ContextVar("planned", default=None)
-
-
-@contextmanager
-def planning_once() -> Iterator[None]:
-    """Let a command, which plans its runs several times, build each study's configurations only once."""
-    token = _PLANNED.set({})
-    try:
-        yield
-    finally:
-        _PLANNED.reset(token)
-
-
-@contextmanager
-def loading_once() -> Iterator[None]:
-    """Let ``Study.load`` remember its results within a block that stores no run."""
-    token = _LOADED.set({})
-    try:
-        yield
-    finally:
-        _LOADED.reset(token)
 
 
 class PlannedRun(NamedTuple):
@@ -132,12 +107,7 @@ class Study:
         )
 
     def trials_of_seed(self, preset: str, seed: int) -> list[Trial]:
-        planned, key = _PLANNED.get(), (self.trials, preset, seed)
-        if planned is None:
-            return self._make_trials(preset, seed)
-        if key not in planned:
-            planned[key] = self._make_trials(preset, seed)
-        return list(planned[key])
+        return list(remembered((self.trials, preset, seed), lambda: self._make_trials(preset, seed)))
 
     def _make_trials(self, preset: str, seed: int) -> list[Trial]:
         if "seed" in signature(self.trials).parameters:
@@ -237,42 +207,35 @@ class Study:
         Raises:
             ConfigError: the runs are damaged, or do not fit the study's table.
         """
-        loaded = _LOADED.get()
-        if loaded is None or also or further_seeds or selection:
-            return self._load(folder, preset, also, further_seeds, selection)
-        key = self.output, None if self.by_label else self.trials, str(folder), preset
-        if key not in loaded:
-            loaded[key] = self._load(folder, preset, also, further_seeds, selection)
-        return loaded[key]
-
-    def _load(
-        self,
-        folder: Path | str,
-        preset: str | None,
-        also: Sequence[Path | str],
-        further_seeds: Sequence[int],
-        selection: Mapping[str, Any],
-    ) -> Results:
         name = f"{self.output}.{preset}" if preset else self.output
         if self.by_label:
-            # Studies share runs, so a lookup by key would find parts of studies that nobody has trained.
-            stored = lists(folder, self.output)
-            if preset in stored or (stored and not preset):
-                return listed_results(folder, name)
-            return Results(preset or "cpu", [], folder=user_path(folder), name=name)
+            return remembered((name, str(folder)), lambda: self._load_list(folder, preset, name))
         if not preset:
             presets = self.preferred_presets(folder)
             return first_with_enough_runs(self.load(folder, each, also=also, **selection) for each in presets)
-        plan = self.plan(preset, **selection)
+        load = partial(self._load_planned, [folder, *also], preset, further_seeds, **selection)
+        return load() if also or further_seeds or selection else remembered((name, str(folder), self.trials), load)
+
+    def _load_list(self, folder: Path | str, preset: str | None, name: str) -> Results:
+        # Studies share runs, so a lookup by key would find parts of studies that nobody has trained.
+        stored = lists(folder, self.output)
+        if preset in stored or (stored and not preset):
+            return listed_results(folder, name)
+        return Results(preset or "cpu", [], folder=user_path(folder), name=name)
+
+    def _load_planned(
+        self, folders: Sequence[Path | str], preset: str, further_seeds: Sequence[int], **selection: Any
+    ) -> Results:
+        folder, plan = folders[0], self.plan(preset, **selection)
         extra_seeds = [] if selection.get("seeds") else self.extra_seeds(folder, preset)
-        rows = load_rows(plan, [folder, *also], [*extra_seeds, *further_seeds])
+        rows = load_rows(plan, folders, [*extra_seeds, *further_seeds])
         for run in (run for row in rows for run in row.runs.values() if "accuracy" not in run.metrics):
             raise ConfigError(
                 f"these tables show accuracy, but {run.config['dataset']} is measured by {run.metrics[0]}; "
                 f"the runs are stored, and {call('compare', results=folder)} shows them"
             )
         listed = any(preset in lists(folder, each) for each in self.list_names)
-        return Results(preset, rows, folder=user_path(folder), name=name, listed=listed)
+        return Results(preset, rows, folder=user_path(folder), name=f"{self.output}.{preset}", listed=listed)
 
     def preferred_presets(self, folder: Path | str) -> list[str]:
         """Return the presets, the largest first. With ``full_size_first``, mid comes first while paper lacks rows."""

@@ -17,12 +17,10 @@ STANDARD_FIELDS |= options_of(METHODS.of_paper)
 
 def check_field(name: str, records: Collection[Record]) -> None:
     """Raise ConfigError if ``name`` is neither a standard field nor an option of the methods in these records."""
-    known = STANDARD_FIELDS.union(*records)
-    if (
-        records
-        and name not in known
-        and name not in (known := known.union(options_of(METHODS), *map(method_fields, records)))
-    ):
+    if name in STANDARD_FIELDS or not records or any(name in record for record in records):
+        return
+    known = STANDARD_FIELDS.union(*records, options_of(METHODS), *map(method_fields, records))
+    if name not in known:
         similar = get_close_matches(name, known, 1)
         raise ConfigError(f"runs have no field {name!r}" + (f"; did you mean {similar[0]!r}?" if similar else ""))
 

@@ -1,7 +1,10 @@
 """Find recorded runs by the keys of their configurations, so that it does not matter which command trained them."""
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Callable, Hashable, Iterable, Iterator, Sequence
+from contextlib import contextmanager
+from contextvars import ContextVar
 from pathlib import Path
+from typing import Any, TypeVar
 
 from aldsgd.records.listings import lists, read_experiment
 from aldsgd.records.runs import Run
@@ -11,17 +14,40 @@ from experiments.running.configuration import Planned, RunConfig
 from experiments.shared.trials import Trial, equivalent_configs
 from experiments.study.results import Row
 
-#: A command looks for the same runs several times, so their keys are computed once.
-_KEYS: dict[str, list[str]] = {}
+T = TypeVar("T")
+_REMEMBERED: ContextVar[dict[Hashable, Any] | None] = ContextVar("remembered", default=None)
+
+
+@contextmanager
+def loading_once() -> Iterator[None]:
+    """Let a command, which asks for the same plans, keys and results several times, compute each only once."""
+    token = _REMEMBERED.set({})
+    try:
+        yield
+    finally:
+        _REMEMBERED.reset(token)
+
+
+def remembered(key: Hashable, compute: Callable[[], T]) -> T:
+    """Return ``compute()``. Within ``loading_once``, it is called only once for each key."""
+    if (values := _REMEMBERED.get()) is None:
+        return compute()
+    if key not in values:
+        values[key] = compute()
+    return values[key]
+
+
+def forget() -> None:
+    """Drop what ``loading_once`` has remembered, because runs were stored since."""
+    (_REMEMBERED.get() or {}).clear()
 
 
 def _keys_of(config: RunConfig) -> list[str]:
-    """Return the keys of ``equivalent_configs``."""
-    if config.is_recorded or config.contents():  # their fields alone do not decide their keys
+    def compute() -> list[str]:
         return [equivalent.key for equivalent in equivalent_configs(config)]
-    if (fields := repr(config)) not in _KEYS:
-        _KEYS[fields] = [equivalent.key for equivalent in equivalent_configs(config)]
-    return _KEYS[fields]
+
+    depends_on_files = config.is_recorded or config.contents()  # then its fields alone do not decide its keys
+    return compute() if depends_on_files else remembered(repr(config), compute)
 
 
 def find_runs(configs: Sequence[RunConfig], folders: Sequence[Path | str]) -> list[Run | None]:

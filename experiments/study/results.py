@@ -15,11 +15,11 @@ import numpy as np
 from aldsgd.records.runs import Run
 from aldsgd.records.same_data import check_same_data
 from aldsgd.support.errors import ConfigError
-from aldsgd.support.statistics import Interval, by_seed, over_seeds, paired_by_seed
+from aldsgd.support.statistics import Interval, over_seeds, paired_by_seed
 from baselines.discovery import VARIANTS, label_of, variant_of
 from experiments.running.configuration import RunConfig, from_record
 from experiments.shared.trials import Trial
-from experiments.study.fields import ROW_FIELDS, STANDARD_FIELDS, Record, check_field, condition_of
+from experiments.study.fields import ROW_FIELDS, Record, check_field, condition_of
 from experiments.study.measures import VALUES, Measure
 
 if TYPE_CHECKING:
@@ -156,11 +156,22 @@ class Results:
 
     @property
     def frame(self) -> "pd.DataFrame":
-        """A row per run: the columns of ``frame_of``, and the ``comparison`` and ``baseline`` of its trial."""
-        trials = [row.trial for row in self.rows for _ in row.runs]
-        return frame_of(self).assign(
-            comparison=[trial.comparison for trial in trials], baseline=[trial.baseline for trial in trials]
-        )
+        """A row per run: its label, seed, key, variant, family, recorded fields, ``VALUES`` and the ``run`` itself."""
+        import pandas as pd
+
+        lines = [
+            {
+                **run.config,
+                **{name: getattr(row, name) for name in ROW_FIELDS},
+                **{name: read(run) for name, read in VALUES.items()},
+                "seed": seed,
+                "key": run.key,
+                "run": run,
+            }
+            for row in self.rows
+            for seed, run in row.runs.items()
+        ]
+        return pd.DataFrame(lines, columns=None if lines else [*ROW_FIELDS, *VALUES, "seed", "key", "run"])
 
     # What is recorded, and what is missing.
 
@@ -232,7 +243,7 @@ class Results:
         """
         rows = self.recorded_rows
         for name, wanted in fields.items():
-            self._check_field(name)
+            check_field(name, self._records)
             if name in ROW_FIELDS:
                 rows = [row for row in rows if getattr(row, name) == wanted]
             elif name == "seed":
@@ -296,7 +307,7 @@ class Results:
 
     def field(self, name: str) -> list:
         """Return the distinct values of a recorded field. Raises ConfigError for a misspelled one."""
-        self._check_field(name)
+        check_field(name, self._records)
         values = []
         for row in self.rows:
             for run in row.runs.values():
@@ -304,9 +315,9 @@ class Results:
                     values.append(run.config.get(name))
         return values
 
-    def _check_field(self, name: str) -> None:
-        if name not in STANDARD_FIELDS:
-            check_field(name, [row.record for row in self.recorded_rows])
+    @cached_property
+    def _records(self) -> list[Record]:
+        return [row.record for row in self.recorded_rows]
 
     # The values of a selection of one row.
 
@@ -341,37 +352,3 @@ class Results:
         if not self.listed or (self.folder, self.name) != (other.folder, other.name):  # a list is checked when read
             check_same_data(run for *_, run in (*self, *other))
         return self.values(measure), other.values(measure)
-
-
-def frame_of(entries: Iterable[tuple[str, int, Run]]) -> "pd.DataFrame":
-    """Return a row per (label, seed, run), with its key, variant, family, recorded fields, ``VALUES`` and ``run``."""
-    import pandas as pd
-
-    lines = [
-        {
-            **run.config,
-            "label": label,
-            "seed": seed,
-            "key": run.key,
-            "variant": label_of(run),
-            "family": _family_of(run),
-            **{name: read(run) for name, read in VALUES.items()},
-            "run": run,
-        }
-        for label, seed, run in entries
-    ]
-    columns = ["label", "seed", "key", "variant", "family", *(name for line in lines for name in line), *VALUES, "run"]
-    return pd.DataFrame(lines, columns=list(dict.fromkeys(columns)))
-
-
-def gain(frame: "pd.DataFrame", label: str, baseline: str, column: str) -> Interval | None:
-    """Return one label's values minus another's, paired by seed, or None if they share no seed.
-
-    Unlike a mean in pandas, this does not skip a seed that diverged to NaN. Raises ConfigError if a label has a seed
-    twice, so select one comparison first.
-    """
-    sides = [frame[frame["label"] == name] for name in (label, baseline)]
-    if "run" in frame:
-        check_same_data(run for side in sides for run in side["run"])
-    ours, theirs = (by_seed(zip(side["seed"], side[column], strict=True)) for side in sides)
-    return paired_by_seed(ours, theirs)

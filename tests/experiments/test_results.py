@@ -7,7 +7,6 @@ import pytest
 from aldsgd.records.listings import write_experiment
 from aldsgd.support.errors import ConfigError
 from experiments.study.listed import listed_results, results_of
-from experiments.study.results import gain
 from tests.experiments.test_tables import network_row, record
 
 T2 = 4.302652729749462  # the 97.5 % point of Student's t with 2 degrees of freedom
@@ -35,19 +34,19 @@ def test_a_list_gives_a_row_for_each_label_and_the_frame_one_for_each_run(result
 
 
 def test_a_gain_pairs_the_shared_seeds(results):
-    found = gain(results.frame, "MATCHA", "D-PSGD", "worst")
+    found = results.of("MATCHA").less(results.of("D-PSGD"), "worst")
     assert (found.n, found.mean, found.half_width) == pytest.approx((3, 0.02, T2 * 0.01 / math.sqrt(3)))
-    assert found == results.of("MATCHA").less(results.of("D-PSGD"), "worst")
-    assert gain(results.frame, "never run", "D-PSGD", "worst") is None
-    assert gain(results_of([]).frame, "MATCHA", "D-PSGD", "worst") is None
+    assert results.of("never run").less(results.of("D-PSGD"), "worst") is None
+    assert results_of([]).frame["worst"].empty
 
 
 def test_a_diverged_seed_is_not_skipped(results):
-    frame = results.frame
-    frame.loc[0, "worst"] = math.nan
-    assert math.isnan(gain(frame, "MATCHA", "D-PSGD", "worst").mean)
+    def diverging(run):
+        return math.nan if run.config["seed"] == 0 else run.final["worst_accuracy"]
+
+    assert math.isnan(results.of("MATCHA").less(results.of("D-PSGD"), diverging).mean)
 
 
 def test_a_seed_is_never_counted_twice(results):
     with pytest.raises(ConfigError, match="counted twice"):
-        gain(results.frame.assign(label="one"), "one", "one", "worst")
+        results_of(("one", seed, run) for _, seed, run in results)
