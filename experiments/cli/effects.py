@@ -9,7 +9,6 @@ from pathlib import Path
 from aldsgd.support.errors import amount
 from baselines.discovery import variant_of
 from experiments.cli import output
-from experiments.cli.arguments import FIGURE_FOLDER
 from experiments.cli.request import Action, Request
 from experiments.cli.run_lists import reuses_recorded_runs
 from experiments.cli.run_sweep import RunSweep
@@ -26,6 +25,7 @@ from experiments.study.lookup import load_rows
 from experiments.study.overrides import Overrides, as_flags
 from experiments.study.results import Results
 from experiments.study.sweep import CODE, Sweep, edits_digest, make_sweep
+from figures.options import OWN_FIGURES
 
 NO_UNEDITED_RUNS = (
     "The unedited code has no runs with these settings and seeds. To compare with it, undo the edit (git stash), run "
@@ -138,7 +138,7 @@ def show_run_effect(runs: RunSweep, seeds: Sequence[int], folder: str, *, figure
     if not sweeps[0].series:
         print(wrapped("These values all give the same run." if runs.names else NO_UNEDITED_RUNS))
         return
-    name, destination = output.file_stem("run", points[0]), output.Destination(folder=Path(figures or FIGURE_FOLDER))
+    name, destination = output.file_stem("run", points[0]), output.Destination(folder=Path(figures or OWN_FIGURES))
     remember(folder, name, script="run", changes=runs.flags, points=points, sweeps=sweeps[:1])
     _show_effects(sweeps, name, destination)
     output.write_pending(destination)

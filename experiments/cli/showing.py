@@ -8,7 +8,6 @@ from aldsgd.records.listings import lists, shown
 from aldsgd.support.commands import find
 from aldsgd.support.errors import amount
 from experiments.cli import output
-from experiments.cli.arguments import FIGURE_FOLDER
 from experiments.cli.heading import print_edits, print_heading
 from experiments.cli.request import Action, Request
 from experiments.cli.run_lists import RunList
@@ -17,6 +16,7 @@ from experiments.running.wrapping import wrapped
 from experiments.study.catalogue import default_folder
 from experiments.study.definition import Study
 from experiments.study.overrides import flag_of
+from figures.options import OWN_FIGURES
 
 
 def announce(request: Request) -> None:
@@ -69,7 +69,7 @@ def show_request(request: Request, *, only_tables: bool = False) -> None:
 
 
 def _destination(options: Namespace, *, writes: bool) -> output.Destination:
-    folder = Path(options.out or options.results or FIGURE_FOLDER) if writes else None
+    folder = Path(options.out or options.results or OWN_FIGURES) if writes else None
     return output.Destination(folder=folder, strict=bool(options.out), wide=options.wide, width=options.figure_width)
 
 

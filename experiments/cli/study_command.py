@@ -2,17 +2,51 @@
 
 import sys
 from argparse import Namespace
+from collections.abc import Sequence
 from contextlib import AbstractContextManager, nullcontext
 from functools import partial
 
-from experiments.cli.arguments import make_parser
+from experiments.cli.changes import add_method_options, add_override_options
 from experiments.cli.request import Action, Request, read_request
 from experiments.cli.showing import announce, show_request
 from experiments.running.command import Session, command
+from experiments.running.options import OWN, RECORDED, Parser, add_wide, parser, positive
 from experiments.shared.forked import reporting
+from experiments.study.catalogue import has_extended
 from experiments.study.definition import Study
 from experiments.study.lookup import loading_once
-from figures.options import PAGE_WIDTH
+from figures.options import OWN_FIGURES, PAGE_WIDTH, add_style_options
+
+
+def make_parser(study: Study, description: str, given: Sequence[str] = ()) -> Parser:
+    """Return the parser of a study's script, with the options of the methods that the ``given`` arguments name."""
+    extended = has_extended(study)
+    arguments = parser(description, None, preset=RECORDED, jobs=True, extend=not study.by_label, presets=study.seeds)
+    arguments.set_defaults(details=False, workers=None, extend=None)
+    if not study.by_label:
+        add_override_options(arguments)
+    if study.by_label or extended:
+        arguments.add_argument(
+            "--workers",
+            type=positive,
+            help=f"train {'the extended study ' if extended else ''}with this many workers; a ring replaces the "
+            f"paper's 8-worker graphs, and the runs are stored in {OWN}/workers_N",
+        )
+
+    output = arguments.add_argument_group("output")
+    output.add_argument("--show", action="store_true", help="show the recorded results; train nothing")
+    output.add_argument(
+        "--list", action="store_true", help="list the runs and whether they are recorded; train nothing"
+    )
+    default = "write neither" if study.by_label else f"that of --results, else {OWN_FIGURES}"
+    output.add_argument("--out", metavar="DIR", help=f"folder for the figure and the LaTeX table (default: {default})")
+    if extended:
+        output.add_argument("--details", action="store_true", help="also print the table of the extended study")
+    add_wide(arguments)
+    if not study.by_label:
+        add_method_options(arguments, given)
+    add_style_options(arguments)
+    return arguments
 
 
 def main(study: Study, description: str | None) -> None:
@@ -26,9 +60,9 @@ def run_study(study: Study, description: str, session: Session, **defaults: obje
 
     ``defaults`` replaces the default values of its options.
     """
-    parser = make_parser(study, description, sys.argv[1:])
-    parser.set_defaults(**defaults)
-    options = parser.parse_args()
+    arguments = make_parser(study, description, sys.argv[1:])
+    arguments.set_defaults(**defaults)
+    options = arguments.parse_args()
     with figure_style(options) as options.figure_width:
         with reporting():
             request = read_request(study, options)

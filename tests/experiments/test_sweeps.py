@@ -11,9 +11,9 @@ from scipy import stats
 from aldsgd.records.store import RunStore
 from experiments import final_accuracy, main_result, run
 from experiments.cli import output
-from experiments.cli.arguments import make_parser
 from experiments.cli.request import read_request
 from experiments.cli.run_sweep import read_sweep
+from experiments.cli.study_command import make_parser
 from experiments.cli.sweep_options import accept_several
 from experiments.running.run_options import run_parser
 from experiments.study.changed import changed_experiments

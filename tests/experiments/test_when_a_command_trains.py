@@ -9,8 +9,8 @@ import pytest
 from aldsgd.records.store import RunStore
 from experiments import convergence, main_result
 from experiments.cli import output
-from experiments.cli.arguments import make_parser
 from experiments.cli.request import read_request
+from experiments.cli.study_command import make_parser
 from experiments.cli.study_training import runs_to_store
 from experiments.study.catalogue import load_study, studies_of
 from tests.helpers.calling import files
