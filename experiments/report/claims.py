@@ -22,7 +22,7 @@ from experiments.report.primary_comparisons import (
     ON_MATCHA,
     ONE,
     THREE,
-    beside_cheap_gossip,
+    gain_at_equal_bytes,
     gain_of_leaders,
 )
 from experiments.report.runs import REFERENCE, RELEASED, experiment
@@ -164,7 +164,7 @@ def measure_bytes(root: Path) -> Iterator[Measure]:
     # Methods on MATCHA are left out: they would meet it at half its epochs, before its learning rate drops.
     for ours in (THREE, ONE, REFERENCE, "all-reduce") if runs.under(TWICE) else ():
         name = f"{ours}, minus MATCHA at twice the epochs: mean worker at equal bytes"
-        yield Measure(name, paired_by_seed(*beside_cheap_gossip(runs, ours)))
+        yield Measure(name, gain_at_equal_bytes(runs, ours))
 
 
 def _speed(root: Path) -> Iterator[Measure]:

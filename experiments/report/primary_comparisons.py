@@ -5,8 +5,8 @@ own best rate (``experiments.shared.rates``); p is that of the paired t test, tw
 below LEVEL. Beside each stands what all-reduce gains over the same reference in the same runs, which bounds nothing.
 """
 
-from collections.abc import Callable, Mapping
-from dataclasses import dataclass, replace
+from collections.abc import Mapping
+from dataclasses import replace
 from pathlib import Path
 from typing import NamedTuple
 
@@ -33,66 +33,47 @@ ONE, THREE, ON_MATCHA = "AL-DSGD on D-PSGD", "AL-DSGD, three graphs", "AL-DSGD o
 #: A difference of gains that is better because a loss is smaller.
 NO_GAIN = "smaller loss, no gain found"
 NO_DIFFERENCE = "no difference found"
-#: seed -> value of ours, and of theirs.
-Pair = tuple[Mapping[int, float], Mapping[int, float]]
+#: Name of an experiment -> its runs.
 Source = Mapping[str, Results]
+#: The experiments that were first run at the learning rates of half the epochs, and those that were run once.
+FIRST_AT_HALF, ONCE = ("final_accuracy", "convergence", "sparsity"), ("communication", "momentum")
+#: Comparison -> the claim that it tests, and what it measures.
+PRIMARY = {
+    "P1": ("C1", "averaged model, AL-DSGD with three graphs minus D-PSGD"),
+    "P2": ("C2", "worst worker, AL-DSGD with three graphs minus D-PSGD"),
+    "P3": ("C8", "worst worker, AL-DSGD on D-PSGD minus D-PSGD"),
+    "P4": ("C8", "worst worker, AL-DSGD on MATCHA minus MATCHA"),
+    "P5": ("C3", "worst worker, what leaders add to the same three graphs: at 38.5 % minus at 100 % (cnn)"),
+    "P6": (
+        "C6",
+        "mean worker at equal bytes, before the last test: AL-DSGD with three graphs minus MATCHA at twice the epochs",
+    ),
+    "P7": ("C7", "mean worker over the tested epochs, AL-DSGD with three graphs minus D-PSGD"),
+    "P8": ("C2", "worst worker with Nesterov momentum and a cosine, AL-DSGD with three graphs minus D-PSGD"),
+}
+#: All comparisons except P5 and P6 -> their experiment, the method, its reference, and the measure.
+_METHOD_PAIRS = {
+    "P1": ("final_accuracy", THREE, "D-PSGD", "averaged"),
+    "P2": ("final_accuracy", THREE, "D-PSGD", "worst"),
+    "P3": ("final_accuracy", ONE, "D-PSGD", "worst"),
+    "P4": ("final_accuracy", ON_MATCHA, "MATCHA", "worst"),
+    "P7": ("convergence", THREE, "D-PSGD", "area"),
+    "P8": ("momentum", THREE, "D-PSGD", "worst"),
+}
+#: The announced gains, as fractions.
+_CLAIMED = {"P1": 0.021, "P2": 0.058}
 
 
-@dataclass(frozen=True)
-class Ends:
-    """A column at the end of the runs of two methods of an experiment, at own rates or another choice of them."""
+class Decision(NamedTuple):
+    """The result of a comparison. ``p`` is Holm's, and None with too few seeds."""
 
-    experiment: str
-    ours: str
-    theirs: str
-    column: str
-    rates: str = OWN_RATES
-
-    def __call__(self, source: Source) -> Pair:
-        runs = source[self.experiment].under(self.rates)
-        ours, theirs = (runs.select(variant=variant).values(self.column) for variant in (self.ours, self.theirs))
-        return ours, theirs
+    difference: Interval | None
+    p: float | None
+    word: str
 
 
-@dataclass(frozen=True)
-class Primary:
-    """One comparison: which claim it tests, its words, and what is compared.
-
-    claimed: the smallest gain claimed, a fraction.
-    one_rate: the same pair with all at D-PSGD's rate, where a verdict hangs on rates that one seed chose.
-    of_gains: ours and theirs are gains themselves, so that ours must be one for the word better.
-    """
-
-    name: str
-    claim: str
-    text: str
-    pair: Callable[[Source], Pair]
-    claimed: float | None = None
-    of_gains: bool = False
-    one_rate: Ends | None = None
-
-    def difference(self, source: Source) -> Interval | None:
-        """Ours less theirs; None where no seed is shared."""
-        return paired_by_seed(*self.pair(source))
-
-    def beside(self, source: Source) -> Interval | None:
-        """What all-reduce gains over the same reference, where ends are compared."""
-        if not isinstance(self.pair, Ends):
-            return None
-        return paired_by_seed(*replace(self.pair, ours="all-reduce")(source))
-
-    def at_one_rate(self, source: Source) -> Interval | None:
-        """The difference with all at D-PSGD's rate."""
-        return paired_by_seed(*self.one_rate(source)) if self.one_rate else None
-
-    def gain(self, source: Source) -> Interval | None:
-        """Ours, where it is a gain itself."""
-        return over_seeds(self.pair(source)[0]) if self.of_gains else None
-
-
-def sparse_less_dense(source: Source) -> Pair:
-    """What leaders add to the same three graphs, worst worker: at 38.5 %, and at 100 %."""
-    return gain_of_leaders(source["sparsity"], "38.5"), gain_of_leaders(source["sparsity"], "100")
+def _subtract(runs: Results, ours: str, theirs: str, measure: str) -> Interval | None:
+    return runs.select(variant=ours).less(runs.select(variant=theirs), measure)
 
 
 def gain_of_leaders(sparsity: Results, level: str) -> dict[int, float]:
@@ -101,12 +82,16 @@ def gain_of_leaders(sparsity: Results, level: str) -> dict[int, float]:
     return cell.select(family=ONE).minus(cell.select(family="D-PSGD"), "worst")
 
 
-def beside_cheap_gossip(runs: Results, ours: str) -> Pair:
-    """The mean worker at equal bytes, in ``communication``: a method, and MATCHA, which sends half, at twice the
-    epochs."""
-    cheap = runs.under(TWICE).select(variant="MATCHA")
-    own = runs.under(OWN_RATES).select(variant=ours)
-    return where_first_ends(own, cheap, lambda run: curve(run, f"mean_{run.metrics[0]}", "bytes"))
+def gain_at_equal_bytes(communication: Results, ours: str) -> Interval | None:
+    """Return the mean worker of a method minus that of MATCHA, which sends half the bytes, at twice the epochs."""
+    matcha = communication.under(TWICE).select(variant="MATCHA")
+    own = communication.under(OWN_RATES).select(variant=ours)
+    return paired_by_seed(*where_first_ends(own, matcha, lambda run: curve(run, f"mean_{run.metrics[0]}", "bytes")))
+
+
+def gain_at_one_rate(source: Source) -> Interval | None:
+    """Return P7 with both methods at D-PSGD's learning rate, since a single seed chose their own ones."""
+    return _subtract(source["final_accuracy"].under(SHARED), THREE, "D-PSGD", "area")
 
 
 def with_last_tests(source: Source) -> Source:
@@ -119,28 +104,6 @@ def with_last_tests(source: Source) -> Source:
     return {name: results.with_rows(map(whole_curves, results.rows)) for name, results in source.items()}
 
 
-PRIMARY = (
-    Primary("P1", "C1", "averaged model, AL-DSGD with three graphs minus D-PSGD",
-            Ends("final_accuracy", THREE, "D-PSGD", "averaged"), 0.021),
-    Primary("P2", "C2", "worst worker, AL-DSGD with three graphs minus D-PSGD",
-            Ends("final_accuracy", THREE, "D-PSGD", "worst"), 0.058),
-    Primary("P3", "C8", "worst worker, AL-DSGD on D-PSGD minus D-PSGD", Ends("final_accuracy", ONE, "D-PSGD", "worst")),
-    Primary("P4", "C8", "worst worker, AL-DSGD on MATCHA minus MATCHA",
-            Ends("final_accuracy", ON_MATCHA, "MATCHA", "worst")),
-    Primary("P5", "C3", "worst worker, what leaders add to the same three graphs: at 38.5 % minus at 100 % (cnn)",
-            sparse_less_dense, of_gains=True),
-    Primary("P6", "C6", "mean worker at equal bytes, before the last test: AL-DSGD with three graphs minus MATCHA at "
-            "twice the epochs", lambda source: beside_cheap_gossip(source["communication"], THREE)),
-    Primary("P7", "C7", "mean worker over the tested epochs, AL-DSGD with three graphs minus D-PSGD",
-            Ends("convergence", THREE, "D-PSGD", "area"),
-            one_rate=Ends("final_accuracy", THREE, "D-PSGD", "area", SHARED)),
-    Primary("P8", "C2", "worst worker with Nesterov momentum and a cosine, AL-DSGD with three graphs minus D-PSGD",
-            Ends("momentum", THREE, "D-PSGD", "worst")),
-)  # fmt: skip
-#: Experiments that these need: those that were first made at the rates of half the epochs, and the others.
-FIRST_AT_HALF, ONCE = ("final_accuracy", "convergence", "sparsity"), ("communication", "momentum")
-
-
 def needed(root: Path) -> Source:
     """The experiments that the comparisons need; those of another preset than mid count as not run."""
     found = {name: experiment(root, name) for name in (*FIRST_AT_HALF, *ONCE)}
@@ -150,7 +113,11 @@ def needed(root: Path) -> Source:
 def word(
     difference: Interval | None, p: float | None, gain: Interval | None = None, one_rate: Interval | None = None
 ) -> str:
-    """What a comparison says; gain, one_rate: as from ``Primary``."""
+    """Return the verdict on a difference, given Holm's p.
+
+    If the difference is between two gains, ``gain`` is the first of them, since a smaller loss is no gain.
+    ``one_rate`` is the same difference at a shared learning rate.
+    """
     if difference is None:
         return "not measured"
     if p is None:
@@ -163,40 +130,45 @@ def word(
     return said
 
 
-class Decision(NamedTuple):
-    """What one comparison came to. ``p`` is Holm's, and None with too few seeds."""
-
-    difference: Interval | None
-    p: float | None
-    word: str
-
-
-def decisions(source: Source) -> dict[Primary, Decision]:
-    """Each of the eight, corrected over the eight."""
-    differences = {one.name: one.difference(source) for one in PRIMARY}
-    adjusted, found = corrected(differences), {}
-    for one in PRIMARY:
-        difference, p = differences[one.name], adjusted.get(one.name)
-        found[one] = Decision(difference, p, word(difference, p, one.gain(source), one.at_one_rate(source)))
-    return found
+def decisions(source: Source) -> dict[str, Decision]:
+    """Return the result of each comparison, corrected over all eight."""
+    differences = {
+        name: _subtract(source[study].under(OWN_RATES), ours, theirs, measure)
+        for name, (study, ours, theirs, measure) in _METHOD_PAIRS.items()
+    }
+    sparse, dense = (gain_of_leaders(source["sparsity"], level) for level in ("38.5", "100"))
+    differences["P5"] = paired_by_seed(sparse, dense)
+    differences["P6"] = gain_at_equal_bytes(source["communication"], THREE)
+    adjusted, results = corrected(differences), {}
+    for name in PRIMARY:
+        difference, p = differences[name], adjusted.get(name)
+        gain = over_seeds(sparse) if name == "P5" else None
+        one_rate = gain_at_one_rate(source) if name == "P7" else None
+        results[name] = Decision(difference, p, word(difference, p, gain, one_rate))
+    return results
 
 
 def primary(root: Path) -> Table:
-    """One row a comparison."""
+    """Return a row for each comparison."""
     source, rows = needed(root), []
-    with_last = decisions(with_last_tests(source))
-    for one, (difference, p, said) in decisions(source).items():
+    current, with_last = decisions(source), decisions(with_last_tests(source))
+    all_reduce = {
+        name: _subtract(source[study].under(OWN_RATES), "all-reduce", theirs, measure)
+        for name, (study, _, theirs, measure) in _METHOD_PAIRS.items()
+    }
+    for name, (claim, text) in PRIMARY.items():
         # By the rule that was written before the runs, a smaller loss is better, one choice of learning rates decides,
         # and a claim above what all-reduce gains could not have been seen.
-        mixed, (then, p_then, _) = one.beside(source), with_last[one]
-        is_unseen = bool(one.claimed and mixed and mixed.high < one.claimed)
+        (difference, p, said), (then, p_then, _) = current[name], with_last[name]
+        claimed, mixed = _CLAIMED.get(name), all_reduce.get(name)
+        is_unseen = bool(claimed and mixed and mixed.high < claimed)
         older = word(then, p_then) + "; the claim could not have been seen" * is_unseen
         rows.append(
             {
-                "comparison": f"{one.name} ({one.claim}): {one.text}",
+                "comparison": f"{name} ({claim}): {text}",
                 "seeds": Cell(difference.n if difference else 0),
                 "difference (points)": points(difference),
-                "claimed": Cell(one.claimed, lambda v: f"+{100 * v:.1f}"),
+                "claimed": Cell(claimed, lambda v: f"+{100 * v:.1f}"),
                 "all-reduce": points(mixed),
                 "p": Cell(None if p is None else p_value(difference), "{:.3g}".format),
                 "Holm's p": Cell(p, "{:.3g}".format),
@@ -220,14 +192,14 @@ def then_and_now(root: Path) -> Table:
     then, told = decisions({**now, **dict.fromkeys(FIRST_AT_HALF, first)}), decisions(now)
     rows = [
         {
-            "comparison": f"{one.name}: {one.text}",
-            "at rates of half the epochs": points(then[one].difference),
-            "verdict then": then[one].word,
-            "as they stand": points(told[one].difference),
-            "verdict": told[one].word,
+            "comparison": f"{name}: {text}",
+            "at rates of half the epochs": points(then[name].difference),
+            "verdict then": then[name].word,
+            "as they stand": points(told[name].difference),
+            "verdict": told[name].word,
         }
-        for one in PRIMARY
-        if one.name not in ("P6", "P8")  # of the experiments that were made once
+        for name, (_, text) in PRIMARY.items()
+        if name not in ("P6", "P8")  # of the experiments that were made once
     ]
     caption = (
         "The primary comparisons under two ways of tuning the learning rates: on runs of half the epochs, as was "

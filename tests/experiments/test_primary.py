@@ -10,12 +10,21 @@ from scipy import stats
 import paper_tables
 from aldsgd.records.listings import write_experiment
 from aldsgd.records.store import RunStore
-from aldsgd.support.statistics import Interval, corrected
+from aldsgd.support.statistics import Interval
 from baselines.discovery import VARIANTS
 from experiments.report.cells import Estimate
 from experiments.report.claims import Measure, judge
 from experiments.report.named import Numbers
-from experiments.report.primary_comparisons import NO_GAIN, PRIMARY, needed, primary, then_and_now, word
+from experiments.report.primary_comparisons import (
+    NO_GAIN,
+    PRIMARY,
+    decisions,
+    gain_at_one_rate,
+    needed,
+    primary,
+    then_and_now,
+    word,
+)
 from experiments.shared.rates import OWN_RATES
 from experiments.shared.scales import TWICE
 from tests.helpers.second import area, last, read, series
@@ -138,16 +147,15 @@ def by_hand(root: Path) -> dict[str, tuple[float, float, float, float]]:
 
 def agree(root: Path) -> set[str]:
     """Both computations give the same; the names of what was compared."""
-    expected, source = by_hand(root), needed(root)
-    differences = {one.name: one.difference(source) for one in PRIMARY}
-    adjusted = corrected(differences, len(PRIMARY))
+    expected, results = by_hand(root), decisions(needed(root))
+    adjusted = {name: one.p for name, one in results.items() if one.p is not None}
     assert set(adjusted) == set(expected)
     order = sorted(expected, key=lambda name: expected[name][3])
     for place, name in enumerate(order):
         own = max(min(1.0, (8 - k) * expected[earlier][3]) for k, earlier in enumerate(order[: place + 1]))
         assert adjusted[name] == pytest.approx(own, rel=1e-9)
     for name, (mean, low, high, _) in expected.items():
-        interval = differences[name]
+        interval = results[name].difference
         assert (interval.mean, interval.low, interval.high) == pytest.approx((mean, low, high), rel=1e-9)
         assert interval.n == 5
     return set(expected)
@@ -158,7 +166,7 @@ def test_a_second_computation_gives_the_same(made_up):
 
 
 def test_a_second_computation_of_the_committed_runs_gives_the_same():
-    assert agree(ROOT / "results") == {one.name for one in PRIMARY}
+    assert agree(ROOT / "results") == set(PRIMARY)
 
 
 def test_the_comparison_under_momentum_is_told_as_it_is_and_as_it_was_first_made():
@@ -190,7 +198,7 @@ def test_the_curves_at_one_rate_are_compared_as_by_hand():
 
 def test_the_table_and_the_list_of_claims_show_them(made_up):
     table = primary(made_up)
-    assert [row[0].split()[0] for row in table.text[1:]] == [one.name for one in PRIMARY]
+    assert [row[0].split()[0] for row in table.text[1:]] == list(PRIMARY)
     assert all(isinstance(cell, Estimate) for cell in table.rows["difference (points)"])
     assert paper_tables.render("primary", made_up).count("\n| P") == 8
     assert "changed after the results were known" in table.caption
@@ -221,9 +229,8 @@ def test_what_is_not_measured_counts_in_the_correction(tmp_path):
     for _, _, config in runs:
         write_run(store, config, draws, 2)
     write_experiment(tmp_path, "momentum", "mid", runs, dict.fromkeys(("D-PSGD", "AL-DSGD, three graphs"), OWN_RATES))
-    source = needed(tmp_path)
-    differences = {one.name: one.difference(source) for one in PRIMARY}
-    adjusted = corrected(differences, len(PRIMARY))
+    results = decisions(needed(tmp_path))
+    adjusted = {name: one.p for name, one in results.items() if one.p is not None}
     assert list(adjusted) == ["P8"]
     plain, ours = (read(tmp_path, "momentum").query(f"method == '{m}'") for m in ("dpsgd", "aldsgd"))
     p = stats.ttest_rel(series(ours, last("worst_accuracy")), series(plain, last("worst_accuracy"))).pvalue
@@ -241,25 +248,21 @@ def test_a_difference_that_one_rate_does_not_show_is_said_so():
 
 
 def test_the_comparison_at_one_rate_is_that_of_the_shared_runs():
-    [curves] = [one for one in PRIMARY if one.one_rate]
-    assert curves.name == "P7"
     shared = read(ROOT / "results", "final_accuracy").query('condition == "D-PSGD\'s rate"')
     ours, plain = dict(method="aldsgd", core="dpsgd", graphs=3), dict(method="dpsgd", graphs=1)
     differences = series(shared, area, **ours) - series(shared, area, **plain)
-    found = curves.at_one_rate(needed(ROOT / "results"))
+    found = gain_at_one_rate(needed(ROOT / "results"))
     assert (found.n, found.mean) == (5, pytest.approx(differences.mean()))
+    result = decisions(needed(ROOT / "results"))["P7"]
+    assert result.word == word(result.difference, result.p, one_rate=found) != word(result.difference, result.p)
 
 
-def test_a_smaller_loss_is_no_gain(made_up):
+def test_a_smaller_loss_is_no_gain():
     """Where what is compared are gains, ours must be one itself."""
     larger, none, some = Interval(0.03, 0.01, 5), Interval(0.01, 0.02, 5), Interval(0.03, 0.02, 5)
-    of_gains = [one for one in PRIMARY if one.of_gains]
-    assert [one.name for one in of_gains] == ["P5"]
     assert word(larger, 0.01, none) == NO_GAIN
     assert word(larger, 0.01, some) == word(larger, 0.01) == "better"
-    source = needed(made_up)
-    ours, _ = of_gains[0].pair(source)
-    assert of_gains[0].gain(source).mean == pytest.approx(np.mean(list(ours.values())))
+    assert decisions(needed(ROOT / "results"))["P5"].word == NO_GAIN
     for gain, said in ((none, f"at mid scale: {NO_GAIN}"), (some, "at mid scale: better")):
         assert judge(Measure("", larger, gain=gain), "mid") == said
     assert judge(Measure("", larger, gain=none), "paper") == NO_GAIN
