@@ -2,19 +2,19 @@
 
 import base64
 import io
-from collections.abc import Callable, Iterable, Mapping
-from dataclasses import dataclass
+from collections.abc import Iterator, Mapping
 from itertools import product
 from pathlib import Path
 from statistics import fmean
+from typing import NamedTuple
 
 from matplotlib.figure import Figure
 
+from aldsgd.records.runs import Run
 from aldsgd.theory.setting import Setting
 from experiments.report.paper import wording
 from experiments.report.paper.connectivity import BASE_ALGORITHMS, predicted_accuracies, schedule_of
 from experiments.report.paper.sparsity import num_edges
-from experiments.running.configuration import RunConfig
 from experiments.shared.comparisons import on_graphs
 from experiments.shared.scales import CIFAR10, LEVELS
 from experiments.study.lookup import find_runs
@@ -25,28 +25,21 @@ from figures.sheets import restyled
 _GRAPHS = {1: "one (A)", 2: "two (A, B)", 3: "three (A, B, C)"}
 
 
-@dataclass(frozen=True)
-class _Line:
-    """One worker, or a summary of all. Accuracies are in percent, and a measured one is None without a run."""
+class _State(NamedTuple):
+    """What the page shows for one choice. ``key`` joins the values of the controls.
 
-    name: str
-    predicted: float
-    measured: float | None
-    with_leaders: float | None
-    group_size: int | None = None
-    is_cut_off: bool = False
-
-
-@dataclass(frozen=True)
-class _State:
-    """What the page shows for one choice. ``key`` joins the values of the controls."""
+    The last three fields map each worker, "mean" and "worst" to an accuracy in percent. Without a run they are empty.
+    """
 
     key: str
     base_name: str
     setting: Setting
     image: str
-    workers: list[_Line]
-    summaries: list[_Line]
+    groups: list[list[int]]
+    cut_off: set[int]
+    predicted: dict[int | str, float]
+    measured: dict[int | str, float]
+    with_leaders: dict[int | str, float]
 
 
 def controls() -> dict[str, dict[str, str]]:
@@ -68,46 +61,33 @@ def _draw_image(setting: Setting) -> str:
     return f"data:image/svg+xml;base64,{base64.b64encode(svg.getvalue()).decode()}"
 
 
-def _summarize(name: str, combine: Callable[[Iterable[float]], float], *accuracies: Mapping[int, float]) -> _Line:
-    predicted, *measured = accuracies
-    base, with_leaders = (combine(each.values()) if each else None for each in measured)
-    return _Line(name, combine(predicted.values()), base, with_leaders)
+def _with_summaries(accuracies: Mapping[int, float]) -> dict[int | str, float]:
+    return dict([*accuracies.items(), ("mean", fmean(accuracies.values())), ("worst", min(accuracies.values()))])
 
 
-def _make_state(key: str, config: RunConfig, folder: Path, images: dict[str, str]) -> _State:
-    """``images`` has the drawings so far by their edges, which many choices share."""
-    setting, predicted = schedule_of(config), predicted_accuracies(config)
-    runs = find_runs([config, config.but(method="aldsgd", core=config.method)], [folder])
-    measured, with_leaders = (
-        {worker: 100 * accuracy for worker, accuracy in run.ends("test_accuracy").items()} if run else {}
-        for run in runs
-    )
-    groups = sorted(setting.groups.members, key=len)
-    cut_off = outside_largest_group(groups)
-    workers = [
-        _Line(
-            str(worker),
-            predicted[worker],
-            measured.get(worker),
-            with_leaders.get(worker),
-            len(group),
-            worker in cut_off,
-        )
-        for group in groups
-        for worker in group
-    ]
-    summaries = [_summarize("mean", fmean, predicted, measured, with_leaders)]
-    summaries += [_summarize("worst", min, predicted, measured, with_leaders)]
-    if (edges := repr((setting.used_edges, setting.unused_edges))) not in images:
-        images[edges] = _draw_image(setting)
-    return _State(key, wording.BASE_NAMES[config.method], setting, images[edges], workers, summaries)
+def _measured(run: Run | None) -> dict[int | str, float]:
+    if run is None:
+        return {}
+    return _with_summaries({worker: 100 * accuracy for worker, accuracy in run.ends("test_accuracy").items()})
 
 
-def states(folder: Path) -> list[_State]:
-    """Return the state of every choice, with seed 0 of the full-size runs that a results folder has."""
-    found: list[_State] = []
-    images: dict[str, str] = {}
+def states(folder: Path) -> Iterator[_State]:
+    """Yield the state of every choice, with seed 0 of the full-size runs that a results folder has."""
+    images: dict[str, str] = {}  # by their edges, which many choices share
     for level, base, graphs in product(LEVELS, BASE_ALGORITHMS, _GRAPHS):
         config = on_graphs(CIFAR10["paper"].but(graph=f"paper:{level}", method=base), graphs)
-        found.append(_make_state(f"{level}/{base}/{graphs}", config, folder, images))
-    return found
+        setting = schedule_of(config)
+        if (edges := repr((setting.used_edges, setting.unused_edges))) not in images:
+            images[edges] = _draw_image(setting)
+        base_run, led_run = find_runs([config, config.but(method="aldsgd", core=base)], [folder])
+        yield _State(
+            key=f"{level}/{base}/{graphs}",
+            base_name=wording.BASE_NAMES[base],
+            setting=setting,
+            image=images[edges],
+            groups=sorted(setting.groups.members, key=len),
+            cut_off=outside_largest_group(setting.groups.members),
+            predicted=_with_summaries(predicted_accuracies(config)),
+            measured=_measured(base_run),
+            with_leaders=_measured(led_run),
+        )

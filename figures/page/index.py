@@ -2,7 +2,6 @@
 
 import re
 from collections.abc import Sequence
-from dataclasses import replace
 from functools import partial
 from pathlib import Path
 
@@ -12,9 +11,9 @@ from markupsafe import Markup
 
 from aldsgd.records.listings import MissingRuns
 from experiments.report.cells import is_heading
+from experiments.report.claim_verdicts import finding
 from experiments.report.escaping import printable
 from experiments.report.layouts import join_tables, numbered_title
-from experiments.report.paper import answers
 from experiments.report.paper.full_size import FullSizeRuns
 from experiments.report.paper.main_result import ANNOUNCED
 from experiments.shared.forked import run_all
@@ -49,17 +48,11 @@ def _render(results: Path, sections: Sequence[Section], *, is_ours: bool) -> str
         folder=printable(shareable(results)),
         sections=sections,
         runs=runs,
-        finding=answers.finding(runs) if runs else "",
+        finding=finding(runs) if runs else "",
         limitations=_read_limitations() if runs else "",
         controls=explorer.controls(),
-        states=explorer.states(results) if runs else [],
+        states=list(explorer.states(results)) if runs else [],
     )
-
-
-def _write_study(template: Writer, study: Study) -> tuple[Section | None, Writer]:
-    """Return a study's section, and a writer that has written only that. This may run in another process."""
-    writer = replace(template, written=[], shown_keys=set())
-    return writer.study_section(study), writer
 
 
 def write_page(results: Path, out: Path, width: float, studies: Sequence[Study]) -> list[Path]:
@@ -72,13 +65,10 @@ def write_page(results: Path, out: Path, width: float, studies: Sequence[Study])
     """
     is_ours = holds_committed_runs(results)
     writer = Writer(results, out, width, with_answers=is_ours)
-    sections = []
-    for section, own in run_all([partial(_write_study, writer, study) for study in studies]):
-        sections += [section] if section else []
-        writer.written += own.written
-        writer.shown_keys |= own.shown_keys
-    sections += filter(None, map(writer.changed_section, changed_experiments(results)))
-    logs = [] if is_ours else logs_outside_experiments(results, writer.shown_keys)
+    made = run_all([partial(writer.study_section, study) for study in studies])
+    sections = list(filter(None, [*made, *map(writer.changed_section, changed_experiments(results))]))
+    shown = {key for section in sections for part in section.parts for key in part.keys}
+    logs = [] if is_ours else logs_outside_experiments(results, shown)
     if logs := sorted((log for log in logs if len(log.rows)), key=lambda log: log.name):
         sections.append(writer.runs_section(logs))
     if not sections:
@@ -89,4 +79,5 @@ def write_page(results: Path, out: Path, width: float, studies: Sequence[Study])
         "tables.tex": join_tables(tables, "latex"),
         "index.html": _render(results, sections, is_ours=is_ours),
     }
-    return [*writer.written, *(style.write_file(out / name, f"{text}\n".encode()) for name, text in texts.items())]
+    figures = [path for section in sections for part in section.parts for path in part.figures]
+    return [*figures, *(style.write_file(out / name, f"{text}\n".encode()) for name, text in texts.items())]

@@ -1,20 +1,19 @@
 """The sections of the page. Making one writes its figures, and its tables as LaTeX and CSV."""
 
-import io
 import re
 import sys
 from collections.abc import Sequence
-from dataclasses import dataclass, field
-from importlib import import_module
+from dataclasses import dataclass
 from pathlib import Path
+from typing import NamedTuple
 
 from aldsgd.records.listings import MissingRuns
 from aldsgd.support.commands import call, find
 from aldsgd.support.errors import ConfigError, plain
 from experiments.report.cells import Table
+from experiments.report.claim_verdicts import QUESTIONS, Question
 from experiments.report.layouts import to_csv, to_latex
 from experiments.report.paper import wording
-from experiments.report.paper.answers import QUESTIONS, Question
 from experiments.report.paper.effect import effect_name, effect_table
 from experiments.report.paper.full_size_curves import curves_table
 from experiments.report.worker_logs import WorkerLog, final_table
@@ -25,47 +24,58 @@ from experiments.study.results import Results
 from experiments.study.sweep import Sweep
 from figures import source_data, style
 from figures.catalogue import draw_functions, save_figures
-from figures.paper.common import paper_sheet
 from figures.paper.effect import save_effect
-from figures.sheets import restyled
 from figures.worker_curves import draw_logs
 
 #: The subfolder for the files that only the page refers to.
 _ASSETS = "page"
-_PHONE_DPI = 250
 
 
-@dataclass(frozen=True)
-class _Image:
+class _Image(NamedTuple):
     """A figure. Its paths, like all that the page links to, are relative to the page."""
 
     png: str
     caption: str
     files: dict[str, str]
-    phone_png: str = ""
 
 
 @dataclass(frozen=True)
 class _Part:
-    """One table with its figures. ``files`` maps the text of a link to its path."""
+    """One table with its figures.
+
+    Attributes:
+        figures: The PDF and PNG files.
+        files: The text of each link to the table -> its path.
+        keys: The runs that it has found by their configuration, without a stored list.
+    """
 
     name: str
     table: Table
-    images: list[_Image]
-    files: dict[str, str]
     command: str
+    figures: Sequence[Path]
+    files: dict[str, str]
+    keys: set[str]
+
+    @property
+    def images(self) -> list[_Image]:
+        images = []
+        for png in (path for path in self.figures if path.suffix == ".png"):
+            files = {"PDF": png.with_suffix(".pdf"), "plotted values (CSV)": png.with_suffix(source_data.SUFFIX)}
+            caption = png.with_suffix(".caption.txt")
+            text = caption.read_text(encoding="utf-8").strip() if caption.exists() else ""
+            images.append(_Image(png.name, text, {link: path.name for link, path in files.items() if path.exists()}))
+        return images
 
 
-@dataclass(frozen=True)
-class Section:
+class Section(NamedTuple):
     """An experiment. The parts after the first, such as those with smaller networks, are folded.
 
     ``evidence`` has the numbers that decide the answer, if the first part lacks them.
     """
 
     question: str
-    answer: str
     parts: list[_Part]
+    answer: str = ""
     note: str = ""
     evidence: Table | None = None
 
@@ -76,72 +86,41 @@ def shareable(folder: Path) -> str:
     return folder.relative_to(here).as_posix() if folder.is_relative_to(here) else folder.name
 
 
-@dataclass
+@dataclass(frozen=True)
 class Writer:
-    """Makes sections from a results folder, and writes their files into ``out``.
-
-    Attributes:
-        written: The figures so far.
-        shown_keys: The runs that the tables so far have found by their configuration, without a stored list.
-    """
+    """Makes sections from a results folder, and writes their files into ``out``."""
 
     results: Path
     out: Path
     width: float
     with_answers: bool
-    written: list[Path] = field(default_factory=list)
-    shown_keys: set[str] = field(default_factory=set)
 
-    def _images(self, paths: Sequence[Path], phone_png: str = "") -> list[_Image]:
-        self.written += paths
-        images = []
-        for stem in (path.name.removesuffix(".png") for path in paths if path.suffix == ".png"):
-            files = {"PDF": f"{stem}.pdf", "plotted values (CSV)": f"{stem}{source_data.SUFFIX}"}
-            existing = {text: name for text, name in files.items() if (self.out / name).exists()}
-            caption = self.out / f"{stem}.caption.txt"
-            text = caption.read_text(encoding="utf-8").strip() if caption.exists() else ""
-            images.append(_Image(f"{stem}.png", text, existing, phone_png))
-        return images
-
-    def _part(self, name: str, table: Table, images: list[_Image], command: str) -> _Part:
+    def _part(self, name: str, table: Table, command: str, figures: Sequence[Path], *shown: Results) -> _Part:
         files = {"LaTeX": f"{_ASSETS}/{name}.tex", "CSV": f"{_ASSETS}/{name}.csv"}
         for path, text in zip(files.values(), (to_latex(table, name), to_csv(table)), strict=True):
             style.write_file(self.out / path, f"{text}\n".encode())
-        return _Part(name, table, images, files, command)
+        return _Part(name, table, command, figures, files, {run.key for results in shown for *_, run in results})
 
-    def _draw_for_phones(self, study: Study, results: Results) -> str:
-        """Draw a figure in the layout of one column, whose text can be read on a narrow screen."""
-        with restyled({}), paper_sheet(results, style.COLUMN_WIDTH):
-            figure = import_module(study.figures[0]).FIGURE.plot(results)
-            style.lay_out(figure, _PHONE_DPI)
-            figure.savefig(png := io.BytesIO(), format="png", dpi=_PHONE_DPI, metadata={"Software": None})
-        path = f"{_ASSETS}/{results.name}.phone.png"
-        style.write_file(self.out / path, png.getvalue())
-        return path
-
-    def _rows_table(self, study: Study, results: Results) -> Table:
+    def _trials_part(self, name: str, study: Study, results: Results, command: str, figures: Sequence[Path]) -> _Part:
         shown, table = results.without_missing_rows(), study.table(results)
-        self.shown_keys |= {run.key for row in shown.rows for run in row.runs.values()}
         # This sentence is for a script, which can train the missing rows.
-        return table._replace(caption=table.caption.replace(f" {wording.omitted_note(shown)}", ""))
+        table = table._replace(caption=table.caption.replace(f" {wording.omitted_note(shown)}", ""))
+        return self._part(name, table, command, figures, shown)
 
-    def _study_part(self, study: Study, name: str, *, is_first: bool) -> _Part:
+    def _study_part(self, study: Study, name: str) -> _Part:
         preset = name.partition(".")[2]
         results = study.load(self.results, preset or None)
         paths = [path for draw in draw_functions(study, preset) for path in draw(self.results, self.out, self.width)]
         folder = "results" if self.with_answers else shareable(self.results)  # commands find the bundled runs alone
         if study.by_label:
-            command = call("tables", "--table", name, results=folder)
-            return self._part(name, study.table(results), self._images(paths), command)
-        phone_png = self._draw_for_phones(study, results) if is_first and study.figures else ""
+            return self._part(name, study.table(results), call("tables", "--table", name, results=folder), paths)
         command = call(study.name, "--preset", results.preset, "--show", results=folder)
-        return self._part(name, self._rows_table(study, results), self._images(paths, phone_png), command)
+        return self._trials_part(name, study, results, command, paths)
 
     def _effect_part(self, sweep: Sweep, name: str, command: str) -> _Part:
         compared = (results for _, results in (sweep.default, *sweep.points))
-        self.shown_keys |= {run.key for results in compared for *_, run in results}
-        images = self._images(save_effect(sweep, self.out / name, self.width))
-        return self._part(name, effect_table(sweep), images, command)
+        figures = save_effect(sweep, self.out / name, self.width)
+        return self._part(name, effect_table(sweep), command, figures, *compared)
 
     def changed_section(self, experiment: ChangedExperiment) -> Section | None:
         """Return the section of a sweep, an edit or a changed setting, or None if its runs are gone."""
@@ -159,25 +138,24 @@ class Writer:
         command = call(script.name, *experiment.arguments(), *["--show"] * bool(study), results=folder)
         parts = [self._effect_part(sweep, effect_name(experiment.name, sweep), command) for sweep in sweeps]
         if study and not study.by_label and len(points) == 1:
-            images = self._images(save_figures(study, points[0], self.out / experiment.name, self.width))
-            parts.append(self._part(experiment.name, self._rows_table(study, points[0]), images, command))
-        return Section(experiment.title, "", parts) if parts else None
+            figures = save_figures(study, points[0], self.out / experiment.name, self.width)
+            parts.append(self._trials_part(experiment.name, study, points[0], command, figures))
+        return Section(experiment.title, parts) if parts else None
 
     def _answered_section(self, question: Question, parts: list[_Part]) -> Section:
         """Return the section of one of the paper's experiments. Our answers apply only to the project's own runs."""
         if not self.with_answers:
-            return Section(question.text, "", parts)
+            return Section(question.text, parts)
         evidence = None
         if question.evidence:
             curves = curves_table(self.results)
             evidence = curves._replace(rows=curves.rows[["method", "graphs", *question.evidence]])
-        return Section(question.text, str(question.answer(self.results)), parts, question.note, evidence)
+        return Section(question.text, parts, str(question.answer(self.results)), question.note, evidence)
 
     def study_section(self, study: Study) -> Section | None:
         """Return the section of a study, or None if too many of its runs are missing."""
         try:
-            names = study.output_names(self.results)
-            parts = [self._study_part(study, name, is_first=name == names[0]) for name in names]
+            parts = [self._study_part(study, name) for name in study.output_names(self.results)]
         except MissingRuns as error:
             print(f"left out: {error}", file=sys.stderr)
             return None
@@ -185,7 +163,7 @@ class Writer:
             return self._answered_section(QUESTIONS[study.name], parts)
         script = find(study.name)
         about = re.sub(r" \(claims? .*\)$", "", script.about) if script else study.name
-        return Section(about + " (extended study)" * bool(script and script.extended and study.by_label), "", parts)
+        return Section(about + " (extended study)" * bool(script and script.extended and study.by_label), parts)
 
     def runs_section(self, logs: Sequence[WorkerLog]) -> Section:
         """Return the section of the runs that belong to no experiment, with one part for each metric."""
@@ -193,7 +171,7 @@ class Writer:
         for number, quantity in enumerate(dict.fromkeys(log.quantity for log in logs), start=1):
             name, alike = "other_runs" + f".{number}" * (number > 1), [log for log in logs if log.quantity == quantity]
             table = final_table(alike, title=f"Other runs: {quantity}")
-            images = self._images(draw_logs(alike, self.out / name, self.width))
-            parts.append(self._part(name, table, images, call("figures", results=shareable(self.results))))
+            figures = draw_logs(alike, self.out / name, self.width)
+            parts.append(self._part(name, table, call("figures", results=shareable(self.results)), figures))
         note = wording.DIGITS if any(log.dataset == "digits" for log in logs) else ""
-        return Section("Runs outside the experiments, worker by worker", "", parts, note)
+        return Section("Runs outside the experiments, worker by worker", parts, note=note)
