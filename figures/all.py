@@ -59,18 +59,8 @@ def recorded(results: Path) -> list[str]:
     return [*listed, *unlisted, *(name for name, possible in derived.items() if possible)]
 
 
-def usual(results: Path) -> list[str]:
-    """Return what is drawn without --only."""
-    available = recorded(results)
-    return [name for name in available if name not in ON_REQUEST] or available
-
-
-def figures_named(name: str) -> list[Draw]:
-    """Return the functions that draw one study, or the one registered figure that has this name."""
-    if not find(name) and name in _registered_figures():
-        module, _ = _registered_figures()[name]
-        return [import_module(module).draw]
-    return draw_functions(study_named(name))
+def _without_those_on_request(names: list[str]) -> list[str]:
+    return [name for name in names if name not in ON_REQUEST] or names
 
 
 def figures_of_study(results: Path, study: Study) -> list[Draw]:
@@ -79,9 +69,12 @@ def figures_of_study(results: Path, study: Study) -> list[Draw]:
     return [function for preset in presets for function in draw_functions(study, preset)]
 
 
-def default_figures(results: Path, name: str) -> list[Draw]:
-    """Return the functions that draw one of the names that ``recorded`` returns."""
-    return figures_of_study(results, study_named(name)) if studies_of(name) else figures_named(name)
+def figures_named(results: Path, name: str) -> list[Draw]:
+    """Return the functions that draw one study, or the one registered figure that has this name."""
+    if not find(name) and name in _registered_figures():
+        module, _ = _registered_figures()[name]
+        return [import_module(module).draw]
+    return figures_of_study(results, study_named(name))
 
 
 def _registered_figures() -> dict[str, tuple[str, str]]:
@@ -107,7 +100,7 @@ def selected(results: Path, request: str) -> list[Draw]:
             raise ConfigError(f"there is no experiment {name} in {results}; choose one of: {', '.join(available)}")
     if not preset:
         functions = [function for study in studies for function in figures_of_study(results, study)]
-        return functions or figures_named(name)
+        return functions or figures_named(results, name)
     if not any(draw_functions(study, preset) for study in studies):
         raise ConfigError(f"the figure of {name} has no choice of preset; write --only {name}")
     presets = {study.output: study.recorded_presets(results) for study in studies}
@@ -129,7 +122,10 @@ def shares_only_some_runs(results: Path, name: str) -> bool:
 def wanted_figures(results: Path, only: Collection[str] | None, *, paper: bool) -> list[Draw]:
     if only:
         return [function for request in only for function in selected(results, request)]
-    wanted = [study.output for study in recorded_studies(results, paper_only=True)] if paper else usual(results)
+    if paper:
+        wanted = [study.output for study in recorded_studies(results, paper_only=True)]
+    else:
+        wanted = _without_those_on_request(recorded(results))
     if not paper and (incomplete := [name for name in wanted if shares_only_some_runs(results, name)]):
         print(
             f"left out, because methods are missing or have changed settings: {', '.join(incomplete)}. To draw one, "
@@ -137,7 +133,7 @@ def wanted_figures(results: Path, only: Collection[str] | None, *, paper: bool) 
             file=sys.stderr,
         )
         wanted = [name for name in wanted if name not in incomplete]
-    return [function for name in wanted for function in default_figures(results, name)]
+    return [function for name in wanted for function in figures_named(results, name)]
 
 
 def _studies_on_page(results: Path) -> list[Study]:
@@ -145,10 +141,9 @@ def _studies_on_page(results: Path) -> list[Study]:
     if holds_committed_runs(results):
         return recorded_studies(results, paper_only=True)
     try:
-        names = [study.output for study in recorded_studies(results)]
+        names = _without_those_on_request([study.output for study in recorded_studies(results)])
     except NoExperiments:
         return []
-    names = [name for name in names if name not in ON_REQUEST] or names
     return [study_named(name) for name in names if not shares_only_some_runs(results, name)]
 
 

@@ -149,7 +149,7 @@ def test_smoke_presets_are_small(smoke):
 def test_figures_and_tables_come_back_byte_for_byte(smoke, tmp_path):
     for folder in ("first", "second"):
         for name in ("convergence", "sensitivity", "baseline_audit"):
-            figures.figures_named(name)[0](smoke, tmp_path / folder)
+            figures.figures_named(smoke, name)[0](smoke, tmp_path / folder)
         (tmp_path / folder / "tables.md").write_text(paper_tables.render("all", smoke), encoding="utf-8")
     assert len(list((tmp_path / "first").iterdir())) == 10  # a PDF, a PNG and a caption of each, and the tables
     for path in sorted((tmp_path / "first").iterdir()):
@@ -181,7 +181,7 @@ def test_tables_and_figures_of_some_of_the_runs_say_so(smoke, tmp_path):
         assert (
             f"2 of {len(entries)} runs are complete; the rest is not measured" in paper_tables.table(name, root).caption
         )
-        (draw,) = figures.figures_named(name)
+        (draw,) = figures.figures_named(root, name)
         assert draw(root, tmp_path, style.COLUMN_WIDTH)
 
 

@@ -147,7 +147,7 @@ def test_pngs_are_committed_for_the_figures_that_pages_show():
     ],
 )
 def test_a_figure_without_a_script_of_its_name_is_found_in_its_subfolder(name, module):
-    assert all_figures.figures_named(name) == [import_module(f"figures.{module}").draw]
+    assert all_figures.figures_named(ROOT / "results", name) == [import_module(f"figures.{module}").draw]
 
 
 @pytest.mark.long
