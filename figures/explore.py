@@ -116,11 +116,6 @@ def over_epochs(runs: Results, title: str, width: float = style.PAGE_WIDTH) -> b
         return picture(plot_comparison(runs.recorded_rows, most_looks=MOST), title)
 
 
-def measured(unit: Unit) -> str:
-    """What an axis of test results is called."""
-    return style.verbatim(f"{unit.on} {unit.metric}") + " (%)" * (unit.scale == 100)
-
-
 def on_graphs(runs: Results, title: str, width: float = style.PAGE_WIDTH) -> bytes:
     """Every worker of one run of up to four methods on a drawing of its graph, coloured by its result."""
     methods, unit = by_method(runs), Unit.of(runs)
@@ -144,7 +139,7 @@ def on_graphs(runs: Results, title: str, width: float = style.PAGE_WIDTH) -> byt
             nodes = workers_on_graph(axes, run, unit.scale, scale)
             axes.set_title(style.verbatim(name))
         bar = fig.colorbar(nodes, ax=list(panels), location="bottom", shrink=0.5, aspect=30)
-        bar.set_label(f"worker's {measured(unit)}")
+        bar.set_label(f"worker's {style.verbatim(unit.label)}")
         seeds = dict.fromkeys(str(run.config.get("seed")) for run in drawn.values())
         return picture(fig, title, f"seed {' and '.join(seeds)}{without}")
 
@@ -189,7 +184,7 @@ def worst_and_best(entry: Entry, width: float = style.PAGE_WIDTH) -> bytes:
         style.epoch_axis(axes)
         if len(results) == 1:
             axes.set_xticks(results.index)
-        axes.set_ylabel(measured(unit))
+        axes.set_ylabel(style.verbatim(unit.label))
         style.key(fig, axes.get_legend_handles_labels()[0])
         return picture(fig, f"{entry.label}, seed {entry.seed}", tested_on([run]))
 

@@ -92,7 +92,7 @@ def spoken(name: str) -> str:
 
 def trained_on(runs: Results) -> str:
     """ "CIFAR-10, small ResNet, 8 workers"."""
-    data, models = ([plain_name(str(value)) for value in runs.field(name)] for name in ("dataset", "model"))
+    data, models = (dict.fromkeys(plain_name(str(each)) for each in runs.field(name)) for name in ("dataset", "model"))
     limits = runs.field("train_images")
     counts = [f"{number:,}" for number in sorted(filter(None, limits))] + ["all"] * (None in limits)
     size = f" ({listed(counts)} {samples(runs)})" if any(limits) else ""

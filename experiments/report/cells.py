@@ -106,10 +106,6 @@ class Table(NamedTuple):
             return "configuration"
         return default_heading(title)
 
-    def column(self, name: str) -> "pd.Series":
-        """Return a column by its short name or its title."""
-        return self.rows[self.titles.get(name, name)]
-
     @property
     def row_names(self) -> list[str]:
         """The first cell of each row, followed by the second if the first ones are not distinct."""
@@ -213,10 +209,14 @@ class Unit:
     def scale(self) -> int:
         return 100 if self.metric.endswith("accuracy") else 1
 
+    @property
+    def label(self) -> str:
+        """The name of an axis, such as "test accuracy (%)"."""
+        return f"{self.on} {self.metric}" + " (%)" * (self.scale == 100)
+
     def show(self, interval: Interval | None, missing: str = "") -> Cell:
         """An interval as "mean ± half-width"; a single value stands alone."""
-        unit = f"{self.on} {self.metric}" + " (%)" * (self.scale == 100)
-        return Estimate(scaled(interval, self.scale), lambda i: self._text(i, ""), missing, unit)
+        return Estimate(scaled(interval, self.scale), lambda i: self._text(i, ""), missing, self.label)
 
     def gain(self, interval: Interval | None) -> Cell:
         """A difference with its sign and its verdict; blank for none."""

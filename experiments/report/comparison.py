@@ -8,7 +8,6 @@ from typing import NamedTuple
 
 import numpy as np
 
-from aldsgd.records.keys import without_folders
 from aldsgd.records.labels import varying_fields
 from aldsgd.records.runs import Run
 from aldsgd.records.same_data import check_same_data
@@ -38,11 +37,7 @@ def runs_of(rows: Sequence[Row]) -> list[Run]:
 
 def setting(rows: Sequence[Row]) -> str:
     """Return on what the runs were trained, such as "digits, MLP, 8 workers, 20 epochs, 5 seeds"."""
-    shown = [
-        replace(row, runs={seed: replace(run, config=without_folders(run.config)) for seed, run in row.runs.items()})
-        for row in rows
-    ]
-    return brief([Results("", shown)])
+    return brief([Results("", rows)])
 
 
 def graph_letters(config: Mapping) -> str:

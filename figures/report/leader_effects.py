@@ -1,7 +1,4 @@
-"""Every recorded CIFAR comparison with and without leaders.
-
-`paper_tables.py --table leader_effects` has the same numbers.
-"""
+"""Every recorded CIFAR comparison with and without leaders."""
 
 from collections.abc import Sequence
 from itertools import groupby

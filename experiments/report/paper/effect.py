@@ -143,10 +143,7 @@ def effect_table(sweep: Sweep) -> Table:
         lines.append({symbol(sweep.names[0]): f"**{name}**"})
         lines += [_line(sweep, series, outcome) for outcome in series.outcomes]
     unit, reference = unit_of(sweep), reference_name(sweep)
-    subject = (
-        f"Final {unit.on} {unit.metric}{' (%)' if unit.scale == 100 else ''} of the mean and the worst worker. "
-        "Differences are paired by seed."
-    )
+    subject = f"Final {unit.label} of the mean and the worst worker. Differences are paired by seed."
     gains = "A gain is over the base algorithm with the same settings." if any("gain, mean" in x for x in lines) else ""
     caption = " ".join(filter(None, (subject, gains, describe_sweep(sweep), _divergence_note(sweep))))
     shown = {symbol(name): symbol(name) for name in sweep.names}

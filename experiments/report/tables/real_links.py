@@ -1,64 +1,39 @@
 """The tables of the study ``real_links``."""
 
-from dataclasses import dataclass
 from pathlib import Path
 
 from aldsgd.graphs.links import Link
 from aldsgd.support.commands import call
 from aldsgd.support.errors import ConfigError
-from aldsgd.support.statistics import Interval, mean_interval
+from aldsgd.support.statistics import mean_interval
 from experiments.report.cells import Cell, Estimate, Table, plus_minus
 from experiments.shared.setups.real_links import ALONE, CSV, HOSTS, LATENCY, METHODS, REPEATS, SPEEDS
 from experiments.shared.step_times import errors, modelled
 
-#: Of these, what the figure shows.
-SHOWN = ("100 Mb/s", "10 Mb/s", "100 Mb/s, one of 10")
 
-
-@dataclass(frozen=True)
-class Timed:
-    """Seconds that a step of a method takes on some links, as measured and as modelled."""
-
-    links: str
-    method: str
-    measured: Interval
-    modelled: float
-
-    @property
-    def ratio(self) -> float:
-        return self.measured.mean / self.modelled
-
-
-def timed(root: Path, name: str = "") -> list[Timed]:
-    """What is recorded, beside the model. Raises ConfigError where nothing is."""
+def table(root: Path) -> Table:
+    """Return the measured and the modelled step time of every method on all links. Raises ConfigError without any."""
     import pandas as pd
 
     if not (root / CSV).exists():
         raise ConfigError(f"{root / CSV} is not there: measure with {call('real_links', results=root)}")
-    recorded, found = pd.read_csv(root / CSV), []
+    recorded, rows = pd.read_csv(root / CSV), []
     size = int(recorded["parameters"].iloc[0])
     alone = recorded[recorded["method"] == ALONE].groupby(["links", "part"])["seconds"].mean()
     for (links, part, method), own in recorded.groupby(["links", "part", "method"], sort=False):
         config, period = METHODS[method]
         speeds = [Link(LATENCY, speed * 1e6 / 8) for speed in SPEEDS[links][part]]
         _, seconds = modelled(config.algorithm(period), period, size, alone[links, part], speeds)
-        interval = mean_interval(own["seconds"].tolist())
-        found.append(Timed(links + ", second half" * part, method, interval, seconds))
-    return found
-
-
-def table(root: Path) -> Table:
-    """Every method on all links."""
-    rows = [
-        {
-            "links": each.links,
-            "method": each.method,
-            "measured (s a step)": Estimate(each.measured, lambda one: plus_minus(one, "")),
-            "modelled": Cell(each.modelled, "{:.3g}".format),
-            "measured / modelled": Cell(each.ratio, "{:.2f}".format),
-        }
-        for each in timed(root)
-    ]
+        measured = mean_interval(own["seconds"].tolist())
+        rows.append(
+            {
+                "links": links + ", second half" * part,
+                "method": method,
+                "measured (s a step)": Estimate(measured, plus_minus),
+                "modelled": Cell(seconds, "{:.3g}".format),
+                "measured / modelled": Cell(measured.mean / seconds, "{:.2f}".format),
+            }
+        )
     return Table.of(
         f"Measured and modelled seconds per step between {HOSTS} emulated hosts with rate-limited links; mean ± "
         f"half-width of the 95 % interval over {REPEATS} repetitions. Small ResNet.",
