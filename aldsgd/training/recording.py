@@ -1,8 +1,9 @@
 """Turn a run that was trained in Python into a record like those that the commands store."""
 
+from collections.abc import Sequence
 from dataclasses import asdict, fields
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import torch
 
@@ -18,20 +19,19 @@ from aldsgd.support.errors import ConfigError
 from aldsgd.training.identity import options_of
 from aldsgd.training.options import TrainingOptions
 
-if TYPE_CHECKING:
-    from aldsgd.training.result import Result
-
 #: Settings that a record has even at their default.
 ALWAYS = ("epochs", "batch", "lr", "weight_decay", "seed")
 
 
-def as_run(result: "Result", name: str | None = None) -> Run:
-    """Return a finished run as a results folder stores it. Its label ``name`` defaults to the class of the method."""
-    trainer, rows = result.trainer, result.rows
-    if not rows:
-        raise ConfigError("the log is on rank 0 alone; ask for it there")
-    if trainer is None:
-        raise ConfigError("an unpickled result no longer knows its configuration; call save_run before pickling")
+def as_run(trainer: Any, rows: Sequence[dict], *, name: str | None, model: str | None) -> Run:
+    """Return a finished run in the form in which a results folder stores it.
+
+    Args:
+        trainer: The ``Trainer`` that has finished.
+        rows: Its log.
+        name: The label in tables; by default the class of the method.
+        model: The name of a built-in model, if it is one.
+    """
     name = type(trainer.algorithm).__name__ if name is None else name
     if not isinstance(name, str) or not name.strip():
         raise ConfigError(f"the name of a run must be a text that is not empty, not {name!r}")
@@ -39,7 +39,7 @@ def as_run(result: "Result", name: str | None = None) -> Run:
     config = {
         "dataset": trainer.data.name,
         **({} if trainer.data.name in DATASETS else {"data_content": data}),
-        "model": result.about.get("model") or type(workers.modules[0]).__name__,
+        "model": model or type(workers.modules[0]).__name__,
         "workers": workers.n,
         # No command has a method of this name, so none can take the run for one of its own.
         "method": f"python:{name}",
@@ -61,9 +61,8 @@ def as_run(result: "Result", name: str | None = None) -> Run:
     return Run(config, {"extra": extra}, Path(f"{stem(config)}.csv"), stem(config), text)
 
 
-def store_run(result: "Result", folder: str | Path, name: str | None) -> Path:
-    """Write a finished run into a results folder, and return its CSV. A stored run is never replaced."""
-    run, trainer = as_run(result, name), result.trainer
+def store_run(run: Run, rows: list[dict], folder: str | Path, *, trainer: Any) -> Path:
+    """Write a run from ``as_run`` into a results folder, and return its CSV. A stored run is never replaced."""
     store, device = RunStore(folder), trainer.workers.device
     if trainer.network.rank > 0:  # every rank runs the user's script, and rank 0 writes
         return store.folder / run.file
@@ -72,7 +71,7 @@ def store_run(result: "Result", folder: str | Path, name: str | None) -> Path:
     layout = run.metrics, run.config.get("also", ()), "virtual_s" in run.final
     try:
         with store.writer(run.config, made_with, *layout) as writer:
-            writer.append(result.rows)
+            writer.append(rows)
             return writer.finish(run.meta["extra"]).file
     except AlreadyComplete as error:
         stored = error.run

@@ -16,6 +16,8 @@ from aldsgd.workers.virtual_workers import Workers, initial_model
 if TYPE_CHECKING:
     import pandas as pd
 
+    from aldsgd.records.runs import Run
+
 #: What is printed of a run.
 TESTED = {"worst": "worst worker", "mean": "mean worker", "averaged": "averaged model"}
 
@@ -77,11 +79,10 @@ class Result:
         An unpickled result no longer knows its configuration, and has only the columns of the log.
         """
         from aldsgd.records.frames import tidy_frame
-        from aldsgd.training.recording import as_run
 
         if self.trainer is None and self.rows:
             return package("pandas", "a frame of runs").DataFrame(self.rows).astype({"worker": "Int64"})
-        run = as_run(self)
+        run = self._as_run(None)
         return tidy_frame([(run.meta["extra"]["label"], run)])
 
     def save_run(self, folder: str | Path = "my_results", *, name: str | None = None) -> Path:
@@ -98,7 +99,16 @@ class Result:
         """
         from aldsgd.training.recording import store_run
 
-        return store_run(self, folder, name)
+        return store_run(self._as_run(name), self.rows, folder, trainer=self.trainer)
+
+    def _as_run(self, name: str | None) -> "Run":
+        from aldsgd.training.recording import as_run
+
+        if not self.rows:
+            raise ConfigError("the log is on rank 0 alone; ask for it there")
+        if self.trainer is None:
+            raise ConfigError("an unpickled result no longer knows its configuration; call save_run before pickling")
+        return as_run(self.trainer, self.rows, name=name, model=self.about.get("model"))
 
     def averaged_model(self) -> nn.Module:
         """Return the model whose parameters are the mean of the workers' parameters, in evaluation mode.
