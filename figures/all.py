@@ -112,11 +112,10 @@ def selected(results: Path, request: str) -> list[Draw]:
 
 def shares_only_some_runs(results: Path, name: str) -> bool:
     """Return whether the figure ``runs`` says more than a study's own, which would have no complete comparison."""
-    study = study_named(name)
-    if study.by_label or holds_committed_runs(results) or not unlisted_runs(results):
+    if holds_committed_runs(results) or not unlisted_runs(results):
         return False
-    loaded = study.load(results)
-    return not loaded.listed and not any(all(row.runs for row in rows) for rows in loaded.groups)
+    loaded = study_named(name).load(results)
+    return loaded.has_runs and not loaded.listed and not any(all(row.runs for row in rows) for rows in loaded.groups)
 
 
 def wanted_figures(results: Path, only: Collection[str] | None, *, paper: bool) -> list[Draw]:

@@ -18,7 +18,7 @@ from experiments.report.runs import Experiment
 from experiments.running.command import plain_warnings
 from experiments.shared.forked import reporting
 from experiments.study.catalogue import BUNDLED, folder_for
-from experiments.study.definition import loading_once
+from experiments.study.lookup import loading_once
 from experiments.study.results import Results
 from figures import style
 from figures.options import OWN_FIGURES, parser

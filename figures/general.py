@@ -175,12 +175,16 @@ def table_to_plot(study: Study, results: Results) -> tuple[Table, Results]:
     return filled(results, ENDS, ""), results
 
 
+def save(study: Study, results: Results, stem: Path, width: float = style.PAGE_WIDTH) -> list[Path]:
+    with style.sheet(width):
+        return style.save(plot(*table_to_plot(study, results)), stem)
+
+
 def draw(study: Study, results: Path, out: Path, width: float = style.PAGE_WIDTH, preset: str = "") -> list[Path]:
     """Draw a study from a results folder, and return the files written. Raises MissingRuns if it has no run."""
     recorded = study.load(results, preset or None)
     require_runs(recorded)
-    with style.sheet(width):
-        return style.save(plot(*table_to_plot(study, recorded)), out / recorded.name)
+    return save(study, recorded, out / recorded.name, width)
 
 
 def table_figure(name: str, *columns: str, unit: str = "", rows: slice = slice(None)) -> Callable[..., list[Path]]:

@@ -16,6 +16,7 @@ from experiments.report.captions import listed
 from experiments.report.cells import Table
 from experiments.report.layouts import print_table, to_csv, to_latex
 from experiments.report.paper.effect import effect_name, effect_table
+from experiments.report.paper.wording import SETTING
 from experiments.running.configuration import RunConfig
 from experiments.running.wrapping import wrapped
 from experiments.shared.trials import Trial
@@ -114,8 +115,8 @@ def show_changes(request: Request, destination: output.Destination) -> None:
     is_new = request.edited_files or request.other_flags() or changes.adds_runs(study, request.preset)
     if request.action is Action.TRAIN and has_own_runs and is_new:
         remember(request.own_folder, name, script=study.name, changes=_arguments(request), points=points, sweeps=sweeps)
-    if not changes.swept and not study.by_label and points[0].has_runs:
-        output.show(study, points[0], destination)
+    if not changes.swept and (results := request.results_of(study, changes.points[0], seeds)).has_runs:
+        output.show(study, replace(results, changes=points[0].changes, change_note=points[0].change_note), destination)
     _show_effects([of_settings, of_edit], name, destination)
     if advice and points[0].has_runs:
         print(f"\n{advice}")
@@ -155,7 +156,7 @@ def _show_effects(sweeps: Sequence[Sweep | None], name: str, destination: output
     """Print the table of each sweep that has runs, and leave its files to ``write_pending``. ``name`` is their stem."""
     for sweep in (sweep for sweep in sweeps if sweep and sweep.series):
         table = effect_table(sweep)
-        subject, marker, notes = table.caption.partition(" Setting: ")
+        subject, marker, notes = table.caption.partition(f" {SETTING} ")
         print()
         print_table(table._replace(caption=subject), destination.wide)
         print(f"\n{wrapped(f'{marker}{notes}'.strip())}", flush=True)

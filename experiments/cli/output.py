@@ -13,7 +13,7 @@ from aldsgd.records.runs import write
 from aldsgd.support.errors import ConfigError
 from experiments.report.cells import Table
 from experiments.report.layouts import print_table, to_latex
-from experiments.report.paper.wording import omitted_note, setting
+from experiments.report.paper.wording import SETTING, omitted_note, setting
 from experiments.running.wrapping import wrapped
 from experiments.shared.forked import reporting, run_all
 from experiments.study.definition import Study
@@ -29,7 +29,8 @@ class Destination:
 
     Attributes:
         folder: The folder of the files. With None, nothing is written.
-        strict: Whether the user asked for the files. Otherwise a failure to write them is only a warning.
+        strict: Whether the user asked for the files. Otherwise a side study writes none, and a failure to write them is
+            only a warning.
         pending: What ``show`` has left for ``write_pending``.
     """
 
@@ -74,6 +75,9 @@ def write_beside(stem: Path, figures: Sequence[Path], texts: Mapping[str, str]) 
 
 def print_with_notes_below(table: Table, results: Results, wide: bool | None) -> None:
     """Print the caption up to the setting, then the table, then the rest of the caption."""
+    if SETTING not in table.caption:
+        print_table(table, wide)
+        return
     shown = results.without_missing_rows()
     subject, described, notes = table.caption.partition(setting(shown))
     notes = notes.replace(f" {omitted_note(shown)}", "")  # the script says this below, with the command
@@ -90,11 +94,8 @@ def show(study: Study, results: Results, destination: Destination) -> None:
     except ImportError as error:
         print(f"The runs are stored. Their table needs {error.name}, which is not installed here.")
         return
-    if study.by_label:
-        print_table(table, destination.wide)
-    else:
-        print_with_notes_below(table, results, destination.wide)
-    if destination.folder is not None:
+    print_with_notes_below(table, results, destination.wide)
+    if destination.folder is not None and (destination.strict or not study.by_label):
         destination.pending.append(partial(write_files, study, results, table, destination.folder, destination.width))
 
 

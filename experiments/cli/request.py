@@ -12,6 +12,7 @@ from functools import cached_property, partial
 from pathlib import Path
 from typing import Any
 
+from aldsgd.records.listings import shown
 from aldsgd.records.store import RunStore
 from aldsgd.support.certified import edits
 from aldsgd.support.commands import call
@@ -30,7 +31,6 @@ from experiments.running.configuration import Planned, RunConfig, named_code
 from experiments.running.options import OWN, Execution, execution
 from experiments.study.catalogue import default_folder, with_extended
 from experiments.study.definition import Study
-from experiments.study.lookup import load_rows
 from experiments.study.overrides import Overrides, as_flags
 from experiments.study.results import Results
 
@@ -155,14 +155,22 @@ class Request:
     def missing_runs(self, run_list: RunList) -> list[Planned]:
         return distinct(lacking_runs(run_list.runs, self.folders[run_list.name]))
 
+    def run_list_of(self, study: Study) -> RunList:
+        return next(run_list for run_list in self.run_lists if run_list.name == study.output)
+
     def load(self, overrides: Overrides, further_seeds: Sequence[int] = ()) -> Results:
         """Return the planned rows of the first study."""
-        study, selection = self.study, self.selection(overrides)
-        folder, *also = self.folders[study.output]
-        if study.by_label:
-            return Results(self.preset, load_rows(study.plan(self.preset, **selection), [folder, *also]))
-        results = study.load(folder, self.preset, also=also, further_seeds=further_seeds, **selection)
+        folders, selection = self.folders[self.study.output], self.selection(overrides)
+        results = self.study.load_planned(folders, self.preset, further_seeds, **selection)
         return replace(results, chosen_seeds=self.seeds or ())
+
+    def results_of(self, study: Study, overrides: Overrides, further_seeds: Sequence[int] = ()) -> Results:
+        """Return what the table of a study shows."""
+        if not study.by_label:
+            return self.load(overrides, further_seeds)
+        folder, name = self.folders[study.output][0], self.run_list_of(study).stored_name
+        results = replace(study, output=name).load(folder, self.preset)
+        return replace(results, name=shown(folder, name, self.preset))
 
     def training_command(self, flags: Sequence[str]) -> str:
         """Return the command that trains this request with these changed settings."""

@@ -58,7 +58,7 @@ def plan_command(studies: Sequence[Study], preset: str, folder: str, **selection
     """Return the runs of each study of a command. The keyword arguments are those of ``Study.planned_runs``."""
     run_lists = []
     for study in studies:
-        planned = sorted(study.planned_runs(preset, **selection), key=lambda run: run.trial.label in study.last)
+        planned = study.planned_runs(preset, **selection)
         if study.by_label:
             labels = [trial.label for trial, _ in planned]
             conditions = {trial.label: trial.comparison for trial, _ in planned if trial.comparison}

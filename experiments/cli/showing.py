@@ -4,13 +4,12 @@ from argparse import Namespace
 from dataclasses import replace
 from pathlib import Path
 
-from aldsgd.records.listings import lists, shown
+from aldsgd.records.listings import lists
 from aldsgd.support.commands import find
 from aldsgd.support.errors import amount
 from experiments.cli import output
 from experiments.cli.heading import print_edits, print_heading
 from experiments.cli.request import Action, Request
-from experiments.cli.run_lists import RunList
 from experiments.report.captions import listed
 from experiments.running.wrapping import wrapped
 from experiments.study.catalogue import default_folder
@@ -21,7 +20,7 @@ from figures.options import OWN_FIGURES
 
 def announce(request: Request) -> None:
     """Print the heading of each preset that will be shown."""
-    study, options = request.study, request.options
+    options = request.options
     for preset in request.shown_presets:
         if preset == request.preset:
             is_adapted = request.changes.points[0].keys() & {"dataset", "model", "epochs"}
@@ -36,7 +35,7 @@ def announce(request: Request) -> None:
         files = listed(replace(request, with_edits=True).edited_files)
         print(wrapped(f"Runs of the unedited code. Your edit of {files} has none yet; to train it, run:"))
         print(f"  {request.training_command(request.changes.flags())}")
-    elif study.by_label and request.action is Action.SHOW and not (options.preset or options.results):
+    elif request.action is Action.SHOW and not (options.preset or options.results or options.show):
         print(f"These are recorded results. To retrain, use --results DIR --preset {request.preset}.")
 
 
@@ -51,6 +50,8 @@ def _print_readme_setting(request: Request) -> None:
 
 def show_request(request: Request, *, only_tables: bool = False) -> None:
     """Print the tables of a request. Unless ``only_tables``, write their files and say how to train what they lack."""
+    if request.preset == "long" and request.options.results:
+        _list_long_runs(request)
     print()
     print_verdicts(request)
     requests = [
@@ -61,10 +62,9 @@ def show_request(request: Request, *, only_tables: bool = False) -> None:
     for index, (each, study) in enumerate(tables):
         if index:
             print()
-        run_list = next(run_list for run_list in each.run_lists if run_list.name == study.output)
-        _show_study(each, study, run_list, destination)
+        _show_study(each, study, destination)
         if not only_tables:
-            _print_missing_runs(each, study, run_list)
+            _print_missing_runs(each, study)
     output.write_pending(destination)
 
 
@@ -73,34 +73,24 @@ def _destination(options: Namespace, *, writes: bool) -> output.Destination:
     return output.Destination(folder=folder, strict=bool(options.out), wide=options.wide, width=options.figure_width)
 
 
-def _show_study(request: Request, study: Study, run_list: RunList, destination: output.Destination) -> None:
-    if study.by_label:
-        _show_stored_list(request, study, run_list, destination)
+def _show_study(request: Request, study: Study, destination: output.Destination) -> None:
     if request.is_changed and study is request.study:
         from experiments.cli.effects import show_changes
 
         show_changes(request, destination)
-    elif not study.by_label and (results := request.load(request.changes.typed)).has_runs:
+    elif (results := request.results_of(study, request.changes.typed)).has_runs:
         output.show(study, results, destination)
 
 
-def _show_stored_list(request: Request, study: Study, run_list: RunList, destination: output.Destination) -> None:
-    folder, name = request.folders[study.output][0], run_list.stored_name
-    if request.preset == "long" and request.options.results and request.preset not in lists(folder, name):
-        run_list.write(folder)  # such runs are usually trained one by one, with experiments.run
-    if name != study.output:  # the study's own figure would draw the runs of the unedited code
-        study = replace(study, output=name, figures=())
-    if not request.options.out:  # the files of a side study are written only on request
-        destination = replace(destination, folder=None)
-    results = study.load(folder, request.preset)
-    if results.has_runs:
-        output.show(study, replace(results, name=shown(folder, name, request.preset)), destination)
+def _list_long_runs(request: Request) -> None:
+    """Store the list of preset long, whose runs are usually trained one by one with ``experiments.run``."""
+    run_list = request.run_lists[-1]
+    if not request.changes and request.preset not in lists(request.own_folder, run_list.stored_name):
+        run_list.write(request.own_folder)
 
 
-def _print_missing_runs(request: Request, study: Study, run_list: RunList) -> None:
-    if study.by_label and request.action is Action.TRAIN:
-        return
-    if missing := request.missing_runs(run_list):
+def _print_missing_runs(request: Request, study: Study) -> None:
+    if missing := request.missing_runs(request.run_list_of(study)):
         summary = f"Not recorded yet at preset {request.preset}: {amount(len(missing), 'run')}."
         print("", wrapped(f"{summary} To train (or to list, with --list), run:"), sep="\n")
         print(f"  {request.training_command(request.changes.flags())}")

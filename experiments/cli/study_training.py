@@ -82,4 +82,4 @@ def _train(session: Session, request: Request) -> None:
         count = amount(len(runs) - len(extended), "run")
         print(f"The table's {count} come first. The extended study (--details) adds {len(extended)}.")
     lists = _lists_to_store(request)
-    train(session, study.name, runs, request.execution, lists=lists, skip_absent_data=not study.by_label)
+    train(session, study.name, runs, request.execution, lists=lists, skip_absent_data=True)

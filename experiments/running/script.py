@@ -3,7 +3,7 @@
 This is the only module of this package that imports from ``experiments.cli``.
 """
 
-from collections.abc import Callable, Collection, Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from functools import partial
 from pathlib import Path
 from pkgutil import resolve_name
@@ -22,7 +22,6 @@ def script(
     doc: str,
     configurations: Configurations,
     seeds: Mapping[str, Sequence[int]] = SEEDS,
-    last: Collection[str] = (),
     table: Callable[..., Any] | None = None,
     **defaults: Any,
 ) -> None:
@@ -33,7 +32,6 @@ def script(
         doc: Its help text.
         configurations: Returns the labelled runs for a preset and a seed.
         seeds: The seeds of each preset.
-        last: Labels that are trained after all others.
         table: Builds the table from the results, or from their folder and name. The default compares methods.
         **defaults: Defaults of the script's options, such as ``threads=1``.
     """
@@ -42,7 +40,6 @@ def script(
         configurations,
         name=name,
         seeds=seeds,
-        last=last,
         table=table or resolve_name(DEFAULT_TABLE),
         figures=entry.figures if (entry := find(name)) else (),
     )

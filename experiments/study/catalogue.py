@@ -67,15 +67,20 @@ def listed_study(name: str) -> Study:
         seeds=module.get("SEEDS", SEEDS) if "configurations" in module else {},
         table=report.get("table") or module.get("table") or resolve_name(DEFAULT_TABLE),
         figures=[each for each in script.figures if not each.startswith("figures.paper.")] if script else (),
-        last=module.get("LAST_LABELS", ()),
         in_all="configurations" in module and "APART" not in module,
     )
+
+
+def is_extended(study: Study) -> bool:
+    """Return whether a study is the extended one of its script."""
+    script = find(study.name)
+    return bool(script and script.extended and study.output == script.listed_as)
 
 
 def has_extended(study: Study) -> bool:
     """Return whether the script of a study has an extended study too."""
     script = find(study.name)
-    return bool(script and script.extended and not study.by_label)
+    return bool(script and script.extended) and not is_extended(study)
 
 
 def with_extended(study: Study) -> list[Study]:

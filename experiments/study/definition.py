@@ -1,7 +1,7 @@
 """The declaration of an experiment: its runs, its seeds, its table and its figures."""
 
 import warnings
-from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, replace
 from functools import partial
 from inspect import signature
@@ -17,7 +17,6 @@ from experiments.shared.scales import Entry, resized
 from experiments.shared.trials import Trial
 from experiments.study.listed import listed_results
 from experiments.study.lookup import list_entries, load_rows, remembered
-from experiments.study.lookup import loading_once as loading_once
 from experiments.study.overrides import Overrides
 from experiments.study.results import Results
 
@@ -54,13 +53,12 @@ class Study:
             and must put that seed into its configurations.
         seeds: The seeds of each preset. Its keys are the supported presets.
         table: Builds the table from what ``load`` returns.
-        figures: The modules that draw its figures. They are given by name so that matplotlib loads late. A study
-            of trials has at most one, which defines a ``FIGURE`` as those in ``figures/paper`` do.
+        figures: The modules that draw its figures, as ``figures/catalogue.py`` describes. They are given by name so
+            that matplotlib loads late. Without any, it gets the general figure.
         verdicts: Returns the sentences of a pre-registered rule from the results of ``verdict_preset``.
         verdict_preset: The preset for which that rule was written.
         full_size_first: Whether the runs of preset paper are shown before those of preset mid, instead of replacing
             them. The former are too slow to repeat, so only the latter give intervals.
-        last: Labels that are trained after all others.
         by_label: Whether its table selects runs by their labels and settings, instead of following the trials. Its rows
             then come from the stored list of runs, and its settings cannot be changed on the command line.
         in_all: Whether ``experiments.all`` trains it.
@@ -75,7 +73,6 @@ class Study:
     verdicts: Callable[[Results], list[str]] | None = None
     verdict_preset: str = "paper"
     full_size_first: bool = False
-    last: Collection[str] = ()
     by_label: bool = False
     in_all: bool = True
 
@@ -186,22 +183,12 @@ class Study:
         listed = {entry["seed"] for entry in list_entries(folder, names, preset)}
         return sorted(listed - set(self.seeds[preset]))
 
-    def load(
-        self,
-        folder: Path | str,
-        preset: str | None = None,
-        *,
-        also: Sequence[Path | str] = (),
-        further_seeds: Sequence[int] = (),
-        **selection: Any,
-    ) -> Results:
+    def load(self, folder: Path | str, preset: str | None = None, **selection: Any) -> Results:
         """Return what a results folder holds of the study.
 
         Args:
             folder: The results folder.
             preset: By default, the first of ``preferred_presets`` that has enough runs.
-            also: Further folders for the runs that ``folder`` lacks. Their rows are marked as borrowed.
-            further_seeds: Seeds whose runs are used if they exist.
             **selection: The keyword arguments of ``planned_runs``.
 
         Raises:
@@ -212,9 +199,9 @@ class Study:
             return remembered((name, str(folder)), lambda: self._load_list(folder, preset, name))
         if not preset:
             presets = self.preferred_presets(folder)
-            return first_with_enough_runs(self.load(folder, each, also=also, **selection) for each in presets)
-        load = partial(self._load_planned, [folder, *also], preset, further_seeds, **selection)
-        return load() if also or further_seeds or selection else remembered((name, str(folder), self.trials), load)
+            return first_with_enough_runs(self.load(folder, each, **selection) for each in presets)
+        load = partial(self.load_planned, [folder], preset, **selection)
+        return load() if selection else remembered((name, str(folder), self.trials), load)
 
     def _load_list(self, folder: Path | str, preset: str | None, name: str) -> Results:
         # Studies share runs, so a lookup by key would find parts of studies that nobody has trained.
@@ -223,16 +210,21 @@ class Study:
             return listed_results(folder, name)
         return Results(preset or "cpu", [], folder=user_path(folder), name=name)
 
-    def _load_planned(
-        self, folders: Sequence[Path | str], preset: str, further_seeds: Sequence[int], **selection: Any
+    def load_planned(
+        self, folders: Sequence[Path | str], preset: str, further_seeds: Sequence[int] = (), **selection: Any
     ) -> Results:
+        """Return the planned rows, with the runs that the folders have under their keys.
+
+        Rows from another folder than the first are marked as borrowed. Runs of ``further_seeds`` count if they exist.
+        """
         folder, plan = folders[0], self.plan(preset, **selection)
         extra_seeds = [] if selection.get("seeds") else self.extra_seeds(folder, preset)
         rows = load_rows(plan, folders, [*extra_seeds, *further_seeds])
-        for run in (run for row in rows for run in row.runs.values() if "accuracy" not in run.metrics):
+        others = [run for row in rows for run in row.runs.values() if "accuracy" not in run.metrics]
+        if others and not self.by_label:
             raise ConfigError(
-                f"these tables show accuracy, but {run.config['dataset']} is measured by {run.metrics[0]}; "
-                f"the runs are stored, and {call('compare', results=folder)} shows them"
+                f"these tables show accuracy, but {others[0].config['dataset']} is measured by "
+                f"{others[0].metrics[0]}; the runs are stored, and {call('compare', results=folder)} shows them"
             )
         listed = any(preset in lists(folder, each) for each in self.list_names)
         return Results(preset, rows, folder=user_path(folder), name=f"{self.output}.{preset}", listed=listed)

@@ -17,7 +17,7 @@ from experiments.report.paper import wording
 from experiments.report.paper.effect import effect_name, effect_table
 from experiments.report.paper.full_size_curves import curves_table
 from experiments.report.worker_logs import WorkerLog, final_table
-from experiments.study.catalogue import is_study, load_study
+from experiments.study.catalogue import is_extended, is_study, load_study
 from experiments.study.changed import ChangedExperiment
 from experiments.study.definition import Study
 from experiments.study.results import Results
@@ -101,7 +101,7 @@ class Writer:
             style.write_file(self.out / path, f"{text}\n".encode())
         return _Part(name, table, command, figures, files, {run.key for results in shown for *_, run in results})
 
-    def _trials_part(self, name: str, study: Study, results: Results, command: str, figures: Sequence[Path]) -> _Part:
+    def _table_part(self, name: str, study: Study, results: Results, command: str, figures: Sequence[Path]) -> _Part:
         shown, table = results.without_missing_rows(), study.table(results)
         # This sentence is for a script, which can train the missing rows.
         table = table._replace(caption=table.caption.replace(f" {wording.omitted_note(shown)}", ""))
@@ -112,10 +112,11 @@ class Writer:
         results = study.load(self.results, preset or None)
         paths = [path for draw in draw_functions(study, preset) for path in draw(self.results, self.out, self.width)]
         folder = "results" if self.with_answers else shareable(self.results)  # commands find the bundled runs alone
-        if study.by_label:
-            return self._part(name, study.table(results), call("tables", "--table", name, results=folder), paths)
-        command = call(study.name, "--preset", results.preset, "--show", results=folder)
-        return self._trials_part(name, study, results, command, paths)
+        if results.preset in study.seeds and not is_extended(study):
+            command = call(study.name, "--preset", results.preset, "--show", results=folder)
+        else:
+            command = call("tables", "--table", name, results=folder)
+        return self._table_part(name, study, results, command, paths)
 
     def _effect_part(self, sweep: Sweep, name: str, command: str) -> _Part:
         compared = (results for _, results in (sweep.default, *sweep.points))
@@ -139,7 +140,7 @@ class Writer:
         parts = [self._effect_part(sweep, effect_name(experiment.name, sweep), command) for sweep in sweeps]
         if study and not study.by_label and len(points) == 1:
             figures = save_figures(study, points[0], self.out / experiment.name, self.width)
-            parts.append(self._trials_part(experiment.name, study, points[0], command, figures))
+            parts.append(self._table_part(experiment.name, study, points[0], command, figures))
         return Section(experiment.title, parts) if parts else None
 
     def _answered_section(self, question: Question, parts: list[_Part]) -> Section:
@@ -159,11 +160,11 @@ class Writer:
         except MissingRuns as error:
             print(f"left out: {error}", file=sys.stderr)
             return None
-        if study.name in QUESTIONS and not study.by_label:
+        if study.name in QUESTIONS and not is_extended(study):
             return self._answered_section(QUESTIONS[study.name], parts)
         script = find(study.name)
         about = re.sub(r" \(claims? .*\)$", "", script.about) if script else study.name
-        return Section(about + " (extended study)" * bool(script and script.extended and study.by_label), parts)
+        return Section(about + " (extended study)" * is_extended(study), parts)
 
     def runs_section(self, logs: Sequence[WorkerLog]) -> Section:
         """Return the section of the runs that belong to no experiment, with one part for each metric."""

@@ -5,7 +5,6 @@ import re
 import subprocess
 import sys
 import warnings
-from dataclasses import replace
 from pathlib import Path
 from types import SimpleNamespace
 
@@ -64,7 +63,7 @@ EXPERIMENTS = tuple(name for name in script_modules() if listed_study(name).in_a
 
 
 def plan(names, options):
-    plans, _ = plan_commands({name: [replace(listed_study(name), last=())] for name in names}, options, "results")
+    plans, _ = plan_commands({name: [listed_study(name)] for name in names}, options, "results")
     return {name: list(run_list.runs) for name, (run_list,) in plans.items()}
 
 

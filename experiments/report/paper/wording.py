@@ -139,6 +139,10 @@ def _departures(configs: Sequence[RunConfig], preset: str) -> list[str]:
     return [*(text for base, text in _OTHER_WEIGHTS.items() if base in bases), _ASSUMED if is_assumed else ""]
 
 
+#: The word with which ``setting`` begins.
+SETTING = "Setting:"
+
+
 def setting(results: Results) -> str:
     """Return the sentences that say what was trained."""
 
@@ -155,7 +159,7 @@ def setting(results: Results) -> str:
         scale = f"{scale} {DIGITS}" if results.preset == "smoke" else DIGITS
     learning_rates = distinct(f"{config.lr:g}" for config in configs)
     sentences = [
-        f"Setting: {distinct(map(dataset_of, configs))}{subset}, "
+        f"{SETTING} {distinct(map(dataset_of, configs))}{subset}, "
         f"{distinct(map(model_of, configs))}, {first.workers} workers{graphs}, "
         f"{amount(first.epochs, 'epoch')}, learning rate {learning_rates}.",
         results.change_note,

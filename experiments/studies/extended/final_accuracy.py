@@ -115,6 +115,5 @@ def same_graphs(root: Path) -> Table:
     )
 
 
-LAST_LABELS = (CONTROL,)
 table = beside_dpsgd(Column.end("best worker", "best"), *LESS_RELEASED, *AT_RATES, graphs=1, note=headline)
 TABLES = {"batchnorm": batchnorm, "same_graphs": same_graphs}
