@@ -21,6 +21,8 @@ sys.dont_write_bytecode = False
 signal.signal(signal.SIGINT, signal.default_int_handler)
 signal.signal(signal.SIGHUP, signal.SIG_DFL)
 signal.signal(signal.SIGQUIT, signal.SIG_DFL)
+# By default, the collector searches the libraries for garbage again and again while they load.
+gc.set_threshold(100_000)
 # Property-based tests draw the same examples every time, so that a failure can be repeated.
 hypothesis.settings.register_profile("seeded", derandomize=True)
 hypothesis.settings.load_profile("seeded")
@@ -28,18 +30,19 @@ hypothesis.settings.load_profile("seeded")
 #: Files that take more than a minute of a slow core, longest first: begun last, one of them would run alone at the end.
 LONGEST = (
     "slurm",
-    "install",
-    "distributed",
-    "experiment_tables",
-    "figure_checks",
     "several_gpus",
-    "theory_scripts",
-    "decentralized",
-    "experiments_smoke",
+    "figure_checks",
+    "distributed",
     "replayed",
-    "stacked",
+    "experiment_tables",
+    "decentralized",
+    "install",
+    "local_ranks",
+    "page_commands",
+    "shared_machines",
+    "bad_input",
+    "theory_scripts",
     "paper_grid",
-    "resumed",
 )
 
 

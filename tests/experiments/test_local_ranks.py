@@ -101,9 +101,14 @@ def has_ended(process):
     return True
 
 
+def logged_lines(folder):
+    return {path: path.read_bytes().count(b"\n") for path in folder.glob("runs/*.part")}
+
+
 @contextmanager
-def long_command(folder, *options):
-    """Start a long run with two cores and wait until it trains. Afterwards, none of its processes may be left."""
+def long_command(folder, *options, runs=1):
+    """Start long runs with two cores and wait for an epoch of each. Afterwards, none of its processes may be left."""
+    before = logged_lines(folder)
     # With such small batches, the time goes into Python, so that processes are faster than the engine's threads.
     run = "--model resnet_small --workers 32 --graph ring --batch 4"
     words = f"-m experiments.run {run} --epochs 5000 --checkpoint-every 5000 --results".split()
@@ -118,7 +123,9 @@ def long_command(folder, *options):
         start_new_session=True,
     ) as command:
         try:
-            assert any(line.startswith("measured") for line in command.stdout), command.stderr.read()
+            while sum(lines > before.get(path, 1) for path, lines in logged_lines(folder).items()) < runs:
+                assert command.poll() is None, command.stderr.read()
+                time.sleep(0.05)
             children = psutil.Process(command.pid).children(recursive=True)
             yield command, [child for child in children if "spawn_main" in " ".join(child.cmdline())]
             deadline = time.monotonic() + 20
@@ -161,7 +168,7 @@ def test_a_killed_process_ends_the_other(tmp_path, rank):
 
 @needs_two_cores
 def test_two_runs_are_trained_side_by_side(tmp_path):
-    with long_command(tmp_path, "--seeds", "0", "1") as (command, others):
+    with long_command(tmp_path, "--seeds", "0", "1", runs=2) as (command, others):
         command.terminate()
         command.communicate(timeout=60)
         assert len(others) == len(checkpoints(tmp_path)) == 2

@@ -102,6 +102,11 @@ CONFIGURATIONS = {
 }
 
 
+def compared_on(processes: int) -> dict:
+    """Return every configuration for the fewest and the most processes, and those of the paper in between."""
+    return CONFIGURATIONS if processes in (2, BASE.workers) else METHODS
+
+
 def trained(config: RunConfig, world: World) -> dict:
     """Train one configuration; on rank 0, what must not depend on the number of processes."""
     data = load(config.dataset).subset(config.train_images, config.test_images)

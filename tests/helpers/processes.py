@@ -36,7 +36,7 @@ from baselines.allreduce import AllReduce
 from baselines.dpsgd import DPSGD
 from experiments.running.command import command
 from tests.helpers import warm
-from tests.helpers.compared import CONFIGURATIONS, trained
+from tests.helpers.compared import CONFIGURATIONS, compared_on, trained
 from tests.helpers.gpu_ranks import simulated_gpus
 from tests.helpers.own_loop import own_loop
 from tests.helpers.peer_jobs import peers, peers_resumed
@@ -46,7 +46,7 @@ ROOT = Path(__file__).resolve().parents[2]
 
 
 def equality(world: World, folder: Path) -> None:
-    for name, config in CONFIGURATIONS.items():
+    for name, config in compared_on(world.size).items():
         found = trained(config, world)
         if world.rank == 0:
             np.savez(folder / f"{name}.npz", **found)

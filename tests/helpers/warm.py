@@ -43,6 +43,7 @@ def run(arguments, cwd, limit: float = 300, **extra: str) -> subprocess.Complete
 def begin(arguments: list[str], cwd: str, environment: dict[str, str], *said: str) -> None:
     """What an interpreter does with its arguments, in the process that was forked for them."""
     gc.freeze()  # or the first collection would visit, and so copy, every object of the loaded libraries
+    gc.set_threshold(100_000)
     os.setpgid(0, 0)
     for stream, path in enumerate(said, 1):
         os.dup2(os.open(path, os.O_WRONLY | os.O_CREAT | os.O_APPEND), stream)

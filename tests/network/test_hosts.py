@@ -6,7 +6,6 @@ import os
 import socket
 import sys
 import threading
-import time
 import warnings
 import weakref
 
@@ -58,14 +57,14 @@ def test_a_frozen_store_is_not_waited_for_twice():
         def check(self, keys):
             self.melted.wait(20)
 
-    store, began = Patient(Frozen(), 0.1), time.monotonic()
+    store = Patient(Frozen(), 600)
     with pytest.raises(KeyError):
         store.get("key")
-    for _ in range(20):
+    for limit in (0.1, 600):  # if it waited the second time, the store would answer
+        store.limit = limit
         with pytest.raises(RuntimeError, match="timed out"):
             store.check(["key"])
     Frozen.melted.set()
-    assert time.monotonic() - began < 1.5
 
 
 def test_one_thread_asks_all_questions():

@@ -301,15 +301,17 @@ BEFORE
 optimizer = DecentralizedOptimizer(torch.optim.SGD(model.parameters(), lr=0.1), model, DPSGD(line(2)), timeout=3)
 optimizer.step()
 if os.environ["RANK"] == "1":
-    time.sleep(12)
+    while not os.path.exists("timed_out"):
+        time.sleep(0.1)
     os._exit(0)
-began = time.monotonic()
 try:
     optimizer.step()
 except RuntimeError as error:
-    assert "did not answer within 3 s" in str(error) and time.monotonic() - began < 10, error
+    assert "did not answer within 3 s" in str(error), error
 else:
     raise AssertionError
+finally:
+    open("timed_out", "w").close()
 """
 
 
