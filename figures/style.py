@@ -260,12 +260,12 @@ def check_out(folder: Path) -> None:
     check_folder(folder, folder, "out")
 
 
-def lay_out(fig: Figure) -> None:
+def lay_out(fig: Figure, dpi: float | None = None) -> None:
     """Tidy a figure and fix the positions of its panels, which every format that is saved would otherwise compute."""
     tidy(fig)
     if (engine := fig.get_layout_engine()) is not None:
         # Text is hinted in a PNG file, and so is wider there than in a PDF file.
-        if (resolution := rcParams["savefig.dpi"]) != "figure":
+        if (resolution := dpi or rcParams["savefig.dpi"]) != "figure":
             fig.set_dpi(resolution)
         engine.execute(fig)
         fig.set_layout_engine(None)

@@ -1,16 +1,16 @@
 """Torch ``Dataset``s of a user, read into memory: each sample a pair, all of one shape, or refused by its number."""
 
 import os
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from typing import Any
 
 import numpy as np
 import torch
 from torch import Tensor
-from torch.utils.data import Dataset, Subset
+from torch.utils.data import DataLoader, Dataset, Subset
 
-from aldsgd.support.errors import ConfigError, amount, one_line
+from aldsgd.support.errors import ConfigError, amount, brief, one_line
 
 #: Samples that are read twice, to see whether they are drawn at random.
 AGAIN = 64
@@ -47,38 +47,55 @@ def _differ(now: Tensor, before: Tensor) -> bool:
 
 
 def _length(name: str, dataset: Any) -> int:
-    """Return the number of samples. Raises ConfigError unless the dataset is map-style."""
+    """How many samples there are. Raises ConfigError for what has none by number."""
+    if isinstance(dataset, DataLoader):
+        raise ConfigError(
+            f"{name} is a DataLoader, but the library draws its own mini-batches: give its dataset, and replace a "
+            "weighted sampler by loss=nn.CrossEntropyLoss(weight=...)"
+        )
     with suppress(Exception):
         if type(dataset).__getitem__ is not Dataset.__getitem__:  # which an IterableDataset leaves as it is
             return len(dataset)
-    raise ConfigError(
-        f"{name} is of type {type(dataset).__name__}, whose samples cannot be indexed: give a map-style Dataset, such "
-        "as a DataLoader's dataset, or a list of samples"
-    )
+    way = "give list(...) of it, if it ends" if hasattr(dataset, "__iter__") else "give one with __len__"
+    raise ConfigError(f"{name} is of type {type(dataset).__name__}, whose samples cannot be indexed: {way}")
 
 
 def _pair(name: str, dataset: Any, i: int) -> tuple[Tensor, Tensor]:
-    """Return the input and the target of a sample as dense tensors."""
+    """Input and target of a sample, as tensors."""
     try:
         sample = dataset[i]
     except Exception as error:
-        raise ConfigError(f"{name} cannot read sample {i} ({type(error).__name__}: {one_line(error)})") from error
+        way = "take rows by their places, in pandas by .iloc[i]" if isinstance(error, KeyError) else "correct it"
+        raise ConfigError(
+            f"{name} cannot read sample {i} ({type(error).__name__}: {one_line(error)}): {way}"
+        ) from error
+    if isinstance(sample, Mapping):
+        fields = [*map(brief, sample)]
+        raise ConfigError(
+            f"{name} gives dicts of {', '.join(fields)}: give pairs (input, target), such as "
+            f"[(row[{fields[0]}], row[{fields[-1]}]) for row in dataset]"
+        )
     try:
         x, y = sample
-        return _tensor(x), _tensor(y)
+    except (TypeError, ValueError):
+        held = f"{len(sample)} parts" if isinstance(sample, tuple | list) else f"a {type(sample).__name__}"
+        raise ConfigError(f"{name} gives {held} for sample {i}: give pairs (input, target)") from None
+    return _tensor(name, i, PARTS[0], x), _tensor(name, i, PARTS[1], y)
+
+
+def _tensor(name: str, i: int, part: str, value: Any) -> Tensor:
+    """An input or a target as a dense tensor."""
+    try:
+        # An array may be flipped, or closed to writing, which tensors cannot be.
+        value = np.require(value, requirements=["C", "W"]) if isinstance(value, np.ndarray) else value
+        tensor = torch.as_tensor(value).detach()
     except Exception as error:
-        parts = sample if isinstance(sample, tuple | list) else [sample]
-        types = ", ".join(type(part).__name__ for part in parts[:5])
-        raise ConfigError(
-            f"{name} gives ({types}) for sample {i} ({one_line(error)}): give pairs (input, target) of tensors, arrays "
-            "or numbers"
-        ) from error
-
-
-def _tensor(value: Any) -> Tensor:
-    # An array may be flipped, or closed to writing, which tensors cannot be.
-    value = np.require(value, requirements=["C", "W"]) if isinstance(value, np.ndarray) else value
-    return torch.as_tensor(value).detach().to_dense()
+        way = "number the classes" if isinstance(value, str) else "add a transform that makes one tensor of it"
+        told = f"{name} gives the {part} of sample {i} as {type(value).__name__}"
+        raise ConfigError(f"{told} ({one_line(error)}): {way}") from error
+    if tensor.layout != torch.strided:
+        raise ConfigError(f"{name} gives the {part} of sample {i} as a sparse tensor: give its to_dense()")
+    return tensor
 
 
 def _check_memory(name: str, count: int, size: int) -> None:

@@ -17,7 +17,7 @@ from aldsgd.support.errors import ConfigError
 from aldsgd.support.graph_limits import edge_count
 
 #: Comments, then perhaps "name =" and a call such as "array(", then a bracket that does not open a single printed pair.
-START = re.compile(r"(?:\s|#[^\n]*\n)*+(?:[\w.]++\s*+=\s*+)?(?:[\w.]++\(\s*+)?(?:[\[{]|\(\s*+[\[(]|\([^()]*+\)\s*+,)")
+START = re.compile(r"(?>\s|#[^\n]*\n)*+(?:[\w.]++\s*+=\s*+)?(?:[\w.]++\(\s*+)?(?:[\[{]|\(\s*+[\[(]|\([^()]*+\)\s*+,)")
 #: Calls that only wrap their first argument.
 WRAPPERS = re.compile(r"array|matrix|tensor|list|tuple|(frozen)?set|\w*[dD]ict\w*|\w+View|u?int\d*|float\d*|str_")
 CONSTANTS = {"nan": math.nan, "inf": math.inf, "true": True, "false": False, "null": None}
@@ -33,7 +33,7 @@ def parse_printed(text: str, shown: str, check_size: Callable[[], object] | None
         return None
     with suppress(ValueError):
         return json.loads(text)
-    if re.fullmatch(r"\[(?:\(\d++, ?\d++\)(?:, ?|\]$))++", text):  # a long list of edges, many times faster
+    if re.fullmatch(r"\[(?>\(\d++, ?\d++\)(?:, ?|\]$))++", text):  # a long list of edges, many times faster
         return json.loads(text.translate(str.maketrans("()", "[]")))
     if re.search(r"[\s\[]\.\.\.[\s,\]]", text):
         raise ConfigError(f"'...' in {shown} stands for entries that were not printed: save all, as numpy.savetxt does")

@@ -22,7 +22,7 @@ HEADING = re.compile(r"[^\W\d]\w*(?:,[^\W\d]\w*)+")
 ARROW = re.compile(r"^[ \t]*([^\s,;|]{1,200}?)(?: *+(?:<?[-=]{1,2}>|--|[→↔]) *| [-–] (?=\S+$)|(?<=\d)-(?=\d+$))", re.M)
 #: The weight of a neighbour, as in "b:2", and a line whose neighbours all have one.
 WEIGHT = re.compile(r"(?<=\w):([-+]?[\d.]++(?:e[-+]?\d+)?)(?=[\s,;|]|$)", re.I)
-WEIGHTED = re.compile(rf"([^\s:,;|]++):?((?:[\s,;|]++[^\s:,;|]++{WEIGHT.pattern})*+)[\s,;|]*+", re.I)
+WEIGHTED = re.compile(rf"([^\s:,;|]++):?((?>[\s,;|]++[^\s:,;|]++{WEIGHT.pattern})*+)[\s,;|]*+", re.I)
 #: A worker with its neighbours behind a colon or in brackets.
 LIST = re.compile(
     r"""([^\s:,;|\[']++|[^:,;|\t\[']{1,200}?(?=: |:$| \[))(?::(?!\d\d\b) *+\[?| \[)([^:\[\](){}']*)\]?,?"""

@@ -124,7 +124,7 @@ def rows_of(text: str, start: int, separator: str, width: int) -> tuple[pd.DataF
 
     text = text.split("\n", start - 1)[-1].rstrip("\n")
     if '"' in text and f'{separator} "' in text:  # blanks before the quotes of a cell, not those within
-        text = re.sub(rf'(?<![^{re.escape(separator)}\n]) *("(?:[^"\n]|"")*+")', r"\1", text)
+        text = re.sub(rf'(?<![^{re.escape(separator)}\n]) *("(?>[^"\n]|"")*+")', r"\1", text)
     frame = pyarrow.csv.read_csv(
         pyarrow.BufferReader(text.encode()),
         pyarrow.csv.ReadOptions(use_threads=False, column_names=names, block_size=BLOCK + 100 * width),

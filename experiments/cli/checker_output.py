@@ -6,7 +6,6 @@ import math
 import re
 import sys
 from collections.abc import Iterable, Mapping, Sequence
-from functools import partial
 from itertools import chain, zip_longest
 from pathlib import Path
 from textwrap import wrap
@@ -201,5 +200,7 @@ def draw_rate_map(setting: Setting, checks: Mapping[str, Check], path: Path) -> 
 
 
 def save_figure(figure: "Figure", path: Path) -> None:
+    picture = io.BytesIO()
+    figure.savefig(picture, format=path.suffix[1:].lower(), dpi=150)
     with writing(path, ": choose another file for --figure"):
-        replace_file(path, partial(figure.savefig, dpi=150))
+        replace_file(path, lambda temporary: temporary.write_bytes(picture.getvalue()))

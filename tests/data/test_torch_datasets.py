@@ -66,16 +66,17 @@ class Sized(Pairs):
         (Pairs([]), "no samples"),
         (Pairs([(torch.zeros(2), 0), (torch.zeros(3), 1)]), r"\(2,\) in sample 0 and \(3,\) in sample 1: .* pad them"),
         (Pairs([(torch.zeros(2), 0), (torch.zeros(2).byte(), 1)]), "float32 in sample 0 and torch.uint8 in sample 1"),
-        (Pairs([(torch.zeros(2), 0, "extra")]), r"\(Tensor, int, str\) for sample 0 .* give pairs"),
+        (Pairs([(torch.zeros(2), 0, "extra")]), "gives 3 parts for sample 0: give pairs"),
         (Pairs([torch.zeros(2)]), "not a batch of samples"),
-        (Pairs([(torch.zeros(2), "cat")]), r"\(Tensor, str\) for sample 0"),
-        (Pairs([(Image.new("RGB", (4, 4)), 0)]), r"\(Image, int\) for sample 0"),
-        (Pairs([{"image": torch.zeros(2), "label": 0}]), r"\(dict\) for sample 0 .* give pairs"),
+        (Pairs([(torch.zeros(2), "cat")]), "the target of sample 0 as str .*: number the classes"),
+        (Pairs([(Image.new("RGB", (4, 4)), 0)]), "the input of sample 0 as Image .*: add a transform"),
+        (Pairs([{"image": torch.zeros(2), "label": 0}]), r"\[\(row\['image'\], row\['label'\]\) for row in dataset\]"),
+        (Pairs([(torch.eye(2).to_sparse(), 0)]), "sparse tensor: give its to_dense"),
         (Failing([1]), "cannot read sample 0 .FileNotFoundError: no file"),
-        (Pairs(pd.Series([1, 2], index=[3, 4])), "cannot read sample 0 .KeyError: 0"),
-        (iter([(torch.zeros(2), 0)]), "a list of samples"),
-        (Endless(), "type Endless, whose samples cannot be indexed"),
-        (torch.utils.data.DataLoader([(torch.zeros(2), 0)]), "type DataLoader, .* a DataLoader's dataset"),
+        (Pairs(pd.Series([1, 2], index=[3, 4])), r"KeyError: 0\): take rows by their places, in pandas by .iloc"),
+        (iter([(torch.zeros(2), 0)]), "give list"),
+        (Endless(), "type Endless, whose samples cannot be indexed: give list"),
+        (torch.utils.data.DataLoader([(torch.zeros(2), 0)]), "is a DataLoader, .*: give its dataset"),
         (Sized([]), "GB of memory"),
         (None, "NoneType"),
     ],
@@ -86,11 +87,6 @@ def test_datasets_that_cannot_be_read_are_refused_in_one_sentence(broken, words)
         with pytest.raises(ConfigError, match=words) as caught:
             Data.from_dataset(*pair)
         assert "\n" not in str(caught.value)
-
-
-def test_sparse_samples_become_dense():
-    pairs = Pairs([(row.to_sparse(), k) for k, row in enumerate(torch.eye(2))])
-    assert Data.from_dataset(pairs, pairs).train_inputs.tolist() == [[1, 0], [0, 1]]
 
 
 def test_a_dataset_that_changes_its_samples_in_place_is_refused():
