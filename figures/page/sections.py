@@ -1,9 +1,11 @@
 """The sections of the page. Making one writes its figures, and its tables as LaTeX and CSV."""
 
+import io
 import re
 import sys
 from collections.abc import Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
+from importlib import import_module
 from pathlib import Path
 from typing import NamedTuple
 
@@ -24,11 +26,14 @@ from experiments.study.results import Results
 from experiments.study.sweep import Sweep
 from figures import source_data, style
 from figures.catalogue import draw_functions, save_figures
+from figures.paper.common import paper_sheet
 from figures.paper.effect import save_effect
+from figures.sheets import restyled
 from figures.worker_curves import draw_logs
 
 #: The subfolder for the files that only the page refers to.
 _ASSETS = "page"
+_PHONE_DPI = 250
 
 
 class _Image(NamedTuple):
@@ -46,7 +51,8 @@ class _Part:
     Attributes:
         figures: The PDF and PNG files.
         files: The text of each link to the table -> its path.
-        keys: The runs that it has found by their configuration, without a stored list.
+        keys: The runs that it shows.
+        phone_png: Its figure in the layout for a narrow screen, if it has one.
     """
 
     name: str
@@ -55,6 +61,7 @@ class _Part:
     figures: Sequence[Path]
     files: dict[str, str]
     keys: set[str]
+    phone_png: str = ""
 
     @property
     def images(self) -> list[_Image]:
@@ -107,7 +114,20 @@ class Writer:
         table = table._replace(caption=table.caption.replace(f" {wording.omitted_note(shown)}", ""))
         return self._part(name, table, command, figures, shown)
 
-    def _study_part(self, study: Study, name: str) -> _Part:
+    def _draw_for_phones(self, study: Study, results: Results) -> str:
+        """Draw a ``FIGURE`` in the layout of one column, whose text can be read on a narrow screen."""
+        modules = [module for module in map(import_module, study.figures) if hasattr(module, "FIGURE")]
+        if not modules:
+            return ""
+        with restyled({}), paper_sheet(results, style.COLUMN_WIDTH):
+            figure = modules[0].FIGURE.plot(results)
+            style.lay_out(figure, _PHONE_DPI)
+            figure.savefig(png := io.BytesIO(), format="png", dpi=_PHONE_DPI, metadata={"Software": None})
+        path = f"{_ASSETS}/{results.name}.phone.png"
+        style.write_file(self.out / path, png.getvalue())
+        return path
+
+    def _study_part(self, study: Study, name: str, *, is_first: bool) -> _Part:
         preset = name.partition(".")[2]
         results = study.load(self.results, preset or None)
         paths = [path for draw in draw_functions(study, preset) for path in draw(self.results, self.out, self.width)]
@@ -116,7 +136,8 @@ class Writer:
             command = call(study.name, "--preset", results.preset, "--show", results=folder)
         else:
             command = call("tables", "--table", name, results=folder)
-        return self._table_part(name, study, results, command, paths)
+        part = self._table_part(name, study, results, command, paths)
+        return replace(part, phone_png=self._draw_for_phones(study, results)) if is_first else part
 
     def _effect_part(self, sweep: Sweep, name: str, command: str) -> _Part:
         compared = (results for _, results in (sweep.default, *sweep.points))
@@ -156,7 +177,8 @@ class Writer:
     def study_section(self, study: Study) -> Section | None:
         """Return the section of a study, or None if too many of its runs are missing."""
         try:
-            parts = [self._study_part(study, name) for name in study.output_names(self.results)]
+            names = study.output_names(self.results)
+            parts = [self._study_part(study, name, is_first=name == names[0]) for name in names]
         except MissingRuns as error:
             print(f"left out: {error}", file=sys.stderr)
             return None
