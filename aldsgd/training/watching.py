@@ -100,7 +100,7 @@ def duration(seconds: float) -> str:
 
 
 class NoBar(contextlib.AbstractContextManager):
-    """In the place of a bar where tqdm is not installed: lines are printed, nothing is drawn."""
+    """In the place of a bar where tqdm is not installed."""
 
     def __exit__(self, *error: object) -> None:
         pass
@@ -110,9 +110,6 @@ class NoBar(contextlib.AbstractContextManager):
 
     def set_postfix_str(self, text: str) -> None:
         pass
-
-    def write(self, line: str) -> None:
-        print(line)
 
 
 def bar(total: int, unit: str, shown: bool, place: int = 0, initial: int = 0) -> "tqdm | NoBar":

@@ -22,6 +22,7 @@ from aldsgd.data.datasets import load
 from aldsgd.data.tasks import CLASSIFICATION
 from aldsgd.graphs import line
 from aldsgd.network.one_process import LocalNetwork
+from aldsgd.support.choices import POLICIES
 from aldsgd.support.errors import ConfigError
 from aldsgd.support.tf32 import tf32_switches
 from aldsgd.training.checkpoint import Checkpoints
@@ -30,7 +31,7 @@ from aldsgd.training.start_run import train
 from aldsgd.training.trainer import Trainer
 from aldsgd.workers import models
 from aldsgd.workers.engine_names import choose
-from aldsgd.workers.evaluation import POLICIES, Evaluator, mean_statistics
+from aldsgd.workers.evaluation import Evaluator, mean_statistics
 from aldsgd.workers.precision import Arithmetic
 from aldsgd.workers.stacked import obstacle
 from aldsgd.workers.virtual_workers import Workers
