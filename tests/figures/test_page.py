@@ -222,6 +222,7 @@ def test_the_page_fits_the_screen_and_all_its_links_and_images_exist(width, ours
     page.evaluate("document.querySelectorAll('details').forEach(folded => folded.open = true)")
     assert page.evaluate("document.documentElement.scrollWidth") == width
     assert page.evaluate("[...document.images].every(image => image.naturalWidth > 0)")
+    assert page.evaluate("document.querySelector('picture img').currentSrc").endswith(".phone.png") == (width == PHONE)
     files = [local_file(url, ours) for url in page.evaluate("[...document.links].map(link => link.href)")]
     assert {path.stem for path in files if path.suffix == ".pdf"} == set(PAPER_OUTPUTS)
     assert sum(path.stat().st_size for path in [ours / "index.html", *ours.rglob("*.png")]) < 5e6
