@@ -21,7 +21,7 @@ def wait_until(condition, describe=str, seconds=300):
     deadline = time.monotonic() + seconds
     while not (result := condition()):
         assert time.monotonic() < deadline, describe()
-        time.sleep(0.2)
+        time.sleep(0.5)
     return result
 
 
