@@ -41,7 +41,7 @@ def advance(
             judges by them, it also has ``second`` (w,), the losses of the second mini-batches or the shared samples, or
             ``receiver``: (positions of hosted workers, models) -> losses (E,) on each worker's next mini-batch.
         gradients: G, of shape (w, P).
-        local: The optimizer. For plain SGD, ``local(gradients)`` is X <- X - eta G.
+        local: The optimizer (``aldsgd/workers/optimizer.py``). For plain SGD, ``local(gradients)`` is X <- X - eta G.
         losses: The mini-batch losses (w,).
     """
     state.losses = losses

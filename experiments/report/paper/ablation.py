@@ -6,7 +6,7 @@ from experiments.report.paper.workers import gain_cells, result_cells
 from experiments.shared.trials import AUTHORS, EQUAL_TERMS, EQUAL_TERMS_ONE_GRAPH
 from experiments.study.results import Results, Row
 
-#: Column title -> the coefficients for the best worker and for the maximum-degree worker.
+#: Column title -> the coefficients for the lowest-loss leader and for the highest-degree leader.
 COEFFICIENT_COLUMNS = {"weights": ("c1", "c2"), "forces": ("p1", "p2")}
 
 
