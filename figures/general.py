@@ -184,7 +184,7 @@ def draw(study: Study, results: Path, out: Path, width: float = style.PAGE_WIDTH
     """Draw a study from a results folder, and return the files written. Raises MissingRuns if it has no run."""
     recorded = study.load(results, preset or None)
     require_runs(recorded)
-    return save(study, recorded, out / recorded.name, width)
+    return save(study, recorded, out / (f"{study.output}.{preset}" if preset else study.output), width)
 
 
 def table_figure(name: str, *columns: str, unit: str = "", rows: slice = slice(None)) -> Callable[..., list[Path]]:

@@ -2,6 +2,7 @@
 
 import sys
 from pathlib import Path
+from types import SimpleNamespace
 
 import pytest
 
@@ -11,7 +12,7 @@ from aldsgd.records.listings import write_experiment
 from aldsgd.records.store import RunStore
 from aldsgd.support import commands, console
 from experiments.all import select_commands
-from experiments.study.catalogue import script_modules
+from experiments.study.catalogue import load_study, script_modules
 from figures import all as all_figures
 from tests.experiments.test_tables import network_row
 from tests.helpers.studies import run_study
@@ -66,12 +67,16 @@ def larger(request, tmp_path, monkeypatch):
         found.cache_clear()
 
 
-@pytest.mark.parametrize("larger", [listing("study")], indirect=True, ids=["docs"])
+WITHOUT_FIGURE = listing("study").replace('["figures.paper.ablation"]', "[]")
+
+
+@pytest.mark.parametrize("larger", [listing("study"), WITHOUT_FIGURE], indirect=True, ids=["docs", "general figure"])
 def test_a_new_study_needs_one_file(larger, tmp_path):
     assert select_commands(["larger"]) == {"larger": [larger.STUDY]}
     ended = run_study(larger, "--preset", "smoke", "--results", tmp_path / "mine", "--quiet")
     rows = [line for line in ended.out.splitlines() if line.startswith("|")]
     assert "learning rate 0.1 and 0.2" in ended.out and "twice the learning rate" in rows[-1], ended.err
+    assert (tmp_path / "mine" / "larger_smoke.pdf").is_file()
     assert "\n".join(rows) in paper_tables.render("all", tmp_path / "mine")
     assert tmp_path / "out" / "larger.pdf" in all_figures.draw(tmp_path / "mine", tmp_path / "out")
 
@@ -94,6 +99,15 @@ def test_a_study_of_configurations_needs_one_file(larger, tmp_path):
     assert head == ["configuration", "seeds", "worst worker", "mean worker", "averaged model", "mean, minus at 0.1"]
     assert [row[:2] for row in rows] == [["lr 0.1", "2"], ["lr 0.2", "2"]]
     assert rows[0][-1] == "" and rows[1][-1].startswith("+10.00 ± 0.00")
+
+
+@pytest.mark.parametrize("larger", [CONFIGURATIONS], indirect=True, ids=["configurations"])
+def test_a_study_of_configurations_runs_with_other_workers(larger, tmp_path):
+    options = "--preset", "smoke", "--seeds", 0, "--workers", 4, "--quiet", "--results", tmp_path / "mine"
+    script = SimpleNamespace(STUDY=load_study("larger"), __name__="larger", __doc__="")
+    ended = run_study(script, *options)
+    assert ended.code == 0 and "| lr 0.2" in ended.out, ended.err
+    assert [run.config["workers"] for run in RunStore(tmp_path / "mine").runs()] == [4, 4]
 
 
 @pytest.mark.parametrize(
