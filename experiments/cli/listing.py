@@ -5,16 +5,36 @@ from collections.abc import Mapping, Sequence
 
 from aldsgd.support.errors import amount
 from experiments.cli.request import Request
+from experiments.report.paper.sparsity import degree_name
+from experiments.report.paper.wording import group_name
 from experiments.running.configuration import Planned
+from experiments.study.results import Results
 
 
 def print_plan(request: Request) -> None:
     """Print every run of the request, and whether it is recorded."""
-    changes, (first, *others) = request.changes, request.run_lists
+    study, changes = request.study, request.changes
+    first, *others = request.run_lists
+    sections = {first.name: first.runs}
+    if not study.by_label:
+        sections = {}
+        for overrides in [*changes.points, *(request.defaults[:1] if changes.swept else [])]:
+            blocks = sections_of(request.load(overrides))
+            sections |= {heading + changes.point_name(overrides): runs for heading, runs in blocks.items()}
     title = f"Preset {request.preset}" + (f" with {shlex.join(changes.flags())}" if changes else "")
     extended = [run for run_list in others for run in run_list.runs]
     missing = {config.key for each in request.run_lists for *_, config in request.missing_runs(each)}
-    print(format_plan(title, {first.name: first.runs}, extended, missing))
+    print(format_plan(title, sections, extended, missing))
+
+
+def sections_of(results: Results) -> dict[str, list[Planned]]:
+    """Return the runs of a table under the heading of each of its blocks."""
+    return {
+        group_name(results, rows[0], degree_name): [
+            (row.label, seed, row.config.but(seed=seed)) for row in rows for seed in row.seeds
+        ]
+        for rows in results.groups
+    }
 
 
 def format_plan(

@@ -174,7 +174,7 @@ def test_a_fallback_to_preset_cpu_and_missing_points_are_named(here):
     out = run_study(sparsity).out
     assert out.startswith("Preset cpu: small CNN on CIFAR-10 (6,000 samples), 8 epochs")
     assert "use --preset paper or mid" in out.splitlines()[1] and "Not recorded yet at preset cpu" in out
-    assert re.search(r"missing .* \(53.8 % graphs, as the authors compare\)", run_study(sparsity, "--list").out)
+    assert "degree 7 (53.8 %), as the authors compare:\n  missing" in run_study(sparsity, "--list").out
     panels = series(sparsity.STUDY.load("results", "cpu"))
     assert missing_note(panels[AUTHORS]).startswith("(not recorded: authors' D-PSGD; ")
     assert not missing_note(panels[EQUAL_TERMS])
