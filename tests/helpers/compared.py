@@ -103,8 +103,8 @@ CONFIGURATIONS = {
 
 
 def compared_on(processes: int) -> dict:
-    """Return every configuration for the fewest and the most processes, and those of the paper in between."""
-    return CONFIGURATIONS if processes in (2, BASE.workers) else METHODS
+    """Return every configuration for two processes. More processes take longer, and so compare fewer."""
+    return {2: CONFIGURATIONS, 4: METHODS | PARTS | FAULTS, 8: METHODS | LEADERS | GOSSIP}[processes]
 
 
 def trained(config: RunConfig, world: World) -> dict:
