@@ -104,7 +104,7 @@ CONFIGURATIONS = {
 
 def compared_on(processes: int) -> dict:
     """Return every configuration for two processes. More processes take longer, and so compare fewer."""
-    return {2: CONFIGURATIONS, 4: METHODS | PARTS | FAULTS, 8: METHODS | LEADERS | GOSSIP}[processes]
+    return {2: CONFIGURATIONS, 4: METHODS | FAULTS, 8: METHODS | PARTS | LEADERS | GOSSIP}[processes]
 
 
 def trained(config: RunConfig, world: World) -> dict:
