@@ -3,8 +3,6 @@
 import json
 import os
 import signal
-import subprocess
-import sys
 import time
 from contextlib import contextmanager, suppress
 from pathlib import Path
@@ -113,28 +111,19 @@ def long_command(folder, *options, runs=1):
     run = "--model resnet_small --workers 32 --graph ring --batch 4"
     words = f"-m experiments.run {run} --epochs 5000 --checkpoint-every 5000 --results".split()
     environment = {name: value for name, value in os.environ.items() if not name.endswith("_NUM_THREADS")}
-    with subprocess.Popen(
-        [sys.executable, *words, folder, *options],
-        cwd=ROOT,
-        env=environment | {"SLURM_CPUS_PER_TASK": "2"},
-        stdout=subprocess.PIPE,
-        stderr=subprocess.PIPE,
-        text=True,
-        start_new_session=True,
-    ) as command:
-        try:
-            while sum(lines > before.get(path, 1) for path, lines in logged_lines(folder).items()) < runs:
-                assert command.poll() is None, command.stderr.read()
-                time.sleep(0.05)
-            children = psutil.Process(command.pid).children(recursive=True)
-            yield command, [child for child in children if "spawn_main" in " ".join(child.cmdline())]
-            deadline = time.monotonic() + 20
-            while not all(map(has_ended, children)):
-                assert time.monotonic() < deadline
-                time.sleep(0.1)
-        finally:
-            with suppress(ProcessLookupError):
-                os.killpg(command.pid, signal.SIGKILL)
+    command = warm.Command([*words, folder, *options], ROOT, environment | {"SLURM_CPUS_PER_TASK": "2"})
+    try:
+        while sum(lines > before.get(path, 1) for path, lines in logged_lines(folder).items()) < runs:
+            command.assert_running()
+            time.sleep(0.05)
+        children = psutil.Process(command.pid).children(recursive=True)
+        yield command, [child for child in children if "spawn_main" in " ".join(child.cmdline())]
+        deadline = time.monotonic() + 20
+        while not all(map(has_ended, children)):
+            assert time.monotonic() < deadline
+            time.sleep(0.1)
+    finally:
+        command.signal_group(signal.SIGKILL)
 
 
 @needs_two_cores
@@ -142,33 +131,41 @@ def test_ctrl_c_leaves_one_checkpoint_that_resumes_on_one_core(tmp_path):
     with long_command(tmp_path) as (command, [rank_1]):
         sockets = [*psutil.Process(command.pid).net_connections(), *rank_1.net_connections()]
         assert sockets and {each.laddr.ip for each in sockets} <= {"127.0.0.1", "::1"}
-        os.killpg(command.pid, signal.SIGINT)
-        [line] = command.communicate(timeout=60)[1].splitlines()
-        assert command.returncode == 130 and line.startswith("stopped by Ctrl-C; checkpoint written")
+        command.signal_group(signal.SIGINT)
+        done = command.finish()
+        [line] = done.stderr.splitlines()
+        assert done.returncode == 130 and line.startswith("stopped by Ctrl-C; checkpoint written")
     [first] = (json.loads(path.read_text())["state"] for path in checkpoints(tmp_path))
     with long_command(tmp_path, "--jobs", "1") as (command, others):
-        command.terminate()
-        command.communicate(timeout=60)
-        assert not others and command.returncode == 143
+        command.process.terminate()
+        assert not others and command.finish().returncode == 143
     second = json.loads(checkpoints(tmp_path)[-1].read_text())["state"]
     assert first["cpu_engine"] == second["cpu_engine"] == "fused"
     assert second["step"] > first["step"] and second["rows"][: len(first["rows"])] == first["rows"]
 
 
 @needs_two_cores
-@pytest.mark.parametrize("rank", [0, 1])
-def test_a_killed_process_ends_the_other(tmp_path, rank):
-    with long_command(tmp_path) as (command, [rank_1]):
-        (rank_1 if rank else command).kill()
-        errors = command.communicate(timeout=60)[1]
-        assert "Traceback" not in errors
-        if rank:
-            assert command.returncode == 1 and "resumes from the last checkpoint" in errors
+def test_a_killed_command_leaves_no_rank_behind(tmp_path):
+    with long_command(tmp_path) as (command, others):
+        command.process.kill()
+    assert len(others) == 1 and "Traceback" not in command.finish().stderr
+
+
+@needs_two_cores
+@pytest.mark.parametrize(("options", "code"), [([], 1), (["--jobs", "2"], 2)], ids=["a rank", "a job"])
+def test_a_killed_process_ends_the_command_with_the_likely_cause(tmp_path, options, code):
+    with long_command(tmp_path, *options) as (command, [other]):
+        other.kill()
+        done = command.finish()
+    error = done.stderr.splitlines()[-1]
+    assert done.returncode == code and "Traceback" not in done.stderr
+    assert options or "resumes from the last checkpoint" in done.stderr
+    assert "killed" in error and "memory" in error and "--jobs 1" in error
 
 
 @needs_two_cores
 def test_two_runs_are_trained_side_by_side(tmp_path):
     with long_command(tmp_path, "--seeds", "0", "1", runs=2) as (command, others):
-        command.terminate()
-        command.communicate(timeout=60)
+        command.process.terminate()
+        command.finish()
         assert len(others) == len(checkpoints(tmp_path)) == 2

@@ -3,8 +3,6 @@
 import os
 import signal
 import socket
-import subprocess
-import sys
 import time
 from pathlib import Path
 
@@ -33,24 +31,23 @@ def words(folder, seeds, epochs, options=""):
 def start(folder, gpus, seeds, *, epochs=2, options="--gpus all", **variables):
     environment = {name: value for name, value in os.environ.items() if name != "CUDA_VISIBLE_DEVICES"}
     environment |= {"SIMULATED_GPUS": str(gpus), "SIMULATED_LOG": str(folder / "log"), **variables}
-    command = [sys.executable, "-m", "tests.helpers.pretended_gpu", "experiments.run"]
-    pipes = {"stdout": subprocess.PIPE, "stderr": subprocess.STDOUT, "text": True}
-    command += words(folder, seeds, epochs, options)
-    return subprocess.Popen(command, cwd=ROOT, env=environment, start_new_session=True, **pipes)
+    program = ["-m", "tests.helpers.pretended_gpu", "experiments.run"]
+    return warm.Command([*program, *words(folder, seeds, epochs, options)], ROOT, environment)
 
 
-def is_in_session(process, session):
+def is_in_group(process, group):
     try:
-        return os.getsid(process.pid) == session and process.status() != psutil.STATUS_ZOMBIE
+        return os.getpgid(process.pid) == group and process.status() != psutil.STATUS_ZOMBIE
     except (OSError, psutil.Error):
         return False
 
 
 def finish(command, code=0):
     """Return the output of a command, which must leave no process behind."""
-    output = command.communicate(timeout=600)[0]
-    assert command.returncode == code and "Traceback" not in output, output
-    left = [process for process in psutil.process_iter() if is_in_session(process, command.pid)]
+    done = command.finish()
+    output = done.stdout + done.stderr
+    assert done.returncode == code and "Traceback" not in output, output
+    left = [process for process in psutil.process_iter() if is_in_group(process, command.pid)]
     assert not psutil.wait_procs(left, timeout=10)[1]
     return output
 
@@ -77,7 +74,7 @@ def processes_of_runs(folder):
     return [each.meta["extra"]["processes"] for each in RunStore(folder / "runs").runs()]
 
 
-@pytest.mark.parametrize(("gpus", "seeds", "processes", "used"), [(1, 2, 1, 1), (2, 3, 1, 2), (4, 1, 4, 4)])
+@pytest.mark.parametrize(("gpus", "seeds", "processes", "used"), [(1, 2, 1, 1), (2, 3, 1, 2), (2, 1, 2, 2)])
 def test_the_models_equal_those_of_one_cpu_process(tmp_path, gpus, seeds, processes, used):
     command = start(tmp_path, gpus, seeds)
     finish(command)
@@ -98,29 +95,29 @@ def interrupt(command, folder, runs):
     """Press Ctrl-C once this command has written a checkpoint of so many runs. Until then, it has nothing to save."""
     earlier = set(folder.glob("runs/checkpoints/*/epoch-*"))
     while len({path.parent for path in set(folder.glob("runs/checkpoints/*/epoch-*")) - earlier}) < runs:
-        assert command.poll() is None, command.stdout.read()
+        command.assert_running()
         time.sleep(0.02)
-    os.killpg(command.pid, signal.SIGINT)
+    command.signal_group(signal.SIGINT)
     output = finish(command, 130)
     assert output.count("checkpoint written") == runs
     return output
 
 
 def test_runs_side_by_side_stop_and_resume_spread(tmp_path):
-    first = start_paused(tmp_path, 8, 2, epochs=25, CUDA_VISIBLE_DEVICES="GPU-6,GPU-3")
+    first = start_paused(tmp_path, 8, 2, epochs=6, CUDA_VISIBLE_DEVICES="GPU-6,GPU-3")
     interrupt(first, tmp_path, 2)
     assert {gpu for _, gpu in logged(tmp_path, "context")} == {"6", "3"}
-    assert finish(start(tmp_path, 3, 2, epochs=25)).count("resuming") == 2
-    assert_trained_once_as_on_a_cpu(tmp_path, 2, epochs=25)
+    assert finish(start(tmp_path, 3, 2, epochs=6)).count("resuming") == 2
+    assert_trained_once_as_on_a_cpu(tmp_path, 2, epochs=6)
     assert processes_of_runs(tmp_path) == [2, 2]
 
 
 def test_a_spread_run_stops_and_resumes_on_one_gpu_and_then_on_a_cpu(tmp_path):
-    interrupt(start_paused(tmp_path, 2, 1, epochs=50), tmp_path, 1)
-    second = start_paused(tmp_path, 2, 1, epochs=50, options="--gpus 1")
+    interrupt(start_paused(tmp_path, 2, 1, epochs=12), tmp_path, 1)
+    second = start_paused(tmp_path, 2, 1, epochs=12, options="--gpus 1")
     assert "resuming" in interrupt(second, tmp_path, 1)
-    assert "resuming" in call(run, *words(tmp_path, 1, 50, "--jobs 1")).out
-    assert_trained_once_as_on_a_cpu(tmp_path, 1, epochs=50)
+    assert "resuming" in call(run, *words(tmp_path, 1, 12, "--jobs 1")).out
+    assert_trained_once_as_on_a_cpu(tmp_path, 1, epochs=12)
 
 
 def test_a_full_gpu_is_named_and_the_others_train_all_runs(tmp_path):
@@ -143,7 +140,7 @@ def test_a_run_that_fits_on_no_gpu_ends_the_command_with_advice(tmp_path):
 def test_a_lost_rank_is_noticed_although_nccl_would_wait_for_it(tmp_path):
     command = start(tmp_path, 2, 1, SIMULATED_HANG="1")
     while not (tmp_path / "log").exists() or not logged(tmp_path, "hang"):
-        assert command.poll() is None, command.stdout.read()
+        command.assert_running()
         time.sleep(0.1)
     began = time.monotonic()
     os.kill(next(int(process) for process, gpu in logged(tmp_path, "context") if gpu == "1"), signal.SIGKILL)

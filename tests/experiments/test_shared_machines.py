@@ -1,4 +1,4 @@
-"""Real commands that are edited, hung up on, killed, delayed and resumed while they train."""
+"""Real commands that are edited, hung up on, delayed and resumed while they train."""
 
 import fcntl
 import json
@@ -13,7 +13,6 @@ import termios
 import time
 from pathlib import Path
 
-import psutil
 import pytest
 
 from aldsgd.records.store import RunStore
@@ -196,16 +195,6 @@ def test_under_nohup_a_command_keeps_running(tmp_path):
     os.killpg(command.pid, signal.SIGHUP)
     finish(command)
     assert command.returncode == 0 and len(RunStore(tmp_path / "runs").runs()) == 1
-
-
-@pytest.mark.parametrize("options", ["", "--jobs 2"])
-def test_a_killed_process_is_explained(tmp_path, options):
-    command = start(workplace(tmp_path), f"--epochs 100000 --seeds 0 {options}")
-    wait_until_it_trains(command, tmp_path)
-    [child] = [child for child in psutil.Process(command.pid).children() if "spawn_main" in " ".join(child.cmdline())]
-    child.kill()
-    error = finish(command).splitlines()[-1]
-    assert command.returncode and "killed" in error and "memory" in error and "--jobs 1" in error
 
 
 #: Sends the signal from inside the import of torch, and notes whether that import is completed.

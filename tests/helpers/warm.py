@@ -16,28 +16,58 @@ from unittest.mock import patch
 
 ROOT = Path(__file__).resolve().parents[2]
 CONTEXT = get_context("forkserver")
-#: torch's first optimizer loads the first.
-CONTEXT.set_forkserver_preload(["torch._dynamo", "torch.distributed.run", "networkx", "seaborn", "sklearn.datasets"])
+#: What most commands load. torch's first optimizer loads its compiler.
+LIBRARIES = [
+    "torch._dynamo",
+    "torch.distributed.run",
+    "cvxpy",
+    "fontTools.subset",
+    "matplotlib.backends.backend_pdf",
+    "networkx",
+    "seaborn",
+    "sklearn.datasets",
+]
+CONTEXT.set_forkserver_preload(LIBRARIES)
+
+
+class Command:
+    """A running ``python ARGUMENTS``, which leads a process group. The arguments begin with "-m" or a script's path."""
+
+    def __init__(self, arguments, cwd, environment: dict[str, str]):
+        self.arguments = [str(argument) for argument in arguments]
+        self.streams = [tempfile.NamedTemporaryFile("r") for _ in ("stdout", "stderr")]
+        with patch.dict(os.environ, TORCH_CPP_LOG_LEVEL="ERROR"):  # read as torch is imported
+            forkserver.ensure_running()
+        paths = [stream.name for stream in self.streams]
+        self.process = CONTEXT.Process(target=begin, args=(self.arguments, str(cwd), environment, *paths))
+        self.process.start()
+        self.pid = self.process.pid
+
+    def assert_running(self) -> None:
+        assert self.process.is_alive(), self.finish()
+
+    def signal_group(self, number: int) -> None:
+        """Signal the command and the processes that it started, as a terminal does."""
+        with contextlib.suppress(ProcessLookupError):
+            os.killpg(self.pid, number)
+
+    def finish(self, limit: float = 300) -> subprocess.CompletedProcess:
+        self.process.join(limit)
+        if self.process.exitcode is None:
+            for number in (signal.SIGTERM, signal.SIGKILL):  # torchrun ends its own processes after the first
+                self.signal_group(number)
+                self.process.join(10)
+            raise subprocess.TimeoutExpired(self.arguments, limit, *self.read())
+        return subprocess.CompletedProcess(self.arguments, self.process.exitcode, *self.read())
+
+    def read(self) -> list[str]:
+        """Return all that was written to stdout and to stderr."""
+        return [Path(stream.name).read_text() for stream in self.streams]
 
 
 def run(arguments, cwd, limit: float = 300, **extra: str) -> subprocess.CompletedProcess:
-    """``python ARGUMENTS``, "-m" and a module or a script's path before its own, with ``extra`` in its environment."""
-    arguments = [str(argument) for argument in arguments]
-    environment = {**os.environ, "OMP_NUM_THREADS": "1", **extra}
-    with patch.dict(os.environ, TORCH_CPP_LOG_LEVEL="ERROR"):  # read as torch is imported
-        forkserver.ensure_running()
-    with tempfile.TemporaryDirectory() as folder:
-        said = [Path(folder, name) for name in ("out", "err")]
-        process = CONTEXT.Process(target=begin, args=(arguments, str(cwd), environment, *map(str, said)))
-        process.start()
-        process.join(limit)
-        if process.exitcode is None:
-            for ending in (signal.SIGTERM, signal.SIGKILL):  # with those that it started; torchrun ends its own
-                with contextlib.suppress(ProcessLookupError):
-                    os.killpg(process.pid, ending)
-                process.join(10)
-            raise subprocess.TimeoutExpired(arguments, limit, *(path.read_bytes() for path in said))
-        return subprocess.CompletedProcess(arguments, process.exitcode, *(path.read_text() for path in said))
+    """Run a command to its end, with ``extra`` in its environment."""
+    return Command(arguments, cwd, {**os.environ, "OMP_NUM_THREADS": "1", **extra}).finish(limit)
 
 
 def begin(arguments: list[str], cwd: str, environment: dict[str, str], *said: str) -> None:

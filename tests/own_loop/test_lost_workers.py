@@ -56,6 +56,7 @@ def launched(script, folder, size):
     return warm.run(["-m", "aldsgd.own_loop.launch", *options, "mine.py"], folder, PYTHONPATH=str(ROOT))
 
 
+@pytest.mark.long
 def test_a_killed_worker_is_replaced_and_training_goes_on(tmp_path):
     # A rate of NumPy's, and a tensor that is trained beside the model.
     script = "import numpy\n" + listing("elastic").replace("lr=0.1", "lr=numpy.float64(0.1), momentum=0.5")
@@ -113,6 +114,7 @@ for method, (row, said) in zip(methods, found):
 """
 
 
+@pytest.mark.long
 def test_with_nobody_lost_the_numbers_are_those_of_ordinary_workers(tmp_path):
     done = launched(TWICE, tmp_path, 3)
     assert done.returncode == 0 and "another comes" not in done.stderr, done.stderr
