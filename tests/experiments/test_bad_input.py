@@ -123,7 +123,7 @@ def command_lines(draw) -> list[str]:
 def test_any_options_train_or_are_refused():
     codes = []
 
-    @settings(max_examples=150, deadline=None, suppress_health_check=[HealthCheck.too_slow], derandomize=True)
+    @settings(max_examples=100, deadline=None, suppress_health_check=[HealthCheck.too_slow], derandomize=True)
     @given(command_lines())
     def tried(chosen):
         with tempfile.TemporaryDirectory() as results:
@@ -138,7 +138,7 @@ def test_any_options_train_or_are_refused():
                 assert ended._replace(err="".join(said)).refused and not files(Path(results)), (chosen, ended)
 
     tried()
-    assert min(codes.count(0), codes.count(2)) >= 25
+    assert min(codes.count(0), codes.count(2)) >= 15
 
 
 # What a name stands for

@@ -149,8 +149,8 @@ def test_figures_and_tables_come_back_byte_for_byte(smoke, tmp_path):
     for folder in ("first", "second"):
         for name in ("convergence", "sensitivity", "baseline_audit"):
             figures.figures_named(smoke, name)[0](smoke, tmp_path / folder)
-        (tmp_path / folder / "tables.md").write_text(paper_tables.render("all", smoke), encoding="utf-8")
-    assert len(list((tmp_path / "first").iterdir())) == 10  # a PDF, a PNG and a caption of each, and the tables
+            (tmp_path / folder / f"{name}.table").write_text(paper_tables.render(name, smoke), encoding="utf-8")
+    assert len(list((tmp_path / "first").iterdir())) == 12  # a PDF, a PNG, a caption and a table of each
     for path in sorted((tmp_path / "first").iterdir()):
         assert path.read_bytes() == (tmp_path / "second" / path.name).read_bytes(), path.name
 

@@ -95,9 +95,9 @@ def test_the_runner_survives_ctrl_c_and_a_lost_process_and_never_recomputes(tmp_
     kept = {run.csv: run.csv.stat().st_mtime_ns for run in store.runs()}
     assert 1 <= len(kept) < 16
     assert (tmp_path / "experiments" / "degree_effect.json").exists()
-    second = start()
-    out, errors = second.communicate(timeout=300)
-    assert second.returncode == 0, errors
+    second = warm.run(command[1:], ROOT)
+    assert second.returncode == 0, second.stderr
+    out = second.stdout
     assert f"{16 - len(kept)} runs to train" in out and f"[{16 - len(kept)}/{16 - len(kept)}] about 0 s left" in out
     assert len(store.runs()) == 16
     assert all(path.stat().st_mtime_ns == modified for path, modified in kept.items())

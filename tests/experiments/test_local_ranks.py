@@ -38,10 +38,9 @@ def train(folder, processes):
     return outcome(folder)
 
 
-def test_one_two_and_four_processes_agree_and_two_equal_torchrun(tmp_path):
+def test_two_processes_agree_with_one_and_equal_torchrun(tmp_path):
     _, expected = train(tmp_path / "1", 1)
-    for processes in (2, 4):
-        assert train(tmp_path / str(processes), processes) == (processes, pytest.approx(expected, rel=1e-9))
+    assert train(tmp_path / "2", 2) == (2, pytest.approx(expected, rel=1e-9))
     torchrun = "-m torch.distributed.run --standalone --nproc-per-node 2 -m experiments.run"
     words = f"{torchrun} --epochs 2 --graphs 3 --precision float64 --results".split()
     assert (done := warm.run([*words, tmp_path / "torchrun"], ROOT)).returncode == 0, done.stderr

@@ -22,6 +22,7 @@ from experiments.cli import paper_plan
 from experiments.running.command import Session
 from experiments.study.catalogue import load_study
 from experiments.study.lookup import find_runs
+from tests.helpers import warm
 from tests.helpers.calling import call
 from tests.helpers.made_up_runs import write_run
 from tests.helpers.pretended_gpu import GPU
@@ -222,7 +223,7 @@ def test_bench_tries_itself_on_a_cpu_and_refuses_to_measure_without_a_gpu(tmp_pa
         "--results",
         str(tmp_path),
     )
-    tried = script("experiments.tools.bench.gpu", "--quick", *options)
+    tried = warm.run(["-m", "experiments.tools.bench.gpu", "--quick", *options], ROOT)
     assert tried.returncode == 0, tried.stderr
     with open(tmp_path / "bench" / "gpu_quick.csv", newline="") as file:
         rows = list(csv.DictReader(file))
@@ -231,7 +232,7 @@ def test_bench_tries_itself_on_a_cpu_and_refuses_to_measure_without_a_gpu(tmp_pa
     assert all(float(row["ms"]) > 0 and row["times_plain"] for row in rows if row["what"] == "step")
     assert [row["path"] for row in rows if row["what"] == "test"] == ["loop", "stacked"]
     if not torch.cuda.is_available():
-        refused = script("experiments.tools.bench.gpu", "--results", str(tmp_path))
+        refused = warm.run(["-m", "experiments.tools.bench.gpu", "--results", tmp_path], ROOT)
         assert refused.returncode == 2 and len(refused.stderr.splitlines()) == 1
 
 

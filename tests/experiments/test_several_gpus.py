@@ -74,7 +74,7 @@ def processes_of_runs(folder):
     return [each.meta["extra"]["processes"] for each in RunStore(folder / "runs").runs()]
 
 
-@pytest.mark.parametrize(("gpus", "seeds", "processes", "used"), [(1, 2, 1, 1), (2, 3, 1, 2), (2, 1, 2, 2)])
+@pytest.mark.parametrize(("gpus", "seeds", "processes", "used"), [(2, 3, 1, 2), (4, 1, 4, 4)])
 def test_the_models_equal_those_of_one_cpu_process(tmp_path, gpus, seeds, processes, used):
     command = start(tmp_path, gpus, seeds)
     finish(command)

@@ -17,6 +17,7 @@ import pytest
 
 from aldsgd.records.store import RunStore
 from aldsgd.support.machine import available_cores
+from tests.helpers import warm
 
 pytestmark = [pytest.mark.long, pytest.mark.skipif(available_cores() < 2, reason="needs two cores")]
 ROOT = Path(__file__).resolve().parents[2]
@@ -108,21 +109,27 @@ def test_a_command_stops_if_its_processes_cannot_take_over_an_edited_file(tmp_pa
     assert command.returncode == 2 and not RunStore(tmp_path / "runs").runs()
 
 
-def start_two_tasks(folders, roots, options):
-    """Start two ranks as srun does, so that the first one hosts the store."""
+def run_two_tasks(folders, roots, options):
+    """Run two ranks as srun does, so that the first one hosts the store."""
     with socket.create_server(("127.0.0.1", 0)) as free:
         job = {"WORLD_SIZE": "2", "MASTER_ADDR": "127.0.0.1", "MASTER_PORT": str(free.getsockname()[1])}
     job |= {"LOCAL_RANK": "0", "LOCAL_WORLD_SIZE": "1", "GLOO_SOCKET_IFNAME": "lo", "OMP_NUM_THREADS": "1"}
-    places = enumerate(zip(folders, roots, strict=True))
-    return [start(folder, options, root=root, variables=job | {"RANK": str(rank)}) for rank, (folder, root) in places]
+    words = f"-m experiments.run {RUN} {options} --batch 8 --results runs".split()
+    tasks = [
+        warm.Command(words, folder, os.environ | job | {"RANK": str(rank), "PYTHONPATH": str(root)})
+        for rank, (folder, root) in enumerate(zip(folders, roots, strict=True))
+    ]
+    ended = [task.finish() for task in tasks]
+    assert all("Traceback" not in task.stderr for task in ended), ended
+    return ended
 
 
 @pytest.mark.parametrize("file", ["aldsgd/data/tasks.py", "layers.py"])
 def test_machines_with_different_source_are_named_with_the_file(tmp_path, file):
     first, second = workplace(tmp_path / "first"), copy_checkout(workplace(tmp_path / "second"))
     (second / file).write_text((second / file).read_text() + "EDITED = True\n")
-    for task in start_two_tasks([first, second], [ROOT, second], "--epochs 1 --seeds 0"):
-        error = finish(task).splitlines()[-1]
+    for task in run_two_tasks([first, second], [ROOT, second], "--epochs 1 --seeds 0"):
+        error = task.stderr.splitlines()[-1]
         assert task.returncode == 2 and file in error and socket.gethostname() in error and "rank 1" in error
 
 
@@ -149,8 +156,8 @@ def test_a_late_rank_on_a_machine_with_other_line_endings_and_its_own_disk_succe
         path.write_bytes(path.read_bytes().replace(b"\n", b"\r\n"))
     outputs = []
     for _ in range(2):  # the second time, nothing is left to train
-        tasks = start_two_tasks([first, second], [ROOT, second], "--epochs 1 --seeds 0 --save-models models")
-        outputs.append("".join(map(finish, tasks)))
+        tasks = run_two_tasks([first, second], [ROOT, second], "--epochs 1 --seeds 0 --save-models models")
+        outputs.append("".join(task.stdout + task.stderr for task in tasks))
         assert [task.returncode for task in tasks] == [0, 0], outputs[-1]
     [saved] = (first / "models").iterdir()
     assert f"workers 2, 3 in {second / 'models' / saved.name} on" in outputs[0] and "saved the models" not in outputs[0]

@@ -1,4 +1,4 @@
-"""What a machine can check of every figure at both widths; each is drawn once, from what is recorded, and not saved."""
+"""What a machine can check of every figure, and of the paper's at both widths. They are drawn once and not saved."""
 
 import io
 from functools import cache
@@ -62,10 +62,10 @@ def drawn() -> dict:
         patch.setattr(style, "save", kept)
         pair = [select(RESULTS, f"method={method},dataset=digits,graphs=1") for method in ("dpsgd", "matcha")]
         for width in style.WIDTHS:
-            for function in wanted_figures(RESULTS, None, paper=False):
+            for function in wanted_figures(RESULTS, None, paper=width == style.COLUMN_WIDTH):
                 function(RESULTS, Path(), width)
             compare.draw_comparison(pair, Path(), width=width)
-    assert len(found) >= 2 * 26
+    assert len(found) >= 26 + 6
     return found
 
 

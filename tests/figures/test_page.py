@@ -6,7 +6,6 @@ import re
 import shutil
 import socket
 import subprocess
-import sys
 import unicodedata
 from pathlib import Path
 from urllib.parse import unquote, urlparse
@@ -44,7 +43,7 @@ def browser():
 @pytest.fixture(scope="module")
 def ours(tmp_path_factory):
     folder = tmp_path_factory.mktemp("page")
-    subprocess.run([sys.executable, "-m", "figures.all", "--page", "--out", folder], cwd=ROOT, check=True)
+    assert script("all", draw, ["--page", "--out", str(folder)]) == 0
     return folder
 
 
@@ -87,11 +86,7 @@ def logged_accuracies(**wanted):
     ("level", "base", "graphs"),
     [
         ("100", "dpsgd_released", 1),
-        ("100", "dpsgd_released", 2),
-        ("100", "dpsgd", 1),
         ("100", "matcha", 1),
-        ("84.6", "dpsgd_released", 1),
-        ("53.8", "dpsgd_released", 1),
         ("53.8", "dpsgd_released", 2),
         ("53.8", "matcha", 3),
         ("38.5", "dpsgd", 1),

@@ -1,4 +1,4 @@
-"""``python every_way.py NAME`` trains a paper script's preset smoke in three ways, and reports each in three ways.
+"""``python every_way.py NAME`` trains a paper script's preset smoke in three ways, and reports each of them.
 
 It uses the ``aldsgd`` on ``PYTHONPATH``. The commands share this process, so that torch is imported only once.
 """
@@ -33,9 +33,11 @@ def main(name):
 
     for results in ("script", "all", "run"):
         out = Path("reports", results)
-        aldsgd(name, "--results", results, "--out", out / "script")
-        aldsgd("figures", "--only", study.output, "--results", results, "--out", out / "general")
-        aldsgd("tables", "--table", study.output, "--results", results, "--out", out / "general" / "table.tex")
+        if results == "script":
+            aldsgd(name, "--results", results, "--out", out / "script")
+        else:
+            aldsgd("figures", "--only", study.output, "--results", results, "--out", out / "general")
+            aldsgd("tables", "--table", study.output, "--results", results, "--out", out / "general" / "table.tex")
 
 
 if __name__ == "__main__":

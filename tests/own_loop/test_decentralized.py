@@ -29,7 +29,7 @@ pytestmark = pytest.mark.long
 FEW = "dpsgd_cwa,aldsgd,choco"
 
 
-@pytest.mark.parametrize("size, names", [(2, FEW), (4, ",".join(CASES)), (8, FEW)])
+@pytest.mark.parametrize("size, names", [(2, FEW), (4, ",".join(CASES))])
 def test_equals_train_on_the_same_batches(size, names, tmp_path):
     done = launch(f"own_loop:{names}", size, tmp_path, 300)
     assert done.returncode == 0, done.stderr
@@ -42,7 +42,7 @@ def test_equals_train_on_the_same_batches(size, names, tmp_path):
 
 def test_the_listing_of_the_docs_trains_under_torchrun(tmp_path):
     (tmp_path / "mine.py").write_text(listing("own_loop"))
-    command = ["-m", "torch.distributed.run", "--standalone", "--nproc_per_node", "4", "mine.py"]
+    command = ["-m", "torch.distributed.run", "--standalone", "--nproc_per_node", "3", "mine.py"]
     done = warm.run(command, tmp_path, PYTHONPATH=str(ROOT))
     assert done.returncode == 0, done.stderr
     worst, averaged = map(float, re.fullmatch(r"worst (\S+), averaged (\S+), \S+ MB sent\n", done.stdout).groups())

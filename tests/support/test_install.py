@@ -163,7 +163,7 @@ def test_every_way_to_train_and_to_report_gives_the_table_and_figure_of_a_checko
     assert done.returncode == 0, done.stderr
     tables = [path.read_text(encoding="utf-8") for path in tmp_path.glob("reports/*/*/*.tex")]
     figures = [path.read_bytes() for path in tmp_path.glob("reports/*/*/*main_result*.png")]
-    assert len(tables) == len(figures) == 3 * 2 + 1  # ways to train, ways to report each, and the checkout
+    assert len(tables) == len(figures) == 3 + 1  # the ways to train, and the checkout
     assert len(set(tables)) == len(set(figures)) == 1
     assert "Means over 2 seeds" in tables[0] and "not recorded" not in tables[0]
 

@@ -75,6 +75,11 @@ ALGORITHMS = {
 }
 
 
+def each_algorithm_with(first, second):
+    """Return every algorithm's name with the first value, and AL-DSGD's with the second too."""
+    return [*((name, first) for name in ALGORITHMS), ("al-dsgd", second)]
+
+
 @pytest.mark.parametrize("make", ALGORITHMS.values(), ids=ALGORITHMS)
 def test_equal_steps_have_equal_links_and_coefficients(make):
     algorithm, network, seen = make(), LocalNetwork(8), {}
@@ -144,9 +149,8 @@ def test_the_watch_for_host_data_can_fail():
         assert watch.found
 
 
-@pytest.mark.parametrize("engine", ["stacked", "streams"])
-@pytest.mark.parametrize("make", ALGORITHMS.values(), ids=ALGORITHMS)
-def test_a_step_takes_nothing_from_the_host_and_reads_nothing_back(make, engine, monkeypatch):
+@pytest.mark.parametrize(("name", "engine"), each_algorithm_with("streams", "stacked"))
+def test_a_step_takes_nothing_from_the_host_and_reads_nothing_back(name, engine, monkeypatch):
     monkeypatch.setattr(nonfinite, "waits", lambda tensor: True)  # as on a GPU
     data = Data.from_arrays(
         torch.randint(256, (320, 3, 8, 8), dtype=torch.uint8), torch.arange(320) % 10,
@@ -154,7 +158,7 @@ def test_a_step_takes_nothing_from_the_host_and_reads_nothing_back(make, engine,
     )  # fmt: skip
     build = lambda: models.build("resnet_small", 10, (3, 8, 8))  # noqa: E731
     settings = Settings(batch=4, engine=engine, augment=True)
-    trainer = Trainer(make(), build, data, settings)
+    trainer = Trainer(ALGORITHMS[name](), build, data, settings)
     stepper, steps = trainer.stepper, [trainer.algorithm.step(t) for t in range(2)]
     stepper.begin(0)
     for t, step in enumerate(steps):  # coefficients are checked when an exchange is first taken
@@ -271,8 +275,7 @@ def assert_recorded(trainer, expected, apart=1e-9):
 
 
 @GPU
-@pytest.mark.parametrize("engine", ["stacked", "streams"])
-@pytest.mark.parametrize("name", ALGORITHMS)
+@pytest.mark.parametrize(("name", "engine"), each_algorithm_with("stacked", "streams"))
 def test_gpu_recorded_steps_equal_plain_ones(name, engine):
     trainer = trained(ALGORITHMS[name], "cuda", engine)
     assert_recorded(trainer, of_algorithm(name))

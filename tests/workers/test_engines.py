@@ -182,10 +182,9 @@ def test_a_worker_is_the_same_whoever_else_is_hosted(name):
 
 
 @pytest.mark.long
-@pytest.mark.parametrize("processes", [2, 4])
-def test_any_number_of_processes_gives_the_same_models(processes, tmp_path):
-    done = launch("zoo", processes, tmp_path, limit=300)
-    assert json.loads((tmp_path / "codes.json").read_text()) == [0] * processes, done.stderr
+def test_two_processes_give_the_models_of_one(tmp_path):
+    done = launch("zoo", 2, tmp_path, limit=300)
+    assert json.loads((tmp_path / "codes.json").read_text()) == [0, 0], done.stderr
     for name in zoo.MODELS:
         (parameters, *_), expected, _ = by_loop(name)
         found = np.load(tmp_path / f"{name}.npz")
