@@ -24,7 +24,7 @@ from unittest.mock import patch
 import pytest
 
 import paper_tables
-from aldsgd.records.store import RunStore
+from aldsgd.records.listings import load_experiment
 from aldsgd.support.commands import find
 from experiments.running.run_options import configuration, run_parser
 from experiments.study.catalogue import load_study
@@ -198,7 +198,8 @@ def check_quickstart(line, output, clone):
     ending = output.partition("from our recorded runs")[2]
     assert re.search(r"AL-DSGD .* \+2\.25[ |]+\+5\.80", ending)
     assert re.search("Next: (.*)", ending)[1].strip() in commands_of(README)
-    assert len(RunStore(clone / "my_results").runs()) == 8
+    final = {label: run.network.iloc[-1] for label, _, run in load_experiment(clone / "my_results", "quickstart")}
+    assert len(final) == 8 and final["all-reduce"]["consensus_distance"] == 0 < final["D-PSGD"]["consensus_distance"]
 
 
 def check_recorded_table(line, output, clone):

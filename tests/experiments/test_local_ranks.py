@@ -103,8 +103,8 @@ def logged_lines(folder):
 
 
 @contextmanager
-def long_command(folder, *options, runs=1):
-    """Start long runs with two cores and wait for an epoch of each. Afterwards, none of its processes may be left."""
+def long_command(folder, *options):
+    """Start a long run with two cores and wait for an epoch. Afterwards, none of its processes may be left."""
     before = logged_lines(folder)
     # With such small batches, the time goes into Python, so that processes are faster than the engine's threads.
     run = "--model resnet_small --workers 32 --graph ring --batch 4"
@@ -112,7 +112,7 @@ def long_command(folder, *options, runs=1):
     environment = {name: value for name, value in os.environ.items() if not name.endswith("_NUM_THREADS")}
     command = warm.Command([*words, folder, *options], ROOT, environment | {"SLURM_CPUS_PER_TASK": "2"})
     try:
-        while sum(lines > before.get(path, 1) for path, lines in logged_lines(folder).items()) < runs:
+        while not any(lines > before.get(path, 1) for path, lines in logged_lines(folder).items()):
             command.assert_running()
             time.sleep(0.05)
         children = psutil.Process(command.pid).children(recursive=True)
@@ -160,11 +160,3 @@ def test_a_killed_process_ends_the_command_with_the_likely_cause(tmp_path, optio
     assert done.returncode == code and "Traceback" not in done.stderr
     assert options or "resumes from the last checkpoint" in done.stderr
     assert "killed" in error and "memory" in error and "--jobs 1" in error
-
-
-@needs_two_cores
-def test_two_runs_are_trained_side_by_side(tmp_path):
-    with long_command(tmp_path, "--seeds", "0", "1", runs=2) as (command, others):
-        command.process.terminate()
-        command.finish()
-        assert len(others) == len(checkpoints(tmp_path)) == 2

@@ -38,7 +38,6 @@ from experiments.shared import rates
 from experiments.shared.scales import resized
 from experiments.studies.extended import sparsity
 from experiments.studies.robustness import cifar10_short
-from tests.helpers import warm
 from tests.helpers.calling import SHORT, call, files
 
 ROOT = Path(__file__).parents[2]
@@ -108,16 +107,6 @@ def test_damaged_data_is_named(tmp_path):
     arguments = ["--dataset", "fashionmnist", "--data", tmp_path, "--results", tmp_path / "results"]
     ended = call(run, *SHORT, *arguments)
     assert ended.refused and "ubyte" in ended.err
-
-
-@pytest.mark.long
-def test_quickstart_as_a_user_runs_it(tmp_path):
-    """As a subprocess: the table on stdout; then the facts that hold at any length of training."""
-    done = warm.run(["-m", "experiments.quickstart", "--preset", "smoke", "--seeds", "0", "--results", tmp_path], ROOT)
-    assert done.returncode == 0, done.stderr
-    assert "AL-DSGD, three graphs" in done.stdout
-    final = {label: run_.network.iloc[-1] for label, _, run_ in load_experiment(tmp_path, "quickstart")}
-    assert final["all-reduce"]["consensus_distance"] == 0 < final["D-PSGD"]["consensus_distance"]
 
 
 def test_an_experiment_has_as_many_workers_as_asked_for(monkeypatch):

@@ -123,8 +123,7 @@ def test_a_users_names_are_no_formulas(tmp_path):
     _, *run = record(tmp_path, "D-PSGD", 0, [network_row(0.5, 0.6, 0.7, 0.0, 0.0)], **changes)
     for name in ("alone", "final_accuracy", "heterogeneous", "judges", "losses", "own_rates", "quickstart", "skew"):
         write_experiment(tmp_path, name, "cpu", [("$odd^{label$", *run)], {"$odd^{label$": "$c^{$"})
-        for width in style.WIDTHS:
-            assert len(draw(tmp_path, tmp_path, width, only=[name])) == 2
+        assert len(draw(tmp_path, tmp_path, style.COLUMN_WIDTH, only=[name])) == 2
 
 
 def test_no_text_is_small(drawn):

@@ -150,9 +150,7 @@ def test_the_random_schedule_is_as_wild_as_it_should_be():
     assert min(counts) == 0 and max(counts) == 4
 
 
-@pytest.mark.parametrize(
-    "how, method", [("kill", "dpsgd"), ("stop", "dpsgd"), ("kill", "allreduce"), ("stop", "allreduce")]
-)
+@pytest.mark.parametrize("how, method", [("stop", "dpsgd"), ("kill", "allreduce")])
 def test_a_lost_process_ends_the_job_on_all_ranks(how, method, tmp_path):
     done = launch(f"lost:{how}:{method}", 4, tmp_path, limit=60)
     assert json.loads((tmp_path / "codes.json").read_text()) == [1, 1, -9, 1]

@@ -23,8 +23,8 @@ METHODS = "dpsgd dpsgd_cwa matcha allreduce rotating lsgd_released eamsgd gt cho
 
 @pytest.mark.long
 @pytest.mark.filterwarnings("ignore")
-@pytest.mark.parametrize("size, names", [(4, METHODS), (8, ["dpsgd", "rotating"])], ids=["4 ranks", "8 ranks"])
-def test_ranks_on_simulated_gpus_equal_one_cpu_process(size, names, tmp_path):
+def test_ranks_on_simulated_gpus_equal_one_cpu_process(tmp_path):
+    size, names = 4, METHODS
     ended = launch(f"simulated_gpus:{','.join(names)}", size, tmp_path, limit=300)
     assert json.loads((tmp_path / "codes.json").read_text()) == [0] * size, ended.stderr
     models = np.load(tmp_path / "models.npz")

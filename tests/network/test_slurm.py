@@ -68,10 +68,9 @@ def test_a_job_that_is_stopped_twice_finishes_before_its_dependent_starts(slurm,
     assert accuracies() == uninterrupted and not list(Path().glob(".aldsgd-job-*"))
 
 
-@both_files
-def test_the_time_limit_requeues_a_job_and_scancel_ends_it_for_good(slurm, batch_file):
-    minutes = 1 if batch_file is ONE_GPU else 2  # torchrun takes longer to start
-    job = slurm.submit(f"--time={minutes}", *batch_file, *HELD)
+def test_the_time_limit_requeues_a_job_and_scancel_ends_it_for_good(slurm):
+    """Both batch files leave this to job.sh."""
+    job = slurm.submit("--time=1", *ONE_GPU, *HELD)
     wait_until(Path("training-1").exists, job.log)
     assert "stopped at the time limit; checkpoint written" in job.log()
     slurm.run("scancel", job.id)
