@@ -13,6 +13,7 @@ from matplotlib.figure import Figure
 
 import paper_tables
 from aldsgd.graphs.links import Link
+from aldsgd.records import provenance
 from aldsgd.records.listings import load_experiment, write_experiment
 from aldsgd.records.store import RunStore
 from baselines.discovery import VARIANTS
@@ -21,7 +22,6 @@ from experiments.report.links import seconds_on, target_of
 from experiments.report.runs import Experiment, rate_of
 from experiments.report.tables.searches import chosen
 from experiments.report.tables.who_leads import mean_gain, time_ratio
-from experiments.running import one_run
 from experiments.running.configuration import RunConfig
 from experiments.running.forecast import missing_runs
 from experiments.running.one_run import prepare, train_run
@@ -48,7 +48,7 @@ from experiments.study.catalogue import listed_study, script_modules
 from experiments.study.results import NO_ROW, ListedTrial, Results, Row
 from figures import all as figures
 from figures import style
-from tests.helpers.calling import surroundings
+from tests.helpers.calling import state_of_checkout
 from tests.helpers.pretended_runs import run_of
 
 pytestmark = [
@@ -78,7 +78,7 @@ def smoke(tmp_path_factory):
         # Some studies are about disconnected schedules and unstable coefficients.
         warnings.filterwarnings("ignore", r"the exchanges of .* do not connect|.* may diverge|.* is more than 1")
         warnings.filterwarnings("ignore", "--defence trimmed leaves|no model (arrived|was exchanged)")
-        patch.setattr(one_run, "environment", surroundings)
+        patch.setattr(provenance, "_state_of_loaded_code", state_of_checkout)
         for _, _, config in missing_runs(store, labelled(entries)):
             train_run(store, config, execution)
     for name, runs in entries.items():

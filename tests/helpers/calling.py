@@ -9,8 +9,8 @@ from pathlib import Path
 from typing import NamedTuple
 from unittest.mock import patch
 
-from aldsgd.records.provenance import environment
-from experiments.running import one_run, samples
+from aldsgd.records import provenance
+from experiments.running import samples
 from experiments.running.command import command
 
 #: A run of well under a second.
@@ -29,8 +29,8 @@ SHORT = (
 )
 
 
-#: Versions and commit, which a run records, asked once: they stay, and git takes as long as a short run.
-surroundings = cache(environment)
+#: Git is asked for the commit only once, because it takes as long as a short run.
+state_of_checkout = cache(provenance._state_of_loaded_code)
 
 
 class Ended(NamedTuple):
@@ -59,7 +59,7 @@ def call(module, *arguments) -> Ended:
     out, err, code = io.StringIO(), io.StringIO(), 0
     with (
         patch.object(sys, "argv", [module.__name__, *map(str, arguments)]),
-        patch.object(one_run, "environment", surroundings),
+        patch.object(provenance, "_state_of_loaded_code", state_of_checkout),
         contextlib.redirect_stdout(out),
         contextlib.redirect_stderr(err),
         warnings.catch_warnings(),
