@@ -190,6 +190,7 @@ else:
 """
 
 
+@pytest.mark.long
 def test_buffers_of_every_kind_begin_alike(tmp_path):
     done = launched.launch(tmp_path, BUFFERS, 2)
     assert done.returncode == 0, done.stderr
