@@ -65,6 +65,10 @@ def pytest_collection_finish():
     gc.freeze()  # all modules are imported by now, and searching them for garbage takes a second each time
 
 
+def pytest_unconfigure():
+    gc.unfreeze()  # Triton reports each uncollected object as a leak
+
+
 def pytest_addoption(parser):
     parser.addoption("--every-variant", action="store_true", help="record steps of every method on a GPU, not a sample")
 

@@ -144,7 +144,7 @@ def _matrix_market(text: str) -> Any:
     worker_count(max(rows, columns))
     if layout == "coordinate" and entries > content.count(b"\n"):
         raise ValueError(f"it declares {entries} entries, but has fewer lines")
-    return coo_array(mmread(io.BytesIO(content)))
+    return coo_array(mmread(io.BytesIO(content), spmatrix=False))
 
 
 def _of_matrix(text: str) -> Reading:

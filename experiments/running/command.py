@@ -1,7 +1,5 @@
 """The frame of every script: what the user got wrong is one line and exit code 2, alone or between processes."""
 
-import atexit
-import gc
 import io
 import os
 import signal
@@ -18,6 +16,7 @@ from aldsgd.support import attempt
 from aldsgd.support.errors import ConfigError, DisconnectedWarning
 from aldsgd.support.terminal import survive_closed_terminal
 from aldsgd.training.signals import Stopped, TimeUp, has_hung_up, signals_as_exceptions
+from experiments.running.garbage import skip_last_collection
 from experiments.running.wrapping import wrapped
 
 _SPEAKER_SECONDS = 10.0
@@ -115,7 +114,7 @@ def command(main: Callable[[Session], object]) -> None:
             stream.reconfigure(errors="backslashreplace")
     survive_closed_terminal(has_hung_up)
     plain_warnings()
-    atexit.register(gc.freeze)  # searching the modules for garbage would delay the exit
+    skip_last_collection()
     try:
         with signals_as_exceptions([signal.SIGINT]):
             main(session)

@@ -1,10 +1,8 @@
 """Train one run as it was placed, and the messages that all ways of training share. Importing this loads no torch."""
 
-import gc
-import sys
 import warnings
-from collections.abc import Callable, Iterator
-from contextlib import AbstractContextManager, ExitStack, contextmanager, nullcontext
+from collections.abc import Callable
+from contextlib import AbstractContextManager, ExitStack, nullcontext
 from functools import partial
 from typing import TYPE_CHECKING, Any
 
@@ -18,20 +16,6 @@ if TYPE_CHECKING:
     from aldsgd.network.world import World
 
 SKIPPED = "skipped for now: another process is training this run"
-
-
-@contextmanager
-def importing_torch() -> Iterator[None]:
-    """Keep the garbage collector off torch's objects, which stay until the end. Searching them takes a second."""
-    if "torch" in sys.modules:
-        yield
-        return
-    gc.disable()
-    try:
-        yield
-    finally:
-        gc.freeze()
-        gc.enable()
 
 
 def stop_requests(execution: Execution) -> AbstractContextManager[StopRequest]:

@@ -31,7 +31,6 @@ from experiments.running.command import Session
 from experiments.running.configuration import Planned
 from experiments.running.dispatch import (
     SKIPPED,
-    importing_torch,
     named,
     stop_for_others,
     stop_requests,
@@ -41,6 +40,7 @@ from experiments.running.estimate import cores
 from experiments.running.exports import check_kept, export_curves
 from experiments.running.extending import start_from_kept_states
 from experiments.running.forecast import Forecast, announce
+from experiments.running.garbage import importing_torch
 from experiments.running.gpus import with_working_gpus
 from experiments.running.options import Execution, launched
 from experiments.running.placement import place

@@ -26,7 +26,6 @@ from aldsgd.training.signals import Stopped, TimeUp, has_hung_up, raise_stop, si
 from experiments.running.configuration import Planned, RunConfig
 from experiments.running.dispatch import (
     SKIPPED,
-    importing_torch,
     named,
     stop_for_others,
     stop_requests,
@@ -34,6 +33,7 @@ from experiments.running.dispatch import (
 )
 from experiments.running.estimate import cores
 from experiments.running.forecast import Forecast, Pace
+from experiments.running.garbage import importing_torch
 from experiments.running.gpu_schedule import GpuSchedule, is_gpu_failure
 from experiments.running.options import Execution
 from experiments.running.placement import Placement

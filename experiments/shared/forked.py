@@ -1,6 +1,5 @@
 """Make tables or figures side by side in forked processes, which inherit the imports and the runs read so far."""
 
-import atexit
 import gc
 import signal
 import sys
@@ -8,6 +7,8 @@ import threading
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
 from typing import Any, TypeVar
+
+from experiments.running.garbage import skip_last_collection
 
 T = TypeVar("T")
 #: Each process reads the logs that it needs, so more of them mostly repeat that work.
@@ -23,7 +24,7 @@ def reporting() -> Iterator[None]:
     before = _is_reporting, gc.get_threshold()
     _is_reporting = True
     gc.set_threshold(1_000_000)  # modules and runs stay until the end, and searching them for garbage is slow
-    atexit.register(gc.freeze)  # the same at the exit
+    skip_last_collection()
     try:
         yield
     finally:

@@ -446,3 +446,11 @@ def test_what_the_user_got_wrong_is_said_once_although_torchrun_starts_again(mon
         assert ended.code == 2
         said.append(ended.err.count("at least one worker"))
     assert said == [0, 0, 1]
+
+
+@pytest.mark.long
+def test_a_command_that_loads_a_torch_optimizer_ends_without_a_report_of_leaks(tmp_path):
+    """Only a new interpreter shows this: a forked one never reaches the end at which Triton reports."""
+    words = ["--model", "logistic", "--optimizer", "adamw", "--epochs", "1", "--quiet", "--results", tmp_path]
+    done = subprocess.run([sys.executable, "-m", "experiments.run", *words], cwd=ROOT, capture_output=True, text=True)
+    assert done.returncode == 0 and "leak" not in done.stderr, done.stderr
