@@ -1,6 +1,6 @@
 # Start with `make quickstart` and `make test`. Give variables on the command line, as in `make paper RESULTS=mine`;
 # only PYTHON is also read from the environment.
-PYTHON ?= python3
+PYTHON ?= python$(shell cat .python-version)
 VENV    = .venv
 # The build of torch for a new environment, such as cpu or cu126 (default: the one on PyPI)
 TORCH   =

@@ -12,7 +12,7 @@ from functools import cache, cached_property, reduce
 from importlib import import_module
 from operator import attrgetter, or_
 from pathlib import Path
-from typing import Annotated, Any, TypeVar, get_args
+from typing import Annotated, Any, get_args
 
 from aldsgd.method.algorithm import Wrapper
 from aldsgd.method.catalogue import Look, Method, Option, Options, Variant, arguments_of
@@ -23,8 +23,6 @@ from aldsgd.support.errors import ConfigError, checked_choice
 from aldsgd.support.installation import baselines_folder
 
 from .dpsgd import Weights
-
-T = TypeVar("T")
 
 
 def entries_of(module: str) -> list[Method]:
@@ -48,7 +46,7 @@ def _variants_of(methods: Mapping[str, Method]) -> dict[str, Variant]:
     return reduce(or_, (entry.named() for entry in methods.values()))
 
 
-class Catalogue(UserDict[str, T]):
+class Catalogue[T](UserDict[str, T]):
     """A dictionary that has the entries of the paper's methods at once, and imports the others when they are needed."""
 
     def __init__(self, of_paper: dict[str, T], load_all: Callable[[], dict[str, T]]) -> None:

@@ -171,7 +171,7 @@ def worst_and_best(entry: Entry, width: float = style.PAGE_WIDTH) -> bytes:
     unit, last = Unit.of(results_of([entry])), run.ends(f"test_{run.metrics[0]}")
 
     def far(worker: int) -> tuple[bool, float]:  # one that diverged is the worst
-        return np.isnan(last[worker]), -last[worker] if unit.higher_is_better else last[worker]
+        return bool(np.isnan(last[worker])), -last[worker] if unit.higher_is_better else last[worker]
 
     worst, best = max(last, key=far), min(last, key=far)
     tested = run.workers[run.workers["epoch"].isin(run.curve["epoch"])]

@@ -46,7 +46,7 @@ def label_noise(data: Data, shards: Sequence[np.ndarray], noisy: int, share: flo
     if data.outputs < 2:
         raise ConfigError("labels of a single class cannot be wrong; use data with two classes or more")
     labels = data.train_targets.cpu().numpy().copy()
-    for worker in rng("noisy workers", seed).permutation(len(shards))[:noisy]:
+    for worker in rng("noisy workers", seed).permutation(len(shards))[:noisy].tolist():
         draws = rng("wrong labels", seed, worker)
         wrong = draws.permutation(shards[worker])[: round(share * len(shards[worker]))]
         labels[wrong] = (labels[wrong] + draws.integers(1, data.outputs, len(wrong))) % data.outputs

@@ -26,7 +26,7 @@ def workbook(content: io.BytesIO, path: Path, known: Columns, asked: Asked) -> t
     names = [sheet.name for sheet in book.sheets_metadata if sheet.visible == seen or sheet.name == asked.sheet]
     if asked.sheet not in (None, *names):
         raise ConfigError(f"{path} has no sheet {asked.sheet!r}; there are: {', '.join(names)}")
-    sheets = {name: book.get_sheet_by_name(name) for name in ([asked.sheet] if asked.sheet else names)}
+    sheets = {name: sheet_of(book, name) for name in ([asked.sheet] if asked.sheet else names)}
     found = {name: sheet.to_python(skip_empty_area=False) for name, sheet in sheets.items()}
     found = {name: rows for name, rows in found.items() if len(rows) > 1 < len(rows[0])}
     for likely in (lambda rows: known and any({*known} <= {*map(str, row)} for row in rows[:100]),
@@ -48,6 +48,14 @@ def workbook(content: io.BytesIO, path: Path, known: Columns, asked: Asked) -> t
     text = io.StringIO()
     csv.writer(text, delimiter="\t", lineterminator="\n").writerows([*map(unmarked, row)] for row in rows)
     return text.getvalue(), notes
+
+
+def sheet_of(book: Any, name: str) -> Any:
+    """Return a sheet, with its merged cells if calamine reads them in this format."""
+    try:
+        return book.get_sheet_by_name(name, load_merged_cells=True)
+    except package("python_calamine", "a workbook").MergedCellsNotSupported:
+        return book.get_sheet_by_name(name, load_merged_cells=False)
 
 
 def check_formulas(content: io.BytesIO, path: Path) -> None:

@@ -9,7 +9,6 @@ import time
 import uuid
 from collections.abc import Callable
 from datetime import timedelta
-from typing import Any
 
 import torch
 import torch.distributed as dist
@@ -101,13 +100,7 @@ def _open_store(limit: timedelta) -> dist.Store:
             # The port may belong to an earlier store of this process, which torch shares. It reports any other owner.
             if error.errno != errno.EADDRINUSE:
                 raise RuntimeError(f"cannot listen at port {port} ({error.strerror})") from None
-    return tcp_store(LOOPBACK, port, listening, world_size=size, is_master=rank == 0, timeout=limit, multi_tenant=True)
-
-
-def tcp_store(address: str, port: int, listening: int | None, **options: Any) -> dist.TCPStore:
-    """Return a ``TCPStore`` whose server takes over the socket with the file descriptor ``listening``, if given."""
-    libuv = torch.__version__ >= "2.7"  # before, its server cannot take a socket that already listens
-    return dist.TCPStore(address, port, master_listen_fd=listening, use_libuv=libuv, **options)
+    return dist.TCPStore(LOOPBACK, port, size, rank == 0, timeout=limit, multi_tenant=True, master_listen_fd=listening)
 
 
 def meet(

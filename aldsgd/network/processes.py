@@ -323,10 +323,8 @@ class ProcessNetwork(LocalNetwork):
 
     def _everyone(self, values: Tensor) -> Tensor:
         everyone = values.new_empty(self.n)
-        # The newer of two names of one collective; torch warns of the older where both are there.
-        gather = getattr(dist, "all_gather_single", None) or dist.all_gather_into_tensor
         with self.world.sending(self.world.silent, self.step):
-            complete(gather, everyone, values.contiguous())
+            complete(dist.all_gather_single, everyone, values.contiguous())
         return everyone
 
     def total_wire_bytes(self):

@@ -16,7 +16,7 @@ from collections.abc import Callable, Iterator
 from contextlib import ExitStack, contextmanager, suppress
 from datetime import timedelta
 from itertools import count
-from typing import Any, TypeVar
+from typing import Any
 
 import torch
 import torch.distributed as dist
@@ -29,7 +29,6 @@ from aldsgd.network.patience import Patient, limit_of
 from aldsgd.support.errors import ConfigError, amount, difference
 from aldsgd.support.gpu_build import check_gpu_build, working_gpu_count
 
-T = TypeVar("T")
 TIMEOUT = 300.0
 # A process counts as silent when none of its beats arrives while another listens.
 BEAT, LISTEN = 0.5, 2.0
@@ -98,7 +97,7 @@ class World:
         else:
             error.world = self
 
-    def together(self, function: Callable[[], T]) -> T:
+    def together[T](self, function: Callable[[], T]) -> T:
         """``function()`` on every rank; a ConfigError on one is raised on all, with the same message."""
         result, message, own = None, "", None
         try:
@@ -182,8 +181,7 @@ class World:
         """Wait so many seconds for another process from now on, also in the process group."""
         self.limit, self.timeout, self._store.limit = limit_of(timeout), timeout, timeout
         if self.size > 1:
-            change = getattr(dist, "set_timeout", None) or dist.distributed_c10d._set_pg_timeout  # its older name
-            change(self.limit)
+            dist.set_timeout(self.limit)
 
     def _exchange(self, text: str, meanwhile: Callable[[int], None] = lambda rank: None) -> list[str]:
         """The text of every rank, in order. meanwhile: called again and again with the rank that this one waits for."""

@@ -32,7 +32,6 @@ import numpy as np
 import torch._dynamo  # noqa: F401 - which the first optimizer loads; workers are forked with all that is imported here
 import torch.distributed as dist
 
-from aldsgd.network.launcher import tcp_store
 from aldsgd.own_loop.membership import ENDED, coordination
 from aldsgd.support.errors import ConfigError
 
@@ -55,7 +54,9 @@ def listen(address: str, port: int, told: Any) -> None:
         return told.send(f"cannot listen at {address}:{port} ({why}); {advice}")
     with own:
         port = own.getsockname()[1]
-        store = tcp_store(address, port, os.dup(own.fileno()), is_master=True, wait_for_workers=False)
+        store = dist.TCPStore(
+            address, port, is_master=True, wait_for_workers=False, master_listen_fd=os.dup(own.fileno())
+        )
     lighthouse = coordination().LighthouseServer
     server = lighthouse(f"{address}:0", min_replicas=1, join_timeout_ms=SILENT, heartbeat_timeout_ms=SILENT)
     store.set("lighthouse", server.address().rpartition(":")[2])

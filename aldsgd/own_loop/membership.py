@@ -54,7 +54,8 @@ def coordination() -> Any:
         return import_module("torchft.coordination")
     except ImportError:
         raise ConfigError(
-            "elastic training needs torchft: python -m pip install torchft==0.2.0 opentelemetry-sdk==1.39.0"
+            "elastic training needs torchft, which has no build for a Python after 3.13: "
+            "python3.13 -m pip install torchft==0.2.0 opentelemetry-sdk==1.45.3"
         ) from None
 
 

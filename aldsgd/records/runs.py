@@ -67,7 +67,7 @@ def write(files: Mapping[Path, str], advice: str = ": make room, or move it away
 
 
 def parse_numbers(rows: str) -> np.ndarray:
-    """Parse lines of a log exactly, which older versions of pandas do not. A blank cell is NaN."""
+    """Parse lines of a log exactly. A blank cell is NaN."""
     filled = f"\n{rows}\n".replace(",,", ",nan,").replace(",,", ",nan,")
     filled = filled.replace(",\n", ",nan\n").replace("\n,", "\nnan,")
     return np.loadtxt(io.StringIO(filled), delimiter=",", comments=None, ndmin=2)

@@ -13,7 +13,7 @@ import uuid
 import warnings
 from collections.abc import Callable, Collection, Mapping, Sequence
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, TypeVar
+from typing import TYPE_CHECKING, Any
 
 from aldsgd.records.keys import key, stem
 from aldsgd.records.packed import ALTERED, Log, is_recorded
@@ -33,13 +33,12 @@ LISTED = re.compile(r"([^.()]+)(?:\.(\w+))?\.jsonl?")
 #: One of the two files of a log, and suffix -> that of the other.
 HALF, HALVES = re.compile(r"([^.()]+\.\w+)(\.csv|\.jsonl)"), {".csv": ".jsonl", ".jsonl": ".csv"}
 
-T = TypeVar("T")
 #: (function, file or folder) -> (what tells whether it changed, what the function made of it), for all stores of this
 #: process.
 _KNOWN: dict[tuple[Callable, Path], tuple[tuple, Any]] = {}
 
 
-def unchanged(make: Callable[[Path], T], path: Path, beside: Path | None = None, replaced: bool = False) -> T | None:
+def unchanged[T](make: Callable[[Path], T], path: Path, beside: Path | None = None, replaced: bool = False) -> T | None:
     """``make(path)`` of a file or a folder, made again only where it, or the file beside it, has changed.
 
     None where both are gone. replaced: whether the files are always replaced as a whole, so that young ones are others.

@@ -7,6 +7,7 @@ from collections.abc import Iterable, Iterator, Sequence
 from contextlib import contextmanager
 from importlib import import_module
 from types import ModuleType
+from typing import SupportsIndex
 
 from aldsgd.support.as_python import scalar
 
@@ -83,7 +84,7 @@ def checked_counts(counts: dict[str, int]) -> None:
             raise ConfigError(f"{name} = {brief(value)} must be a whole number, 1 or more")
 
 
-def amount(count: int, one: str) -> str:
+def amount(count: SupportsIndex, one: str) -> str:
     """A count with its noun: 1 row, 2 rows."""
     return f"{count} {one}" if count == 1 else f"{count} {one}s"
 

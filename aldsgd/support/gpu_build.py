@@ -9,12 +9,12 @@ import torch
 from aldsgd.support.errors import ConfigError, one_line
 from aldsgd.support.visible_gpus import VISIBLE, ask_nvidia_smi
 
-#: The oldest compute capability that any build of torch 2.6 supports.
+#: The oldest compute capability that the cu126 build supports.
 OLDEST = 50
 #: The first compute capability for which the cu126 build has no kernels.
 _BLACKWELL = 100
 #: The oldest driver for each major version of CUDA.
-_DRIVERS = {"11": 450, "12": 525, "13": 580}
+_DRIVERS = {"12": 525, "13": 580}
 
 
 def working_gpu_count(asked: str) -> int:
@@ -48,8 +48,8 @@ def _explain_missing_gpus(error: Exception) -> str:
         needed = _DRIVERS.get(str(torch.version.cuda).partition(".")[0])
         remedy = f"update the driver to {needed} or later" if needed else "update the driver"
         cause = f"the NVIDIA driver supports CUDA {major}.{minor}, which is too old for torch {torch.__version__}"
-        has_build = major >= 12 and (minor >= 8 or not _has_blackwell())
-        return f"{cause}; {remedy}" + (f", or {_build_advice(is_driver_old=True)}" if has_build else "")
+        has_build = major >= 12 and not _has_blackwell()
+        return f"{cause}; {remedy}" + (f", or {_install('cu126')}" if has_build else "")
     if "no NVIDIA driver" in text:
         return "this machine has no NVIDIA driver; install one, use a machine with a GPU, or train on the CPU"
     if "No CUDA GPUs" not in text:
@@ -61,27 +61,21 @@ def _explain_missing_gpus(error: Exception) -> str:
     return "the NVIDIA driver finds no GPU; check nvidia-smi, and start a container with access to the GPUs"
 
 
-def _reported(field: str) -> list[int]:
-    """Return the major number of each GPU's "compute_cap" or "driver_version"; nothing if nvidia-smi does not say."""
-    listing = ask_nvidia_smi(f"--query-gpu={field}", "--format=csv,noheader")
+def _capabilities() -> list[int]:
+    """Return the major compute capability of each GPU; nothing if nvidia-smi does not say."""
+    listing = ask_nvidia_smi("--query-gpu=compute_cap", "--format=csv,noheader")
     return [int(major) for major in re.findall(r"^(\d+)\.", listing, re.MULTILINE)]
 
 
 def _has_blackwell() -> bool:
-    return any(10 * major >= _BLACKWELL for major in _reported("compute_cap"))
+    return any(10 * major >= _BLACKWELL for major in _capabilities())
 
 
-def _blackwell_build(*, is_driver_old: bool = False) -> str:
-    is_driver_old = is_driver_old or any(major < _DRIVERS["13"] for major in _reported("driver_version"))
-    return "cu128" if is_driver_old else "cu130"
-
-
-def _build_advice(*, is_driver_old: bool = False) -> str:
-    """Name the build for this machine's cards and driver. cu126 suits the most, but ends before Blackwell."""
-    for_blackwell = _blackwell_build(is_driver_old=is_driver_old)
-    if not _reported("compute_cap"):
-        return f"{_install('cu126')} (for a Blackwell card, such as an RTX 50 or B200, write {for_blackwell})"
-    return _install(for_blackwell if _has_blackwell() else "cu126")
+def _build_advice() -> str:
+    """Name the build for this machine's cards. cu126 suits the most, but ends before Blackwell."""
+    if not _capabilities():
+        return f"{_install('cu126')} (for a Blackwell card, such as an RTX 50 or B200, write cu130)"
+    return _install("cu130" if _has_blackwell() else "cu126")
 
 
 def _install(build: str) -> str:
@@ -111,6 +105,6 @@ def check_gpu_build(device: str | torch.device) -> None:
     if capability < OLDEST:
         advice = "no supported version of torch has, so use another GPU or the CPU"
     else:
-        advice = _install("cu126" if capability < _BLACKWELL else _blackwell_build())
+        advice = _install("cu126" if capability < _BLACKWELL else "cu130")
     name = torch.cuda.get_device_name(device)
     raise ConfigError(f"torch {torch.__version__} has no kernels for the {name} (sm_{capability}); {advice}")

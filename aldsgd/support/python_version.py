@@ -2,14 +2,14 @@
 
 import sys
 
-OLDEST = (3, 11)
+OLDEST = (3, 13)
 
 if sys.version_info[:2] < OLDEST:
     sys.stderr.write(
-        "error: aldsgd needs Python 3.11 or later, but "
+        "error: aldsgd needs Python 3.13 or later, but "
         + sys.executable
         + " is Python "
         + ".".join(map(str, sys.version_info[:2]))
-        + "; use a newer one, as in: make quickstart PYTHON=python3.12\n"
+        + "; use a newer one, as in: make quickstart PYTHON=python3.14\n"
     )
     sys.exit(2)

@@ -9,13 +9,11 @@ from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from functools import lru_cache
 from types import ModuleType
-from typing import TypeVar
 
 import numpy as np
 
 from aldsgd.support.errors import ConfigError, package
 
-T = TypeVar("T")
 MIN_PAIRS = 5
 #: Below which a corrected p tells a difference from chance.
 LEVEL = 0.05
@@ -80,7 +78,7 @@ def paired_interval(a: Sequence[float], b: Sequence[float], level: float = 0.95)
     return mean_interval(np.where(equal, 0.0, one - two), level)
 
 
-def by_seed(pairs: Iterable[tuple[int, T]]) -> dict[int, T]:
+def by_seed[T](pairs: Iterable[tuple[int, T]]) -> dict[int, T]:
     """seed -> value. Raises ConfigError where a seed comes twice: one run counted twice would look like certainty."""
     found: dict[int, T] = {}
     for seed, value in pairs:

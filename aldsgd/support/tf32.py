@@ -7,27 +7,24 @@ from typing import Any
 import torch
 
 
-def tf32_switches() -> tuple[tuple, str, tuple]:
-    """(what decides on TensorFloat-32, by which attribute, its values for no and for yes)."""
-    products = torch.backends.cuda.matmul
-    cudnn: Any = torch.backends.cudnn  # torch's types lack its newer switches
-    if hasattr(products, "fp32_precision"):  # since torch 2.9, where reading the older switches can raise
-        return (products, cudnn.conv, cudnn.rnn), "fp32_precision", ("ieee", "tf32")
-    return (products, cudnn), "allow_tf32", (False, True)
+def tf32_switches() -> tuple:
+    """Return the objects whose ``fp32_precision`` decides on TensorFloat-32."""
+    cudnn: Any = torch.backends.cudnn  # torch's types lack these switches
+    return torch.backends.cuda.matmul, cudnn.conv, cudnn.rnn
 
 
 @contextlib.contextmanager
 def tf32_allowed(allowed: bool) -> Iterator[None]:
     """Allow or forbid TensorFloat-32 inside the block, and restore the user's settings afterwards."""
-    switches, name, values = tf32_switches()
-    before = [getattr(switch, name) for switch in switches]
+    switches = tf32_switches()
+    before = [switch.fp32_precision for switch in switches]
     try:
         for switch in switches:
-            setattr(switch, name, values[allowed])
+            switch.fp32_precision = "tf32" if allowed else "ieee"
         yield
     finally:
         for switch, value in zip(switches, before, strict=True):
-            setattr(switch, name, value)
+            switch.fp32_precision = value
 
 
 def full_float32(device: torch.device) -> contextlib.AbstractContextManager:

@@ -17,7 +17,7 @@ import math
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from functools import reduce
-from typing import NamedTuple, TypeVar
+from typing import NamedTuple
 
 import numpy as np
 
@@ -38,8 +38,6 @@ from aldsgd.theory.leaders import (
     step_terms,
 )
 from aldsgd.theory.mixing import GossipStep, Outcomes, leader_choices, selection
-
-T = TypeVar("T")
 
 
 @dataclass(frozen=True)
@@ -132,7 +130,7 @@ def step_mean(step: GossipStep, leading: Leading) -> np.ndarray:
     return step_moments(step, leading).mean if any(leading.force) else mean_matrix(step, leading.weights)
 
 
-def over_period(schedule: Sequence[GossipStep], leading: Leading, of: Callable[[GossipStep, Leading], T]) -> list[T]:
+def over_period[T](schedule: Sequence[GossipStep], leading: Leading, of: Callable[[GossipStep, Leading], T]) -> list[T]:
     """What ``of`` makes of every step of the joint period, each different one once; some are without leaders."""
     if not (isinstance(schedule, Sequence) and schedule and all(isinstance(step, GossipStep) for step in schedule)):
         raise ConfigError(f"{brief(schedule)} is not a schedule: use dpsgd_schedule(graph, matrix=W) for a custom W")

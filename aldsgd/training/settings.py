@@ -162,7 +162,6 @@ class Settings(TrainingOptions, RecordsGiven):
                 raise ConfigError(f"{name} has no effect without {needs}; leave it out")
 
 
-# Python 3.13 removes the indentation of docstrings and earlier versions keep it, so remove it before appending.
 Settings.__doc__ = f"{inspect.getdoc(Settings)}\n\n{described(TrainingOptions)}"
 
 

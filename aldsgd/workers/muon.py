@@ -6,18 +6,13 @@ embeddings and the last layer are matrices, too, where most recipes leave them t
 
 from collections.abc import Iterable
 
-import torch
 from torch import Tensor, optim
-
-from aldsgd.support.errors import ConfigError
 
 
 class Muon(optim.Optimizer):
-    """betas: of AdamW. The weight decay of both is decoupled. Raises ConfigError where torch has no Muon."""
+    """betas: of AdamW. The weight decay of both is decoupled."""
 
     def __init__(self, params: Iterable[Tensor], lr: float, weight_decay: float, betas: tuple[float, float]):
-        if not hasattr(optim, "Muon"):
-            raise ConfigError(f"muon needs torch 2.9 or later, and this is {torch.__version__}; take adamw")
         tensors, self.parts = list(params), []
         if matrices := [p for p in tensors if p.ndim == 2]:
             self.parts.append(optim.Muon(matrices, lr, weight_decay, adjust_lr_fn="match_rms_adamw"))

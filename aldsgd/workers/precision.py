@@ -123,9 +123,8 @@ def prepare_device(device: str, deterministic: bool) -> None:
     if not str(device).startswith("cuda"):
         return
     select_gpu(device)
-    # Since torch 2.14, some products go to Triton, which fails without a C compiler and Python's headers.
-    if triton := getattr(getattr(torch.backends, "python_native", None), "triton", None):
-        triton.enabled = False
+    # Some products go to Triton, which fails without a C compiler and Python's headers.
+    torch.backends.python_native.triton.enabled = False  # type: ignore[attr-defined]
     if deterministic:
         # cuBLAS reads this when its first handle is made.
         os.environ.setdefault("CUBLAS_WORKSPACE_CONFIG", ":4096:8")

@@ -1,6 +1,6 @@
-"""Continue when workers fail, and let replacements join.
+"""Continue when workers fail, and let replacements join. This needs Python 3.13, the last that torchft has a build for.
 
-python -m pip install torchft==0.2.0 opentelemetry-sdk==1.39.0
+python -m pip install torchft==0.2.0 opentelemetry-sdk==1.45.3
 python -m aldsgd.own_loop.launch --nproc_per_node 4 docs/examples/elastic.py
 """
 

@@ -6,11 +6,10 @@ import sys
 import threading
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
-from typing import Any, TypeVar
+from typing import Any
 
 from experiments.running.garbage import skip_last_collection
 
-T = TypeVar("T")
 #: Each process reads the logs that it needs, so more of them mostly repeat that work.
 MOST_PROCESSES = 6
 _tasks: Sequence[Callable[[], Any]] = ()
@@ -49,7 +48,7 @@ def _run_task(index: int) -> Any:
     return _tasks[index]()
 
 
-def run_all(tasks: Sequence[Callable[[], T]]) -> list[T]:
+def run_all[T](tasks: Sequence[Callable[[], T]]) -> list[T]:
     """Return what each task returns, which must be picklable, or raise the error of the first one that fails."""
     if len(tasks) > 1 and _may_fork():
         from concurrent.futures import ProcessPoolExecutor

@@ -11,7 +11,7 @@ import time
 from collections.abc import Callable, Mapping
 from itertools import chain, count
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, TypeAlias
+from typing import TYPE_CHECKING, Any
 
 from aldsgd.support.cache import cache_dir, replace_file
 from aldsgd.support.commands import name_of_script
@@ -25,8 +25,8 @@ if TYPE_CHECKING:
     import pandas as pd
 
 #: A table of pandas, and a column of one, as types that do not load it.
-Frame: TypeAlias = "pd.DataFrame"
-Series: TypeAlias = "pd.Series"
+type Frame = pd.DataFrame
+type Series = pd.Series
 #: The tables of one script by name.
 Frames = dict[str, Frame]
 #: What a script computes: its tables by name, as lists of rows or as tables of pandas.

@@ -4,7 +4,7 @@ from collections.abc import Callable, Hashable, Iterable, Iterator, Sequence
 from contextlib import contextmanager
 from contextvars import ContextVar
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any
 
 from aldsgd.records.listings import lists, read_experiment
 from aldsgd.records.runs import Run
@@ -14,7 +14,6 @@ from experiments.running.configuration import Planned, RunConfig
 from experiments.shared.trials import Trial, equivalent_configs
 from experiments.study.results import Row
 
-T = TypeVar("T")
 _REMEMBERED: ContextVar[dict[Hashable, Any] | None] = ContextVar("remembered", default=None)
 
 
@@ -28,7 +27,7 @@ def loading_once() -> Iterator[None]:
         _REMEMBERED.reset(token)
 
 
-def remembered(key: Hashable, compute: Callable[[], T]) -> T:
+def remembered[T](key: Hashable, compute: Callable[[], T]) -> T:
     """Return ``compute()``. Within ``loading_once``, it is called only once for each key."""
     if (values := _REMEMBERED.get()) is None:
         return compute()

@@ -93,7 +93,7 @@ def main(session: Session) -> None:
     p.add_argument("--pretend", action="store_true", help="do a small dry run on the simulated GPU of the tests")
     p.add_argument("--prepare", action="store_true", help="only pack the data into loads/, for an offline machine")
     p.add_argument("--packages", nargs="+", default=[], help="with --prepare: packages to add as wheels")
-    p.add_argument("--python", default="3.12", help="with --packages: that machine's Python version (default: 3.12)")
+    p.add_argument("--python", default="3.14", help="with --packages: that machine's Python version (default: 3.14)")
     options = p.parse_args()
     if options.prepare:
         root = Path(options.data or os.environ.get("ALDSGD_DATA") or "data").expanduser()

@@ -196,27 +196,25 @@ def test_a_gpu_that_cannot_work_is_explained(monkeypatch, tmp_path, error, varia
     assert ended.refused and ended.out == "" and all(word in ended.err for word in words)
 
 
-def install_nvidia_smi(monkeypatch, folder, *, capability="8.0", driver="580.1", listing="GPU 0: A100"):
-    answers = f"*compute_cap*) echo {capability};; *driver_version*) echo {driver};; *) echo '{listing}';;"
+def install_nvidia_smi(monkeypatch, folder, *, capability="8.0", listing="GPU 0: A100"):
+    answers = f"*compute_cap*) echo {capability};; *) echo '{listing}';;"
     install_gpus(monkeypatch, folder, 0)
     (folder / "nvidia-smi").write_text(f'#!/bin/sh\ncase "$1" in {answers} esac')
     (folder / "nvidia-smi").chmod(0o755)
 
 
 @pytest.mark.parametrize(
-    ("error", "capability", "driver", "builds"),
+    ("error", "capability", "builds"),
     [
-        (TOO_OLD, "9.0", "570.133", ["cu126"]),
-        (TOO_OLD, "12.0", "570.133", ["cu128"]),
-        (RuntimeError("too old (found version 12060)"), "10.0", "560.35", []),
-        (AssertionError("Torch not compiled with CUDA enabled"), "7.0", "580.65", ["cu126"]),
-        (AssertionError("Torch not compiled with CUDA enabled"), "10.0", "570.133", ["cu128"]),
-        (AssertionError("Torch not compiled with CUDA enabled"), "12.0", "580.65", ["cu130"]),
+        (TOO_OLD, "9.0", ["cu126"]),
+        (TOO_OLD, "12.0", []),
+        (AssertionError("Torch not compiled with CUDA enabled"), "7.0", ["cu126"]),
+        (AssertionError("Torch not compiled with CUDA enabled"), "12.0", ["cu130"]),
     ],
 )
-def test_the_advised_build_fits_the_card_and_the_driver(monkeypatch, tmp_path, error, capability, driver, builds):
+def test_the_advised_build_fits_the_card_and_the_driver(monkeypatch, tmp_path, error, capability, builds):
     failing_cuda(monkeypatch, error)
-    install_nvidia_smi(monkeypatch, tmp_path, capability=capability, driver=driver)
+    install_nvidia_smi(monkeypatch, tmp_path, capability=capability)
     with pytest.raises(ConfigError) as raised:
         with_working_gpus(Execution(gpus="all"))
     assert re.findall(r"whl/(\w+)", str(raised.value)) == builds
@@ -322,7 +320,6 @@ def test_listing_runs_needs_neither_a_gpu_nor_torch(tmp_path):
     assert done.returncode == 0 and "on 4 GPUs" in done.stdout, done.stderr
 
 
-@pytest.mark.skipif(not hasattr(torch.backends, "python_native"), reason="this torch sends no product to Triton")
 def test_only_commands_turn_off_the_kernels_that_need_a_compiler():
     triton = torch.backends.python_native.triton
     triton.enabled = True

@@ -1,6 +1,5 @@
 """Graphs in files: every usual way to write one gives that graph, and anything else one sentence."""
 
-import inspect
 import io
 import json
 import re
@@ -41,9 +40,8 @@ ENCODED = st.tuples(FILES, st.sampled_from(["\n", "\r\n", "\r"]), st.sampled_fro
 
 
 def node_links(graph: nx.Graph) -> dict:
-    """As most versions of networkx write it; some call the links "edges" by default, the first ones know no other."""
-    named = {"edges": "links"} if "edges" in inspect.signature(nx.node_link_data).parameters else {}
-    return nx.node_link_data(graph, **named)
+    """As most versions of networkx write it; the latest call the links "edges" by default."""
+    return nx.node_link_data(graph, edges="links")
 
 
 @pytest.mark.long

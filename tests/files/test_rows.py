@@ -2,7 +2,6 @@
 
 import itertools
 import warnings
-from pathlib import Path
 
 import networkx as nx
 import numpy as np
@@ -174,11 +173,3 @@ def test_a_few_categories_repeat_naturally_and_are_split_by_rows(tmp_path):
     (tmp_path / "t").write_text("sex,deck,saved\n" + "f,upper,yes\nm,upper,no\nf,lower,no\nm,lower,no\n" * 25)
     data = load(f"table:{tmp_path / 't'}")
     assert len(data.test_inputs) == 20 and len(data.train_inputs.unique(dim=0)) == 4
-
-
-def test_only_atomic_groups_are_repeated_possessively():
-    """Before Python 3.11.5, another group keeps what a failed repetition has matched, so Err:502 became a worker."""
-    sources = Path(__file__).resolve().parents[2].glob("aldsgd/**/*.py")
-    lines = [line for path in sources for line in path.read_text(encoding="utf-8").splitlines()]
-    repeated = [line for line in lines if ")*+" in line or ")++" in line]
-    assert repeated and all("(?>" in line for line in repeated)

@@ -44,7 +44,7 @@ A method that uses D-PSGD's weights can run on a [schedule](../aldsgd/graphs/sch
 `--graph` to `hypercube`, `one_peer`, `base:2`, `equidyn` or `matching`. CHOCO-SGD, BEER and MoTEF need fixed edges,
 and D2 needs undirected edges.
 
-MuLoCo is `--method diloco --optimizer muon`, which needs torch 2.9 or later, and SNOO is `--method diloco --workers 1`.
+MuLoCo is `--method diloco --optimizer muon`, and SNOO is `--method diloco --workers 1`.
 Our GASLoC follows a public summary, because we had no access to the paper or its code. Factored Gossip DiLoCo is not
 included, because we could not find its complete update rule.
 """

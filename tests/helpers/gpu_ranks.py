@@ -56,10 +56,7 @@ def simulated_gpus(session, timeout, folder, names):
 
         return call
 
-    collectives = [
-        name for name in ("all_reduce", "all_gather_single", "all_gather_into_tensor") if hasattr(dist, name)
-    ]
-    replaced = {name: logged(name) for name in collectives}
+    replaced = {name: logged(name) for name in ("all_reduce", "all_gather_single")}
     with (
         pretended(),
         patch.multiple(dist, init_process_group=init_with_gloo, batch_isend_irecv=logged_batch, **replaced),

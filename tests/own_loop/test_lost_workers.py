@@ -50,7 +50,7 @@ DecentralizedOptimizer.step = step
 
 
 def launched(script, folder, size):
-    pytest.importorskip("torchft", reason="elastic training needs torchft, which .ci/run installs")
+    pytest.importorskip("torchft", reason="elastic training needs torchft, which .ci/run installs for Python 3.13")
     (folder / "mine.py").write_text(script)
     options = ["--nproc_per_node", size, "--master_port", 0]
     return warm.run(["-m", "aldsgd.own_loop.launch", *options, "mine.py"], folder, PYTHONPATH=str(ROOT))
@@ -127,7 +127,7 @@ def test_with_nobody_lost_the_numbers_are_those_of_ordinary_workers(tmp_path):
         (["missing.py"], "there is no script missing.py"),
         (["--standalone", "--nproc-per-node", "0", __file__], "give one worker or more"),  # as torchrun is called
         (["--nproc_per_node", "two", __file__], "argument --nproc_per_node/--nproc-per-node: invalid int value: 'two'"),
-        ([__file__], "elastic training needs torchft: python -m pip install torchft"),
+        ([__file__], "elastic training needs torchft"),
     ],
 )
 def test_the_launcher_refuses_in_one_line(words, said, monkeypatch, capsys):
@@ -176,7 +176,7 @@ def test_the_table_holds_the_extremes_of_what_was_measured(tmp_path):
 def test_says_what_to_install(monkeypatch):
     monkeypatch.setitem(sys.modules, "torchft", None)
     monkeypatch.delitem(sys.modules, "torchft.coordination", raising=False)
-    with pytest.raises(ConfigError, match="pip install torchft==0.2.0 opentelemetry-sdk==1.39.0"):
+    with pytest.raises(ConfigError, match="pip install torchft==0.2.0 opentelemetry-sdk==1.45.3"):
         made(lambda n: DPSGD(line(n)))
 
 

@@ -272,7 +272,6 @@ def test_a_state_loads_with_each_of_torchs_options(options, method):
     torch.testing.assert_close(again.state_dict(), model.state_dict(), rtol=0, atol=0)
 
 
-@pytest.mark.skipif(torch.__version__ < "2.7", reason="set_state_dict fails on an empty group with any optimizer")
 def test_a_state_loads_where_the_first_group_is_empty():
     def made():
         model = nn.Linear(4, 1)

@@ -20,7 +20,7 @@ needs_make = pytest.mark.skipif(not shutil.which("make"), reason="needs make")
 
 def test_an_old_python_is_named_in_one_line():
     done = subprocess.run([sys.executable, "-c", AS_OLD + "import aldsgd"], cwd=ROOT, capture_output=True, text=True)
-    assert done.returncode == 2 and done.stderr.count("\n") == 1 and "3.11" in done.stderr and "3.9" in done.stderr
+    assert done.returncode == 2 and done.stderr.count("\n") == 1 and "3.13" in done.stderr and "3.9" in done.stderr
 
 
 def program(path, text):
@@ -48,7 +48,7 @@ def test_make_names_an_old_python_before_it_changes_anything(venv, tmp_path):
     old = program(tmp_path / "old", f"exec '{sys.executable}' -c '{AS_OLD}runpy.run_path(sys.argv[1])' \"$1\"")
     for folder in (venv, tmp_path / "new"):
         done = install(folder, f"PYTHON={old}")
-        assert done.returncode == 2 and "needs Python 3.11" in done.stderr
+        assert done.returncode == 2 and "needs Python 3.13" in done.stderr
     assert (venv / "installed").exists() and not (tmp_path / "new").exists()
 
 

@@ -13,7 +13,7 @@ from aldsgd import DPSGD, ConfigError, DecentralizedOptimizer, load, train
 from aldsgd.asynchronous import mailbox
 from aldsgd.graphs import line, ring
 from aldsgd.network.nonfinite import finite_rows
-from aldsgd.support.tf32 import tf32_allowed, tf32_switches
+from aldsgd.support.tf32 import tf32_allowed
 from aldsgd.workers.precision import prepare_device
 from aldsgd.workers.virtual_workers import Workers
 from baselines.related.adsgd import ADSGD
@@ -66,9 +66,8 @@ class Products(TorchDispatchMode):
 
     def __torch_dispatch__(self, func, types, args=(), kwargs=None):
         if func.overloadpacket.__name__ in ("mm", "bmm", "mv", "addmm", "baddbmm") and args[0].dtype == torch.float32:
-            switches, name, (_, yes) = tf32_switches()
             if hasattr(args[0].untyped_storage(), "graph"):
-                self.allowed.append(getattr(switches[0], name) == yes)
+                self.allowed.append(torch.backends.cuda.matmul.fp32_precision == "tf32")
         return func(*args, **(kwargs or {}))
 
 

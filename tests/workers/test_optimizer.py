@@ -203,7 +203,7 @@ def by_shape(parameters, lr):
 
 LOOKING = {
     "adafactor": torch.optim.Adafactor,
-    **({"muon": torch.optim.Muon} if hasattr(torch.optim, "Muon") else {}),  # of torch 2.9 and later
+    "muon": torch.optim.Muon,
     "clipped": Clipped,
     "by shape": by_shape,
     "rmsprop": lambda parameters, lr: torch.optim.RMSprop(parameters, lr=lr, momentum=0.5),

@@ -337,13 +337,13 @@ def test_gpu_paths_agree_with_the_loop(name, engine):
 @GPU
 @pytest.mark.parametrize("user", [None, 0, 1], ids=["default", "exact", "tf32"])
 def test_gpu_precisions_leave_the_users_own_as_they_were(user):
-    switches, name, values = tf32_switches()
-    now = lambda: [getattr(switch, name) for switch in switches]  # noqa: E731
+    switches, values = tf32_switches(), ("ieee", "tf32")
+    now = lambda: [switch.fp32_precision for switch in switches]  # noqa: E731
     before = now()
     try:
         if user is not None:
             for switch in switches[:2]:
-                setattr(switch, name, values[user])
+                switch.fp32_precision = values[user]
         chosen = now()
         for precision, value in zip(("float32", "tf32"), values, strict=True):
             with Arithmetic(precision, "cuda").flags():
@@ -351,7 +351,7 @@ def test_gpu_precisions_leave_the_users_own_as_they_were(user):
             assert now() == chosen
     finally:
         for switch, value in zip(switches, before, strict=True):
-            setattr(switch, name, value)
+            switch.fp32_precision = value
     # Older programs read these, and would be refused had the newer switches been left on another value.
     assert (torch.backends.cuda.matmul.allow_tf32, torch.backends.cudnn.allow_tf32) == (False, True)
 

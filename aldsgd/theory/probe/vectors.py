@@ -84,7 +84,7 @@ def read_matrices(outputs: np.ndarray) -> ProbeResult:
     places = _places(length)
     matrices = np.nan_to_num(outputs[:, :, places[:workers]].astype(float), nan=0.0, posinf=0.0, neginf=0.0)
     if not (is_finite := np.isfinite(outputs).all(axis=2)).all():
-        step, rank = np.argwhere(~is_finite)[0]
+        step, rank = np.argwhere(~is_finite)[0].tolist()
         return ProbeResult(matrices, f"the result of rank {rank} at step {step} is not finite")
     errors = np.abs(outputs - np.array([w @ input_vectors(workers, step, length) for step, w in enumerate(matrices)]))
     is_wrong = errors > TOLERANCE * np.maximum(np.abs(matrices).sum(axis=2, keepdims=True), 1)
