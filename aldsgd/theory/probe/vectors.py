@@ -98,7 +98,7 @@ def read_matrices(outputs: np.ndarray) -> ProbeResult:
             "as with stale buffers, a momentum or error feedback"
         )
         return ProbeResult(matrices, fault)
-    step, rank, _ = np.argwhere(is_wrong)[0]
+    step, rank, _ = np.argwhere(is_wrong)[0].tolist()
     fault = (
         f"{NOT_LINEAR}: the result of rank {rank} at step {step} differs from a weighted sum of the models by "
         f"{errors[step, rank].max():.2g}, as with compression, clipping or noise"
