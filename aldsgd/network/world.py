@@ -337,10 +337,12 @@ class World:
             dist.destroy_process_group()
 
     def leave_at_exit(self) -> None:
-        """Like ``leave``, at the end of a user's script. Rank 0 waits only briefly, since another rank may be lost."""
-        self.rest()
-        self._wait_for_readers(LISTEN)
+        """Like ``leave``, at the end of a user's script. Rank 0 waits only briefly, since another rank may be lost.
+
+        The store outlives the connections, so that a rank that still waits for this one can read why they broke.
+        """
         self.leave()
+        self._wait_for_readers(LISTEN)
 
 
 def _describe_step(step: int | None) -> str:
