@@ -178,7 +178,8 @@ def options_of(script: str) -> set[str]:
     words = [script, "--help", *["all"] * (script == "experiments.run")]
     with patch.object(sys, "argv", words), redirect_stdout(out), pytest.raises(SystemExit):
         runpy.run_path(str(file), run_name="__main__")
-    return set(re.findall(r"(?:^  |(?<=[A-Z\]], ))(?:-h[^,]*, )?(--[\w-]+)", out.getvalue(), re.MULTILINE))
+    spellings = re.findall(r"^  (-[\w-]+(?:, -[\w-]+)*)", out.getvalue(), re.MULTILINE)
+    return {option for each in spellings for option in each.split(", ")}
 
 
 @pytest.mark.long
