@@ -294,7 +294,8 @@ def simulate(
             mean, k = x.mean(axis=1), t // every
             found["mean"][:, k] = mean
             found["gradient"][:, k] = problem.gradient_norm2(mean)
-            found["consensus"][:, k] = np.square(x - mean[:, None]).sum(axis=(1, 2)) / problem.n
+            offsets = x - mean[:, None]
+            found["consensus"][:, k] = np.square(offsets).sum(axis=(1, 2)) / problem.n
         score, gradients = problem.draw(x, rng)
         if judge == "second":
             score, _ = problem.draw(x, rng)

@@ -448,9 +448,8 @@ def test_what_the_user_got_wrong_is_said_once_although_torchrun_starts_again(mon
     assert said == [0, 0, 1]
 
 
-@pytest.mark.long
-def test_a_command_that_loads_a_torch_optimizer_ends_without_a_report_of_leaks(tmp_path):
-    """Only a new interpreter shows this: a forked one never reaches the end at which Triton reports."""
-    words = ["--model", "logistic", "--optimizer", "adamw", "--epochs", "1", "--quiet", "--results", tmp_path]
-    done = subprocess.run([sys.executable, "-m", "experiments.run", *words], cwd=ROOT, capture_output=True, text=True)
-    assert done.returncode == 0 and "leak" not in done.stderr, done.stderr
+def test_a_command_that_has_loaded_triton_ends_without_a_report_of_leaks():
+    pytest.importorskip("triton", reason="only torch's builds for GPUs come with Triton")
+    code = "from experiments.running.command import command; command(lambda _: __import__('triton'))"
+    done = subprocess.run([sys.executable, "-c", code], cwd=ROOT, capture_output=True, text=True)
+    assert (done.returncode, done.stderr) == (0, "")
