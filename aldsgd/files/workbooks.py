@@ -26,8 +26,8 @@ def workbook(content: io.BytesIO, path: Path, known: Columns, asked: Asked) -> t
     names = [sheet.name for sheet in book.sheets_metadata if sheet.visible == seen or sheet.name == asked.sheet]
     if asked.sheet not in (None, *names):
         raise ConfigError(f"{path} has no sheet {asked.sheet!r}; there are: {', '.join(names)}")
-    sheets = {name: sheet_of(book, name) for name in ([asked.sheet] if asked.sheet else names)}
-    found = {name: sheet.to_python(skip_empty_area=False) for name, sheet in sheets.items()}
+    sheets = {name: read_sheet(book, name) for name in ([asked.sheet] if asked.sheet else names)}
+    found = {name: sheet.to_python(skip_empty_area=False) for name, (sheet, _) in sheets.items()}
     found = {name: rows for name, rows in found.items() if len(rows) > 1 < len(rows[0])}
     for likely in (lambda rows: known and any({*known} <= {*map(str, row)} for row in rows[:100]),
                    lambda rows: len(rows) > 10):  # fmt: skip
@@ -36,7 +36,7 @@ def workbook(content: io.BytesIO, path: Path, known: Columns, asked: Asked) -> t
         several = f"tables on the sheets {', '.join(map(repr, found))}: name one with --sheet"
         raise ConfigError(f"{path} has {several if found else 'no sheet with a table: name another file'}")
     [(name, rows)] = found.items()
-    for (first, left), (last, right) in sheets[name].merged_cell_ranges or ():
+    for (first, left), (last, right) in sheets[name][1]:
         for row in rows[first : last + 1] if left == right else ():  # it holds for each of its rows; others are titles
             row[left] = rows[first][left]
     for column in zip(*rows, strict=True):
@@ -50,12 +50,13 @@ def workbook(content: io.BytesIO, path: Path, known: Columns, asked: Asked) -> t
     return text.getvalue(), notes
 
 
-def sheet_of(book: Any, name: str) -> Any:
-    """Return a sheet, with its merged cells if calamine reads them in this format."""
+def read_sheet(book: Any, name: str) -> tuple[Any, list]:
+    """Return a sheet and the ranges of its merged cells, which calamine cannot read in an .ods file."""
     try:
-        return book.get_sheet_by_name(name, load_merged_cells=True)
+        sheet = book.get_sheet_by_name(name, load_merged_cells=True)
     except package("python_calamine", "a workbook").MergedCellsNotSupported:
-        return book.get_sheet_by_name(name, load_merged_cells=False)
+        return book.get_sheet_by_name(name, load_merged_cells=False), []
+    return sheet, sheet.merged_cell_ranges or []
 
 
 def check_formulas(content: io.BytesIO, path: Path) -> None:

@@ -752,3 +752,18 @@ def test_a_split_by_a_column_that_does_not_fit_is_refused(plain):
 def test_letters_that_were_a_unit_when_a_model_was_saved():
     drive = Column("drive", "number", "numbers from 2 to 4 WD", mean=(3.0,), std=(1.0,))
     assert Table((drive,), "y").inputs(pd.DataFrame({"drive": ["2WD", "4WD"]})).tolist() == [[-1.0], [1.0]]
+
+
+def test_an_opendocument_sheet_gives_the_data_of_its_csv(tmp_path):
+    sizes = pd.DataFrame({"size": np.arange(30) / 4, "price": np.arange(30) % 7 + 0.5})
+    cell = '<table:table-cell office:value-type="{}" office:{}="{}"/>'.format
+    rows = [[cell("string", "string-value", name) for name in sizes]]
+    rows += [[cell("float", "value", number) for number in row] for row in sizes.to_numpy()]
+    cells = "".join(f"<table:table-row>{''.join(row)}</table:table-row>" for row in rows)
+    with zipfile.ZipFile(tmp_path / "sizes.ods", "w") as book:
+        book.writestr("mimetype", "application/vnd.oasis.opendocument.spreadsheet")
+        book.writestr("META-INF/manifest.xml", "<manifest:manifest/>")
+        book.writestr("content.xml", f'<table:table table:name="sizes">{cells}</table:table>')
+    sizes.to_csv(tmp_path / "sizes.csv", index=False)
+    sheet, text = (load(f"table:{tmp_path}/sizes.{suffix}") for suffix in ("ods", "csv"))
+    assert sheet.train_inputs.equal(text.train_inputs) and sheet.train_targets.equal(text.train_targets)
