@@ -124,7 +124,7 @@ def falling(
             distance = np.square(y - y.mean(axis=1, keepdims=True)).sum(axis=(1, 2)) / graph.n
             largest = max(largest, float((moved / (bound * np.sqrt(distance))).max()))
             if t >= steps // 2:
-                offsets = x - middle[:, None]  # within the next line, mypy takes a minute over NumPy's overloads
+                offsets = x - middle[:, None]  # kept separate, because mypy needs a minute for the nested form
                 apart = np.square(offsets).sum(axis=(1, 2)) / graph.n / lr**2
                 seen.append((middle, problem.gradient_norm2(middle), np.square(moved / lr), apart))
         mean, norm2, force2, apart = (sum(values) / len(seen) for values in zip(*seen, strict=True))
