@@ -15,16 +15,40 @@ def tf32_switches() -> tuple:
 
 @contextlib.contextmanager
 def tf32_allowed(allowed: bool) -> Iterator[None]:
-    """Allow or forbid TensorFloat-32 inside the block, and restore the user's settings afterwards."""
-    switches = tf32_switches()
+    """Allow or forbid TensorFloat-32 inside the block, and restore the user's settings afterwards.
+
+    torch has older switches beside ``fp32_precision``, which a model may read, as ``torch.backends.cudnn.flags`` does.
+    Reading one raises an error if the two kinds disagree, so both are set. The older ones go first, since they
+    overwrite the newer ones.
+    """
+    mkldnn: Any = torch.backends.mkldnn
+    switches = (*tf32_switches(), mkldnn.matmul)  # the older switch for products also covers the CPU
     before = [switch.fp32_precision for switch in switches]
+    _set_precisions(switches, ["ieee"] * len(switches))
+    products_before, cudnn_before = _read_older_switches()
     try:
-        for switch in switches:
-            switch.fp32_precision = "tf32" if allowed else "ieee"
+        torch.set_float32_matmul_precision("high" if allowed else "highest")
+        torch.backends.cudnn.allow_tf32 = allowed
+        _set_precisions(switches, ["tf32" if allowed else "ieee"] * len(tf32_switches()) + ["ieee"])
         yield
     finally:
-        for switch, value in zip(switches, before, strict=True):
-            switch.fp32_precision = value
+        torch.set_float32_matmul_precision(products_before)
+        torch.backends.cudnn.allow_tf32 = cudnn_before
+        _set_precisions(switches, before)
+
+
+def _set_precisions(switches: tuple, values: list[str]) -> None:
+    for switch, value in zip(switches, values, strict=True):
+        switch.fp32_precision = value
+
+
+def _read_older_switches() -> tuple[str, bool]:
+    """Return the older switches for products and for cuDNN. The newer ones must all be "ieee"."""
+    products = torch.get_float32_matmul_precision()
+    try:
+        return products, torch.backends.cudnn.allow_tf32
+    except RuntimeError:  # it disagrees with "ieee"
+        return products, True
 
 
 def full_float32(device: torch.device) -> contextlib.AbstractContextManager:

@@ -13,7 +13,7 @@ from aldsgd import DPSGD, ConfigError, DecentralizedOptimizer, load, train
 from aldsgd.asynchronous import mailbox
 from aldsgd.graphs import line, ring
 from aldsgd.network.nonfinite import finite_rows
-from aldsgd.support.tf32 import tf32_allowed
+from aldsgd.support.tf32 import tf32_allowed, tf32_switches
 from aldsgd.workers.precision import prepare_device
 from aldsgd.workers.virtual_workers import Workers
 from baselines.related.adsgd import ADSGD
@@ -84,6 +84,49 @@ def test_no_product_uses_tf32_although_the_user_has_allowed_it(options, simulate
         assert products.allowed and not any(products.allowed)
         torch.ones(2, 2, device="cuda") @ torch.ones(2, 2, device="cuda")
     assert products.allowed[-1], "the user's own setting stays"
+
+
+def tf32_settings():
+    """Return all of torch's switches for TF32, with None for an older one that disagrees with the newer ones."""
+    found = [switch.fp32_precision for switch in (*tf32_switches(), torch.backends.mkldnn.matmul)]
+    for read in (
+        torch.get_float32_matmul_precision,
+        lambda: torch.backends.cuda.matmul.allow_tf32,
+        lambda: torch.backends.cudnn.allow_tf32,
+    ):
+        try:
+            found.append(read())
+        except RuntimeError:
+            found.append(None)
+    return found
+
+
+@pytest.mark.parametrize("allowed", [False, True])
+@pytest.mark.parametrize(
+    "choose",
+    [
+        lambda: None,
+        lambda: torch.set_float32_matmul_precision("medium"),
+        lambda: setattr(torch.backends.cuda.matmul, "allow_tf32", True),
+        lambda: setattr(torch.backends.cudnn, "allow_tf32", False),
+        lambda: setattr(torch.backends.cuda.matmul, "fp32_precision", "tf32"),
+        lambda: setattr(torch.backends.cudnn.conv, "fp32_precision", "ieee"),
+    ],
+    ids=["default", "medium", "older for products", "older for cuDNN", "newer for products", "newer for cuDNN"],
+)
+def test_a_model_can_read_the_older_tf32_switches_and_the_users_own_are_restored(choose, allowed):
+    original = tf32_settings()
+    with tf32_allowed(False):  # undoes the choice afterwards
+        torch.backends.cudnn.allow_tf32 = True
+        choose()
+        chosen = tf32_settings()
+        with tf32_allowed(allowed):
+            with torch.backends.cudnn.flags(enabled=False):
+                pass
+            newer, older = ("tf32", "high") if allowed else ("ieee", "highest")
+            assert tf32_settings() == [newer, newer, newer, "ieee", older, allowed, allowed]
+        assert tf32_settings() == chosen
+    assert tf32_settings() == original
 
 
 def test_a_numbered_gpu_is_current_during_the_run(simulated_gpu):
