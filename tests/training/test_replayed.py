@@ -302,10 +302,11 @@ def test_gpu_recorded_steps_follow_the_local_rule(rule):
 def pytest_generate_tests(metafunc):
     if "variant" in metafunc.fixturenames:
         every = metafunc.config.getoption("--every-variant")
-        metafunc.parametrize("variant", SYNCHRONOUS if every else SYNCHRONOUS[::4])
+        metafunc.parametrize("variant", SYNCHRONOUS if every else sorted({*SYNCHRONOUS[::4], "DSGD-AC"}))
 
 
 @GPU
+@pytest.mark.filterwarnings("ignore:.*may diverge")  # DSGD-AC has equal weights
 def test_gpu_recorded_steps_of_variants(variant):
     """A sample of the registry; all of it with ``--every-variant``, half a minute more."""
     if "MATCHA" in variant:
