@@ -150,6 +150,12 @@ def first_line(error: BaseException) -> str:
     return re.sub(r"^\[(enforce fail at )?\S*:\d+\]\s*(\S+ [!=]= \S+\. )?", "", text.splitlines()[0]).rstrip(". ")
 
 
+def nccl_cause(error: BaseException) -> str:
+    """Return NCCL's own explanation, which torch appends on a later line, or "" if there is none."""
+    found = re.search(r"Last error:\s*(.*)", str(error), re.IGNORECASE)
+    return found[1].rstrip(". ") if found else ""
+
+
 def in_words(ranks: list[int]) -> str:
     """[2] -> "rank 2", [1, 2] -> "ranks 1, 2"."""
     return f"rank{'s' if len(ranks) > 1 else ''} {', '.join(map(str, ranks))}"

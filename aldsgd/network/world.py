@@ -24,7 +24,7 @@ import torch.distributed as dist
 from aldsgd.graphs.groups import join_first
 from aldsgd.network.cluster import launched
 from aldsgd.network.interfaces import INTERFACE, Route, choose, loopback_interface, outward, route
-from aldsgd.network.launcher import first_line, in_words, launchers_store, meet, on_one_machine, own_device
+from aldsgd.network.launcher import first_line, in_words, launchers_store, meet, nccl_cause, on_one_machine, own_device
 from aldsgd.network.patience import Patient, limit_of
 from aldsgd.support.errors import ConfigError, amount, difference
 from aldsgd.support.gpu_build import check_gpu_build, working_gpu_count
@@ -208,7 +208,8 @@ class World:
     def names(self, peers: Callable[[], str], step: int | None = None) -> Iterator[None]:
         """Turn the failure of an exchange into a PeerError that names the step and the ``peers`` waited for.
 
-        Where neither silence nor a lost connection is the reason, the sentence holds torch's own.
+        Where neither silence nor a lost connection is the reason, the sentence holds torch's own. It always holds
+        NCCL's cause, since NCCL reports a wrong address or a firewall as a lost connection too.
         """
         started = time.monotonic()
         try:
@@ -222,6 +223,8 @@ class World:
                 how = f"waited for {peers()}, {self._ended() or 'whose connection was lost'}"
             else:
                 how = f"could not exchange with the others ({reason})"
+            if cause := nccl_cause(error):
+                how += f"; NCCL reports: {cause}"
             raise PeerError(f"{when} rank {self.rank} {how}; {self.ending}") from error
 
     @contextmanager
@@ -388,6 +391,9 @@ def in_group(device: str, timeout: float) -> World:
     """The processes of the group that there is, which stays its maker's to end."""
     # What is said through the store is numbered anew in each world, so that each needs a place of its own.
     store = dist.PrefixStore(f"decentralized/{next(WORLDS)}", dist.distributed_c10d._get_default_store())
+    bound = dist.distributed_c10d._get_default_group().bound_device_id  # NCCL rejects tensors on any other GPU
+    if device == "cuda" and bound is not None:
+        device = str(bound)
     unnumbered = device == "cuda"
     if unnumbered:  # without a launcher's number, the GPU that the user's program has selected
         selected = torch.cuda.current_device() if "LOCAL_RANK" not in os.environ else 0
@@ -397,7 +403,7 @@ def in_group(device: str, timeout: float) -> World:
     except RuntimeError:
         raise ConfigError(
             f"the model is on {device}, which the process group does not support; move the model first, or call "
-            "init_process_group() without a backend, which takes one for each kind of device"
+            'init_process_group("cpu:gloo,cuda:nccl"), which supports the CPU and GPUs'
         ) from None
     if device.startswith("cuda") and getattr(backend, "wrapped_pg", backend).name() == "gloo":
         raise ConfigError(
@@ -409,11 +415,21 @@ def in_group(device: str, timeout: float) -> World:
     world = World(device, dist.get_rank(), dist.get_world_size(), timeout, store)
     atexit.register(world.rest)
     if device.startswith("cuda"):
+        world.together(lambda: check_bound_gpu(device, bound))
         take_gpu(world, unnumbered)
     with world.sending(world.silent):  # NCCL asks for all ranks in the first exchange
         complete(dist.all_reduce, torch.zeros(1, device=world.device))
     world.messages = apart(timeout)
     return world
+
+
+def check_bound_gpu(device: str, bound: torch.device | None) -> None:
+    """Raise ConfigError if the user's process group is bound to another GPU than ``device``."""
+    if bound is not None and bound != torch.device(device):
+        raise ConfigError(
+            f"the model is on {device}, but the process group is bound to {bound}; pass the model's device to "
+            "init_process_group as device_id"
+        )
 
 
 def usable_device(device: str) -> str:
@@ -456,6 +472,8 @@ def connected(world: World, device: str) -> World:
             rank=world.rank,
             world_size=world.size,
             timeout=limit_of(world.timeout),
+            # Otherwise torch binds NCCL to the GPU of LOCAL_RANK, whichever GPU is the current one.
+            device_id=torch.device(world.device) if cuda else None,
         )
         world.owner = True
         # The first collective, with all ranks in it: NCCL asks for one before any exchange between two.

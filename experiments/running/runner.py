@@ -102,11 +102,16 @@ def train_missing(
 
     with signals_as_exceptions():
         with importing_torch():
+            import torch
+
             from aldsgd.network.world import join
             from experiments.running.one_run import check
             from experiments.running.samples import started_in_file_order
             from experiments.running.workloads import inspect_runs
 
+        if execution.deterministic and execution.device.startswith("cuda"):
+            # NCCL leaves out its all-reduce of varying order (NVLS) only if this is set before it starts.
+            torch.use_deterministic_algorithms(True, warn_only=True)
         # With --gpus, only the processes of the pool open CUDA contexts.
         with join("cpu" if execution.gpus else execution.device, execution.timeout) as world:
             session.world = world

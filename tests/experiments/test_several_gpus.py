@@ -76,7 +76,8 @@ def processes_of_runs(folder):
 
 @pytest.mark.parametrize(("gpus", "seeds", "processes", "used"), [(2, 3, 1, 2), (4, 1, 4, 4)])
 def test_the_models_equal_those_of_one_cpu_process(tmp_path, gpus, seeds, processes, used):
-    command = start(tmp_path, gpus, seeds)
+    # Containers set these for a Slurm job of one task, and every process of --gpus inherits them.
+    command = start(tmp_path, gpus, seeds, RANK="0", LOCAL_RANK="0", WORLD_SIZE="1")
     finish(command)
     assert_trained_once_as_on_a_cpu(tmp_path, seeds)
     assert len(logged(tmp_path, "run")) == seeds and processes_of_runs(tmp_path) == [processes] * seeds

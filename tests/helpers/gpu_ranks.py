@@ -2,6 +2,7 @@
 
 import json
 from collections import defaultdict
+from functools import partial
 from unittest.mock import patch
 
 import numpy as np
@@ -14,6 +15,7 @@ from aldsgd.network.world import join
 from aldsgd.training.trainer import Trainer
 from tests.helpers.compared import CONFIGURATIONS
 from tests.helpers.pretended_gpu import Graph, pretended
+from tests.helpers.simulated_machine import init_with_gloo
 
 
 def train(name, world=None):
@@ -36,11 +38,7 @@ def describe(tensor):
 
 def simulated_gpus(session, timeout, folder, names):
     """The job of one rank. Afterwards the CUDA graphs of the last rank alone are broken for one more run."""
-    log, init, batch = [], dist.init_process_group, dist.batch_isend_irecv
-
-    def init_with_gloo(backend, **options):
-        assert backend == "nccl"
-        init("gloo", **options)
+    log, init, batch = [], partial(init_with_gloo, dist.init_process_group), dist.batch_isend_irecv
 
     def logged_batch(operations):
         log.append([[op.op is dist.isend, op.peer, describe(op.tensor)] for op in operations])
@@ -59,7 +57,7 @@ def simulated_gpus(session, timeout, folder, names):
     replaced = {name: logged(name) for name in ("all_reduce", "all_gather_single")}
     with (
         pretended(),
-        patch.multiple(dist, init_process_group=init_with_gloo, batch_isend_irecv=logged_batch, **replaced),
+        patch.multiple(dist, init_process_group=init, batch_isend_irecv=logged_batch, **replaced),
         join("cuda", timeout) as session.world,
     ):
         world, results = session.world, {}

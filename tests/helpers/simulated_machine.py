@@ -68,6 +68,17 @@ class _Devices:
             raise RuntimeError("CUDA error: uncorrectable ECC error encountered")
 
 
+def init_with_gloo(init_group, backend, *, device_id=None, **options):
+    """Stand in for NCCL, which must be bound to the GPU that trains.
+
+    Without ``device_id``, torch ignores the current GPU (``_nccl2_device`` in torch.distributed.distributed_c10d).
+    """
+    by_rank = int(os.environ.get("LOCAL_RANK", options["rank"])) % torch.cuda.device_count()
+    assert backend == "nccl"
+    assert (by_rank if device_id is None else device_id.index) == torch.cuda.current_device()
+    init_group("gloo", **options)
+
+
 def _run_simulated(work, *arguments):
     with simulated_machine():
         work(*arguments)
@@ -78,10 +89,6 @@ def simulated_machine():
     """The simulated GPUs, for this process and for those that its pools start."""
     devices, init_group, init_pool, finish = _Devices(), dist.init_process_group, Pool.__init__, RunWriter.finish
     after_epoch = Checkpointer.after_epoch
-
-    def init_with_gloo(backend, **options):
-        assert backend == "nccl"
-        init_group("gloo", **options)
 
     def start_simulated(pool, jobs, work, *arguments):
         init_pool(pool, jobs, partial(_run_simulated, work), *arguments)
@@ -119,7 +126,7 @@ def simulated_machine():
         pretended_gpu.pretended(),
         pretended_gpu.during(on_operation=devices.operate),
         patch.multiple(torch.cuda, **cuda),
-        patch.multiple(dist, init_process_group=init_with_gloo, batch_isend_irecv=batch),
+        patch.multiple(dist, init_process_group=partial(init_with_gloo, init_group), batch_isend_irecv=batch),
         patch.object(Pool, "__init__", start_simulated),
         patch.object(RunWriter, "finish", finish_logged),
         patch.object(Checkpointer, "after_epoch", pause_after_epoch),

@@ -13,6 +13,8 @@ import torch.distributed as dist
 
 from aldsgd.network.world import PeerError, World, join, take_gpu
 from aldsgd.support.errors import ConfigError
+from experiments import run
+from tests.helpers.calling import call
 from tests.helpers.gpu_ranks import stuck_ranks, train
 from tests.helpers.pretended_gpu import pretended
 from tests.helpers.processes import launch
@@ -71,6 +73,49 @@ def test_a_gloo_group_is_rejected_for_a_model_on_a_gpu():
             join("cuda:0")
     finally:
         dist.destroy_process_group()
+
+
+@pytest.fixture
+def group_bound_to_gpu_1():
+    """A user's process group, whose gloo passes for NCCL."""
+    dist.init_process_group("gloo", store=dist.HashStore(), rank=0, world_size=1)
+    dist.group.WORLD.bound_device_id = torch.device("cuda:1")
+    with pretended(), patch.object(dist.ProcessGroup, "_get_backend"):
+        dist.ProcessGroup._get_backend.return_value.wrapped_pg.options._timeout.total_seconds.return_value = 60.0
+        yield
+    dist.destroy_process_group()
+
+
+def test_a_process_takes_the_gpu_to_which_its_group_is_bound(group_bound_to_gpu_1):
+    with join("cuda") as world:
+        assert world.device == "cuda:1"
+
+
+def test_a_model_on_another_gpu_than_its_group_is_rejected(group_bound_to_gpu_1):
+    with pytest.raises(ConfigError, match="on cuda:0, but the process group is bound to cuda:1.*device_id"):
+        join("cuda:0")
+
+
+@pytest.mark.parametrize("marker", ["NCCL Last Error: ", "Last error:\n"])
+@pytest.mark.parametrize("cause", ["Duplicate GPU detected : rank 1 and rank 0", "connect: Connection refused"])
+def test_an_error_has_the_cause_that_nccl_gives(marker, cause):
+    with pytest.raises(PeerError) as caught, World().names(lambda: "rank 1"):
+        raise RuntimeError(f"Failed to initialize NCCL communicator: invalid usage \n{marker}{cause}\nframe #0")
+    assert f"NCCL reports: {cause};" in str(caught.value) and "\n" not in str(caught.value)
+
+
+def test_deterministic_algorithms_are_on_before_nccl_starts(tmp_path):
+    class Joining(Exception):
+        pass
+
+    def stop(*_):
+        raise Joining(torch.are_deterministic_algorithms_enabled())
+
+    try:
+        with pretended(), patch("aldsgd.network.world.join", stop), pytest.raises(Joining, match="True"):
+            call(run, "--device", "cuda", "--deterministic", "--results", str(tmp_path))
+    finally:
+        torch.use_deterministic_algorithms(False)
 
 
 def test_a_call_that_is_stuck_inside_nccl_ends_the_process(monkeypatch):

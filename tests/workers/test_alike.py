@@ -23,7 +23,7 @@ def test_a_process_group_for_other_devices_is_told_of():
     dist.init_process_group("cuda:gloo", store=dist.HashStore(), rank=0, world_size=1)
     try:
         model = nn.Linear(4, 3)
-        with pytest.raises(ConfigError, match="the model is on cpu, which the process group does not support"):
+        with pytest.raises(ConfigError, match='the model is on cpu.* does not support.*"cpu:gloo,cuda:nccl"'):
             wrapped(torch.optim.SGD(model.parameters(), lr=0.1), model)
     finally:
         dist.destroy_process_group()
