@@ -1,20 +1,12 @@
-"""What takes the steps of an epoch, and what it keeps for that: models, local rules, and what was spent.
+"""Take the steps of an epoch: first the gradients, then the update.
 
-``Stepper``: all workers take a step together. In virtual time: ``aldsgd.asynchronous.virtual_time``; without waiting,
-one worker a process: ``aldsgd.asynchronous.peers``.
-
-On a CUDA device with an engine that can be replayed, a step is recorded as CUDA graphs and replayed: batch gather,
-augmentation, forward, backward and weight decay in one; the update (leader choice, local rule, mixing) in one for each
-value of a ``Step`` and each learning rate. The host waits for the device only where an epoch ends. Anything else runs
-the same functions plainly. On a CUDA device the engine and every graph are first compared with plain steps
-(``aldsgd.training.self_check``); if they differ or fail, the run continues with the loop over workers.
+In ``Stepper``, all workers take each step together. The other subclasses of ``Steps`` are in ``aldsgd.asynchronous``.
+On a GPU, ``aldsgd.training.cuda_graphs`` records the same two functions and replays them.
 """
 
 import math
 import warnings
-from collections import Counter
 from collections.abc import Callable, Mapping, Sequence
-from contextlib import suppress
 from functools import partial
 from typing import TYPE_CHECKING, Any
 from weakref import proxy
@@ -30,21 +22,16 @@ from aldsgd.network.one_process import LocalNetwork
 from aldsgd.support.errors import ConfigError
 from aldsgd.support.tf32 import full_float32
 from aldsgd.training.checkpoint import layout
+from aldsgd.training.cuda_graphs import EventClock, StepGraphs
 from aldsgd.training.gradients import Passes
 from aldsgd.training.repeatable import warn_of_draws
 from aldsgd.training.settings import Settings
 from aldsgd.training.watching import divergence
-from aldsgd.workers.engines import WARM_UP, beside
 from aldsgd.workers.flat_models import remembered, trainable
 from aldsgd.workers.optimizer import LocalRule
 
 if TYPE_CHECKING:
     from aldsgd.network.faulty_network import FaultyNetwork
-
-#: Replays of each update graph that are compared with the plain update. The second exposes values frozen at capture.
-CHECKED_REPLAYS = 2
-#: Recorded updates that are kept; further kinds of step run plainly.
-MOST_UPDATES = 256
 
 #: Told of each step and the losses (w,) in it, None where workers do not wait for each other.
 OnStep = Callable[[int, Tensor | None], None]
@@ -64,10 +51,10 @@ class Steps:
 
     #: Whether models may move while a gradient is taken at them as they were.
     apart = False
-    captured = False
     #: Whether ``check_engine`` has run.
     checked = False
-    replayed_pass: "Replay | None" = None
+    #: The CUDA graphs of the steps, or None if the steps are not recorded.
+    graphs: StepGraphs | None = None
     distrust: "FaultyNetwork | None" = None
     algorithm: Any
     local: LocalRule
@@ -92,6 +79,11 @@ class Steps:
         self.hosted, self.files = network.hosted, algorithm.n + algorithm.centres
         self.diverged: int | None = None
 
+    @property
+    def captured(self) -> bool:
+        """Whether the steps are replayed as CUDA graphs."""
+        return self.graphs is not None
+
     def rule(self, rows: Tensor, workers: Sequence[int], **sources: Any) -> LocalRule:
         """The local rule of some rows (w, P); sources: as of ``LocalRule``."""
         return LocalRule(rows, workers, self.settings, self.steps, self.state.shapes, **sources)
@@ -113,8 +105,8 @@ class Steps:
         passes, decay = self.passes, self.local.decay
         if passes.plan is None:
             passes.load(0)
-        step = self.replayed_pass or partial(passes.gradients, decay=decay)
-        problem = check_passes(passes, step, decay=decay, rounds=2 if self.replayed_pass else 1)
+        step = self.graphs.gradients if self.graphs else partial(passes.gradients, decay=decay)
+        problem = check_passes(passes, step, decay=decay, rounds=2 if self.graphs else 1)
         failed = self.network.gather(torch.full((len(self.workers.hosted),), float(problem is not None)))
         if failed.any():
             self.fall_back(problem or f"this happened in the process of worker {int(failed.argmax())}")
@@ -123,7 +115,7 @@ class Steps:
         """Continue with the plain loop, warn, and keep the reason for the record of the run."""
         reason = f"the {self.workers.engine} engine failed its self-check: {problem}"
         warnings.warn(f"{reason}; this run continues with the plain loop, which is slower", stacklevel=2)
-        self.captured, self.replayed_pass = False, None
+        self.graphs = None
         self.workers.use_engine("loop", reason)
 
     def finish(self, first: int, steps: int) -> Tensor:
@@ -203,7 +195,7 @@ class Stepper(Steps):
         capture: whether to record CUDA graphs; None: where the device and the engine allow it.
 
     Attributes:
-        seen: the network as workers see it, with faults and defences. captured: whether steps are replayed.
+        seen: the network as workers see it, with faults and defences.
     """
 
     def __init__(
@@ -216,22 +208,15 @@ class Stepper(Steps):
     ):
         super().__init__(algorithm, settings, network, passes)
         workers = self.workers
-        device, me = workers.device, proxy(self)  # held weakly by its recordings, so that a finished run goes at once
+        device, me = workers.device, proxy(self)  # held weakly, so that a finished run goes at once
         self.local = self.rule(workers.parameters, workers.hosted, again=lambda: me.again(), unused=workers.unused)
         if settings.fault is not None or settings.defence != "none" or settings.lead_cap is not None:
             from aldsgd.network.faulty_network import distrusted
 
             self.distrust = distrusted(network, algorithm, self.state, settings)
         self.seen = self.distrust or network
-        self.captured = device.type == "cuda" and workers.path.replayable and capture is not False
-        # What passes between processes must not be recorded.
-        self.capture_update = self.captured and network.size == 1 and self.distrust is None
-        self.stream = self.pool = None
-        if self.captured:  # one stream and one pool for all recordings, so that each may use the memory of the last
-            self.stream, self.pool = torch.cuda.Stream(device), torch.cuda.graph_pool_handle()
-            self.replayed_pass = Replay(lambda t: passes.gradients(t, me.local.decay), self.stream, self.pool)
-        self.updates: dict = {}
-        self.update_calls: Counter[Replay] = Counter()
+        if device.type == "cuda" and workers.path.replayable and capture is not False:
+            self.graphs = StepGraphs(self)
         self.timer = EventClock() if device.type == "cuda" else None
         #: The further gradients that the present step declares and has not taken yet.
         self.declared = 0
@@ -263,20 +248,19 @@ class Stepper(Steps):
             send_ahead(step, self.seen, self.state)
         passes, hosted = self.passes, self.workers.hosted
         acting = None if step.acting is None else [i for i, worker in enumerate(hosted) if worker in step.acting]
-        if self.replayed_pass is None or acting is not None:
+        graphs = self.graphs if acting is None else None
+        if graphs is None:
             passes.gradients(t, self.local.decay, acting)
         else:
-            self.replayed_pass(t)
+            graphs.gradients(t)
         if self.timer is not None:
             self.timer.mark()
         if step.judge in ("second", "shared"):
             passes.second.copy_(passes.judge(range(len(hosted)), self.workers.parameters))
-        alone = step.fixed and step.judge != "receiver"  # else the host takes part
-        recorded = self.capture_update and alone and acting is None and self.local.options is not None
-        if recorded and (replay := self.replayed_update(step)):
-            self.replay_update(replay, step, t)
-        else:
+        if graphs is None:
             self.update(step, acting)
+        else:
+            graphs.update(step, t)
         if self.timer is not None:
             self.timer.mark()
         if self.network.rank == 0:
@@ -290,7 +274,8 @@ class Stepper(Steps):
             self.declared -= 1
         elif self.settings.clock is None:
             self.meter.passes += 1 / FORWARD
-            self.capture_update = False  # a replay would not count
+            if self.graphs is not None:
+                self.graphs.records_updates = False  # a replay would not count
         else:
             raise ConfigError(
                 f"{type(self.algorithm).__name__} takes a further gradient in a step, which virtual time must know "
@@ -318,113 +303,7 @@ class Stepper(Steps):
         with full_float32(self.workers.device):
             advance(self.algorithm, step, self.seen, self.state, gradients, self.local, self.passes.losses)
 
-    def replay_update(self, replay: "Replay", step: Step, t: int) -> None:
-        """Apply an update through its CUDA graph. The first call warms up, and the next ones are checked."""
-        from aldsgd.training.self_check import check_update, model_buffers
-
-        calls = self.update_calls[replay]
-        self.update_calls[replay] += 1
-        if not 0 < calls <= CHECKED_REPLAYS:
-            replay(t)
-            return
-        tensors = [getattr(self.state, name) for name in self.state.placed]
-        tensors += [self.workers.gradients, self.network.unsound]
-        for own in self.local.own:
-            tensors += [v for state in own.optimizer.state.values() for v in state.values() if isinstance(v, Tensor)]
-        if step.gradients > 1:  # the update runs further passes, which move BatchNorm's statistics
-            tensors += model_buffers(self.workers)
-        problem = check_update(
-            partial(replay, t),
-            partial(self.update, step),
-            tensors,
-            owners=(self.state, self.algorithm),
-            precision=self.workers.arithmetic.precision,
-        )
-        if problem is not None:
-            self.fall_back(f"at step {t} {problem}")
-
-    def fall_back(self, problem: str) -> None:
-        super().fall_back(problem)
-        self.capture_update = False
-        self.updates.clear()
-        self.update_calls.clear()
-
-    def replayed_update(self, step: Step) -> "Replay | None":
-        """The recorded update of this step with the local rule of now, None where too many are kept."""
-        key = step, self.local.options
-        if key not in self.updates and len(self.updates) < MOST_UPDATES:
-            # Held here, since the graph reads these tables where they are.
-            held = [self.network.neighbourhood(e.links) for e in step.exchanges if e.rule is not None]
-            me = proxy(self)
-            self.updates[key] = Replay(lambda _t: me.update(step), self.stream, self.pool, warm_up=1), held
-        return self.updates[key][0] if key in self.updates else None
-
     def finish(self, first: int, steps: int) -> Tensor:
         if self.timer is not None:
             self.network.seconds = self.timer.stop()
         return super().finish(first, steps)
-
-
-class Replay:
-    """A function on tensors at fixed places: run plainly ``warm_up`` times, then recorded as a CUDA graph and replayed.
-
-    Recording executes nothing on the device, so every call is one execution. The argument reaches only plain runs
-    and the recording.
-    """
-
-    def __init__(self, function: Callable[[int], None], stream: Any, pool: Any, warm_up: int = WARM_UP):
-        self.function, self.stream, self.pool, self.left = function, stream, pool, warm_up
-        self.graph: Any = None
-
-    def __call__(self, t: int) -> None:
-        if self.left:
-            self.left -= 1
-            try:
-                with beside(self.stream):
-                    self.function(t)
-            finally:
-                torch.cuda.current_stream(self.stream.device).wait_stream(self.stream)
-            return
-        if self.graph is None:
-            try:
-                self.graph = self.capture(partial(self.function, t), self.pool)
-            except Exception:
-                # torch's random generator stays in capture mode, and rejects every draw, until a capture succeeds.
-                with suppress(Exception), warnings.catch_warnings(action="ignore"):
-                    self.capture(lambda: None, None)
-                raise
-        self.graph.replay()
-
-    def capture(self, function: Callable[[], None], pool: Any) -> Any:
-        """Record ``function`` as a CUDA graph whose memory comes from ``pool``."""
-        graph = torch.cuda.CUDAGraph()
-        with (
-            # Restores the current stream, which torch does not do when a capture fails.
-            torch.cuda.stream(torch.cuda.current_stream(self.stream.device)),
-            # What other threads ask of the device, as NCCL's watchdog does, must not end the recording.
-            torch.cuda.graph(graph, pool=pool, stream=self.stream, capture_error_mode="thread_local"),
-        ):
-            function()
-        return graph
-
-
-class EventClock:
-    """Seconds between pairs of marks on the device, read once an epoch, so that no step waits."""
-
-    def __init__(self) -> None:
-        self.start(0.0)
-
-    def start(self, before: float) -> None:
-        """Begin an epoch at ``before`` seconds."""
-        self.events, self.before = list[Any](), before
-
-    def mark(self) -> None:
-        self.events.append(torch.cuda.Event(enable_timing=True))
-        self.events[-1].record()
-
-    def stop(self) -> float:
-        """``before`` and the seconds between the first and second mark, the third and fourth, and so on."""
-        if self.events:
-            self.events[-1].synchronize()
-        pairs = zip(self.events[::2], self.events[1::2], strict=True)
-        return self.before + sum(start.elapsed_time(end) for start, end in pairs) / 1000

@@ -1,14 +1,13 @@
 """Steps that a GPU replays: equal ones have equal coefficients, touch nothing of the host, and give the plain rows."""
 
 from dataclasses import replace
-from functools import lru_cache, partial
+from functools import lru_cache
 
 import pytest
 import torch
 from torch import nn
 from torch.utils._python_dispatch import TorchDispatchMode
 
-import aldsgd.training.stepper
 from aldsgd.al_dsgd import ALDSGD
 from aldsgd.data.datasets import Data, load
 from aldsgd.graphs import Rotation, line, paper_graph, paper_set
@@ -18,6 +17,7 @@ from aldsgd.method.codecs import QSGD, SparseLevels
 from aldsgd.method.step import Exchange, Gossip, Step
 from aldsgd.network import nonfinite
 from aldsgd.network.one_process import LocalNetwork
+from aldsgd.training import cuda_graphs
 from aldsgd.training.settings import Settings
 from aldsgd.training.trainer import Trainer
 from aldsgd.workers import models
@@ -178,7 +178,7 @@ def test_a_step_takes_nothing_from_the_host_and_reads_nothing_back(name, engine,
 class Recorded:
     """A stand-in for ``Replay`` on a CPU: after the warm-up it knows only the step at which it was recorded."""
 
-    def __init__(self, function, device, pool, warm_up=aldsgd.training.stepper.WARM_UP):
+    def __init__(self, function, device, pool, warm_up=cuda_graphs.WARM_UP):
         self.function, self.left, self.recorded = function, warm_up, None
 
     def __call__(self, t):
@@ -192,21 +192,22 @@ class Recorded:
 @pytest.mark.parametrize("most", [256, 1])
 @pytest.mark.parametrize("make", ALGORITHMS.values(), ids=ALGORITHMS)
 def test_replayed_steps_give_the_rows_of_plain_ones(make, most, monkeypatch):
-    monkeypatch.setattr(aldsgd.training.stepper, "Replay", Recorded)
-    monkeypatch.setattr(aldsgd.training.stepper, "MOST_UPDATES", most)
+    monkeypatch.setattr(cuda_graphs, "Replay", Recorded)
+    monkeypatch.setattr(cuda_graphs, "MOST_UPDATES", most)
+    monkeypatch.setattr(torch.cuda, "Stream", lambda device: None)
+    monkeypatch.setattr(torch.cuda, "graph_pool_handle", lambda: None)
     data = load("digits").subset(320, 50)
 
     def finished(replayed):
         settings = Settings(epochs=4, batch=4, lr=0.1, lr_drops=((2, 0.1),))
         trainer = Trainer(make(), lambda: models.mlp(10), data, settings)
         if replayed:
-            stepper, gradients = trainer.stepper, partial(trainer.passes.gradients, decay=trainer.local.decay)
-            stepper.replayed_pass, stepper.capture_update = Recorded(gradients, None, None), True
+            trainer.stepper.graphs = cuda_graphs.StepGraphs(trainer.stepper)
         return trainer, trainer.run().rows
 
     (plain, expected), (trainer, rows) = finished(False), finished(True)
     assert torch.equal(trainer.workers.parameters, plain.workers.parameters)
-    assert 0 < len(trainer.stepper.updates) <= most
+    assert 0 < len(trainer.stepper.graphs.updates) <= most
     for one, two in zip(rows, expected, strict=True):
         assert {k: v for k, v in one.items() if "seconds" not in k and "modelled" not in k} == {
             k: v for k, v in two.items() if "seconds" not in k and "modelled" not in k
@@ -265,7 +266,7 @@ of_algorithm = lru_cache(lambda name: plain(ALGORITHMS[name]))
 def assert_recorded(trainer, expected, apart=1e-9):
     """That steps were replayed, and gave what plain ones did."""
     assert trainer.stepper.captured, trainer.workers.engine_reason
-    assert trainer.stepper.replayed_pass.graph is not None
+    assert trainer.stepper.graphs.gradients.graph is not None
     for one, two in zip(vars(trainer.state).values(), vars(expected.state).values(), strict=True):
         if isinstance(one, torch.Tensor):
             torch.testing.assert_close(one.cpu(), two, rtol=0, atol=apart)
@@ -279,7 +280,7 @@ def assert_recorded(trainer, expected, apart=1e-9):
 def test_gpu_recorded_steps_equal_plain_ones(name, engine):
     trainer = trained(ALGORITHMS[name], "cuda", engine)
     assert_recorded(trainer, of_algorithm(name))
-    assert any(replay.graph is not None for replay, _ in trainer.stepper.updates.values())
+    assert any(replay.graph is not None for replay, _ in trainer.stepper.graphs.updates.values())
 
 
 def test_tables_that_somebody_holds_are_found_after_many_others():

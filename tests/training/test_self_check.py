@@ -12,7 +12,7 @@ from torch import nn
 
 from aldsgd import ALDSGD, DPSGD, load
 from aldsgd.graphs import ring
-from aldsgd.training import stepper
+from aldsgd.training import cuda_graphs, stepper
 from aldsgd.training.self_check import ROUNDING
 from aldsgd.training.settings import Settings
 from aldsgd.training.start_run import trainer_for
@@ -118,7 +118,7 @@ def test_a_sound_path_passes_and_keeps_its_numbers_bit_for_bit(precision):
     with warnings.catch_warnings(action="error"):
         trainer, result = trained(precision=precision)
     assert (trainer.workers.engine, trainer.stepper.captured) == ("stacked", True)
-    with patch.object(stepper.Steps, "checked", True), patch.object(stepper, "CHECKED_REPLAYS", 0):
+    with patch.object(stepper.Steps, "checked", True), patch.object(cuda_graphs, "CHECKED_REPLAYS", 0):
         assert torch.equal(numbers(trainer, result), numbers(*trained(precision=precision)))
 
 
@@ -156,7 +156,7 @@ def test_a_failed_capture_leaves_the_stream_as_it_was():
 
     before = torch.cuda.current_stream()
     with patch.object(torch.cuda, "graph", like_torch), pytest.raises(RuntimeError, match="CUDA error"):
-        stepper.Replay(lambda t: None, torch.cuda.Stream(), None, warm_up=0)(0)
+        cuda_graphs.Replay(lambda t: None, torch.cuda.Stream(), None, warm_up=0)(0)
     assert torch.cuda.current_stream() is before
 
 
