@@ -10,8 +10,8 @@ worst worker and by 2.1 points for the output model. This script compares three 
 
 The paper's actual baseline is unknown, so this pairing is our conjecture. A second block compares
 the methods on equal terms: D-PSGD uses every edge, and all methods use the same graphs. Preset
-paper adds the corrected baseline, which uses every edge of graph A. The verdicts use seed 0 of that
-preset; their rules are in docs/preregistration.md.
+paper adds the corrected baseline, which uses every edge of graph A. The verdicts use that preset:
+first seed 0, and then seeds 1 to 4. Their rules are in docs/preregistration.md.
 
     python -m experiments.main_result                 table, figure and verdicts from results/
     python -m experiments.main_result --data DIR      first train what is missing
@@ -29,8 +29,8 @@ if not __package__:  # started by its path instead of with python -m
     sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
 
 from experiments.cli.study_command import main
+from experiments.report.paper.further_seeds import main_verdicts
 from experiments.report.paper.main_result import AL_DSGD, BASELINE, CONTROL, EVERY_EDGE, main_result_table
-from experiments.report.paper.rules import dense_graph_verdicts
 from experiments.shared.comparisons import on_equal_terms
 from experiments.shared.scales import CIFAR10, MID_SEEDS
 from experiments.shared.trials import AUTHORS, Trial
@@ -55,7 +55,7 @@ STUDY = Study(
     trials=trials,
     seeds=SEEDS,
     table=main_result_table,
-    verdicts=dense_graph_verdicts,
+    verdicts=main_verdicts,
     figures=["figures.paper.main_result"],
 )
 

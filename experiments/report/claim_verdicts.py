@@ -5,11 +5,13 @@ from pathlib import Path
 from typing import NamedTuple
 
 from aldsgd.records.listings import MissingRuns
+from aldsgd.support.errors import amount
 from experiments.report.cells import Table
 from experiments.report.claims import count_neighbours
-from experiments.report.paper import rules, wording
+from experiments.report.paper import further_seeds, rules, wording
 from experiments.report.paper.full_size import FullSizeRuns
 from experiments.report.paper.full_size_curves import judge_bytes, judge_speed
+from experiments.report.paper.main_seeds import MainSeeds
 from experiments.report.paper.rules import Verdict
 from experiments.report.statements import REFUTED
 from experiments.report.tables.theory_floor import FLOOR_TESTS, floor_cases, recorded_floors
@@ -22,6 +24,7 @@ _SOURCES = {
     rules.LEADERS: ", and it comes from the leaders",
 }
 _MATCHES = {"Yes": "The gain matches", "Partly": "The gain partly matches", "No": "The gain does not match"}
+_REPLICATES = {"Yes": "replicates", "Partly": "partly replicates", "No": "does not replicate"}
 _LARGER = {"Yes": "Larger on sparser graphs, where the baseline disconnects more workers", "No": "Not larger"}
 _IMPROVES = {"Yes": "it improves MATCHA", "No": "it does not improve MATCHA", "Undecided": "its gain is undecided"}
 _SINGLE_RUNS = "Paper's network, 1 seed"
@@ -29,12 +32,31 @@ _WITHOUT_RULE = f"{_SINGLE_RUNS}, no pre-registered rule"
 
 
 class Claim(NamedTuple):
-    """A claim, the page with its evidence, and the function that judges it from a results folder."""
+    """A claim, the page with its evidence, and the function that judges it from a results folder.
+
+    Its ``setting`` is a function too if it depends on the seeds that the folder has.
+    """
 
     text: str
     link: str
     judge: Callable[[Path], Verdict]
-    setting: str = _SINGLE_RUNS
+    setting: str | Callable[[Path], str] = _SINGLE_RUNS
+
+
+def _describe_replication(seeds: MainSeeds) -> str:
+    """Return the two verdicts on the further seeds as a clause, or "" if they have no gain yet."""
+    if (gain := seeds.further.gain("al_dsgd", "worst")) is None:
+        return ""
+    clause = f"With {amount(gain.n, 'further seed')}, it {_REPLICATES[further_seeds.judge_replication(seeds).outcome]}"
+    if not seeds.further.complete_seeds or (source := further_seeds.judge_source(seeds)) == rules.NOT_ASKED:
+        return clause
+    is_decided = source.outcome in (rules.RECONNECTING, rules.LEADERS)
+    return f"{clause} and comes {source.outcome.lower()}" if is_decided else f"{clause}, and its source is undecided"
+
+
+def _main_setting(root: Path) -> str:
+    gain = MainSeeds.load(root).gain("al_dsgd", "worst")
+    return f"Paper's network, {amount(gain.n if gain else 0, 'seed')}"
 
 
 def _announced_gain(root: Path, worker: str) -> Verdict:
@@ -42,7 +64,14 @@ def _announced_gain(root: Path, worker: str) -> Verdict:
     outcome = f"{_MATCHES[rules.judge_reproduction(runs).outcome]} under the baseline that we infer"
     if "control" in runs and (source := rules.judge_source(runs).outcome) in (rules.RECONNECTING, rules.LEADERS):
         outcome += f"; it comes {source.lower()}"
-    return Verdict(outcome, f"The {worker} worker gains {runs.gain('al_dsgd', worker):+z.2f}.")
+    evidence = f"The {worker} worker gains {runs.gain('al_dsgd', worker):+z.2f}"
+    if (further := runs.main.further.gain("al_dsgd", worker)) is None:
+        return Verdict(outcome, f"{evidence}.")
+    if runs.main.devices_disagree or (overall := runs.main.gain("al_dsgd", worker)) is None:
+        evidence += f" with seed 0, and {wording.signed(further)} on the GPU, which is shown apart."
+    else:
+        evidence += f" with seed 0, and {wording.signed(overall)} over all seeds."
+    return Verdict(f"Seed 0: {outcome[0].lower()}{outcome[1:]}. {_describe_replication(runs.main)}", evidence)
 
 
 def _sparsity(root: Path) -> Verdict:
@@ -90,11 +119,13 @@ CLAIMS = {
         "The output model gains 2.1 points",
         "docs/report.md#the-main-result",
         lambda root: _announced_gain(root, "mean"),
+        _main_setting,
     ),
     "C2": Claim(
         "The worst worker gains 5.8 points",
         "docs/report.md#the-main-result",
         lambda root: _announced_gain(root, "worst"),
+        _main_setting,
     ),
     "C3": Claim(
         "The gain is largest on sparse graphs",
@@ -139,7 +170,8 @@ def verdict_table(root: Path) -> Table:
     lines = []
     for name, claim in CLAIMS.items():
         try:
-            (outcome, evidence), setting = claim.judge(root), f"{claim.setting}."
+            outcome, evidence = claim.judge(root)
+            setting = f"{claim.setting(root) if callable(claim.setting) else claim.setting}."
         except MissingRuns:
             outcome, evidence, setting = "Not measured", "", ""
         text = f"**{name}.** [{claim.text}]({claim.link})"
@@ -161,16 +193,22 @@ class Question(NamedTuple):
 
 
 def finding(runs: FullSizeRuns) -> str:
-    """Return the two pre-registered verdicts on the main result as one sentence."""
+    """Return the two pre-registered verdicts on seed 0 as one sentence, and those on further seeds if they differ."""
     outcome, source = rules.judge_reproduction(runs).outcome, rules.judge_source(runs).outcome
     baseline = "against the baseline that we infer from its code"
-    return f"AL-DSGD's announced gain {_REPRODUCES[outcome]} {baseline}{_SOURCES.get(source, '')}."
+    sentence = f"AL-DSGD's announced gain {_REPRODUCES[outcome]} {baseline}{_SOURCES.get(source, '')}."
+    if not runs.main.further.complete_seeds:
+        return sentence
+    further = further_seeds.judge_replication(runs.main).outcome, further_seeds.judge_source(runs.main).outcome
+    return sentence if further == (outcome, source) else f"Seed 0: {sentence} {_describe_replication(runs.main)}."
 
 
 def _answer_main_result(root: Path) -> str:
     runs = FullSizeRuns.load(root)
     control = runs.gain("control", "worst")
-    return f"{rules.judge_reproduction(runs)} Without leaders, the control's worst worker gains {control:+z.2f}."
+    first = f"{rules.judge_reproduction(runs)} Without leaders, the control's worst worker gains {control:+z.2f}."
+    further = further_seeds.further_verdicts(runs.main)
+    return " ".join([first, "These numbers are from seed 0.", *further]) if further else first
 
 
 def _answer_final_accuracy(root: Path) -> str:

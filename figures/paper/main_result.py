@@ -3,6 +3,7 @@
 import sys
 from collections.abc import Sequence
 from dataclasses import replace
+from statistics import fmean
 from textwrap import fill
 
 from matplotlib.axes import Axes
@@ -18,6 +19,7 @@ from experiments.report.captions import listed
 from experiments.report.paper import wording
 from experiments.report.paper.convergence import Curve, common_epochs, curve_note, worst_accuracy
 from experiments.report.paper.main_result import CONTROL, EVERY_EDGE, headline_rows
+from experiments.report.paper.main_seeds import pooled
 from experiments.shared.setups.paper import islands
 from experiments.shared.trials import AUTHORS
 from experiments.study.overrides import method_name
@@ -90,11 +92,13 @@ def plot_final(axes: Axes, results: Results, rows: Sequence[Row], marked: Sequen
         baseline, gain = results.baseline_of(row), results.gain(row, "worst")
         if baseline is None or gain is None or (level := baseline.interval("worst")) is None:
             continue
-        start, points = 100 * level.mean, 100 * gain.mean
-        axes.axhline(start, color="0.5", linewidth=0.6, linestyle="--", zorder=1)
+        paired = [value for seed, value in baseline.values("worst").items() if seed in row.runs]
+        start, points = 100 * fmean(paired), 100 * gain.mean
+        axes.axhline(100 * level.mean, color="0.5", linewidth=0.6, linestyle="--", zorder=1)
         arrow = {"arrowstyle": "->", "linewidth": 0.9, "shrinkA": 0, "shrinkB": 3}
         axes.annotate("", (position, start + points), (position, start), arrowprops=arrow)
-        axes.annotate(f"{points:+z.1f}", (position + 0.04, start + points / 2), va="center", fontweight="bold")
+        text = f"{points:+z.1f}" + (f"\n±{100 * gain.half_width:.1f}" if gain.n > 1 else "")
+        axes.annotate(text, (position + 0.04, start + points / 2), va="center", fontweight="bold")
         record_gain(axes, row, baseline, "worst", worker="worst")
     name_methods(axes, rows)
     if len(rows) <= 4:
@@ -162,6 +166,7 @@ def describe_graphs(rows: Sequence[Row], marked: Sequence[int]) -> str:
 
 
 def plot(results: Results) -> Figure:
+    results = pooled(results)
     rows = [row for row in rows_to_draw(results) if row.runs] or [row for row in results.rows if row.runs]
     with_graphs = rows[0].trial.comparison == AUTHORS and has_known_edges(rows[0].config)
     marked = disconnected_workers(rows[0].config.graph) if with_graphs else []
@@ -188,6 +193,9 @@ def plot(results: Results) -> Figure:
         sentences = [describe_graphs(rows, marked), accuracies, METHOD, *definitions, wording.CONJECTURE]
     else:
         sentences = [accuracies, explain_comparisons(replace(results, rows=rows))]
+    if len({len(row.runs) for row in rows}) > 1:
+        counts = listed(f"{len(row.runs)} for {wording.name_of(row)}" for row in rows)
+        sentences.append(f"The numbers of seeds are {counts}. A gain uses the seeds that both runs have.")
     add_caption(figure, results, " ".join(filter(None, sentences)), curve_note(results), rows=rows)
     return finish_panels(figure)
 

@@ -11,6 +11,7 @@ if not __package__:  # started by its path instead of with python -m
 
 from experiments.report.captions import listed
 from experiments.report.paper import wording
+from experiments.report.paper.main_seeds import pooled
 from experiments.report.paper.sparsity import num_edges, series
 from experiments.study.results import Results, Row
 from figures import style
@@ -78,6 +79,7 @@ def _plot_accuracies(results: Results) -> Figure:
 
 
 def plot(results: Results) -> Figure:
+    results = pooled(results)
     return plot_gain_range(results) if has_predictions(results) else _plot_accuracies(results)
 
 

@@ -7,9 +7,9 @@ import numpy as np
 from aldsgd.records.store import RunStore
 
 
-def write_run(root: Path, config, accuracies, megabytes: float = 1.0) -> None:
+def write_run(root: Path, config, accuracies, megabytes: float = 1.0, device: str | None = None) -> None:
     """Record a run whose workers rise linearly to these final accuracies, and whose loss is one minus the accuracy."""
-    with RunStore(root).writer(config.record(), {"hardware": {"device": None}}) as writer:
+    with RunStore(root).writer(config.record(), {"hardware": {"device": device}}) as writer:
         for epoch in sorted({max(1, config.epochs * quarter // 4) for quarter in (1, 2, 3, 4)}):
             progress = epoch / config.epochs
             now = [progress * accuracy for accuracy in accuracies]

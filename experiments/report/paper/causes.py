@@ -7,7 +7,7 @@ from experiments.report.captions import listed
 from experiments.report.cells import Table
 from experiments.report.paper import wording
 from experiments.report.paper.full_size import MATCHA, ON_MATCHA
-from experiments.report.paper.rules import exceeds
+from experiments.report.paper.main_seeds import exceeds
 from experiments.report.paper.workers import result_cells
 from experiments.study.measures import bytes_sent
 from experiments.study.results import Results, Row

@@ -1,6 +1,6 @@
 """The twelve runs with the paper's network that docs/preregistration.md names, and the curve of group sizes."""
 
-from collections.abc import Iterable
+from collections.abc import Sequence
 from pathlib import Path
 from statistics import fmean
 
@@ -8,6 +8,7 @@ from aldsgd.records.listings import MissingRuns
 from aldsgd.records.runs import Run
 from experiments.report.paper import wording
 from experiments.report.paper.main_result import AL_DSGD, BASELINE, CONTROL, EVERY_EDGE
+from experiments.report.paper.main_seeds import CONFIGS, FURTHER_SEEDS, MainSeeds
 from experiments.shared.comparisons import on_graphs
 from experiments.shared.scales import CIFAR10
 from experiments.shared.setups.paper import islands
@@ -25,9 +26,9 @@ def _trial(label: str, level: str, base: str, graphs: int) -> Trial:
 
 
 TRIALS = {
-    "baseline": _trial(BASELINE, "100", "dpsgd_released", graphs=1),
-    "al_dsgd": _trial(AL_DSGD, "100", "dpsgd_released", graphs=2),
-    "control": _trial(CONTROL, "100", "dpsgd_released", graphs=2),
+    "baseline": Trial(BASELINE, CONFIGS["baseline"], AUTHORS),
+    "al_dsgd": Trial(AL_DSGD, CONFIGS["al_dsgd"], AUTHORS),
+    "control": Trial(CONTROL, CONFIGS["control"], AUTHORS),
     "every_edge": _trial(EVERY_EDGE, "100", "dpsgd", graphs=1),
     "medium_baseline": _trial(BASELINE, "69.2", "dpsgd_released", graphs=1),
     "medium_al_dsgd": _trial(AL_DSGD, "69.2", "dpsgd_released", graphs=2),
@@ -51,18 +52,27 @@ BASELINES = {
 
 
 class FullSizeRuns(dict[str, Run]):
-    """Seed 0 of each recorded run of ``TRIALS``, by its name. Asking for any other run raises ``MissingRuns``."""
+    """Seed 0 of each recorded run of ``TRIALS``, by its name. Asking for any other run raises ``MissingRuns``.
+
+    Attributes:
+        main: The three runs of the main experiment, with their further seeds too.
+    """
+
+    main: MainSeeds
 
     @classmethod
-    def among(cls, rows: Iterable[Row]) -> "FullSizeRuns":
+    def among(cls, rows: Sequence[Row]) -> "FullSizeRuns":
         """Pick the runs from the rows of a study."""
         by_key = {row.config.key: row.runs[0] for row in rows if 0 in row.runs}
-        return cls({name: by_key[key] for name, trial in TRIALS.items() if (key := trial.config.key) in by_key})
+        runs = cls({name: by_key[key] for name, trial in TRIALS.items() if (key := trial.config.key) in by_key})
+        runs.main = MainSeeds.among(rows)
+        return runs
 
     @classmethod
     def load(cls, root: Path) -> "FullSizeRuns":
         """Find the runs in a results folder."""
-        return cls.among(load_rows([(trial, [0]) for trial in TRIALS.values()], [root]))
+        planned = [(trial, [0, *FURTHER_SEEDS] if name in CONFIGS else [0]) for name, trial in TRIALS.items()]
+        return cls.among(load_rows(planned, [root]))
 
     def __missing__(self, name: str) -> Run:
         label, config = TRIALS[name].label, TRIALS[name].config

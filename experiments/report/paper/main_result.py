@@ -6,6 +6,7 @@ from pathlib import Path
 
 from experiments.report.cells import Cell, Label, Table
 from experiments.report.paper import wording
+from experiments.report.paper.main_seeds import split_by_device
 from experiments.report.paper.workers import SUBJECT, gain_cells, worker_line
 from experiments.shared.trials import AUTHORS
 from experiments.study.results import Results, Row
@@ -17,6 +18,8 @@ DISCONNECTED = (0, 4)
 THIRD_PARTY_LOG = Path(__file__).resolve().parents[3] / "results" / "reported" / "released_code.csv"
 #: The gains that the first author's CV gives, in percentage points.
 ANNOUNCED = {"mean": 2.1, "worst": 5.8}
+_PAIRED = "A gain uses the seeds that both of its rows have."
+_APART = "GPU runs that differ from seed 0"
 
 
 def preregistered_rows(results: Results) -> dict[str, Row]:
@@ -52,29 +55,52 @@ def announced_line() -> wording.Line:
     return {"method": "announced gain", **cells}
 
 
-def _authors_block(results: Results, rows: Sequence[Row]) -> list[wording.Line]:
+def _has_unequal_seeds(rows: Sequence[Row]) -> bool:
+    return len({frozenset(row.runs) for row in rows if row.runs}) > 1
+
+
+def _line(results: Results, row: Row, *, with_seeds: bool) -> dict[str, Cell | str]:
+    seeds = {"seeds": Cell(len(row.runs))} if with_seeds else {}
+    return {**wording.row_head(row), **seeds, **worker_line(results, row)}
+
+
+def _apart_lines(apart: Results) -> list[wording.Line]:
+    """Return a block for the runs that may not be pooled with seed 0, if there are any."""
+    lines = [_line(apart, row, with_seeds=True) for row in apart.recorded_rows]
+    for line, row in zip(lines, apart.recorded_rows, strict=True):  # the name of a row must be unique
+        line["method"] = Label(f"{row.label}, further seeds", f"{wording.name_of(row)}, further seeds")
+    return [wording.heading(_APART), *lines] if lines else []
+
+
+def _authors_block(results: Results, rows: Sequence[Row], *, with_seeds: bool) -> list[wording.Line]:
     """Return the authors' pair and the announced gains, and then our own runs under a heading of their own."""
     ours, named = [row for row in rows if row.label in (CONTROL, EVERY_EDGE)], preregistered_rows(results)
-    pair = [worker_line(results, row) for row in rows if row not in ours]
+    pair = [_line(results, row, with_seeds=with_seeds) for row in rows if row not in ours]
     lines = wording.block(results, rows, [*pair, announced_line()] if has_papers_task(results) else pair)
     if ours:  # for programs, these rows remain in the same block
         lines.append({"method": Label(str(lines[0]["method"]), "**Our controls**")})
-    lines += [worker_line(results, row) for row in ours]
+    lines += [_line(results, row, with_seeds=with_seeds) for row in ours]
     if AL_DSGD in named and CONTROL in named:
-        lines.append({"method": "AL-DSGD minus control", **gain_cells(named[AL_DSGD], named[CONTROL])})
+        pairs = {"seeds": Cell(len(named[AL_DSGD].runs.keys() & named[CONTROL].runs.keys()))} if with_seeds else {}
+        lines.append({"method": "AL-DSGD minus control", **pairs, **gain_cells(named[AL_DSGD], named[CONTROL])})
     return lines
 
 
 def main_result_table(results: Results) -> Table:
+    results, apart = split_by_device(results)
     results = results.without_missing_rows()
+    with_seeds = apart.has_runs or _has_unequal_seeds(results.rows)
     lines: list[wording.Line] = []
     for rows in results.groups:
         if rows[0].trial.comparison == AUTHORS:
-            lines += _authors_block(results, rows)
+            lines += _authors_block(results, rows, with_seeds=with_seeds)
         else:
-            lines += wording.block(results, rows, [worker_line(results, row) for row in rows])
+            lines += wording.block(results, rows, [_line(results, row, with_seeds=with_seeds) for row in rows])
+    lines += _apart_lines(apart)
     on_equal_terms = ", or on equal terms over D-PSGD" if len(results.groups) > 1 else ""
-    notes = [f"Gains are in points over the baseline{on_equal_terms}."]
+    notes = [f"Gains are in points over the baseline{on_equal_terms}.", _PAIRED if with_seeds else ""]
+    if apart.has_runs:
+        notes.append("The block of GPU runs has means over its seeds, and is kept apart by a pre-registered rule.")
     if results.find(CONTROL, AUTHORS):
         notes.append("The control is AL-DSGD without its leaders.")
     if results.find(EVERY_EDGE, AUTHORS):
@@ -90,14 +116,16 @@ def main_result_table(results: Results) -> Table:
 
 def headline_table(results: Results) -> Table:
     """Return the pre-registered rows without the columns of single workers, for the README and quickstart."""
+    results, apart = split_by_device(results)
     rows = headline_rows(results)
-    lines: list[wording.Line] = [
-        {title: cell for title, cell in worker_line(results, row).items() if not title.isdecimal()} for row in rows
-    ]
+    with_seeds = apart.has_runs or any(len(row.runs) > 1 for row in rows)
+    lines = [*(_line(results, row, with_seeds=with_seeds) for row in rows), announced_line(), *_apart_lines(apart)]
     config = rows[0].config
     caption = (
         f"Test accuracy (%) with the {wording.model_of(config)} on {wording.dataset_of(config)} after {config.epochs} "
         "epochs: the mean over workers, the worst worker, and their gains over the baseline in percentage points. The "
         "control is AL-DSGD without its leaders."
     )
-    return wording.make_table(caption, [*lines, announced_line()])
+    if with_seeds:
+        caption += f" Values are means over seeds, and ± gives the 95 % interval. {_PAIRED}"
+    return wording.make_table(caption, [{name: line[name] for name in line if not name.isdecimal()} for line in lines])

@@ -7,6 +7,7 @@ from aldsgd.records.listings import MissingRuns
 from experiments.report.captions import listed
 from experiments.report.paper.full_size import FullSizeRuns, accuracy_by_group_size
 from experiments.report.paper.main_result import ANNOUNCED
+from experiments.report.paper.main_seeds import exceeds
 from experiments.study.measures import bytes_sent
 from experiments.study.results import Results
 
@@ -15,7 +16,7 @@ UPPER_END = 5.5
 #: Size of a connected group -> the accuracy predicted for the authors' D-PSGD at 53.8 %, and its tolerance.
 PREDICTED = {1: (82.8, 2), 2: (87.4, 1), 3: (89.4, 1)}
 RECONNECTING, LEADERS = "From reconnecting the workers", "From the leaders"
-_SINGLE_RUNS = "The verdicts use one run of each method (seed 0) with the paper's network and 200 epochs."
+_SINGLE_RUNS = "These verdicts use one run of each method (seed 0) with the paper's network and 200 epochs."
 _CONJECTURE = "The paper's actual baseline is unknown, so this pairing of runs is our conjecture."
 
 
@@ -26,12 +27,10 @@ class Verdict(NamedTuple):
     evidence: str
 
     def __str__(self) -> str:
-        return f"{self.outcome}. {self.evidence}"
+        return f"{self.outcome}. {self.evidence}".rstrip()
 
 
-def exceeds(value: float, threshold: float) -> bool:
-    """Return whether ``value > threshold``, without letting rounding error decide a tie."""
-    return value > threshold + 1e-6
+NOT_ASKED = Verdict("Not asked", "The worst worker gains less than 2.4 points.")
 
 
 def _within(value: float, expected: float, tolerance: float) -> bool:
@@ -42,11 +41,23 @@ def _outcome(*, yes: bool, no: bool) -> str:
     return "Yes" if yes else "No" if no else "Undecided"
 
 
+def reproduction_outcome(worst: float, mean: float) -> str:
+    """Return whether AL-DSGD's gains for the worst and for the mean worker reproduce the announced ones."""
+    matches = _within(worst, ANNOUNCED["worst"], 1.5) and _within(mean, ANNOUNCED["mean"], 1.0)
+    return "Yes" if matches else "No" if exceeds(2.4, worst) else "Partly"
+
+
+def source_outcome(gain: float, control: float) -> str:
+    """Return where the gain comes from, given the worst worker's gains with AL-DSGD and in the control."""
+    if exceeds(2.4, gain):
+        return NOT_ASKED.outcome
+    return LEADERS if exceeds(gain - control, 1.5) else "Undecided" if exceeds(0.8 * gain, control) else RECONNECTING
+
+
 def judge_reproduction(runs: FullSizeRuns) -> Verdict:
     worst, mean = runs.gain("al_dsgd", "worst"), runs.gain("al_dsgd", "mean")
-    matches = _within(worst, ANNOUNCED["worst"], 1.5) and _within(mean, ANNOUNCED["mean"], 1.0)
     return Verdict(
-        "Yes" if matches else "No" if exceeds(2.4, worst) else "Partly",
+        reproduction_outcome(worst, mean),
         f"AL-DSGD minus the baseline is {worst:+z.2f} points for the worst worker (announced: +{ANNOUNCED['worst']}) "
         f"and {mean:+z.2f} for the mean worker (announced: +{ANNOUNCED['mean']}).",
     )
@@ -54,10 +65,10 @@ def judge_reproduction(runs: FullSizeRuns) -> Verdict:
 
 def judge_source(runs: FullSizeRuns) -> Verdict:
     if judge_reproduction(runs).outcome == "No":
-        return Verdict("Not asked", "The worst worker gains less than 2.4 points.")
+        return NOT_ASKED
     gain, control = runs.gain("al_dsgd", "worst"), runs.gain("control", "worst")
     return Verdict(
-        LEADERS if exceeds(gain - control, 1.5) else "Undecided" if exceeds(0.8 * gain, control) else RECONNECTING,
+        source_outcome(gain, control),
         f"AL-DSGD minus the control is {gain - control:+z.2f} points for the worst worker, and the control gets "
         f"{100 * control / gain:z.0f} % of AL-DSGD's gain.",
     )
@@ -146,7 +157,7 @@ def _apply(rules: Mapping[str, Callable[[FullSizeRuns], Verdict]], results: Resu
 
 
 def dense_graph_verdicts(results: Results) -> list[str]:
-    """Return the verdicts of ``main_result`` from its results at preset paper."""
+    """Return the verdicts of ``main_result`` on seed 0, from its results at preset paper."""
     rules = {
         "Does the result reproduce?": judge_reproduction,
         "Where does the gain come from?": judge_source,

@@ -3,6 +3,7 @@
 from aldsgd.graphs import parse
 from experiments.report.cells import Label, Table
 from experiments.report.paper import wording
+from experiments.report.paper.main_seeds import pooled
 from experiments.running.configuration import RunConfig
 from experiments.study.results import Results, Row
 
@@ -34,7 +35,7 @@ def degree_name(config: RunConfig) -> str:
 
 
 def sparsity_table(results: Results) -> Table:
-    results = results.without_missing_rows()
+    results = pooled(results).without_missing_rows()
     levels = {degree_name(row.config): row.config for row in results.rows}
     blank = dict.fromkeys(levels, "")  # keeps the levels in order if some runs are missing
     lines: list[wording.Line] = []

@@ -4,12 +4,20 @@ from collections.abc import Callable, Mapping
 from functools import partial
 from pathlib import Path
 
-from experiments.report.captions import listed
+from experiments.report.captions import listed, span
 from experiments.report.cells import Cell, Label, Table
-from experiments.report.paper import wording
+from experiments.report.paper import further_seeds, wording
 from experiments.report.paper.full_size import SETTING, FullSizeRuns, accuracy_by_group_size
 from experiments.report.paper.leader_effects import count_verdicts
-from experiments.report.paper.main_result import AL_DSGD, ANNOUNCED, BASELINE, CONTROL, headline_table
+from experiments.report.paper.main_result import (
+    AL_DSGD,
+    ANNOUNCED,
+    BASELINE,
+    CONTROL,
+    headline_table,
+    preregistered_rows,
+)
+from experiments.report.paper.main_seeds import MainSeeds, pooled
 from experiments.report.paper.rules import PREDICTED
 from experiments.shared.setups.paper import islands
 from experiments.shared.trials import AUTHORS, EQUAL_TERMS
@@ -28,7 +36,7 @@ def _gain_lines(root: Path, columns: Mapping[str, str]) -> list[wording.Line]:
     """Return the gains of AL-DSGD and of the control at each preset. ``columns`` maps a title to what it measures."""
     lines: list[wording.Line] = []
     for preset in ("paper", "mid", "long"):
-        results = load_study("main_result").load(root, preset)
+        results = pooled(load_study("main_result").load(root, preset))
         for label, name in {AL_DSGD: "AL-DSGD", CONTROL: "control (no leaders)"}.items():
             row, baseline = results.find(label, AUTHORS), results.find(BASELINE, AUTHORS)
             if row and baseline and (seeds := row.runs.keys() & baseline.runs.keys()):
@@ -121,7 +129,29 @@ def _late_gain_over_control(root: Path) -> str:
     return f"{100 * (ours - control):+z.2f}"
 
 
+def _first_gain_over_control(root: Path) -> str:
+    runs = FullSizeRuns.load(root)
+    return f"{runs.accuracy('al_dsgd', 'worst') - runs.accuracy('control', 'worst'):+z.2f}"
+
+
+def _further_verdict(root: Path, *, question: str) -> str:
+    outcome, evidence = further_seeds.answer(question, MainSeeds.load(root))
+    return f"**{outcome}.** {evidence}".rstrip()
+
+
+def _describe_main_seeds(root: Path) -> str:
+    """Return what the gains of AL-DSGD and of the control in `main_gains` are made from, for "These are ..."."""
+    results = pooled(load_study("main_result").load(root, "paper"))
+    counts = [gain.n for row in preregistered_rows(results).values() if (gain := results.gain(row, "worst"))]
+    return f"means over {span(counts)} seeds, with 95 % intervals" if max(counts, default=1) > 1 else "single runs"
+
+
 NUMBERS: dict[str, Callable[[Path], str]] = {
+    **{question: partial(_further_verdict, question=question) for question in further_seeds.RULES},
+    "seeds of the main result": _describe_main_seeds,
+    "gain of seed 0": partial(_final_gain, name="al_dsgd", worker="mean"),
+    "worst worker's gain of seed 0": partial(_final_gain, name="al_dsgd", worker="worst"),
+    "gain of seed 0 over the control": _first_gain_over_control,
     "gain at the upper end": partial(_final_gain, name="medium_al_dsgd", worker="mean"),
     "worst worker's gain at the upper end": partial(_final_gain, name="medium_al_dsgd", worker="worst"),
     "gain over MATCHA on the sparsest graph": partial(_final_gain, name="sparsest_on_matcha", worker="mean"),

@@ -205,13 +205,14 @@ def estimate(interval: Interval | None, *, scale: float = 100, digits: int = 1, 
     return Estimate(scaled(interval, scale), text, NOT_RECORDED)
 
 
+def signed(points: Interval) -> str:
+    """Return a difference with its sign, and with the half-width of its interval if it has one."""
+    return f"{points.mean:+z.2f}" + (f" ± {points.half_width:.2f}" if points.n > 1 else "")
+
+
 def difference(interval: Interval | None) -> Cell:
     """Return the cell of a difference of accuracies, in percentage points."""
-
-    def text(value: Interval) -> str:
-        return f"{value.mean:+z.2f}" + (f" ± {value.half_width:.2f}" if value.n > 1 else "")
-
-    return Estimate(scaled(interval, 100), text, NOT_RECORDED)
+    return Estimate(scaled(interval, 100), signed, NOT_RECORDED)
 
 
 def row_head(row: Row) -> dict[str, Cell | str]:

@@ -1,0 +1,152 @@
+"""Further seeds of the main experiment, from constructed records: the four rules, and what is pooled with seed 0."""
+
+import re
+from pathlib import Path
+
+import numpy as np
+import pandas as pd
+import pytest
+from scipy import stats
+
+import paper_tables
+from experiments import main_result, sparsity
+from experiments.report.claim_verdicts import finding
+from experiments.report.named import Numbers
+from experiments.report.paper.full_size import FullSizeRuns
+from experiments.report.paper.further_seeds import RULES, answer
+from experiments.report.paper.leader_effects import find_effects
+from experiments.report.paper.main_seeds import CONFIGS, MainSeeds
+from figures.paper.main_result import FIGURE
+from tests.helpers.made_up_runs import write_run
+
+ROOT = Path(__file__).parents[2]
+#: The accuracies (%) of the worst and of the mean worker, in the order in which a seed is trained.
+TYPICAL = {"al_dsgd": (92.8, 93.2), "control": (92.6, 93.1), "baseline": (87.0, 91.0)}
+SHOWN = "AL-DSGD on authors' D-PSGD"
+WAITING, RECONNECTING = "No verdict yet", "From reconnecting the workers"
+EXCLUDED, NOT_EXCLUDED = "An effect of one point is excluded", "An effect of one point is not excluded"
+
+
+def record(root, seed, *, names=tuple(TYPICAL), device="a GPU", **changed):
+    for name in names:
+        worst, mean = (TYPICAL | changed)[name]
+        accuracies = np.array([worst] + [(8 * mean - worst) / 7] * 7) / 100
+        write_run(root, CONFIGS[name].but(seed=seed), accuracies.tolist(), device=device if seed else None)
+
+
+def outcomes(root):
+    return [answer(question, MainSeeds.load(root)).outcome for question in RULES]
+
+
+def half_width(values):
+    return stats.t.ppf(0.975, len(values) - 1) * stats.sem(values)
+
+
+@pytest.mark.parametrize(
+    ("finished", "expected"),
+    [
+        (0, [WAITING] * 4),
+        (1, [WAITING] * 4),
+        (2, [WAITING, WAITING, WAITING, EXCLUDED]),
+        (3, ["Yes", "Yes", RECONNECTING, EXCLUDED]),
+        (5, ["Yes", "Yes", RECONNECTING, EXCLUDED]),
+        (12, ["Yes", "Yes", RECONNECTING, EXCLUDED]),
+    ],
+)
+def test_each_rule_answers_once_its_runs_are_there_and_seed_0_keeps_its_verdicts(tmp_path, finished, expected):
+    record(tmp_path, 0)
+    first = main_result.STUDY.verdicts(main_result.STUDY.load(tmp_path, "paper"))
+    for seed, name in [(seed, name) for seed in (1, 2, 3, 4) for name in TYPICAL][:finished]:
+        record(tmp_path, seed, names=[name], baseline=(87.3, 91.1))
+    assert outcomes(tmp_path) == expected
+    printed = main_result.STUDY.verdicts(main_result.STUDY.load(tmp_path, "paper"))
+    assert printed[: len(first)] == first and len(printed) == len(first) + 4 * bool(finished)
+    assert Numbers(tmp_path).text("Where does it come from?").startswith(f"**{expected[2]}.**")
+
+
+@pytest.mark.parametrize(
+    ("changed", "expected"),
+    [
+        ({"baseline": (87.0, 90.4)}, ["Yes", "Yes", RECONNECTING, EXCLUDED]),  # exactly 0.6 points
+        ({"baseline": (87.0, 90.39)}, ["No", "Yes", RECONNECTING, EXCLUDED]),
+        ({"control": (92.6, 93.71)}, ["No", "Yes", RECONNECTING, EXCLUDED]),
+        # Together with seed 0, the gain would be within the tolerance.
+        ({"baseline": (88.6, 91.0)}, ["Yes", "Partly", RECONNECTING, EXCLUDED]),
+        ({"baseline": (90.5, 91.0)}, ["Yes", "No", "Not asked", EXCLUDED]),
+        ({"control": (91.2, 93.1)}, ["Yes", "Yes", "From the leaders", NOT_EXCLUDED]),
+        ({"control": (91.5, 93.1)}, ["Yes", "Yes", "Undecided", NOT_EXCLUDED]),
+        ({"control": (92.5, 93.1)}, ["Yes", "Yes", RECONNECTING, EXCLUDED]),  # +0.25 ± 0.64
+        ({"control": (92.45, 93.1)}, ["Yes", "Yes", RECONNECTING, NOT_EXCLUDED]),  # +0.28 ± 0.95
+    ],
+)
+def test_the_thresholds_are_the_preregistered_ones(tmp_path, changed, expected):
+    record(tmp_path, 0)
+    record(tmp_path, 1, **changed)
+    assert outcomes(tmp_path) == expected
+    agrees = expected[1:3] == ["Yes", RECONNECTING]
+    assert ("With 1 further seed" not in finding(FullSizeRuns.load(tmp_path))) == agrees
+
+
+def test_further_seeds_on_a_cpu_say_nothing_about_the_gpu_and_are_pooled(tmp_path):
+    record(tmp_path, 0)
+    record(tmp_path, 1, device=None, baseline=(87.0, 90.2))
+    assert outcomes(tmp_path)[:2] == ["Not asked", "Yes"]
+    assert str(paper_tables.table("main_headline", tmp_path).cell("AL-DSGD", "seeds")) == "2"
+
+
+@pytest.mark.parametrize(("seeds", "words"), [(4, "need 5 seeds"), (5, "AL-DSGD is better")])
+def test_better_needs_five_seeds(tmp_path, seeds, words):
+    for seed in range(seeds):
+        record(tmp_path, seed, control=(92.6 + seed / 100, 93.1))
+    assert words in answer("How much do the leaders add?", MainSeeds.load(tmp_path)).evidence
+
+
+def test_intervals_are_paired_by_seed_and_an_incomplete_seed_counts_where_it_has_a_pair(tmp_path):
+    al_dsgd, control, baseline = [92.8, 93.0, 92.7, 93.1], [92.6, 92.9, 92.8, 92.5], [87.0, 87.6, 86.7]
+    for name, values in {"al_dsgd": al_dsgd, "control": control, "baseline": baseline}.items():
+        for seed, worst in enumerate(values):
+            record(tmp_path, seed, names=[name], **{name: (worst, TYPICAL[name][1])})
+    gains, leaders = np.subtract(al_dsgd[:3], baseline), np.subtract(al_dsgd, control)
+    gain, further, effect = (f"{each.mean():+.2f} ± {half_width(each):.2f}" for each in (gains, gains[1:], leaders))
+
+    numbers = Numbers(tmp_path)
+    assert numbers.text("main_headline | AL-DSGD | gain, worst") == gain
+    assert numbers.text("main_gains | the paper's ResNet-50, 200 epochs, AL-DSGD | worst worker") == gain
+    assert numbers.text("main_result.paper | AL-DSGD minus control | gain, worst") == effect
+    assert [numbers.text(f"main_headline | {row} | seeds") for row in ("AL-DSGD", "D-PSGD (baseline)")] == ["4", "3"]
+    assert numbers.text("seeds of the main result").startswith("means over 3 seeds")
+    assert numbers.text("gain of seed 0 over the control") == "+0.20"
+    assert f"With 2 further seeds, AL-DSGD minus the baseline is {further}" in numbers.text("Does the gain replicate?")
+    assert f"Over 4 seeds, AL-DSGD minus the control is {effect}" in numbers.text("How much do the leaders add?")
+    share = np.subtract(control[1:3], baseline[1:]).mean() / gains[1:].mean()
+    assert f"{100 * share:.0f} % of" in numbers.text("Where does it come from?")
+
+    _, verdict, evidence, setting = paper_tables.table("claim_verdicts", tmp_path).rows.iloc[1]
+    assert re.fullmatch(r"Seed 0: the gain matches .* With 2 further seeds, it replicates and comes from .*", verdict)
+    assert (evidence, setting) == (
+        f"The worst worker gains +5.80 with seed 0, and {gain} over all seeds.",
+        "Paper's network, 3 seeds.",
+    )
+
+
+@pytest.mark.long
+@pytest.mark.parametrize(("mean", "pooled_seeds"), [(91.2, [0, 1]), (91.7, [0])])
+def test_runs_that_differ_from_seed_0_are_shown_apart(tmp_path, mean, pooled_seeds):
+    record(tmp_path, 0)
+    record(tmp_path, 1, baseline=(87.4, mean))
+    is_apart = pooled_seeds == [0]
+    for name in ("main_headline", "main_result.paper"):
+        table = paper_tables.table(name, tmp_path)
+        assert table.cell(SHOWN, "gain, worst").value.n == len(pooled_seeds)
+        assert str(table.cell(f"{SHOWN}, further seeds", "gain, worst")) == ("+5.40" if is_apart else "None")
+    assert ("±" in paper_tables.render("main_gains", tmp_path)) != is_apart
+    assert ("±" in paper_tables.render(f"{sparsity.STUDY.output}.paper", tmp_path)) != is_apart
+    assert [list(effect.gains) for effect in find_effects(tmp_path)] == [pooled_seeds]
+    FIGURE.draw(tmp_path, tmp_path, preset="paper")
+    assert sorted(set(pd.read_csv(tmp_path / "main_result.paper.source.csv")["seed"].dropna())) == pooled_seeds
+
+
+def test_the_pages_ask_the_preregistered_questions():
+    for page in ("preregistration.md", "report.md"):
+        text = (ROOT / "docs" / page).read_text(encoding="utf-8")
+        assert all(f"\n| {question} |" in text for question in RULES)
