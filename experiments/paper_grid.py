@@ -11,8 +11,8 @@ several tables share is trained once. At preset paper, stages 1 to 9 follow with
 configurations.
 
 No run has been timed on a GPU yet. We expect 5 minutes or less per run of the narrow ResNet-50 on an
-H200. --precision tf32 or bf16 produces separate runs, which the tables do not use. Given three or more
-seeds, --compare tests whether their accuracies differ from those in float32.
+H200. --precision tf32 or bf16 produces separate runs, which a script shows if it is given the same
+--precision. With three or more seeds, --compare tests whether their accuracies differ from float32's.
 
 Training needs torch and NumPy, and torchvision or Pillow to read the images. MATCHA also needs cvxpy,
 unless you have computed its weights with --prepare and copied the cache folder to the training machine.
@@ -24,6 +24,7 @@ from pathlib import Path
 if not __package__:  # started by its path instead of with python -m
     sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
 
+from aldsgd.support.choices import PRECISIONS
 from aldsgd.support.errors import ConfigError
 from experiments.cli.heading import print_edits, print_heading
 from experiments.cli.listing import format_plan
@@ -48,7 +49,7 @@ def make_parser() -> Parser:
     arguments.add_argument("--stages", type=int, nargs="+", metavar="STAGE", help="only these stages; see --list")
     arguments.add_argument(
         "--precision",
-        choices=("float32", "tf32", "bf16"),
+        choices=PRECISIONS,
         default="float32",
         help="floating-point precision of all runs (default: float32, the reference)",
     )

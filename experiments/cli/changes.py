@@ -45,6 +45,7 @@ SETTINGS = (
     "nesterov",
     "batch",
     "start_scaled",
+    "precision",
 )
 
 
@@ -84,7 +85,8 @@ class Changes:
         Each entry resets one more kind of change. The dataset defines the task, so it stays.
         """
         candidates = [self.typed]
-        for reset in (method_options(self.typed), SETTINGS, ["lr"], ["epochs"], ["model"]):
+        settings = [name for name in SETTINGS if name != "precision"]
+        for reset in (method_options(self.typed), settings, ["precision"], ["lr"], ["epochs"], ["model"]):
             if candidates[-1].keys() & reset:
                 candidates.append({name: value for name, value in candidates[-1].items() if name not in reset})
         valid = []
@@ -216,6 +218,8 @@ def _read_overrides(options: argparse.Namespace) -> Overrides:
     if options.methods:
         overrides["methods"] = list(dict.fromkeys(options.methods))
     overrides |= read_fields(argparse.Namespace(**{name: given.get(name) for name in SETTINGS}), RunConfig)
+    if overrides.get("precision") == RunConfig.precision:  # every preset has the default, so this changes nothing
+        del overrides["precision"]
     for name, (method, _, _) in _method_fields(options.methods).items():
         overrides |= read_fields(argparse.Namespace(**{name: given.get(name)}), discovery.method(method).options)
     return overrides

@@ -90,14 +90,20 @@ def spoken(name: str) -> str:
     return ", ".join(map(part, name.split(", ")))
 
 
+def precision_note(precisions: Iterable[str | None]) -> str:
+    """Return ", in bf16" for runs in that precision. Nothing is said if all have the default, float32."""
+    distinct = dict.fromkeys(precision or RunConfig.precision for precision in precisions)
+    return f", in {listed(distinct)}" if distinct.keys() - {RunConfig.precision} else ""
+
+
 def trained_on(runs: Results) -> str:
     """ "CIFAR-10, small ResNet, 8 workers"."""
     data, models = (dict.fromkeys(plain_name(str(each)) for each in runs.field(name)) for name in ("dataset", "model"))
     limits = runs.field("train_images")
     counts = [f"{number:,}" for number in sorted(filter(None, limits))] + ["all"] * (None in limits)
     size = f" ({listed(counts)} {samples(runs)})" if any(limits) else ""
-    workers = listed(sorted(runs.field("workers")))
-    return f"{listed(data)}{size}, {listed(models)}, {workers} worker{'s' * (workers != '1')}"
+    workers, precision = listed(sorted(runs.field("workers"))), precision_note(runs.field("precision"))
+    return f"{listed(data)}{size}, {listed(models)}, {workers} worker{'s' * (workers != '1')}{precision}"
 
 
 def brief(groups: Iterable[Results]) -> str:
@@ -140,7 +146,8 @@ def describe_runs(configs: Sequence[RunConfig]) -> str:
     sizes = {config.train_images for config in configs}
     subset = f" ({sizes.pop():,} samples)" if len(sizes) == 1 and None not in sizes else ""
     epochs = span(config.epochs for config in configs)
-    return f"{models} on {data}{subset}, {epochs} epoch{'' if epochs == '1' else 's'}"
+    precision = precision_note(config.precision for config in configs)
+    return f"{models} on {data}{subset}, {epochs} epoch{'' if epochs == '1' else 's'}{precision}"
 
 
 def graph_name(graph: str) -> str:
@@ -161,10 +168,11 @@ def setting(runs: Results) -> str:
     digits = runs.preset == "paper" and shared("dataset") == "digits"
     seeds = sorted({entry.seed for entry in runs})
     workers = "one worker" if shared("workers") == "1" else f"{shared('workers')} workers"
+    precision = precision_note(runs.field("precision"))
     graph = f", {shared('graph', graph_name)}" if shared("graph") else ""
     return (
         f"preset {runs.preset}, {shared('dataset', plain_name)}, {shared('model', plain_name)}, {workers}{graph}, "
-        f"{shared('epochs')} epochs, {amount(len(seeds), 'seed')} ({', '.join(map(str, seeds))}). "
+        f"{shared('epochs')} epochs{precision}, {amount(len(seeds), 'seed')} ({', '.join(map(str, seeds))}). "
         + (DIGITS if digits else PRESETS.get(runs.preset, "This preset is not the paper's setting."))
     )
 

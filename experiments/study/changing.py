@@ -146,7 +146,7 @@ def with_fields(config: RunConfig, dataset: str = "", epochs: int = 0, **setting
     config = with_dataset(config, dataset) if dataset else config
     config = with_epochs(config, epochs) if epochs else config
     config = config.but(**settings)
-    if settings.keys() <= {"model", "lr"}:  # the parser has checked these, so torch need not be loaded
+    if settings.keys() <= {"model", "lr", "precision"}:  # the parser has checked these, so torch need not be loaded
         return config
     config.settings()  # rejects invalid values before anything is listed or estimated
     for name, needed in config.unused.items():

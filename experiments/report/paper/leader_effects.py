@@ -64,6 +64,7 @@ class Effect:
             f"{config.start} start": config.start != "different",
             "scaled start": config.start_scaled,
             f"{config.batchnorm} BN": config.batchnorm in ("own", "averaged"),
+            config.precision: config.precision != RunConfig.precision,
             "new seeds": self.replication,
         }
         graphs = f"{wording.level_of(config)} {wording.graphs_of(config).replace(', ', '')}"

@@ -6,7 +6,7 @@ from aldsgd.graphs.paper import EXCHANGED
 from aldsgd.records.keys import file_name_only
 from aldsgd.support.errors import amount
 from aldsgd.support.statistics import Interval
-from experiments.report.captions import capitalized, listed, plain_name, span
+from experiments.report.captions import capitalized, listed, plain_name, precision_note, span
 from experiments.report.cells import Cell, Estimate, Label, Table, scaled
 from experiments.running.configuration import RunConfig
 from experiments.shared.trials import AUTHORS, AUTHORS_SCHEDULE, EQUAL_TERMS, EQUAL_TERMS_ONE_GRAPH
@@ -158,10 +158,11 @@ def setting(results: Results) -> str:
     if first.dataset == "digits":
         scale = f"{scale} {DIGITS}" if results.preset == "smoke" else DIGITS
     learning_rates = distinct(f"{config.lr:g}" for config in configs)
+    precision = precision_note(config.precision for config in configs)
     sentences = [
         f"{SETTING} {distinct(map(dataset_of, configs))}{subset}, "
         f"{distinct(map(model_of, configs))}, {first.workers} workers{graphs}, "
-        f"{amount(first.epochs, 'epoch')}, learning rate {learning_rates}.",
+        f"{amount(first.epochs, 'epoch')}, learning rate {learning_rates}{precision}.",
         results.change_note,
         scale,
         *_departures(configs, results.preset),
