@@ -50,3 +50,21 @@ def allowed_gpus(count: int) -> list[str]:
     allocated = re.findall(r"\d+", os.environ.get("SLURM_STEP_GPUS") or os.environ.get("SLURM_JOB_GPUS", ""))
     # Where Slurm hides the other GPUs of the node, those of the job are numbered from 0.
     return allocated if len(allocated) < count else numbers
+
+
+def idle_gpus() -> list[int]:
+    """Return torch's numbers of the GPUs that this process may use, except those with half their memory in use."""
+    names = allowed_gpus(machine_gpu_count())
+    query = "--query-gpu=index,uuid,memory.used,memory.total", "--format=csv,noheader,nounits"
+    busy = [
+        (number, uuid)
+        for number, uuid, used, total in re.findall(
+            r"^(\d+), (\S+), (\d+), (\d+)$", ask_nvidia_smi(*query) if names else "", re.MULTILINE
+        )
+        if 2 * int(used) >= int(total)
+    ]
+    return [
+        index if VISIBLE in os.environ else int(name)
+        for index, name in enumerate(names)
+        if not any(name == number or uuid.startswith(name) for number, uuid in busy)
+    ]

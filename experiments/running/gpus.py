@@ -6,10 +6,13 @@ from contextlib import suppress
 from dataclasses import replace
 
 from aldsgd.support.errors import ConfigError, amount, plain
-from aldsgd.support.visible_gpus import VISIBLE, allowed_gpus, machine_gpu_count, mig_slices
+from aldsgd.support.visible_gpus import VISIBLE, allowed_gpus, idle_gpus, machine_gpu_count, mig_slices
 from aldsgd.training.signals import signals_as_exceptions
 from experiments.running.estimate import on_gpu
 from experiments.running.options import Execution, launched
+
+#: The engines that run only on a CPU.
+CPU_ENGINES = ("fused", "onednn")
 
 
 def with_working_gpus(execution: Execution) -> Execution:
@@ -107,9 +110,14 @@ def idle_gpus_note(execution: Execution, *, used: int) -> str:
         return f"note: this command uses only {used} of the {count} GPUs, because {cause}" if used < count else ""
     if on_gpu(execution) and launched() > 1:
         return ""
-    count = len(allowed_gpus(machine_gpu_count()))
     if on_gpu(execution):
+        count = len(allowed_gpus(machine_gpu_count()))
         return f"note: this command uses only 1 of the {count} GPUs here; --gpus all uses them all" if count > 1 else ""
-    option = "--device cuda" if launched() > 1 else "--gpus all"
-    unused = f"note: this machine has {amount(count, 'GPU')}, which this command will not use"
-    return f"{unused}; add {option} to train on {'them' if count > 1 else 'it'}" if count else ""
+    if not (idle := idle_gpus()):
+        return ""
+    advice = "add --device cuda" + (f":{idle[0]}" if idle[0] and launched() == 1 else "")
+    if execution.engine in CPU_ENGINES:
+        advice += f" and leave out --engine {execution.engine}"
+    if len(idle) > 1 and launched() == 1 and execution.jobs == 1:
+        advice += ", or use --gpus all"
+    return f"note: this machine has {amount(len(idle), 'idle GPU')}, which this command will not use; {advice}"

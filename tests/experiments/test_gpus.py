@@ -27,7 +27,7 @@ from experiments.running.gpu_schedule import GpuSchedule
 from experiments.running.gpus import with_working_gpus
 from experiments.running.options import Execution
 from experiments.running.placement import Job, place
-from experiments.shared.scales import PAPER_CIFAR10, SMOKE
+from experiments.shared.scales import CPU_CIFAR10, PAPER_CIFAR10, SMOKE
 from experiments.studies.other_methods import referee
 from tests.helpers.calling import call
 from tests.helpers.pretended_gpu import pretended
@@ -288,8 +288,10 @@ def test_impossible_requests_are_rejected(monkeypatch, tmp_path, options, variab
 @pytest.mark.parametrize(
     ("config", "options", "gpus", "variables", "expected"),
     [
-        (PAPER_CIFAR10, {}, 8, "", ["8 GPUs", "--gpus all"]),
-        (PAPER_CIFAR10, {}, 8, f"{VISIBLE}=3", ["1 GPU,", "--gpus all"]),
+        (PAPER_CIFAR10, {}, 8, "", ["8 idle GPUs", "--device cuda", "--gpus all"]),
+        (PAPER_CIFAR10, {}, 8, f"{VISIBLE}=3", ["1 idle GPU,", "--device cuda"]),
+        (PAPER_CIFAR10, {"engine": "fused"}, 1, "", ["--device cuda and leave out --engine fused"]),
+        (CPU_CIFAR10.but(epochs=40), {"threads": 1, "engine": "loop"}, 1, "", ["--device cuda"]),  # 90 s
         (PAPER_CIFAR10, {}, 8, "WORLD_SIZE=2", ["--device cuda"]),
         (PAPER_CIFAR10, {"device": "cuda"}, 8, "", ["1 of the 8", "--gpus all"]),
         (PAPER_CIFAR10, {"gpus": "all"}, 3, "", ["2 of the 3", "evenly"]),
