@@ -242,13 +242,14 @@ def test_the_committed_figure_has_the_recorded_runs(tmp_path):
 
 
 def test_each_recorded_full_size_run_has_the_stored_model_of_its_worst_worker():
-    expected = set()
-    for key in CONFIGS:
+    """Models of further seeds may be stored too."""
+    stored, expected = {path.name for path in (ROOT / "results" / "models").iterdir()}, set()
+    for key in {*CONFIGS, *(name.partition(".")[0][-12:] for name in stored)}:
         for path in (ROOT / "results" / "runs").glob(f"*-{key}.csv"):
             accuracies = pd.read_csv(path).query("epoch == 200 and worker >= 0").set_index("worker")["test_accuracy"]
             expected.add(f"{path.stem}.worker-{int(accuracies.idxmin())}.safetensors")
     assert len(expected) >= 12
-    assert expected == {path.name for path in (ROOT / "results" / "models").iterdir()}
+    assert expected == stored
 
 
 def test_the_report_has_the_comparison_that_the_preregistration_promises():
