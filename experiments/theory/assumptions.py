@@ -19,14 +19,10 @@ Hardware: two CPU cores. Time: about fifteen minutes with images, one without.
 
 from __future__ import annotations
 
-import sys
 from functools import partial
 from typing import TYPE_CHECKING, Any
 
 import numpy as np
-
-if not __package__:  # started by its path instead of with python -m
-    sys.path.insert(0, "")
 
 from aldsgd.al_dsgd import ALDSGD
 from aldsgd.graphs import paper_graph

@@ -14,9 +14,6 @@ import sys
 from functools import partial
 from pathlib import Path
 
-if not __package__:  # started by its path instead of with python -m
-    sys.path.insert(0, "")
-
 from aldsgd.graphs import paper_graph
 from aldsgd.theory.bounds import largest_step
 from aldsgd.theory.spectra import fastest_rho, spectrum

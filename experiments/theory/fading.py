@@ -1,8 +1,8 @@
 """Test whether AL-DSGD behaves like its base algorithm when the coefficients fade with the learning rate.
 
 All four coefficients are multiplied by s, the current learning rate divided by the initial one (see
-aldsgd/theory/fading.py). The first part computes the exact contraction rate, its bound and the drift of the mean
-model for s from 1 to 0.001, on the paper's graphs with D-PSGD (one and three graphs) and with MATCHA.
+experiments/studies/theory/fading.py). The first part computes the exact contraction rate, its bound and the drift of
+the mean model for s from 1 to 0.001, on the paper's graphs with D-PSGD (one and three graphs) and with MATCHA.
 
 The second part simulates eight workers with mini-batches of 16 while s falls to 0.3, 0.1 and 0.03. It compares D-PSGD
 with AL-DSGD, with constant and with fading coefficients. Leaders are chosen by their own mini-batch loss or evaluated
@@ -19,17 +19,12 @@ Command:  python -m experiments.theory.fading
 Hardware: one CPU core. Time: two minutes.
 """
 
-import sys
 from itertools import product
 
 import numpy as np
 
-if not __package__:  # started by its path instead of with python -m
-    sys.path.insert(0, "")
-
 from aldsgd.graphs import complete, paper_graph
 from aldsgd.support.statistics import Interval
-from aldsgd.theory.fading import RULES, contraction_bound, drift_bound, faded, falling, safe_share, step_norms
 from aldsgd.theory.leaders import README, compress, dpsgd_schedule, step_terms
 from aldsgd.theory.orders import Leading, described, led_rate, period_moments
 from aldsgd.theory.quadratics import Quadratics
@@ -54,7 +49,17 @@ from experiments.report.statements import (
 from experiments.shared.theory.schedules import LEVELS, schedule_of
 from experiments.shared.theory.selection import GROUPS, PARAMETERS, RARE
 from experiments.shared.theory_common import Frame, Frames, Tables, script
+from experiments.studies.theory.fading import (
+    RULES,
+    contraction_bound,
+    drift_bound,
+    faded,
+    falling,
+    safe_share,
+    step_norms,
+)
 
+USES_CLOSED_FORM = True
 SEEDS = range(10)
 #: Scales of the coefficients; 0 is the core.
 SCALES = (0.0, 0.001, *np.linspace(0.05, 1, 20).round(2).tolist())

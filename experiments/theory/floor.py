@@ -14,17 +14,14 @@ Hardware: one CPU core. Time: about a minute.
 
 from __future__ import annotations
 
-import sys
 from argparse import Namespace
-
-if not __package__:  # started by its path instead of with python -m
-    sys.path.insert(0, "")
 
 from aldsgd.graphs import exponential
 from experiments.report.tables.theory_floor import statements as statements
 from experiments.shared.theory.problems import methods, problems, settled_gradient
 from experiments.shared.theory_common import script
 
+USES_CLOSED_FORM = True
 SEEDS = range(20)
 ETAS = {"smoke": (0.1, 0.05), "cpu": (0.1, 0.03, 0.01)}
 

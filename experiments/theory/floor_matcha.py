@@ -21,11 +21,7 @@ Hardware: one CPU core. Time: about a minute.
 
 from __future__ import annotations
 
-import sys
 from argparse import Namespace
-
-if not __package__:  # started by its path instead of with python -m
-    sys.path.insert(0, "")
 
 from aldsgd.graphs import paper_set
 from aldsgd.theory.leaders import README, matcha_schedule
@@ -36,6 +32,7 @@ from experiments.report.tables.theory_floor import floor_statements
 from experiments.shared.theory.problems import problems, settled_gradient
 from experiments.shared.theory_common import Frames, script
 
+USES_CLOSED_FORM = True
 SEEDS = range(20)
 ETAS = {"smoke": (0.2, 0.1), "cpu": (0.1, 0.03, 0.01)}
 BUDGET = 0.5

@@ -16,14 +16,10 @@ Command:  python -m experiments.theory.gossip
 Hardware: one CPU core. Time: about a minute.
 """
 
-import sys
 from collections.abc import Callable, Iterator
 from itertools import product
 
 import numpy as np
-
-if not __package__:  # started by its path instead of with python -m
-    sys.path.insert(0, "")
 
 from aldsgd.al_dsgd import ALDSGD
 from aldsgd.graphs import Topology, paper_graph, parse, ring

@@ -19,14 +19,10 @@ Command:  python -m experiments.theory.leader_mixing [--graph file:PATH ...]
 Hardware: two CPU cores. Time: about three minutes, mostly for the worst-case bounds.
 """
 
-import sys
 from collections.abc import Iterator, Sequence
 from itertools import product
 
 import numpy as np
-
-if not __package__:  # started by its path instead of with python -m
-    sys.path.insert(0, "")
 
 from aldsgd.graphs import Topology, parse, parse_set
 from aldsgd.graphs.schedules import KINDS
@@ -62,6 +58,7 @@ from experiments.running.options import Parser
 from experiments.shared.theory.schedules import CORES, LEVELS, schedule_of
 from experiments.shared.theory_common import Frame, Frames, script
 
+USES_CLOSED_FORM = True
 COEFFICIENTS = {
     "core alone": (0.0, 0.0, 0.0, 0.0),
     "README": README,

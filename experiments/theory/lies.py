@@ -2,9 +2,9 @@
 
 On each of the paper's graphs, each worker in turn is the attacker and sends a wrong model. If that model is off by d
 and one step moves the mean of the honest workers by kappa * d, the attacker's influence is kappa. The script compares
-the formulas in aldsgd/theory/lies.py with the library's own steps, for D-PSGD and for AL-DSGD with a true and with a
-false loss. It also counts the steps until the attacker has pulled the honest workers halfway to its model, the steps
-until it has affected all of them, and the number of faulty neighbours that each defence withstands.
+the formulas in experiments/studies/theory/lies.py with the library's own steps, for D-PSGD and for AL-DSGD with a true
+and with a false loss. It also counts the steps until the attacker has pulled the honest workers halfway to its model,
+the steps until it has affected all of them, and the number of faulty neighbours that each defence withstands.
 
 Expected result: lying always gives more influence than reporting the true loss. It gives more than under D-PSGD if
 b + c s > (1 - a) alpha. Here alpha is the edge weight, and a, b and c are the weights of the gossip average, the
@@ -15,21 +15,17 @@ Command:  python -m experiments.theory.lies
 Hardware: one CPU core. Time: under a minute.
 """
 
-import sys
-
 import numpy as np
-
-if not __package__:  # started by its path instead of with python -m
-    sys.path.insert(0, "")
 
 from aldsgd.al_dsgd import ALDSGD
 from aldsgd.graphs import Topology, paper_graph
 from aldsgd.theory.leaders import README, pulls
-from aldsgd.theory.lies import WAYS, factor, hops, mean_matrix, share, stubborn
 from baselines.dpsgd import DPSGD
 from experiments.report.statements import Case, Statement, at_most, each, named, said
 from experiments.shared.theory_common import Frames, script
+from experiments.studies.theory.lies import WAYS, factor, hops, mean_matrix, share, stubborn
 
+USES_CLOSED_FORM = True
 LEVELS = {"smoke": ("53.8",), "cpu": ("100", "84.6", "69.2", "53.8")}
 #: Steps from which the share is measured, each with losses drawn anew, where the attacker tells the truth.
 DRAWS = {"smoke": 20, "cpu": 100}

@@ -18,12 +18,7 @@ Command:  python -m experiments.theory.lsgd
 Hardware: one CPU core. Time: about half a minute.
 """
 
-import sys
-
 import numpy as np
-
-if not __package__:  # started by its path instead of with python -m
-    sys.path.insert(0, "")
 
 from aldsgd.graphs.links import LINKS
 from aldsgd.method.step import Meter

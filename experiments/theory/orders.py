@@ -22,13 +22,9 @@ Hardware: one CPU core. Time: about a minute.
 """
 
 import math
-import sys
 from itertools import product
 
 import numpy as np
-
-if not __package__:  # started by its path instead of with python -m
-    sys.path.insert(0, "")
 
 from aldsgd.graphs import complete, exponential, paper_graph
 from aldsgd.theory.leaders import README, dpsgd_schedule
@@ -68,6 +64,7 @@ from experiments.shared.theory.schedules import CORES, LEVELS, schedule_of
 from experiments.shared.theory.selection import JUDGES, leading_of
 from experiments.shared.theory_common import Frame, Frames, script
 
+USES_CLOSED_FORM = True
 ETA = 0.1
 #: Order, as ``leading_of`` takes it, and period of the leaders by name.
 WAYS = {

@@ -17,14 +17,10 @@ Hardware: two CPU cores. Time: about five minutes.
 """
 
 import math
-import sys
 from collections.abc import Iterator
 from itertools import product
 
 import numpy as np
-
-if not __package__:  # started by its path instead of with python -m
-    sys.path.insert(0, "")
 
 from aldsgd.graphs import complete, exponential, paper_graph, paper_set
 from aldsgd.support.statistics import Interval, mean_interval
@@ -66,6 +62,7 @@ from experiments.shared.theory.problems import (
 )
 from experiments.shared.theory_common import Frame, Frames, script
 
+USES_CLOSED_FORM = True
 SEEDS = range(20)
 WORKERS = {"smoke": (1, 4), "cpu": (1, 2, 4, 8, 16, 32, 64)}
 STEPS = {"smoke": (256, 512), "cpu": (1024, 2048, 4096)}

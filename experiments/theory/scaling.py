@@ -14,12 +14,8 @@ Hardware: two CPU cores. Time: three to ten minutes, depending on the processor.
 """
 
 import math
-import sys
 
 import numpy as np
-
-if not __package__:  # started by its path instead of with python -m
-    sys.path.insert(0, "")
 
 from aldsgd.al_dsgd import ALDSGD
 from aldsgd.graphs import Topology, erdos_renyi, exponential, ring, torus
@@ -68,7 +64,7 @@ def metropolis_rho(graph: Topology) -> float:
 
 
 def tables(options) -> dict[str, list[dict]]:
-    from aldsgd.theory.many_workers import PROBLEMS, cost, one_run
+    from experiments.studies.theory.many_workers import PROBLEMS, cost, one_run
 
     rows, costs = [], []
     k_max = K_MAX[options.preset]

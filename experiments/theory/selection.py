@@ -18,13 +18,9 @@ Command:  python -m experiments.theory.selection
 Hardware: one CPU core. Time: about a minute.
 """
 
-import sys
 from pathlib import Path
 
 import numpy as np
-
-if not __package__:  # started by its path instead of with python -m
-    sys.path.insert(0, "")
 
 from aldsgd.graphs import complete, paper_graph, paper_set
 from aldsgd.support.statistics import mean_interval
@@ -38,6 +34,7 @@ from experiments.report.statements import Statement, each, gaps, intervals, name
 from experiments.shared.theory.selection import GROUPS, JUDGES, PARAMETERS, RARE, leading_of
 from experiments.shared.theory_common import Frame, Frames, script
 
+USES_CLOSED_FORM = True
 SEEDS = range(10)
 GRAPHS = {
     "complete": lambda: dpsgd_schedule([complete(8)]),

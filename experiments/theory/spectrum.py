@@ -13,12 +13,7 @@ Command:  python -m experiments.theory.spectrum
 Hardware: one CPU core. Time: ten seconds, mostly to solve for MATCHA's probabilities.
 """
 
-import sys
-
 import numpy as np
-
-if not __package__:  # started by its path instead of with python -m
-    sys.path.insert(0, "")
 
 from aldsgd.graphs import Topology, parse, parse_set
 from aldsgd.graphs.weights import check_gossip_matrix, matcha_weights
@@ -29,6 +24,7 @@ from experiments.report.statements import ANY, BELOW_ONE, Case, Statement, at_mo
 from experiments.shared.theory.schedules import LEVELS
 from experiments.shared.theory_common import Frame, Frames, script
 
+USES_CLOSED_FORM = True
 SEEDS = ()
 PAPER = tuple(f"paper:{level}" for level in LEVELS["cpu"])
 OTHERS = {"matcha:1": 16, "matcha:2": 16, "matcha:3": 16, "matcha:4": 16, "ring": 8, "line": 8, "star": 8,

@@ -1,10 +1,10 @@
 """Test the formulas for staleness, and the bound on how far stale leaders pull the mean model back.
 
-The first part compares the closed forms in aldsgd/theory/staleness.py with the virtual-time simulator: the staleness at
-a parameter server, the number of gradients relative to synchronous training, and the duration of a step. The second
-part checks the bound on how far one update of asynchronous AL-DSGD moves the mean model, apart from the gradient step.
-It does so for every update of runs on quadratics, with slow workers, link latency and each rule for handling stale
-leaders (--age of experiments.run).
+The first part compares the closed forms in experiments/studies/theory/staleness.py with the virtual-time simulator: the
+staleness at a parameter server, the number of gradients relative to synchronous training, and the duration of a step.
+The second part checks the bound on how far one update of asynchronous AL-DSGD moves the mean model, apart from the
+gradient step. It does so for every update of runs on quadratics, with slow workers, link latency and each rule for
+handling stale leaders (--age of experiments.run).
 
 Expected result: the closed forms hold exactly when nothing is random, and the bound holds for every update. If
 staleness is ignored, the mean model is pulled back further as a worker gets slower.
@@ -13,14 +13,10 @@ Command:  python -m experiments.theory.staleness
 Hardware: one CPU core. Time: 3 minutes.
 """
 
-import sys
 from functools import partial
 from itertools import product
 
 import numpy as np
-
-if not __package__:  # started by its path instead of with python -m
-    sys.path.insert(0, "")
 
 from aldsgd.graphs import paper_graph
 from aldsgd.network.clocks import Clock
@@ -33,6 +29,7 @@ from baselines.related.async_server import AsynchronousServer
 from experiments.report.statements import Case, Statement, at_most, by_chance, each, gaps, named, said
 from experiments.shared.theory_common import Frame, Frames, Series, script
 
+USES_CLOSED_FORM = True
 WORKERS = {"smoke": (4,), "cpu": (4, 8, 16)}
 SLOWER = {"smoke": (5,), "cpu": (2, 5, 20)}
 #: Periods of the slowest worker that are counted, after as many as a queue takes to settle.
@@ -57,7 +54,7 @@ CLOCKS = {
 def forms(options) -> list[dict]:
     """One row for each closed form, n, k and, where something is drawn, seed."""
     from aldsgd.asynchronous.events import Events
-    from aldsgd.theory.virtual_time import Uses, engine, waiting
+    from experiments.studies.theory.virtual_time import Uses, engine, waiting
 
     rows = []
 
@@ -102,7 +99,7 @@ def observed(level: str, rule, clock, seed: int, units: int) -> Frame:
     """Every event of one run: models that agree far from the minimum, on quadratics whose workers differ."""
     import pandas as pd
 
-    from aldsgd.theory.virtual_time import Watched, engine
+    from experiments.studies.theory.virtual_time import Watched, engine
 
     graph, (age, limit), (times, slower, latency) = paper_graph(level), rule, clock
     problem = Quadratics.random(graph.n, 6, 1.0, 0.1, sigma2=0.5, zeta2=0.5, seed=seed)

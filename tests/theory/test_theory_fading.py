@@ -9,15 +9,6 @@ import pytest
 from aldsgd.al_dsgd import ALDSGD
 from aldsgd.graphs import complete, paper_graph, paper_set
 from aldsgd.graphs.weights import gossip_matrix
-from aldsgd.theory.fading import (
-    RULES,
-    contraction_bound,
-    drift_bound,
-    faded,
-    falling,
-    safe_share,
-    step_norms,
-)
 from aldsgd.theory.leaders import (
     combine,
     compress,
@@ -32,6 +23,15 @@ from aldsgd.theory.orders import Leading
 from aldsgd.theory.quadratics import Quadratics, leader_mixer
 from aldsgd.theory.selection import RareClass
 from baselines.dpsgd import DPSGD
+from experiments.studies.theory.fading import (
+    RULES,
+    contraction_bound,
+    drift_bound,
+    faded,
+    falling,
+    safe_share,
+    step_norms,
+)
 from tests.helpers import reference
 
 README = (0.3, 0.1, 0.2, 0.2)

@@ -14,11 +14,11 @@ from aldsgd.graphs.schedules import hypercube
 from aldsgd.graphs.weights import gossip_matrix
 from aldsgd.theory import records
 from aldsgd.theory.gossip import Unlike, left, moved, products, rest
-from aldsgd.theory.many_workers import one_run
 from baselines.dpsgd import DPSGD
 from baselines.related.exact_diffusion import ExactDiffusion
 from experiments.report.statements import CONFIRMED, REFUTED, UNTESTED
 from experiments.shared import theory_common
+from experiments.studies.theory.many_workers import one_run
 from experiments.study.catalogue import script_modules
 from experiments.theory import gossip as theory_gossip
 from experiments.theory.gossip import statements as gossip_statements

@@ -12,11 +12,12 @@ from aldsgd.graphs import Topology, complete, erdos_renyi, paper_graph, paper_se
 from aldsgd.graphs.weights import metropolis_matrix
 from aldsgd.network.one_process import LocalNetwork
 from aldsgd.support.errors import ConfigError
-from aldsgd.theory import adversary, leaders, lies, mixing
+from aldsgd.theory import adversary, leaders, mixing
 from aldsgd.theory.spectra import disagreement_basis, disagreement_part, fastest_rho, spectrum
 from baselines.discovery import METHODS
 from baselines.dpsgd import DPSGD
 from baselines.matcha import MATCHA
+from experiments.studies.theory import lies
 
 README = (0.3, 0.1, 0.2, 0.2)
 WEIGHTS = leaders.pulls(*README)

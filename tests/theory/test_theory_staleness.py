@@ -6,8 +6,8 @@ from argparse import Namespace
 import numpy as np
 import pytest
 
-from aldsgd.theory import virtual_time as watched
-from aldsgd.theory.staleness import led, most_drag
+from experiments.studies.theory import virtual_time as watched
+from experiments.studies.theory.staleness import led, most_drag
 from experiments.theory import staleness as theory_staleness
 
 

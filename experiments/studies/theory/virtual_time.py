@@ -14,9 +14,9 @@ from aldsgd.graphs.links import AllReduce, Link
 from aldsgd.method.iteration import started
 from aldsgd.method.step import Exchange, Meter, Step
 from aldsgd.network.clocks import Clock, ComputeTimes, SynchronousClock
-from aldsgd.theory.staleness import led, most_drag
 from aldsgd.training.settings import Settings
 from aldsgd.workers.optimizer import LocalRule
+from experiments.studies.theory.staleness import led, most_drag
 
 
 def engine(

@@ -1,0 +1,1 @@
+"""Derivations and simulations that only the theory's side studies use."""
