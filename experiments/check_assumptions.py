@@ -1,16 +1,19 @@
-"""Check a mixing schedule, and the assumptions of the convergence theory.
+"""Check a method or a mixing schedule, and the assumptions of the convergence theory.
 
 The summary says whether the workers are connected, which edges are unused, whether the mean is preserved, and how
-fast the workers reach consensus. A table on AL-DSGD's leaders and on the convergence bound may follow.
-docs/theory_checks.md explains both.
+fast the workers reach consensus. It judges the code that trains, with your edits. A table of all assumptions may
+follow. docs/theory_checks.md explains both.
 
-The exit code is 1 if your schedule is not shown to connect the workers and to bring them to consensus.
+The exit code is 1 if your method or schedule is not shown to connect the workers and to bring them to consensus.
 
 Without options, this checks the paper's setting: the 100 % graphs A and B, the authors' D-PSGD schedule and the
-coefficients from the authors' README. With --graph or --matrix, the defaults are one graph and standard D-PSGD.
+coefficients from the authors' README. With --graph or --matrix, the defaults are one graph and standard D-PSGD, and
+an option of the leaders puts AL-DSGD on top.
 
 Examples:
     python -m experiments.check_assumptions
+    python -m experiments.check_assumptions --report review.html
+    python -m experiments.check_assumptions --method aldsgd --method-option selection=soft
     python -m experiments.check_assumptions --graph paper:100:A --base authors
     python -m experiments.check_assumptions --matrix even.csv --matrix odd.csv --graph ring
     python -m experiments.check_assumptions --probe my_code:setup --workers 8
@@ -36,7 +39,7 @@ from aldsgd.graphs import KNOWN, SCHEDULES
 from aldsgd.network.cluster import current_task
 from aldsgd.support.errors import ConfigError
 from aldsgd.theory.assumptions import Check, check_assumptions
-from aldsgd.theory.setting import MOST_WORKERS, Setting
+from aldsgd.theory.setting import LEADER_FIELDS, MOST_WORKERS, Setting, defaults_of_aldsgd
 from experiments.cli.checker_inputs import (
     add_network_options,
     estimate_from_network,
@@ -54,7 +57,9 @@ from experiments.cli.checker_output import (
     spell_symbols,
 )
 from experiments.cli.checker_summary import paper_verdict
+from experiments.cli.checker_table import assumed
 from experiments.running.command import Session, command
+from experiments.running.garbage import importing_torch
 from experiments.running.options import Parser
 
 #: Options that take a number, as (flags, field of Setting, help).
@@ -144,19 +149,21 @@ def build_parser() -> Parser:
 
     leaders = parser.add_argument_group("leaders")
     bound = parser.add_argument_group("convergence bound", "L, sigma, zeta and Delta depend on your problem.")
+    defaults = {field: defaults_of_aldsgd()[name] for field, name in LEADER_FIELDS.items()} | {"lr": Setting.lr}
     for group, options in ((leaders, COEFFICIENTS), (bound, CONSTANTS)):
         for flags, name, text in options:
-            group.add_argument(*flags, type=float, metavar="X", help=f"{text} (default: {getattr(Setting, name):g})")
+            default = f" (default: {defaults[name]})" if name in defaults else ""
+            group.add_argument(*flags, type=float, metavar="X", help=text + default)
     leaders.add_argument(
         "--order",
         choices=("released", "printed"),
         help="'released' averages and then pulls, as the authors' code does; 'printed' pulls and then averages, as "
-        "summaries of the paper describe (default: released)",
+        f"summaries of the paper describe (default: {defaults['order']})",
     )
     leaders.add_argument(
         "--force-scale",
         choices=("lr", "one"),
-        help="whether the printed order multiplies the pull by the learning rate (default: lr)",
+        help=f"whether the printed order multiplies the pull by the learning rate (default: {defaults['force_scale']})",
     )
     bound.add_argument(
         "--steps",
@@ -192,9 +199,19 @@ def build_parser() -> Parser:
         "with --full, draw the contraction rate over alpha and the leaders' weight (contraction_rate.png)",
     )
     add(
+        "--report",
+        nargs="?",
+        type=Path,
+        const=Path("theory_check.html"),
+        default=None,
+        metavar="FILE",
+        help="write a self-contained page with the table, the graph and a short training on the digits, and the table "
+        "as LaTeX beside it (default files: theory_check.html and theory_check.tex)",
+    )
+    add(
         "--strict",
         action="store_true",
-        help="apply the exit code 1 to the paper's setting too, and not only to a schedule that you choose",
+        help="apply the exit code 1 to the paper's setting too, and not only to a method or a schedule that you choose",
     )
     return parser
 
@@ -203,7 +220,7 @@ def _asks_about_leaders(options: Mapping[str, Any]) -> bool:
     """Return whether the options concern more than the user's own schedule."""
     names = {name for _, name, _ in (*COEFFICIENTS, *CONSTANTS)} | {"order", "force_scale", "steps"}
     is_own_schedule = bool(options.keys() & {"matrix", "method", "graph"})
-    return not is_own_schedule or bool(options.keys() & names) or options.get("method") == "aldsgd"
+    return not is_own_schedule or bool(options.keys() & names)
 
 
 def _print_csv(
@@ -211,7 +228,7 @@ def _print_csv(
 ) -> None:
     if setting.probed is not None and setting.probed.fault:
         print(setting.probed.fault, file=sys.stderr)
-    for note in (*setting.notes, *notes):
+    for note in (*assumed(setting), *notes):
         print(spell_symbols(f"assumed: {note}"), file=sys.stderr)
     print(spell_symbols(as_csv(setting, checks, "; ".join(files), probe=probe)), end="", flush=True)
 
@@ -226,10 +243,11 @@ def _print_text(
 
 
 def _draw(setting: Setting, checks: Mapping[str, Check], path: Path | None, *, with_leaders: bool) -> None:
-    if setting.probed is not None and setting.probed.fault:
+    if not setting.has_matrices:
         print("No figure was drawn, because no mixing matrix describes the code.", file=sys.stderr)
         return
-    if with_leaders or (setting.sequence is None and setting.method is None):
+    has_map = checks["weight_range"].method != "none" or not setting.has_leaders
+    if has_map and (with_leaders or (setting.sequence is None and setting.method is None)):
         path = path or Path("contraction_rate.png")
         draw_rate_map(setting, checks, path)
     else:
@@ -243,10 +261,13 @@ def _draw(setting: Setting, checks: Mapping[str, Check], path: Path | None, *, w
 def main(_session: Session | None = None, arguments: list[str] | None = None) -> None:
     options = vars(build_parser().parse_args(arguments))
     output_format, figure = options.pop("format"), options.pop("figure")
+    report = options.pop("report")
     full, strict = options.pop("full", False), options.pop("strict", False)
     probe, timeout = options.pop("probe", None), options.pop("timeout", None)
     if isinstance(figure, Path) and figure.suffix.lower() not in FIGURE_FORMATS:
         raise ConfigError(f"the file for --figure must end in one of {', '.join(FIGURE_FORMATS)}")
+    if report is not None and report.suffix.lower() != ".html":
+        raise ConfigError("the file for --report must end in .html")
     if timeout is not None and probe is None:
         raise ConfigError("--timeout only applies to --probe")
     network = {name: options.pop(name) for name in set(options) - {field.name for field in fields(Setting)}}
@@ -261,24 +282,33 @@ def main(_session: Session | None = None, arguments: list[str] | None = None) ->
         options["method_options"] = dict(options["method_options"])
 
     setting, notes = Setting(**options), []
+    if setting.matrix is None:
+        with importing_torch():
+            import torch  # noqa: F401
     if network:
         constants, note = estimate_from_network(network, workers=setting.worker_count, given=options)
         setting, notes = replace(setting, **constants), [note]
-    with_leaders = full or bool(network) or _asks_about_leaders(options)
+    setting = setting.as_trained
+    with_leaders = full or bool(network) or _asks_about_leaders(options) or setting.has_leaders
     summary_only = output_format == "table" and not with_leaders and (sys.stdout.isatty() or probe is not None)
-    checks = check_assumptions(setting, leaders=not summary_only or (figure is not None and setting.sequence is None))
+    leaders = not summary_only or (figure is not None and setting.sequence is None)
+    if report is not None and not with_leaders and figure is None:
+        leaders = summary_only = False  # a report is about the method, and not about AL-DSGD on top of it
+    checks = check_assumptions(setting, leaders=leaders)
 
     if output_format == "csv":
         _print_csv(setting, checks, notes, files, probe)
     else:
-        if checks["bound"].method != "none" and not (summary_only or network or "smoothness" in options):
-            notes.append("L = 1 in the bound is a placeholder. --model and --dataset estimate L, σ and ζ.")
         _print_text(setting, checks, notes, summary_only=summary_only, with_verdict=not (options or network))
     if figure is not None:
         _draw(setting, checks, figure if isinstance(figure, Path) else None, with_leaders=with_leaders)
-    is_own_schedule = bool(options.keys() & {"matrix", "method", "graph", "graphs", "base", "alpha", "workers"})
-    has_consensus = checks["spectral_gap" if setting.may_be_push_sum else "base_rate"].holds
-    if (strict or is_own_schedule) and not (checks["connected"].holds and has_consensus):
+    if report is not None:
+        from experiments.cli.checker_report import write_report  # which imports matplotlib
+
+        for path in write_report(report, setting, checks, notes=notes, with_verdict=not (options or network)):
+            print(f"Wrote {path}", file=sys.stderr)
+    is_own_setting = bool(options.keys() - {name for _, name, _ in CONSTANTS} - {"steps"})
+    if (strict or is_own_setting) and not (checks["connected"].holds and checks["consensus"].holds):
         sys.exit(1)
 
 

@@ -1,4 +1,4 @@
-"""Check the assumptions of the convergence theory for one configuration of AL-DSGD.
+"""Check the assumptions of the convergence theory for one method on one schedule.
 
 ``python -m experiments.check_assumptions`` prints these checks as a table, and docs/theory_checks.md explains them.
 """
@@ -10,34 +10,34 @@ from typing import Any, NamedTuple
 
 import numpy as np
 
-from aldsgd.graphs.groups import join_first
+from aldsgd.graphs.groups import Groups, join_first
 from aldsgd.graphs.weights import matcha_rho
+from aldsgd.method.contact import LEAST_AHEAD, groups_of
 from aldsgd.support.errors import amount, plain
 from aldsgd.theory import worst_case
-from aldsgd.theory.bounds import largest_step, rate_bound
-from aldsgd.theory.consensus import (
-    contraction_rate,
-    sampled_rate,
-    shortest_contracting_window,
-    steps_to_exact_consensus,
-)
+from aldsgd.theory.adversary import greedy_rate
+from aldsgd.theory.applicable_bounds import applicable_bounds, contracting_window
+from aldsgd.theory.consensus import contraction_rate, sampled_rate, steps_to_exact_consensus
 from aldsgd.theory.contraction import BELOW_ONE, Contraction, Range
+from aldsgd.theory.intervals import BATCHES, interval_from_batches, rate_interval, rate_of_choices
 from aldsgd.theory.mixing import can_list_outcomes, distinct
 from aldsgd.theory.orders import CORE
-from aldsgd.theory.rounding import in_full, round_inward, round_up
-from aldsgd.theory.setting import MOST_LED_WORKERS, Setting
+from aldsgd.theory.rounding import in_full, round_down, round_inward, round_up
+from aldsgd.theory.setting import CONSTANTS, MOST_LED_WORKERS, Setting
+from aldsgd.theory.spectra import groups_of_matrices
 
 #: Sums and mirrored entries may differ by this much, so that a W written with seven digits passes.
 TOLERANCE = 1e-6
 #: Key of each check -> the assumption, and what follows if it does not hold.
 # fmt: off
 ASSUMPTIONS = {
-    "w_symmetric": ("W is symmetric", "The convergence bound does not apply."),
+    "w_symmetric": ("W is symmetric", "Only the bound for blocks of τ steps can apply."),
     "w_rows": ("Rows of W sum to 1", "Averaging changes the models even when they are all equal."),
     "w_columns": ("Columns of W sum to 1", "Averaging moves the mean model, so the bound does not apply."),
     "w_nonnegative": ("W has no negative entry",
                       "W is not strictly doubly stochastic, but the bound can still apply."),
-    "rho": ("ρ < 1 at every step", "A single step need not bring the workers closer, so the bound does not apply."),
+    "rho": ("ρ < 1 at every step",
+            "A single step need not bring the workers closer, so only the bound for blocks of τ steps can apply."),
     "connected": ("The edges in use connect all workers", "The separate groups train separate models."),
     "base_rate": ("r < 1 without leaders", "The base algorithm alone does not reach consensus."),
     "mixing_rows": ("Rows of C sum to 1", "Mixing changes the models even when they are all equal."),
@@ -48,12 +48,15 @@ ASSUMPTIONS = {
     "alpha_range": ("α gives consensus with random leaders", "These coefficients need a different α or graph."),
     "weight_range": ("ω gives consensus with random leaders", "This α and graph need different coefficients."),
     "step_size": ("η is small enough for the bound", "The bound does not apply, although training may still converge."),
-    "bound": ("The bound applies to the base algorithm", "The one bound that we implement gives no guarantee here."),
+    "bound": ("The bound applies to the base algorithm", "Our bounds give no guarantee here."),
     "edges_used": ("Every edge of the graph is used", "The workers communicate on a sparser graph than intended."),
     "spectral_gap": ("The spectral gap is positive", "Some difference between the workers never decays."),
     "exact_consensus": ("Consensus is exact after finitely many steps", "The models at best approach each other."),
     "tau": ("Every block of τ steps contracts", "Analyses of time-varying graphs do not apply either."),
-    "tau_factor": ("The factor over τ steps is below 1", "Analyses of time-varying graphs do not apply either."),
+    "tau_factor": ("The factor q over τ steps is below 1", "Analyses of time-varying graphs do not apply either."),
+    "mean_preserved": ("The method preserves the mean model", "Mixing moves the mean model."),
+    "consensus": ("The method reaches consensus", "The expected consensus distance does not go to zero."),
+    "method_bound": ("The bound applies to the method", "Our bounds give no guarantee here."),
 }
 # fmt: on
 SPEED_ROWS = ("rho", "base_rate", "spectral_gap", "exact_consensus", "tau", "tau_factor")
@@ -83,7 +86,8 @@ class Check(NamedTuple):
         holds: True or False, or None if the computation cannot decide.
         consequence: what follows if the assumption does not hold.
         low, high: the value as numbers. They are equal for a single number, the two ends for a range or for bounds, and
-            NaN if there is no value. Of several ranges, they give the one nearest to the current setting.
+            NaN if there is no value. An estimated rate of a method has the ends of its 99 % interval. Of several
+            ranges, they give the one nearest to the current setting.
         method: "exact", "search" (a range from exact rates on a grid, with its ends refined by bisection), "bounds"
             (proved lower and upper bounds), "estimate" (from a simulation or a sample) or "none".
     """
@@ -114,7 +118,8 @@ def check_assumptions(setting: Setting | None = None, *, leaders: bool = True, *
         leaders: whether to compute the rows on AL-DSGD's leaders and on the range of alpha, which take the longest.
 
     Returns:
-        The checks by key, in the order of ``ASSUMPTIONS``.
+        The checks by key, in the order of ``ASSUMPTIONS``. "connected", "mean_preserved", "consensus" and
+        "method_bound" are about the method itself. The rows on W are about its base algorithm.
 
     Raises:
         ConfigError: the configuration is impossible. An assumption that does not hold is a result, not an error.
@@ -124,34 +129,60 @@ def check_assumptions(setting: Setting | None = None, *, leaders: bool = True, *
     if not isinstance(setting, Setting | None):
         raise TypeError("pass matrices as matrix=..., a graph as graph=..., and a method as method=...")
     if setting is None:
-        setting = Setting(**options)
+        setting = Setting(**options).as_trained
         for note in setting.notes:  # the caller has no Setting from which to read them
             warnings.warn(f"assumed: {note}", stacklevel=2)
+    setting = setting.as_trained
     results, checks = _check_all(setting, leaders=leaders), {}
     for number, part in enumerate(setting.parts, start=1):  # the worst part need not be the worst in every respect
         for key, result in _check_gossip(part).items():
             if results[key].holds and result.holds is False:
                 results[key] = result._replace(value=f"{result.value} in part {number}")
                 results |= _check_bound(setting, results)
+    results |= _judge_method(setting, results)
     for key, (assumption, consequence) in ASSUMPTIONS.items():
-        value, holds, low, high, method = results.get(key, _undefined("the rows of W do not sum to 1", None))
+        value, holds, low, high, method = results[key]
         value += " (estimate)" if method == "estimate" else ""
         checks[key] = Check(assumption, value, holds, consequence, low, low if high is None else high, method)
     return checks
 
 
 def _check_all(setting: Setting, *, leaders: bool) -> dict[str, _Result]:
-    if setting.probed is not None and setting.probed.fault:
-        return dict.fromkeys(ASSUMPTIONS, _undefined("no mixing matrix describes the code", None))
-    results = _check_gossip(setting) | {"connected": _check_connectivity(setting), "edges_used": _check_edges(setting)}
-    results |= _check_rates(setting, results)
-    if reason := _reason_to_skip_leaders(setting) if leaders else "the leaders were left out":
-        results |= dict.fromkeys(SLOW_ROWS, _undefined(reason, None))
-    else:
-        results |= _check_sums(setting)
-        if results["w_rows"].holds:
-            results |= _check_consensus(setting, results["base_rate"])
-    return results | _check_bound(setting, results)
+    results = dict.fromkeys(ASSUMPTIONS, _undefined(setting.obstacle or "the rows of W do not sum to 1", None))
+    if setting.has_matrices:
+        results |= {"connected": _check_connectivity(setting, setting.groups), "edges_used": _check_edges(setting)}
+    elif setting.matrix is None and not (method := setting.algorithm).asynchronous:
+        results["connected"] = _check_connectivity(setting, groups_of(method.n, map(method.step, range(LEAST_AHEAD))))
+    if not setting.obstacle:
+        results |= _check_gossip(setting)
+        results |= _check_rates(setting, results)
+        results |= _check_bound(setting, results)
+    if not leaders:
+        return results | dict.fromkeys(SLOW_ROWS, _undefined("the leaders were left out", None))
+    return results | _check_leaders(setting, results)
+
+
+def _check_leaders(setting: Setting, results: dict[str, _Result]) -> dict[str, _Result]:
+    """The rows on the method with leaders: from the closed form if that equals the code, and else from the code."""
+    reason = setting.obstacle or _reason_to_skip_closed_form(setting)
+    if reason and not setting.has_leaders:
+        return dict.fromkeys(SLOW_ROWS, _undefined(reason, None))
+    if reason or not setting.has_closed_form:
+        return _check_led_matrices(setting)
+    return _check_sums(setting) | (_check_consensus(setting, results["base_rate"]) if results["w_rows"].holds else {})
+
+
+def _judge_method(setting: Setting, results: dict[str, _Result]) -> dict[str, _Result]:
+    """The rows on the method that was named, which repeat those on C if it has leaders, and else those on W."""
+    if not setting.has_leaders:
+        is_push_sum = setting.may_be_push_sum and results["w_rows"].holds is False
+        consensus = results["spectral_gap" if is_push_sum else "base_rate"]
+        return {"mean_preserved": results["w_columns"], "consensus": consensus, "method_bound": results["bound"]}
+    columns, rate = results["mixing_columns"], results["random_rate"]
+    bound = _undefined("it is not proved for weights that the losses choose", False if columns.holds is False else None)
+    if columns.holds and setting.leading == CORE and setting.has_closed_form:
+        bound = results["bound"]
+    return {"mean_preserved": columns, "consensus": rate, "method_bound": bound}
 
 
 def _check_rates(setting: Setting, results: dict[str, _Result]) -> dict[str, _Result]:
@@ -211,6 +242,14 @@ def _number(value: float) -> str:
     return f"{value:.{digits}g}"
 
 
+def _as_rate(low: float, high: float, method: str) -> _Result:
+    """Judge a rate, or an interval for it. The verdict is unknown if 1 lies inside."""
+    holds = True if high < BELOW_ONE else False if low >= BELOW_ONE else None
+    if _number(low) == _number(high):
+        return _Result(f"r = {_number(low)}", holds, low, high, method)
+    return _Result(f"{_number(low)} ≤ r ≤ {_number(high)}", holds, low, high, method)
+
+
 def _largest_error(differences: Iterable[np.ndarray]) -> _Result:
     error = max(float(np.abs(difference).max()) for difference in differences)
     return _Result(f"largest error {_number(error)}", error <= TOLERANCE, error)
@@ -242,14 +281,14 @@ def _check_rho(setting: Setting) -> _Result:
     return _Result(f"ρ = {_number(rho)}", rho < BELOW_ONE, rho, method=_method_of(setting))
 
 
-def _check_connectivity(setting: Setting) -> _Result:
+def _check_connectivity(setting: Setting, found: Groups) -> _Result:
     if _is_inconclusive(setting):
         return _undefined(_TOO_FEW_STEPS, None)
-    groups = setting.groups.members
+    groups = found.members
     if len(groups) == 1:
         return _Result(f"one group of {setting.worker_count} workers", True, 1)
-    if setting.groups.has_one_way_edges:
-        return _Result(setting.groups.describe(setting.worker_names), False, len(groups))
+    if found.has_one_way_edges:
+        return _Result(found.describe(setting.worker_names), False, len(groups))
     largest = max(groups, key=len)
     names = [name for i, name in enumerate(setting.worker_names) if i not in largest]
     if len(names) == 1:
@@ -291,10 +330,18 @@ def _check_speed(setting: Setting, matrices: np.ndarray) -> dict[str, _Result]:
     else:
         value = contraction_rate(matrices)
         steps = None if value else steps_to_exact_consensus(matrices)
+        low = high = value
         if _method_of(setting) == "estimate" and value < BELOW_ONE:
-            value, steps = sampled_rate(matrices), None
-        rate = _Result(f"r = {_number(value)}", value < BELOW_ONE, value, method=_method_of(setting))
-    gap = 1 - math.sqrt(rate.low)
+            low = high = sampled_rate(matrices)
+            steps = None
+            if setting.matrix is None and len(matrices) >= BATCHES**2:
+                with np.errstate(all="ignore"):  # a part of the sample may diverge
+                    batches = list(map(sampled_rate, np.array_split(matrices, BATCHES)))
+                low, high = interval_from_batches(low, batches)
+        rate = _as_rate(low, high, _method_of(setting))
+    assert rate.high is not None
+    gaps = 1 - math.sqrt(rate.high), 1 - math.sqrt(rate.low)
+    gap = sum(gaps) / 2
     text = _number(gap)
     if len(matrices) > 1 and rate.holds and steps is None:
         text += " per step"
@@ -305,20 +352,18 @@ def _check_speed(setting: Setting, matrices: np.ndarray) -> dict[str, _Result]:
         duration = amount(steps, "step")
         duration = f"one period ({duration})" if steps == len(matrices) > 1 else duration
         exact = _Result(f"exact after {duration}", True, steps)
-    return {"base_rate": rate, "spectral_gap": rate._replace(value=text, low=gap), "exact_consensus": exact}
+    spectral_gap = rate._replace(value=text, low=gaps[0], high=gaps[1])
+    return {"base_rate": rate, "spectral_gap": spectral_gap, "exact_consensus": exact}
 
 
 def _check_window(setting: Setting, base_rate: _Result) -> dict[str, _Result]:
     """The assumption for time-varying graphs: contraction over tau steps instead of one."""
     if not base_rate.holds:
-        return dict.fromkeys(("tau", "tau_factor"), _undefined("the workers do not reach consensus", False))
+        reason = "r may be 1 or more" if base_rate.holds is None else "the workers do not reach consensus"
+        return dict.fromkeys(("tau", "tau_factor"), _undefined(reason, base_rate.holds))
     if setting.sequence is not None and setting.sequence.is_short:
         return dict.fromkeys(("tau", "tau_factor"), _undefined(_TOO_FEW_STEPS, None))
-    if setting.is_random:
-        means, deviations = zip(*(step.mean_and_deviations() for step in setting.schedule), strict=True)
-        tau, factor = shortest_contracting_window(np.array(means), deviations)
-    else:
-        tau, factor = shortest_contracting_window(setting.matrices, is_sample=_looks_independent(setting))
+    tau, factor = contracting_window(setting)
     if math.isinf(factor):
         return dict.fromkeys(("tau", "tau_factor"), _undefined(f"the search ended at τ = {tau}", None))
     return {
@@ -327,7 +372,7 @@ def _check_window(setting: Setting, base_rate: _Result) -> dict[str, _Result]:
     }
 
 
-def _reason_to_skip_leaders(setting: Setting) -> str | None:
+def _reason_to_skip_closed_form(setting: Setting) -> str | None:
     if setting.worker_count > MOST_LED_WORKERS:
         return f"this check takes up to {MOST_LED_WORKERS} workers"
     if setting.sequence is None:
@@ -361,6 +406,45 @@ def _check_sums(setting: Setting) -> dict[str, _Result]:
     }
 
 
+def _check_led_matrices(setting: Setting) -> dict[str, _Result]:
+    """The rows on leaders, from the matrices that the method's own step gives."""
+    found = setting.led_matrices
+    if found.obstacle:
+        return dict.fromkeys(SLOW_ROWS, _undefined(found.obstacle, None))
+    method, groups = "exact" if found.is_exact else "estimate", groups_of_matrices([found.mean_weights])
+    results = dict.fromkeys(SLOW_ROWS, _undefined("it needs the closed form of unedited AL-DSGD", None))
+    if setting.has_leaders:
+        results["connected"] = _check_connectivity(setting, groups)
+
+    results["mixing_rows"] = _largest_error(each.sum(axis=2) - 1 for each in (*found.choices, found.earlier))
+    variances = [np.square(each.sum(axis=1) - 1).mean() for each in (*found.choices, found.earlier)]
+    error, earlier = math.sqrt(np.mean([variances[k] for k in found.period])), math.sqrt(variances[-1])
+    results["mixing_columns"] = _Result(f"RMS error {_number(error)}", error <= TOLERANCE, error, method=method)
+    if error <= TOLERANCE < earlier:
+        results["mixing_columns"] = _Result(f"RMS error {_number(earlier)} at first", False, earlier, method="estimate")
+    if not results["mixing_rows"].holds:
+        return results | dict.fromkeys(("random_rate", "worst_rate"), _undefined("the rows of C do not sum to 1", None))
+
+    if found.is_exact:
+        low = high = rate_of_choices(found.choices, found.period)
+    else:
+        low, high = rate_interval(found.choices, found.period)
+    if math.isnan(low):
+        return results | {"random_rate": _undefined("the computation of r did not converge", None)}
+    if len(groups.sources) > 1:  # such groups keep their difference, whatever rounding or sampling suggests
+        low, high = max(low, 1.0), max(high, 1.0)
+    results["random_rate"] = _as_rate(low, high, method)
+    if all(len(matrices) == 1 for matrices in found.choices):
+        results["worst_rate"] = results["random_rate"]
+    elif not found.has_random_edges and len(found.period) <= LONGEST_PERIOD:
+        # Scaling keeps the products of a diverging schedule within the range of floats.
+        scale = max(1.0, *(float(np.abs(matrices).max()) for matrices in found.choices))
+        played = max(scale**2 * greedy_rate([found.choices[k][:1024] / scale for k in found.period], starts=2), low)
+        holds = False if played >= BELOW_ONE else None
+        results["worst_rate"] = _Result(f"r ≥ {_round_bound(played, math.floor)}", holds, played, math.inf, "bounds")
+    return results
+
+
 def _check_consensus(setting: Setting, base_rate: _Result) -> dict[str, _Result]:
     schedule, weights = setting.schedule, setting.leading.weights
     with_leaders = Contraction(schedule, setting.leading.force)
@@ -380,9 +464,7 @@ def _check_consensus(setting: Setting, base_rate: _Result) -> dict[str, _Result]
 
 
 def _check_rate(contraction: Contraction, weights: Sequence[float]) -> _Result:
-    rate = contraction.rate(weights)
-    method = "exact" if contraction.is_exact(weights) else "estimate"
-    return _Result(f"r = {_number(rate)}", rate < BELOW_ONE, rate, method=method)
+    return _as_rate(*contraction.interval(weights), "exact" if contraction.is_exact(weights) else "estimate")
 
 
 def _check_worst_case(setting: Setting, random_rate: _Result) -> _Result:
@@ -430,26 +512,56 @@ def _as_inequality(symbol: str, interval: Range, current: float, digits: int) ->
 
 
 def _check_bound(setting: Setting, results: dict[str, _Result]) -> dict[str, _Result]:
-    if not all(results[key].holds for key in ("w_symmetric", "w_rows", "w_columns")):
-        return dict.fromkeys(("step_size", "bound"), _undefined("it needs a symmetric W with sums of 1", False))
-    if results["rho"].holds is None and (_is_inconclusive(setting) or _rates_are_too_expensive(setting)):
-        return dict.fromkeys(("step_size", "bound"), results["rho"])
-    if not (results["rho"].holds and results["connected"].holds):
-        return dict.fromkeys(("step_size", "bound"), _undefined("it needs ρ < 1", False))
-    rho, workers = results["rho"].low, setting.worker_count
-    limit = largest_step(setting.smoothness, rho)
+    """The rows on the convergence bound of the base algorithm. Of the bounds that apply, they take the better one."""
+    if obstacle := _obstacle_to_bounds(setting, results):
+        return dict.fromkeys(("step_size", "bound"), obstacle)
+    window = (int(results["tau"].low), results["tau_factor"].low) if results["tau"].holds else None
+    bounds = applicable_bounds(setting, results["rho"].low, window, is_symmetric=bool(results["w_symmetric"].holds))
+    if not bounds:
+        if results["rho"].low > 2 - BELOW_ONE:
+            holds = False if results["rho"].method == "exact" else None
+            return dict.fromkeys(("step_size", "bound"), _undefined("it needs ρ ≤ 1", holds))
+        reason = _undefined("it needs contraction over τ steps", False if results["tau"].holds is False else None)
+        return dict.fromkeys(("step_size", "bound"), reason)
+    method = results["rho"].method
+    missing = ", ".join(f"--{name}" for name in CONSTANTS if getattr(setting, name) is None)
+    no_value = _undefined(f"its value needs the constants of your problem ({missing})", None)
+    if setting.smoothness is None:
+        limit = round_down(max(bound.largest_step(1.0) for bound in bounds))
+        return {"step_size": _Result(f"it needs ηL ≤ {in_full(limit)}", None, method="none"), "bound": no_value}
+
+    limit = max(bound.largest_step(setting.smoothness) for bound in bounds)
     _, printed_limit = round_inward(0.0, limit, setting.lr, 3)
     allowed = bool(setting.lr <= limit)
-    lr = setting.lr if allowed else printed_limit
-    bound = rate_bound(
-        setting.gap, lr, setting.steps, setting.smoothness, setting.sigma**2, setting.zeta**2, workers, rho
-    )
-    text = f"mean ‖∇F‖² ≤ {round_up(bound):g}" + ("" if allowed else f" if η is lowered to {in_full(lr)}")
-    if setting.leading != CORE:
-        text += "; not proved with leaders"
-    method = results["rho"].method
     comparison = f"η = {in_full(setting.lr)}; the bound needs η ≤ {in_full(printed_limit)}"
-    return {
-        "step_size": _Result(comparison, allowed, limit, method=method),
-        "bound": _Result(text, allowed, bound, method=method),
-    }
+    step_size = _Result(comparison, allowed, limit, method=method)
+    if setting.gap is None or setting.sigma is None or setting.zeta is None:
+        return {"step_size": step_size, "bound": no_value._replace(holds=allowed)}
+
+    lr = setting.lr if allowed else printed_limit
+    constants = setting.smoothness, setting.sigma**2, setting.zeta**2, setting.worker_count
+    value, name = min(
+        (bound.value(setting.gap, lr, setting.steps, *constants), bound.name)
+        for bound in bounds
+        if lr <= bound.largest_step(setting.smoothness)
+    )
+    text = f"mean ‖∇F‖² ≤ {round_up(value):g}" + ("" if allowed else f" if η is lowered to {in_full(lr)}")
+    return {"step_size": step_size, "bound": _Result(f"{text}; {name}", allowed, value, method=method)}
+
+
+def _obstacle_to_bounds(setting: Setting, results: dict[str, _Result]) -> _Result | None:
+    """Return the result that rules out both bounds, if there is one."""
+    if not (results["w_rows"].holds and results["w_columns"].holds):
+        return _undefined("it needs a W whose rows and columns sum to 1", False)
+    if results["rho"].holds is None:
+        return results["rho"]
+    if not setting.groups.connected:
+        return _undefined("it needs connected workers", False)
+    if (sequence := setting.sequence) is not None and sequence.first_step and not sequence.is_sample:
+        return _undefined("the first steps differ from the period", None)
+    if sequence is not None and setting.matrix is None and setting.base_algorithm is not None:
+        from aldsgd.theory.running_step import steps_then_mixes  # which imports torch
+
+        if not steps_then_mixes(setting.base_algorithm, setting.lr, range(max(2 * len(sequence.matrices), 16))):
+            return _undefined("it needs the update W (X - ηG)", False)
+    return None

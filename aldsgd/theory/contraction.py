@@ -11,6 +11,7 @@ from typing import NamedTuple
 
 import numpy as np
 
+from aldsgd.theory.intervals import BATCHES, interval_from_batches
 from aldsgd.theory.leaders import combine, compress, mean_square_radius, operator, step_terms
 from aldsgd.theory.mixing import GossipStep, Outcomes, can_list_outcomes, distinct, selection
 from aldsgd.theory.orders import CORE, Leading
@@ -38,10 +39,11 @@ class Contraction:
     Args:
         schedule: one period of the base algorithm. The rows of every W must sum to one.
         force: the weights (f, h) of the pull that precedes the averaging in the printed order.
+        seed: the seed of the simulation.
     """
 
-    def __init__(self, schedule: Sequence[GossipStep], force: tuple[float, float] = (0.0, 0.0)) -> None:
-        self.schedule, self.force, self.n = list(schedule), force, schedule[0].n
+    def __init__(self, schedule: Sequence[GossipStep], force: tuple[float, float] = (0.0, 0.0), seed: int = 0) -> None:
+        self.schedule, self.force, self.n, self.seed = list(schedule), force, schedule[0].n, seed
         self.is_connected = groups_of_matrices([step.graph.laplacian for step in distinct(schedule)]).connected
         entries = sum(step.edge_set_count for step in distinct(schedule)) * self.n**4
         self._has_closed_form = not any(force) and self.n <= MOST_EXACT_WORKERS and entries <= MOST_EXACT_ENTRIES
@@ -62,6 +64,14 @@ class Contraction:
             rate = max(self._simulated_rate(weights, alphas, start) for start in self._starts)
         # Groups without an edge between them keep their difference, whatever rounding or sampling suggests.
         return rate if self.is_connected else max(rate, 1.0)
+
+    def interval(self, weights: Sequence[float]) -> tuple[float, float]:
+        """Return r twice if it is exact, and otherwise an interval from independent simulations."""
+        if self.is_exact(weights):
+            return (rate := self.rate(weights)), rate
+        rates = [Contraction(self.schedule, self.force, seed).rate(weights) for seed in range(BATCHES)]
+        low, high = interval_from_batches(float(np.mean(rates)), rates)
+        return low if self.is_connected else max(low, 1.0), high
 
     def _is_deterministic(self, weights: Sequence[float]) -> bool:
         return not (any(weights[1:]) or any(self.force) or any(step.is_random for step in self.schedule))
@@ -103,7 +113,7 @@ class Contraction:
     @cached_property
     def _pools(self) -> dict[GossipStep, Outcomes]:
         """Outcomes that all simulations draw from, so that the estimate varies smoothly with the parameters."""
-        steps, rng = distinct(self.schedule), np.random.default_rng(0)
+        steps, rng = distinct(self.schedule), np.random.default_rng(self.seed)
         entries = sum(self.n * (int(step.graph.degrees.max()) + 1) for step in steps)
         return {step: step.sample(min(max(2**22 // entries, 64), 8192), rng) for step in steps}
 
@@ -113,7 +123,7 @@ class Contraction:
         the directions that a large alpha amplifies."""
         runs = max(4096 // self.n, 32)
         smoothest = np.linalg.eigh(reduce(np.add, (step.graph.laplacian for step in self.schedule)))[1][:, 1]
-        noise = np.random.default_rng(0).standard_normal((runs, self.n))
+        noise = np.random.default_rng(self.seed).standard_normal((runs, self.n))
         return [smoothest + 1e-3 * noise, noise]
 
     def _simulated_rate(self, weights: Sequence[float], alphas: dict[GossipStep, float], start: np.ndarray) -> float:
@@ -122,7 +132,7 @@ class Contraction:
         The expectation is dominated by rare runs, which a plain average over independent runs would miss.
         """
         (a, b, c), (f, h), period = weights, self.force, len(self.schedule)
-        rng, runs = np.random.default_rng(0), len(start)
+        rng, runs = np.random.default_rng(self.seed), len(start)
         rows, positions = np.arange(runs)[:, None], np.arange(runs)
         half = period * math.ceil(SIMULATED_STEPS / 2 / period)
         x = start - start.mean(axis=1, keepdims=True)

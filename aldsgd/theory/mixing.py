@@ -1,7 +1,8 @@
 """The steps of a base algorithm, and the leaders that AL-DSGD chooses in them, listed completely or sampled.
 
 A schedule is a list with one period of steps. Two things in a step can be random: the edges that MATCHA activates, and
-the order of the workers' losses, which decides who leads.
+the order of the workers' losses, which decides who leads. This is a closed form of the unedited methods, which
+``closed_form.matches_closed_form`` compares with the code that trains.
 """
 
 import itertools
@@ -21,6 +22,12 @@ from aldsgd.support.errors import ConfigError
 MOST_ENUMERATED = 8
 #: The outcomes of a schedule are listed if its steps have at most this many sets of active edges in total.
 MOST_EDGE_SETS = 128
+#: Methods whose schedule depends on the length of the run are built for the paper's.
+EPOCHS, STEPS_PER_EPOCH = 200, 391
+#: An epoch of about the paper's length that the usual periods divide, so that a restart does not break the period.
+PERIODIC_EPOCH = 360
+#: The steps from here on stand for the long run.
+LATE_STEP = 192 * PERIODIC_EPOCH
 
 
 def closed_neighbourhoods(graph: Topology) -> np.ndarray:
@@ -167,6 +174,11 @@ class GossipStep:
         probability, active = map(np.array, zip(*self.edge_sets(), strict=True))
         return Outcomes(probability, active, *self._leaders(active, np.tile(losses, (len(active), 1))))
 
+    def outcome(self, active: Sequence[bool], losses: np.ndarray) -> Outcomes:
+        """Return the one outcome of these active matchings and these losses (n,)."""
+        edges = np.array([active], dtype=bool)
+        return Outcomes(np.ones(1), edges, *self._leaders(edges, losses[None]))
+
     def _leaders(self, active: np.ndarray, losses: np.ndarray) -> tuple[np.ndarray, np.ndarray]:
         """The lowest-loss and highest-degree leaders (D, n) for active matchings (D, matchings) and losses (D, n)."""
         # The worker itself comes first and then its partners in the order of the matchings, which breaks ties.
@@ -215,14 +227,20 @@ def can_list_outcomes(schedule: Sequence[GossipStep]) -> bool:
 
 
 def base_schedule(
-    graphs: Sequence[Topology], base: str, *, rotation: str = "uniform", budget: float = 0.5, alpha: float | None = None
+    graphs: Sequence[Topology],
+    base: str,
+    *,
+    rotation: str = "uniform",
+    budget: float = 0.5,
+    alpha: float | None = None,
+    steps_per_epoch: int | None = None,
 ) -> list[GossipStep]:
     """Build one period of a base algorithm: "dpsgd", "authors" or "matcha".
 
-    ``alpha=None`` gives each graph the alpha that training uses. The authors' rotation restarts with every epoch; here
-    it is treated as exactly periodic.
+    ``alpha=None`` gives each graph the alpha that training uses. The authors' rotation restarts with every epoch;
+    without ``steps_per_epoch``, it is treated as exactly periodic.
     """
-    order = Rotation(len(graphs), rotation, steps_per_epoch=6 if len(graphs) == 3 else 2)
+    order = Rotation(len(graphs), rotation, steps_per_epoch or (6 if len(graphs) == 3 else 2))
     variants = [_steps_on(graph, base, budget, alpha) for graph in graphs]
     # With several graphs, the authors' code starts each one with its second matching.
     first, count = int(len(graphs) > 1), len(variants[0])

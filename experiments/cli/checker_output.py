@@ -17,24 +17,15 @@ from aldsgd.support.cache import replace_file
 from aldsgd.support.errors import ConfigError, writing
 from aldsgd.theory.assumptions import Check
 from aldsgd.theory.contraction import BELOW_ONE, Contraction, with_total
-from aldsgd.theory.orders import CORE
 from aldsgd.theory.setting import Setting
-from experiments.cli.checker_summary import describe_input, summarise
+from experiments.cli.checker_summary import describe_input, summarise, summarise_base
+from experiments.cli.checker_table import VERDICTS, assumed, legend, sections
 from experiments.report.escaping import escape_formula
 
 if TYPE_CHECKING:
     from matplotlib.figure import Figure
 
-VERDICTS = {True: "yes", False: "NO", None: "unknown"}
-LEGEND = (
-    "W is the averaging matrix of the base algorithm, and C is the mixing matrix with leaders. In the long run, each "
-    "step multiplies the workers' expected squared distance from their mean by the contraction rate r. Without "
-    "leaders, a single step multiplies it by at most ρ."
-)
-ESTIMATE_NOTE = "This setting is too large for an exact computation, so values marked (estimate) come from simulation."
-UNKNOWN_NOTE = '"unknown" means that the bounds found do not show whether r is below 1.'
 FIGURE_FORMATS = (".png", ".pdf", ".svg")
-ONLY_IN_ANSWER = ("edges_used", "spectral_gap", "exact_consensus", "tau", "tau_factor")
 # fmt: off
 SYMBOLS = {
     "α": "alpha", "ρ": "rho", "τ": "tau", "λ": "lambda", "ω": "omega", "η": "eta", "σ": "sigma", "ζ": "zeta",
@@ -55,25 +46,22 @@ def as_text(
 
     ``notes`` are further sentences on what was assumed.
     """
+    setting = setting.as_trained
     summary = summarise(setting, checks, with_leaders=not summary_only)
-    answer = [*summary.items(), *(("Assumed", note) for note in (*setting.notes, *notes))]
-    if setting.probed is not None and setting.probed.fault:
+    answer = [*summary.items(), *(("Assumed", note) for note in (*assumed(setting), *notes))]
+    if setting.obstacle and not setting.has_leaders:
         return as_labelled_lines(answer, width)
     if summary_only:
         checked = f"{describe_input(setting)}. --full adds AL-DSGD's leaders and the convergence bound."
         return as_labelled_lines([*answer, ("Checked", checked)], width)
-    legend = [LEGEND]
-    if setting.sequence is None or not setting.sequence.is_sample:
-        legend += [ESTIMATE_NOTE] * any(check.method == "estimate" for check in checks.values())
-    if checks["worst_rate"].holds is None and checks["worst_rate"].method != "none":
-        legend.append(UNKNOWN_NOTE)
     blocks = [
         as_labelled_lines(answer, width).splitlines(),
+        as_labelled_lines(summarise_base(setting, checks).items(), width).splitlines(),
         [line for topic in setting.describe() for line in _wrap(topic, width, indent=10)],
         _table(setting, checks, width),
-        _wrap(" ".join(legend), width, indent=0),
+        _wrap(legend(checks), width, indent=0),
     ]
-    return "\n\n".join("\n".join(block) for block in blocks) + "\n"
+    return "\n\n".join("\n".join(block) for block in blocks if block) + "\n"
 
 
 def as_labelled_lines(lines: Iterable[tuple[str, str]], width: int = 120) -> str:
@@ -84,7 +72,8 @@ def as_labelled_lines(lines: Iterable[tuple[str, str]], width: int = 120) -> str
 
 def _table(setting: Setting, checks: Mapping[str, Check], width: int) -> list[str]:
     """List the assumptions, with a line on the consequence below each one that fails."""
-    first = min(max(len(check.assumption) for key, check in checks.items() if key not in ONLY_IN_ANSWER), width // 2)
+    parts = sections(setting, checks)
+    first = min(max(len(row.assumption) for rows in parts.values() for row in rows), width // 2)
     widths = [first, len("unknown"), width - first - len("unknown") - 4]
 
     def row(*texts: str) -> list[str]:
@@ -92,23 +81,12 @@ def _table(setting: Setting, checks: Mapping[str, Check], width: int) -> list[st
         return ["  ".join(map(str.ljust, parts, widths)).rstrip() for parts in zip_longest(*cells, fillvalue="")]
 
     lines = row("Assumption", "Holds", "Value") + row(*("-" * min(size, 40) for size in widths))
-    for key, check in checks.items():
-        if key not in ONLY_IN_ANSWER:
-            lines += row(check.assumption, VERDICTS[check.holds], check.value)
-            if check.holds is False:
-                lines += _wrap(f"    {_consequence(setting, checks, key)}", width, indent=4)
+    for title, rows in parts.items():
+        lines += _wrap(f"{title}:", width, indent=0)
+        for assumption, verdict, value, consequence in rows:
+            lines += row(assumption, verdict, value)
+            lines += _wrap(f"    {consequence}", width, indent=4)
     return lines
-
-
-def _consequence(setting: Setting, checks: Mapping[str, Check], key: str) -> str:
-    sentence = checks[key].consequence
-    if key == "mixing_columns" and setting.leading != CORE:
-        return f"NO is expected with leaders. {sentence}"
-    if key == "w_columns" and setting.probed is not None and setting.probed.is_push_sum:
-        return "NO is expected with push-sum, which has a bound of its own."
-    if key == "bound" and not checks["rho"].holds and checks["tau"].holds and checks["w_columns"].holds:
-        return f"{sentence} Analyses of time-varying graphs need contraction only over τ steps, which holds."
-    return sentence
 
 
 def spell_symbols(text: str) -> str:
@@ -149,8 +127,8 @@ def as_csv(
 
 def rate_map(setting: Setting, checks: Mapping[str, Check]) -> tuple[np.ndarray, np.ndarray, np.ndarray]:
     """Return a grid of alpha (A,), a grid of the leaders' total weight (B,) and the contraction rates (B, A)."""
-    if checks["random_rate"].holds is None:
-        reason = checks["random_rate"].value.removeprefix("none: ")
+    if checks["weight_range"].method == "none":
+        reason = checks["weight_range"].value.removeprefix("none: ")
         raise ConfigError(f"there is no contraction rate to draw, because {reason}")
     weights, contraction = setting.leading.weights, Contraction(setting.schedule, setting.leading.force)
     ends = [checks[key].high for key in ("base_alpha_range", "alpha_range") if math.isfinite(checks[key].high)]

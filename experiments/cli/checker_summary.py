@@ -1,65 +1,133 @@
-"""The first lines of ``experiments.check_assumptions``: the answers about a schedule, and the verdict on the paper."""
+"""The first lines of ``experiments.check_assumptions``: the answers about the method, and the verdict on the paper."""
 
 from collections.abc import Mapping
 
 import numpy as np
 
+from aldsgd.support.certified import edits
 from aldsgd.support.errors import amount, plain
 from aldsgd.theory.assumptions import Check, check_assumptions
 from aldsgd.theory.orders import CORE
 from aldsgd.theory.sequence import ProbeResult
-from aldsgd.theory.setting import Setting
+from aldsgd.theory.setting import BASES, Setting
 
 
 def paper_verdict(checks: Mapping[str, Check]) -> dict[str, str]:
     """Return a reviewer's four questions about the paper, with the answers from the checks of its setting."""
     baseline = check_assumptions(Setting(graph="paper:100:A", base="authors"), leaders=False)["connected"]
-    schedule, bound = checks["connected"], checks["bound"]
+    schedule, bound = checks["connected"], checks["method_bound"]
     connection = "connects all workers" if schedule.holds else f"leaves groups: {schedule.value}"
-    keeps_mean = checks["mixing_columns"].holds
+    mean = {True: "preserves", False: "does not preserve", None: "may or may not preserve"}
+    applies = {True: "applies", False: "does not apply", None: "is not shown to apply"}
     return {
         "Baseline": f"In the authors' D-PSGD on graph A, which we infer to be the paper's baseline, {baseline.value}.",
         "AL-DSGD": f"Its schedule rotates graphs A and B, and {connection}.",
-        "Its mixing": f"With leaders, it {'preserves' if keeps_mean else 'does not preserve'} the mean model.",
-        "Convergence": f"The standard bound {'applies' if bound.holds and keeps_mean else 'does not apply'}.",
+        "Its mixing": f"With leaders, it {mean[checks['mean_preserved'].holds]} the mean model.",
+        "Convergence": f"The standard bound {applies[bound.holds]}.",
     }
 
 
 def summarise(setting: Setting, checks: Mapping[str, Check], *, with_leaders: bool = True) -> dict[str, str]:
-    """Answer the main questions, first about W alone and then about AL-DSGD's leaders."""
+    """Answer the main questions about the method that was named."""
+    if setting.has_leaders:
+        answer = _summarise_led_method(setting, checks)
+    else:
+        answer = _summarise_matrices(setting, checks, with_leaders=with_leaders)
+    if (setting.matrix is None or setting.has_leaders) and edits():
+        answer["Edited code"] = ", ".join(edit.partition(":")[0] for edit in edits())
+    return answer
+
+
+def summarise_base(setting: Setting, checks: Mapping[str, Check]) -> dict[str, str]:
+    """Answer the same questions about the base algorithm of a method with leaders; empty for any other method."""
+    if not setting.has_leaders or setting.base_algorithm is None:
+        return {}
+    if setting.obstacle:
+        return {"Base algorithm": f"unknown, because {setting.obstacle}"}
+    mean = "keeps the mean model" if checks["w_columns"].holds else f"moves the mean: {_worst_sum(setting, 'column')}"
+    answer = {"Base algorithm": f"Without leaders, it {mean}.", "Its consensus": _consensus(setting, checks)}
+    if speed := _speed(checks):
+        answer["Its speed"] = "; ".join(f"{label.lower()}: {text}" for label, text in speed.items())
+    return answer
+
+
+def _summarise_led_method(setting: Setting, checks: Mapping[str, Check]) -> dict[str, str]:
+    connected, mean, worst = (checks[key] for key in ("connected", "mean_preserved", "worst_rate"))
+    answer = {"Method": method_title(setting), "Connected": _yes_or_no(connected, connected.value)}
+    if checks["edges_used"].holds is not None:
+        answer["Edges"] = checks["edges_used"].value
+    answer["Mean preserved"] = _yes_or_no(mean, f"the columns of C do not sum to 1 ({mean.value})")
+    answer["Consensus"] = _consensus_with_leaders(checks)
+    if worst.method != "none":
+        answer["Worst case"] = f"{worst.value}, if an adversary chooses the losses"
+    return answer
+
+
+def method_title(setting: Setting) -> str:
+    """Name the method that was checked, with the options that were given for it."""
+    if setting.matrix is not None and not setting.has_leaders:
+        return "The given matrices"
+    name = plain(setting.method_name) or (
+        "aldsgd" if setting.has_leaders else BASES[setting.base_name].replace("the", "The", 1)
+    )
+    options = ", ".join(f"{option} = {plain(str(value))}" for option, value in (setting.method_options or {}).items())
+    return ("AL-DSGD" if name in ("aldsgd", "ALDSGD") else name) + (f" with {options}" if options else "")
+
+
+def _yes_or_no(check: Check, reason: str) -> str:
+    return _unknown(check) if check.holds is None else "yes" if check.holds else f"NO, {reason}"
+
+
+def _consensus_with_leaders(checks: Mapping[str, Check]) -> str:
+    rate = checks["consensus"]
+    if rate.holds is None:
+        return _unknown(rate)
+    if not rate.holds:
+        return f"NO, the differences {'grow' if rate.low > 1 + 1e-9 else 'oscillate or persist'} ({rate.value})"
+    return f"yes, with the contraction rate {rate.value} for random losses"
+
+
+def _summarise_matrices(setting: Setting, checks: Mapping[str, Check], *, with_leaders: bool) -> dict[str, str]:
     answer = {} if setting.probed is None else {"Probe": _probe(setting.probed)}
-    if setting.probed is not None and setting.probed.fault:
-        return answer | dict.fromkeys(
-            ("Connected", "Consensus"), "unknown, because no mixing matrix describes the code"
-        )
+    if setting.obstacle:
+        connected = _yes_or_no(checks["connected"], checks["connected"].value)
+        return answer | {"Connected": connected, "Consensus": _unknown(checks["consensus"])}
     parts = [summarise(part, check_assumptions(part, leaders=False)) for part in setting.parts]
     for number, (part, found) in enumerate(zip(setting.parts, parts, strict=True), start=1):
         verdicts = (f"{line.lower()}: {found[line]}" for line in ("Connected", "Mean preserved", "Consensus"))
         answer[f"Part {number}"] = "; ".join([part.matrix.name, *verdicts])
-    edges, gap, tau, leaders = (checks[key] for key in ("edges_used", "spectral_gap", "tau", "random_rate"))
+    edges, leaders, worst = (checks[key] for key in ("edges_used", "random_rate", "worst_rate"))
     answer |= {
         "Connected": _connected(setting, checks),
         "Edges": "add --graph to find unused edges" if edges.holds is None else edges.value,
         **_direction(setting),
         "Mean preserved": _mean_preserved(setting, checks),
         "Consensus": _consensus(setting, checks),
+        **_speed(checks),
     }
     for number, found in enumerate(parts, start=1):
         if not found["Mean preserved"].startswith("yes"):
             answer["Mean preserved"] = f"{found['Mean preserved']} (part {number})"
     if edges.holds is None and setting.graph is not None:  # a schedule has no other edges than its own
         del answer["Edges"]
+    if with_leaders and leaders.method != "none" and setting.leading != CORE and len(setting.groups.sources) == 1:
+        answer["With leaders"] = (
+            f"AL-DSGD on top would have {leaders.value} with random leaders"
+            + ("" if worst.method == "none" else f" and {worst.value} in the worst case")
+            + ("" if checks["mixing_columns"].holds else ", and would move the mean")
+        )
+    return answer
+
+
+def _speed(checks: Mapping[str, Check]) -> dict[str, str]:
+    """The lines on how fast W brings the workers together."""
+    gap, tau, answer = checks["spectral_gap"], checks["tau"], {}
     if gap.holds:
         answer["Spectral gap"] = gap.value
     if tau.holds:
         answer["Contraction"] = f"{checks['tau_factor'].value} over each block of τ = {amount(int(tau.low), 'step')}"
     elif tau.holds is None and checks["base_rate"].holds:
         answer["Contraction"] = _unknown(tau)
-    if with_leaders and leaders.holds is not None and setting.leading != CORE and len(setting.groups.sources) == 1:
-        answer["With leaders"] = (
-            f"if AL-DSGD runs on top, {leaders.value} with random leaders and {checks['worst_rate'].value} in the "
-            "worst case" + ("" if checks["mixing_columns"].holds else "; the mean is not preserved")
-        )
     return answer
 
 
@@ -74,6 +142,8 @@ def describe_input(setting: Setting) -> str:
 
 
 def _unknown(check: Check) -> str:
+    if check.method == "estimate":
+        return f"unknown, because the interval includes 1: {check.value}"
     return f"unknown, because {check.value.removeprefix('none: ')}"
 
 

@@ -14,6 +14,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 from aldsgd.support.cache import cache_dir, replace_file
+from aldsgd.support.certified import edits
 from aldsgd.support.commands import name_of_script
 from aldsgd.support.errors import ConfigError
 from aldsgd.support.source_digests import project_digest
@@ -34,6 +35,8 @@ Tables = Mapping[str, Any]
 PRESETS = ("smoke", "cpu")
 #: Options that do not change what a table says.
 PLACES = ("preset", "results", "data")
+#: The beginnings of the names of the files whose equations ``aldsgd.theory`` also has in closed form.
+MODELLED_FILES = ("aldsgd/al_dsgd", "aldsgd/method/", "baselines/dpsgd.py", "baselines/matcha.py")
 
 
 def parser(study: Mapping[str, Any]) -> Parser:
@@ -73,14 +76,26 @@ def script(study: Mapping[str, Any]) -> None:
     command(lambda _: main(study))
 
 
+def check_unedited(script: str) -> None:
+    """Raise ConfigError if a method has been edited, because its closed form would then describe another method."""
+    if edited := [edit.partition(":")[0] for edit in edits() if edit.startswith(MODELLED_FILES)]:
+        raise ConfigError(
+            f"{script} uses the equations of the unedited methods, but {', '.join(edited)} has been edited: undo the "
+            "edit, or check the edited method with python -m experiments.check_assumptions"
+        )
+
+
 def main(study: Mapping[str, Any]) -> None:
     """Compute the tables of a script and write them.
 
     Tables of preset cpu are only ever replaced by those of the same options. Raises ConfigError before any work where
-    they would be replaced by others, or cannot be written.
+    they would be replaced by others, or cannot be written. It also does so for an edited method, if the script sets
+    ``USES_CLOSED_FORM``.
     """
     script, p = name_of_script(study["__file__"]), parser(study)
     options = p.parse_args()
+    if study.get("USES_CLOSED_FORM"):
+        check_unedited(script)
     seeds = getattr(options, "seeds", [])
     if not all(0 <= seed < 2**32 for seed in seeds):
         raise ConfigError("--seeds must not be negative, and must be below 2^32")

@@ -21,6 +21,7 @@ from aldsgd.graphs.weights import matcha_weights, metropolis_matrix
 from aldsgd.theory import contraction
 from aldsgd.theory.assumptions import ASSUMPTIONS, check_assumptions
 from aldsgd.theory.gossip import products
+from aldsgd.theory.orders import Leading
 from aldsgd.theory.rounding import round_inward
 from aldsgd.theory.setting import Setting
 from baselines.dpsgd import ReleasedDPSGD
@@ -30,7 +31,8 @@ from experiments.running.command import command
 
 LEVELS = ("100", "84.6", "69.2", "53.8", "38.5")
 DEFAULTS = {"w_n": 0.3, "w_tau": 0.1, "lambda_n": 0.2, "lambda_tau": 0.2, "order": "released", "lr": 0.4}
-checked = cache(check_assumptions)
+CONSTANTS = {"smoothness": 1.0, "sigma": 1.0, "zeta": 1.0, "gap": 1.0}
+checked = cache(partial(check_assumptions, **CONSTANTS))
 
 
 # The reference below follows the update equations and takes only the edge lists and MATCHA's solution from the library.
@@ -168,17 +170,22 @@ def compare(checks, reference):
         else:
             assert reference.rate(0.999 * end, **changes) < 1 < reference.rate(1.001 * end, **changes)
 
-    if rho < 1 - 1e-9:
+    if groups > 1 or rho > 1 + 1e-9:
+        assert math.isnan(checks["bound"].low) and checks["bound"].holds is False
+    elif rho < 1 - 1e-9:
         limit = min(1, (rho**-0.5 - 1) / 4) if rho > 1e-12 else 1
         lr, slack = reference.coefficients["lr"], 1 - math.sqrt(rho)
         if lr > limit:
             lr = advised_lr(checks)
             assert 0.99 * limit <= lr <= limit * (1 + 1e-6)
-        bound = 2 / (lr * 78200) + lr / n + rho * lr**2 * (4 * (1 - 1 / n) / (3 * slack) + 16 / (9 * slack**2))
+        stepwise = rho * lr**2 * (4 * (1 - 1 / n) / (3 * slack) + 16 / (9 * slack**2))
+        drift, noise = math.sqrt(rho) / slack, math.sqrt(rho * (1 - 1 / n) / (1 - rho))
+        blockwise = (lr * (noise + drift) / (1 - lr * drift)) ** 2
+        bound = 2 / (lr * 78200) + lr / n + min(stepwise, blockwise)
         assert (checks["step_size"].low, checks["bound"].low) == pytest.approx((limit, bound), rel=1e-5)
         assert checks["step_size"].holds == checks["bound"].holds == (reference.coefficients["lr"] <= limit)
     else:
-        assert math.isnan(checks["bound"].low) and checks["bound"].holds is False
+        assert checks["tau"].low > 1 and checks["bound"].low > 0 and "from τ" in checks["bound"].value
 
 
 @pytest.mark.long
@@ -205,7 +212,8 @@ def test_random_graphs_and_coefficients_agree_with_numpy(seed):
     options = dict(zip(NO_LEADERS, rng.uniform(0, 0.4, 4).tolist(), strict=True))
     options |= {"order": ("released", "printed")[seed % 2], "lr": float(10 ** rng.uniform(-2.5, 0))}
     options["alpha"] = float(rng.uniform(0.05, 0.6)) if seed % 3 else None
-    compare(check_assumptions(graph=graph, **options), Reference([graph], **options))
+    scale = "lr" if seed % 2 else None
+    compare(check_assumptions(graph=graph, force_scale=scale, **options, **CONSTANTS), Reference([graph], **options))
 
 
 @pytest.mark.long
@@ -234,7 +242,7 @@ def test_the_range_of_the_leaders_weight_ends_where_the_rate_is_one():
 def test_the_printed_limits_pass_the_check(seed):
     rng = np.random.default_rng(seed)
     edges = {(0, 1), (1, 2), (2, 3), *(pair for pair in itertools.combinations(range(4), 2) if rng.random() < 0.3)}
-    options = {"graph": Topology.from_edges(4, sorted(edges)), "smoothness": rng.uniform(3, 30)}
+    options = CONSTANTS | {"graph": Topology.from_edges(4, sorted(edges)), "smoothness": rng.uniform(3, 30)}
     options |= dict(zip(NO_LEADERS, rng.uniform(0, 0.2, 4).tolist(), strict=True))
     checks = check_assumptions(**options)
 
@@ -310,12 +318,7 @@ def test_the_default_schedule_is_the_one_that_training_runs():
     method = ReleasedDPSGD(paper_set("100", 2), Rotation(2, "released", 391))
     expected = reduce(np.matmul, [step.gossip for step in reversed(Setting().schedule)])
     assert np.allclose(products(method, 4)[-1], expected)
-    assert tuple(ALDSGD(method).coefficients_at(0)) == (
-        Setting.w_n,
-        Setting.w_tau,
-        Setting.lambda_n,
-        Setting.lambda_tau,
-    )
+    assert Setting().leading == Leading.released(*ALDSGD(method).coefficients_at(0))
 
 
 def test_the_authors_schedule_on_graph_a_disconnects_workers_0_and_4():
@@ -347,7 +350,8 @@ def test_a_large_graph_is_estimated_and_says_so():
     checks = check_assumptions(setting)
     assert checks["random_rate"].method == "estimate" and checks["random_rate"].value.endswith("(estimate)")
     assert checks["base_alpha_range"].method == "search" and checks["base_alpha_range"].high == pytest.approx(0.5, 1e-4)
-    assert "too large for an exact computation" in " ".join(as_text(setting, checks).split())
+    assert checks["random_rate"].low < checks["random_rate"].high < 1
+    assert "its 99 % interval" in " ".join(as_text(setting, checks).split())
 
 
 def test_a_custom_matrix_is_checked_and_not_rejected():
@@ -453,6 +457,10 @@ def test_the_colour_bar_has_round_ticks():
         ("--matrix ragged.txt", "line 2 of ragged.txt has 1 entries"),
         ("--matrix missing.txt", "cannot be read"),
         ("--figure map.txt", "must end in"),
+        ("--report page.tex", "must end in .html"),
+        ("--method aldsgd --p1 0.1 --method-option p1=0.3", "given twice"),
+        ("--method aldsgd --base authors --method-option core=matcha", "given twice"),
+        ("--method lgd --p1 0.1", "has its own leaders"),
     ],
 )
 def test_impossible_input_gets_one_line(monkeypatch, tmp_path, capsys, arguments, message):
@@ -467,7 +475,9 @@ def test_impossible_input_gets_one_line(monkeypatch, tmp_path, capsys, arguments
 
 
 @pytest.mark.long
-def test_the_command_does_not_load_torch():
+def test_a_matrix_is_checked_without_loading_torch(tmp_path):
+    (tmp_path / "w.txt").write_text("1/3 1/3 1/3\n" * 3)
     code = "import sys; from experiments.check_assumptions import main; main(); sys.exit('torch' in sys.modules)"
-    done = subprocess.run([sys.executable, "-c", code], cwd=Path(__file__).parents[2], capture_output=True, check=True)
-    assert b"paper:100:A, paper:100:B" in done.stdout
+    words = [sys.executable, "-c", code, "--matrix", tmp_path / "w.txt"]
+    done = subprocess.run(words, cwd=Path(__file__).parents[2], capture_output=True, check=True)
+    assert b"r < 1 with random leaders" in done.stdout

@@ -138,7 +138,7 @@ def files(tmp_path, monkeypatch):
 
 @pytest.mark.parametrize(
     "is_terminal, options, is_full",
-    [(True, "", False), (True, "--full", True), (True, "--w-n 0.1", True), (True, "--lr 0.1", True), (False, "", True)],
+    [(True, "", False), (True, "--full", True), (True, "--lr 0.1", True), (False, "", True)],
 )
 def test_a_terminal_gets_the_summary_unless_more_is_asked_for(
     files, monkeypatch, capsys, is_terminal, options, is_full
@@ -155,7 +155,7 @@ def test_the_verdict_on_the_paper_comes_first(capsys):
     verdict, summary = (" ".join(block.split()) for block in capsys.readouterr().out.split("\n\n")[:2])
     for finding in ("workers 0 and 4 are disconnected", "connects all", "does not preserve the mean", "does not apply"):
         assert finding in verdict
-    assert summary.startswith("Connected: yes")
+    assert summary.startswith("Method: AL-DSGD Connected: yes") and "Mean preserved: NO" in summary
 
 
 @pytest.mark.parametrize("name", ["split", "oscillating", "one_way"])

@@ -3,6 +3,7 @@
 import csv
 import io
 import itertools
+import re
 import sys
 from functools import reduce
 
@@ -12,7 +13,6 @@ import pytest
 import torch
 from scipy import sparse
 
-from aldsgd import ConfigError
 from aldsgd.graphs import paper_graph, ring, schedules
 from aldsgd.theory import assumptions
 from aldsgd.theory.assumptions import check_assumptions
@@ -136,7 +136,10 @@ def test_a_warm_up_does_not_hide_a_disconnection():
 
 def test_a_random_schedule_is_estimated_in_mean_square():
     checks = check_assumptions(graph="matching", workers=8)
-    assert checks["base_rate"].method == "estimate" and checks["base_rate"].low == pytest.approx(3 / 7, abs=0.03)
+    assert (
+        checks["base_rate"].method == "estimate"
+        and 0.35 < checks["base_rate"].low < 3 / 7 < checks["base_rate"].high < 0.5
+    )
     assert checks["rho"].low == pytest.approx(3 / 7, abs=0.06)
     assert checks["tau"].low == 1 and not checks["exact_consensus"].holds
 
@@ -197,7 +200,7 @@ def test_an_instance_is_compared_with_its_own_graph():
 @pytest.mark.parametrize(
     "name, reason",
     [
-        ("lsgd", "losses"),
+        ("lsgd", "other tensors"),
         ("choco", "compresses"),
         ("easgd", "central model"),
         ("mgrawa", "other tensors"),
@@ -205,9 +208,10 @@ def test_an_instance_is_compared_with_its_own_graph():
         ("adpsgd", "asynchronous"),
     ],
 )
-def test_averaging_that_is_not_a_sequence_of_matrices_is_named(name, reason):
-    with pytest.raises(ConfigError, match=f"not a sequence of mixing matrices, because .*{reason}"):
-        check_assumptions(method=name)
+def test_averaging_that_is_not_a_sequence_of_matrices_is_unknown_with_the_reason(name, reason, capsys):
+    with pytest.raises(SystemExit, match="1"):
+        main(arguments=["--method", name])
+    assert re.search(f"Consensus: +unknown, because .*{reason}", capsys.readouterr().out)
 
 
 def test_a_graph_may_be_a_path_or_come_from_networkx_and_dropped_weights_are_named(tmp_path):

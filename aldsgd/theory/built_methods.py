@@ -1,0 +1,98 @@
+"""Build the method that is checked, in the way that training builds it. This module does not import torch."""
+
+import warnings
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, replace
+from functools import cache, partial
+from typing import Any
+
+from aldsgd.baselines.discovery import method as entry_of
+from aldsgd.baselines.discovery import nested_methods
+from aldsgd.graphs import Topology
+from aldsgd.graphs.links import Pairs
+from aldsgd.method import catalogue
+from aldsgd.method.algorithm import Algorithm
+from aldsgd.method.step import Exchange, Given, Gossip, Step
+from aldsgd.support.errors import ConfigError
+from aldsgd.support.users_modules import of_the_user
+from aldsgd.theory.mixing import EPOCHS, PERIODIC_EPOCH, STEPS_PER_EPOCH, GossipStep
+
+
+@dataclass(frozen=True)
+class _GivenGraphs(catalogue.Setting):
+    """A method's setting whose graphs are loaded already."""
+
+    loaded: tuple[Topology, ...] = ()
+
+    @property
+    def topologies(self) -> tuple[Topology, ...]:  # type: ignore[override]
+        return self.loaded or super().topologies
+
+
+def options_of(name: str, options: Mapping[str, Any]) -> set[str]:
+    """Return the names of the options of a method, and of the methods inside it."""
+    return {option for entry, _ in nested_methods(entry_of(name), options, None) for option in entry.defaults}
+
+
+def build_method(
+    name: str,
+    options: Mapping[str, Any],
+    *,
+    workers: int,
+    graphs: tuple[Topology, ...] = (),
+    schedule: str | None = None,
+    rotation: str = "uniform",
+    core: Algorithm | None = None,
+    is_base: bool = False,
+) -> Algorithm:
+    """Build a method by its name, or as module:Class, on graphs, on a named schedule or on a ``core``.
+
+    A method with leaders, and one that ``is_base``, gets epochs of ``PERIODIC_EPOCH`` steps.
+    """
+    known = options_of(name, options)
+    if unknown := sorted(set(options) - known):
+        raise ConfigError(f"{unknown[0]} is not an option of {name}; it has: {', '.join(sorted(known)) or 'none'}")
+    setting = _GivenGraphs(
+        workers=workers,
+        seed=0,
+        steps_per_epoch=PERIODIC_EPOCH if is_base or "c1" in known else STEPS_PER_EPOCH,
+        epochs=EPOCHS,
+        graph=schedule,
+        loaded=graphs,
+        graph_order=rotation,
+        disconnected=True,
+        rate=lambda: lambda t: 1.0,
+    )
+    parts = nested_methods(entry_of(name), options, schedule)
+    method: Any = core
+    with of_the_user(f"{name} cannot be built"), warnings.catch_warnings():
+        warnings.filterwarnings("ignore", ".* is more than 1")  # the checks say what follows from that
+        for entry, chosen in reversed(parts if core is None else parts[:1]):
+            method = entry.build(chosen, replace(setting, core=partial(lambda inner: inner, method)))
+    return method
+
+
+class WithEdgeWeight(Algorithm):
+    """The edges of a base algorithm, with W = I - alpha * Laplacian."""
+
+    def __init__(self, base: Algorithm, alpha: float) -> None:
+        self.n, self.core, self.rule = base.n, base, Gossip(float(alpha))
+
+    def step(self, t: int) -> Step:
+        step = self.core.step(t)
+        return replace(step, after=tuple(replace(exchange, rule=self.rule) for exchange in step.after))
+
+
+class GivenMatrices(Algorithm):
+    """D-PSGD with the matrices of a periodic schedule."""
+
+    def __init__(self, schedule: Sequence[GossipStep]) -> None:
+        self.n, self.steps, self.convert = schedule[0].n, schedule, cache(_as_step)
+
+    def step(self, t: int) -> Step:
+        return self.convert(self.steps[t % len(self.steps)])
+
+
+def _as_step(step: GossipStep) -> Step:
+    weights: Any = step.gossip if step.matrix is None else step.matrix
+    return Step(after=(Exchange(Pairs(step.graph.matchings), Given(weights), stochastic=False),))

@@ -1,0 +1,157 @@
+"""The reviewer's report of ``check_assumptions``: one self-contained page, and its table as LaTeX."""
+
+import base64
+import io
+from collections.abc import Mapping, Sequence
+from pathlib import Path
+from typing import NamedTuple
+
+import jinja2
+import numpy as np
+from matplotlib.figure import Figure
+
+import figures
+from aldsgd.support.cache import replace_file
+from aldsgd.support.errors import writing
+from aldsgd.theory import short_training
+from aldsgd.theory.assumptions import Check
+from aldsgd.theory.running_step import steps_then_mixes
+from aldsgd.theory.setting import Setting
+from experiments.cli.checker_summary import method_title, paper_verdict, summarise, summarise_base
+from experiments.cli.checker_table import Row, assumed, legend, sections
+from experiments.report.cells import Table
+from experiments.report.latex_tables import to_latex
+from figures import style
+from figures.paper.graph import plot_groups
+from figures.paper.theory_check import ROUNDING, plot_against_prediction
+from figures.sheets import restyled
+
+
+class Picture(NamedTuple):
+    """A figure of the page, with its image as a data URL."""
+
+    title: str
+    image: str
+    caption: str
+
+
+def write_report(
+    path: Path, setting: Setting, checks: Mapping[str, Check], *, notes: Sequence[str], with_verdict: bool
+) -> list[Path]:
+    """Write the page to ``path`` and the LaTeX table beside it, and return both paths."""
+    environment = jinja2.Environment(
+        loader=jinja2.FileSystemLoader(Path(figures.__file__).with_name("page")),
+        autoescape=True,
+        undefined=jinja2.StrictUndefined,
+        trim_blocks=True,
+        lstrip_blocks=True,
+    )
+    table = sections(setting, checks)
+    described = [tuple(map(str.strip, line.split(":", 1))) for line in setting.describe()]
+    if not setting.has_leaders and len(table) == 1:
+        described = [(label, text) for label, text in described if label != "Leaders"]
+    about_training, curves = _training_pictures(setting, checks)
+    page = environment.get_template("theory_check.html.jinja").render(
+        title=method_title(setting),
+        paper=paper_verdict(checks) if with_verdict else {},
+        answer=[*summarise(setting, checks).items(), *(("Assumed", note) for note in (*assumed(setting), *notes))],
+        base=summarise_base(setting, checks),
+        setting=described,
+        sections=table,
+        legend=legend(checks),
+        graph=_graph_picture(setting),
+        about_training=about_training,
+        curves=curves,
+    )
+    caption = " ".join([*(f"{label}: {text}." for label, text in described), *assumed(setting), *notes, legend(checks)])
+    files = {path: page, path.with_suffix(".tex"): _as_latex(table, caption)}
+    for file, text in files.items():
+        _write(file, text)
+    return list(files)
+
+
+def _write(path: Path, text: str) -> None:
+    with writing(path, ": choose another file for --report"):
+        replace_file(path, lambda temporary: temporary.write_text(text, encoding="utf-8", errors="replace"))
+
+
+def _as_latex(table: Mapping[str, Sequence[Row]], caption: str) -> str:
+    lines = []
+    for title, rows in table.items():
+        lines.append({"Assumption": f"**{title}**", "Holds": "", "Value": ""})
+        lines += [{"Assumption": row.assumption, "Holds": row.verdict, "Value": row.value} for row in rows]
+    return to_latex(Table.of(caption, lines, title="Assumptions of the convergence theory"), "assumptions") + "\n"
+
+
+def _as_data_url(figure: Figure) -> str:
+    with restyled({"svg.hashsalt": "aldsgd"}), style.sheet():  # the salt makes the file reproducible
+        figure.savefig(svg := io.BytesIO(), format="svg", metadata=dict.fromkeys(("Date", "Creator")))
+    return f"data:image/svg+xml;base64,{base64.b64encode(svg.getvalue()).decode()}"
+
+
+def _graph_picture(setting: Setting) -> Picture | None:
+    if not setting.has_matrices:
+        return None
+    caption = "An edge is used if it has a weight at any step. Within a group, each model reaches all workers."
+    return Picture("The graph and its groups", _as_data_url(plot_groups(setting)), caption)
+
+
+def _training_pictures(setting: Setting, checks: Mapping[str, Check]) -> tuple[str, list[Picture]]:
+    """Train the method, and return a description of the run with the two figures."""
+    if setting.matrix is not None and setting.obstacle:
+        return f"Nothing was trained, because {setting.obstacle}.", []
+    if setting.worker_count > short_training.MOST_WORKERS:
+        return f"Nothing was trained, because the digits suffice for up to {short_training.MOST_WORKERS} workers.", []
+    if setting.algorithm.asynchronous:
+        return "Nothing was trained, because the method is asynchronous.", []
+    training = short_training.train_briefly(setting.algorithm, setting.lr)
+    measured, steps = training.measured, len(training.gradients)
+    text = (
+        f"The method trained an MLP on the digits for {steps} steps, with plain SGD in float64, η = {setting.lr:g} and "
+        f"mini-batches of {short_training.BATCH}. Each worker started from a different model. This is one seed."
+    )
+    if steps < short_training.STEPS:
+        text += f" Training diverged: in the next step, the consensus distance exceeded {short_training.DIVERGED:g}."
+    if not steps:
+        return text, []
+    distance = drift = None
+    if _is_predictable(setting, checks):
+        distance, drift = short_training.predict(setting.algorithm, setting.lr, training)
+        text += (
+            " The predictions apply the method's matrices to the measured start and the measured gradients. They "
+            "treat losses and gradients as independent noise, as the rate r does, so a gap shows how far training "
+            "departs from that assumption."
+        )
+    else:
+        text += " There are no predictions, because no matrices describe the whole update."
+    pictures = (
+        ("Consensus distance", 0, measured.distance, distance, "The workers' mean squared distance from their mean."),
+        ("Drift of the mean", 1, measured.drift, drift, "How far each step moves the mean model beyond its SGD step."),
+    )
+    return text, [
+        Picture(
+            title,
+            _as_data_url(plot_against_prediction(values, predicted, label=title.lower(), first=first)),
+            f"{caption} {_compare(values, predicted)}",
+        )
+        for title, first, values, predicted, caption in pictures
+    ]
+
+
+def _is_predictable(setting: Setting, checks: Mapping[str, Check]) -> bool:
+    """Return whether the step is X <- M X - eta N G, with an M whose rows sum to 1."""
+    if setting.has_leaders:
+        return bool(checks["mixing_rows"].holds)
+    method = setting.algorithm
+    return bool(checks["w_rows"].holds) and (
+        not method.state or steps_then_mixes(method, setting.lr, range(short_training.STEPS))
+    )
+
+
+def _compare(measured: np.ndarray, predicted: np.ndarray | None) -> str:
+    if measured.max() <= ROUNDING:
+        return f"It is zero up to rounding, and is drawn at {ROUNDING:g}."
+    if predicted is None:
+        return ""
+    ratio = np.median(np.maximum(measured, ROUNDING) / np.maximum(predicted, ROUNDING))
+    return f"The median ratio of the measured to the predicted value is {ratio:.2g}."

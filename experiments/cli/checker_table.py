@@ -1,0 +1,88 @@
+"""The table of assumptions that ``check_assumptions`` shows in a terminal, on a page and in LaTeX."""
+
+from collections.abc import Mapping
+from typing import NamedTuple
+
+from aldsgd.theory.assumptions import Check
+from aldsgd.theory.orders import CORE
+from aldsgd.theory.setting import Setting
+from experiments.cli.checker_summary import method_title
+
+VERDICTS = {True: "yes", False: "NO", None: "unknown"}
+_LEADER_ROWS = ("mixing_rows", "mixing_columns", "random_rate", "worst_rate", "alpha_range", "weight_range")
+_BASE_ROWS = (
+    "w_symmetric",
+    "w_rows",
+    "w_columns",
+    "w_nonnegative",
+    "rho",
+    "tau",
+    "tau_factor",
+    "base_rate",
+    "base_alpha_range",
+    "step_size",
+    "bound",
+)
+_LOSSES = "The losses are independent between workers and steps, and uniform on [0, 1]."
+_LEGEND = (
+    "W is the averaging matrix of the base algorithm, and C is the mixing matrix with leaders. In the long run, each "
+    "step multiplies the workers' expected squared distance from their mean by the contraction rate r. Without "
+    "leaders, a single step multiplies it by at most ρ."
+)
+_ESTIMATE_NOTE = "Values marked (estimate) come from a sample, and a range for such a rate is its 99 % interval."
+_UNKNOWN_NOTE = 'For the worst case, "unknown" means that the bounds found do not show whether r is below 1.'
+
+
+class Row(NamedTuple):
+    """One assumption as text. It has a ``consequence`` only if it does not hold."""
+
+    assumption: str
+    verdict: str
+    value: str
+    consequence: str
+
+
+def sections(setting: Setting, checks: Mapping[str, Check]) -> dict[str, list[Row]]:
+    """Return the rows under their headings. Those about the method that was named come first."""
+    base = () if setting.obstacle else _BASE_ROWS
+    if setting.has_leaders:
+        keys = {method_title(setting): ("connected", *_LEADER_ROWS, "method_bound"), "Its base algorithm": base}
+    else:
+        keys = {method_title(setting): ("connected", *(base or ("consensus",)))}
+        if checks["mixing_rows"].method != "none":
+            keys["If AL-DSGD runs on top"] = _LEADER_ROWS
+    return {
+        title: [_row(setting, checks, key) for key in section if not _is_left_out(key, checks[key])]
+        for title, section in keys.items()
+        if section
+    }
+
+
+def _is_left_out(key: str, check: Check) -> bool:
+    """The ranges of alpha and omega are no assumptions, so those that were not searched need no row."""
+    return key.endswith("_range") and check.method == "none"
+
+
+def _row(setting: Setting, checks: Mapping[str, Check], key: str) -> Row:
+    check = checks[key]
+    consequence = check.consequence if check.holds is False else ""
+    if consequence and key == "mixing_columns" and setting.leading != CORE:
+        consequence = f"NO is expected with leaders. {consequence}"
+    if consequence and key == "w_columns" and setting.probed is not None and setting.probed.is_push_sum:
+        consequence = "NO is expected with push-sum, which has a bound of its own."
+    return Row(check.assumption, VERDICTS[check.holds], check.value, consequence)
+
+
+def assumed(setting: Setting) -> list[str]:
+    """Return a sentence for each assumption that was made about the input and the losses."""
+    return [*setting.notes, *[_LOSSES] * setting.has_leaders]
+
+
+def legend(checks: Mapping[str, Check]) -> str:
+    """Explain the symbols and the marks of the table."""
+    sentences = [_LEGEND]
+    if any(check.method == "estimate" for check in checks.values()):
+        sentences.append(_ESTIMATE_NOTE)
+    if checks["worst_rate"].holds is None and checks["worst_rate"].method != "none":
+        sentences.append(_UNKNOWN_NOTE)
+    return " ".join(sentences)

@@ -1,0 +1,226 @@
+"""The checker's verdict on edits and variants of the methods, against a simulation of the real training step."""
+
+import csv
+import io
+import re
+
+import numpy as np
+import pytest
+import torch
+
+from aldsgd import ALDSGD, DPSGD, MATCHA, ConfigError, al_dsgd
+from aldsgd.al_dsgd import Averaging
+from aldsgd.graphs import ring
+from aldsgd.method.step import Gossip
+from aldsgd.theory import intervals, led_matrices
+from aldsgd.theory.assumptions import check_assumptions
+from aldsgd.theory.gossip import BareStepper
+from aldsgd.theory.setting import Setting
+from aldsgd.training.settings import Settings
+from experiments.check_assumptions import main
+from experiments.shared import theory_common
+
+pytestmark = [pytest.mark.filterwarnings("ignore:assumed"), pytest.mark.filterwarnings("ignore:.*is more than 1")]
+RING = {"graph": "ring", "workers": 5}
+
+
+@pytest.fixture(autouse=True)
+def small_samples(monkeypatch):
+    monkeypatch.setattr(led_matrices, "RUNS", 512)
+
+
+def pulling_by(factor):
+    def C(self, W, S_N, S_tau):
+        U = (1 - self.c1 - self.c2) * W + self.c1 * S_N + self.c2 * S_tau
+        return U + factor * (self.p1 * (S_N - U) + self.p2 * (S_tau - U))
+
+    return Averaging, "C", C
+
+
+def worst_worker(hood, losses, candidates="closed"):
+    return hood.first_smallest(-losses.double())
+
+
+def any_worker(hood, losses, candidates="closed"):
+    return hood.first_smallest(torch.rand(len(losses)))
+
+
+class Overshooting(ALDSGD):
+    def coefficients_at(self, t):
+        return [8 * value for value in super().coefficients_at(t)]
+
+
+def variant(**options):
+    return {"method": "aldsgd", "method_options": options}
+
+
+#: Name -> the setting, an edit of the code, whether the workers reach consensus, and whether the mean is preserved.
+CASES = {
+    "D-PSGD": ({}, None, True, True),
+    "MATCHA": ({"method": "matcha"}, None, True, True),
+    "AL-DSGD": (variant(), None, True, False),
+    "printed order": (variant(order="printed"), None, True, False),
+    "soft leaders": (variant(selection="soft"), None, True, False),
+    "ranks on MATCHA": (variant(selection="rank", core="matcha"), None, True, False),
+    "neighbours only": (variant(candidates="neighbours"), None, True, False),
+    "every third step": (variant(period=3), None, True, False),
+    "strong pulls": (variant(p1=2.0, p2=1.5), None, False, False),
+    "large shift": (variant(shift=4.0), None, False, False),
+    "subclass": ({"method": f"{__name__}:Overshooting"}, None, False, False),
+    "C is W": (variant(), (Averaging, "C", lambda self, W, S_N, S_tau: W), True, True),
+    "pull reversed": (variant(), pulling_by(-1), True, False),
+    "strong push": (variant(), pulling_by(-10), False, False),
+    "worst leads": (variant(), (al_dsgd, "best_worker", worst_worker), True, False),
+    "anyone leads": (variant(), (al_dsgd, "best_worker", any_worker), True, False),
+    "edges too heavy": ({}, (Gossip, "rows", lambda self, hood, losses, lr: hood.gossip(2 * self.weight)), False, True),
+}
+
+
+def simulate(method, steps=300):
+    """Return the growth of the consensus distance per step, and the largest move of the mean, without gradients."""
+    torch.manual_seed(0)
+    x = torch.randn(method.n, 3, dtype=torch.float64)
+    step, growth, moves = BareStepper(method, x, Settings(lr=0.4, weight_decay=0.0)), [], []
+    for t in range(steps):
+        x -= x.mean(dim=0)
+        x /= x.norm()
+        step(t, torch.rand(method.n, dtype=x.dtype), torch.zeros_like(x))
+        moves.append(float(x.mean(dim=0).norm()))
+        growth.append(float((x - x.mean(dim=0)).square().sum()))
+    return np.exp(np.log(growth[steps // 6 :]).mean()), max(moves)
+
+
+@pytest.mark.parametrize("name", CASES)
+def test_the_verdict_agrees_with_a_simulation_of_the_training_step(name, monkeypatch):
+    options, edit, converges, keeps_mean = CASES[name]
+    if edit:
+        monkeypatch.setattr(*edit)
+    setting = Setting(**RING, **options)
+    checks = check_assumptions(setting, leaders=setting.has_leaders)
+    rate, move = simulate(setting.algorithm)
+    assert checks["consensus"].holds == (rate < 1) == converges
+    assert checks["mean_preserved"].holds == (move < 1e-12) == keeps_mean
+    # A single run is at most as slow as the mean square, which rare runs dominate.
+    assert 0.6 * checks["consensus"].low < rate < 1.05 * checks["consensus"].high
+
+
+@pytest.mark.parametrize(
+    "options",
+    [
+        {},
+        {"graphs": 3, "order": "printed"},
+        {"base": "matcha", "graphs": 3, "order": "printed", "force_scale": "lr"},
+        {"graph": "paper:53.8", "base": "authors", "alpha": 0.2},
+        {"matrix": [[0.5, 0.5, 0], [0, 0.5, 0.5], [0.25, 0, 0.75]], "w_n": 0.2},
+    ],
+)
+def test_the_closed_form_equals_the_unedited_code(options):
+    setting = Setting(**options)
+    assert setting.as_trained is setting and setting.has_closed_form
+
+
+@pytest.mark.parametrize("order", ["released", "printed"])
+def test_listing_the_orders_gives_the_rate_of_the_closed_form(order, monkeypatch):
+    expected = check_assumptions(**RING, order=order)
+    monkeypatch.setattr(Setting, "has_closed_form", False)
+    found = check_assumptions(**RING, order=order)
+    for key in ("consensus", "mean_preserved"):
+        assert found[key].method == "exact" and found[key].low == pytest.approx(expected[key].low, abs=1e-9)
+
+
+@pytest.mark.parametrize("options", [{"graph": "ring", "workers": 8}, {"graph": "paper:100", "base": "matcha"}])
+def test_the_interval_of_a_sample_holds_the_exact_rate(options, monkeypatch):
+    exact = check_assumptions(method="aldsgd", **options)["consensus"].low
+    monkeypatch.setattr(Setting, "has_closed_form", False)
+    found = check_assumptions(method="aldsgd", **options)["consensus"]
+    assert found.method == "estimate" and exact - 0.1 < found.low < exact < found.high < exact + 0.1
+
+
+def test_the_iteration_for_many_workers_gives_the_rate_of_the_written_map(monkeypatch):
+    found = Setting(graph="line", workers=5, graphs=2, **variant(candidates="neighbours")).led_matrices
+    expected = intervals.rate_of_choices(found.choices, found.period)
+    monkeypatch.setattr(intervals, "_LARGEST_DENSE", 0)
+    assert intervals.rate_of_choices(found.choices, found.period) == pytest.approx(expected, rel=1e-4)
+
+
+def test_a_rate_of_one_inside_the_interval_is_unknown():
+    def rate(p1):
+        return check_assumptions(graph="ring", workers=4, **variant(p1=p1, judge="random"))["consensus"]
+
+    low, high = 0.5, 3.0
+    while (found := rate(middle := (low + high) / 2)).holds is not None and high - low > 1e-3:
+        low, high = (middle, high) if found.holds else (low, middle)
+    assert found.holds is None and found.low < 1 < found.high
+
+
+class Clipped(ALDSGD):
+    def update(self, step, state, gradients, local):
+        before = state.x.clone()
+        yield from super().update(step, state, gradients, local)
+        state.x = before + (state.x - before).clamp(-5, 5)
+
+
+@pytest.mark.parametrize(
+    "method, reason",
+    [
+        (lambda: ALDSGD(DPSGD(ring(4)), judge="average"), "has a memory"),
+        (lambda: Clipped(DPSGD(ring(4))), "not linear"),
+        (lambda: ALDSGD(DPSGD(ring(4)), p1=lambda t: 1 / (1 + t)), "keep changing"),
+    ],
+)
+def test_a_method_without_fixed_matrices_is_unknown_and_its_base_is_not(method, reason):
+    checks = check_assumptions(method=method())
+    assert checks["consensus"].holds is None and reason in checks["consensus"].value and checks["base_rate"].holds
+
+
+def test_leaders_that_act_only_early_or_late_are_seen():
+    early = check_assumptions(method=ALDSGD(DPSGD(ring(4)), share=lambda t: float(t < 500)))
+    assert early["mean_preserved"].holds is False and early["consensus"].low == pytest.approx(1 / 9)
+    late = check_assumptions(graph="ring", workers=4, **variant(timing="late", p1=3.0))
+    assert late["consensus"].holds is False
+
+
+def test_an_edit_of_matchas_probabilities_is_seen(monkeypatch):
+    step = MATCHA.step
+    monkeypatch.setattr(MATCHA, "step", lambda self, t: step(self, t % 3))
+    setting = Setting(**RING, method="matcha")
+    assert len(setting.as_trained.matrices) in (1, 3) and not setting.as_trained.is_random
+
+
+def test_the_defaults_are_those_of_the_method():
+    setting = Setting(order="printed")
+    assert setting.leading.force == (0.2, 0.2) and setting.as_columns()["force_scale"] == "one"
+    assert Setting(**RING, method=f"{__name__}:Overshooting", w_n=0.1).as_columns()["w_n"] == 0.8
+
+
+@pytest.mark.parametrize(
+    "source", ["--method aldsgd --graph ring --workers 8", "--graph ring --workers 8", "--matrix ring.npy"]
+)
+def test_the_first_lines_and_the_exit_code_are_about_the_method(source, tmp_path, monkeypatch, capsys):
+    monkeypatch.chdir(tmp_path)
+    np.save("ring.npy", Setting(graph="ring", workers=8).matrices)
+    with pytest.raises(SystemExit, match="1"):
+        main(arguments=f"{source} --lambda-n 1.2 --lambda-tau 0.9".split())
+    method, base = capsys.readouterr().out.split("\n\n")[:2]
+    assert re.search(r"Mean preserved: NO.*\nConsensus: +NO, the differences grow \(r = 1\.[3-9]", method)
+    assert base.startswith("Base algorithm:") and "r = 0.554" in base
+
+
+def test_no_bound_has_a_value_without_the_constants_of_a_problem(capsys):
+    def rows(options):
+        main(arguments=f"--graph ring --workers 4 --lr 0.01 --format csv {options}".split())
+        return {row["key"]: row for row in csv.DictReader(io.StringIO(capsys.readouterr().out))}
+
+    for options, verdict in (("", "unknown"), ("--smoothness 2 --sigma 1 --zeta 1", "yes")):
+        bound = rows(options)["bound"]
+        assert (bound["low"], bound["holds"]) == ("", verdict) and "--gap" in bound["value"]
+    assert float(rows("--smoothness 2 --sigma 1 --zeta 1 --gap 1")["bound"]["low"]) > 0
+
+
+def test_a_script_with_the_closed_form_rejects_an_edited_method(monkeypatch):
+    from experiments.theory import floor
+
+    monkeypatch.setattr("sys.argv", ["floor", "--preset", "smoke"])
+    monkeypatch.setattr(theory_common, "edits", lambda: ("aldsgd/data/shards.py:0", "aldsgd/al_dsgd.py:0"))
+    with pytest.raises(ConfigError, match=r"but aldsgd/al_dsgd\.py has been edited"):
+        theory_common.main(vars(floor))
