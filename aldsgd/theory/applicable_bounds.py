@@ -9,7 +9,7 @@ import numpy as np
 
 from aldsgd.theory.bounds import largest_step, largest_window_step, rate_bound, window_rate_bound
 from aldsgd.theory.consensus import shortest_contracting_window
-from aldsgd.theory.contraction import BELOW_ONE
+from aldsgd.theory.contraction import AT_MOST_ONE, BELOW_ONE
 from aldsgd.theory.mixing import STEPS_PER_EPOCH, GossipStep, distinct
 from aldsgd.theory.rounding import round_up
 from aldsgd.theory.sequence import most_steps
@@ -57,7 +57,7 @@ def applicable_bounds(
     bounds = []
     if is_symmetric and rho < BELOW_ONE:
         bounds.append(Bound("from ρ", partial(largest_step, rho=rho), partial(rate_bound, rho=rho)))
-    if window is not None and rho <= 2 - BELOW_ONE:
+    if window is not None and rho <= AT_MOST_ONE:
         tau, q = _with_restarts(setting, window)
         if q < BELOW_ONE:
             name = f"from τ = {tau} and q = {round_up(q, 3 - min(int(math.log10(1 - q)), 0)):.10g}"

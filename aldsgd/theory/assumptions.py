@@ -18,7 +18,7 @@ from aldsgd.theory import worst_case
 from aldsgd.theory.adversary import greedy_rate
 from aldsgd.theory.applicable_bounds import applicable_bounds, contracting_window
 from aldsgd.theory.consensus import contraction_rate, sampled_rate, steps_to_exact_consensus
-from aldsgd.theory.contraction import BELOW_ONE, Contraction, Range
+from aldsgd.theory.contraction import AT_MOST_ONE, BELOW_ONE, Contraction, Range
 from aldsgd.theory.intervals import BATCHES, interval_from_batches, rate_interval, rate_of_choices
 from aldsgd.theory.mixing import can_list_outcomes, distinct
 from aldsgd.theory.orders import CORE
@@ -167,6 +167,9 @@ def _check_leaders(setting: Setting, results: dict[str, _Result]) -> dict[str, _
     reason = setting.obstacle or _reason_to_skip_closed_form(setting)
     if reason and not setting.has_leaders:
         return dict.fromkeys(SLOW_ROWS, _undefined(reason, None))
+    given = setting.sequence if setting.matrix is not None else None
+    if setting.has_leaders and given is not None and (given.drifts or given.is_inconclusive or given.is_abridged):
+        return dict.fromkeys(SLOW_ROWS, _undefined("the matrices that were read are not a whole period", None))
     if reason or not setting.has_closed_form:
         return _check_led_matrices(setting)
     return _check_sums(setting) | (_check_consensus(setting, results["base_rate"]) if results["w_rows"].holds else {})
@@ -518,7 +521,7 @@ def _check_bound(setting: Setting, results: dict[str, _Result]) -> dict[str, _Re
     window = (int(results["tau"].low), results["tau_factor"].low) if results["tau"].holds else None
     bounds = applicable_bounds(setting, results["rho"].low, window, is_symmetric=bool(results["w_symmetric"].holds))
     if not bounds:
-        if results["rho"].low > 2 - BELOW_ONE:
+        if results["rho"].low > AT_MOST_ONE:
             holds = False if results["rho"].method == "exact" else None
             return dict.fromkeys(("step_size", "bound"), _undefined("it needs ρ ≤ 1", holds))
         reason = _undefined("it needs contraction over τ steps", False if results["tau"].holds is False else None)

@@ -84,8 +84,8 @@ def window_consensus_bound(
 ) -> float:
     """Bound E||(I - J) X_t||_F^2 / n at every step, for a schedule that contracts only over blocks of tau steps.
 
-    The update is X_(t+1) = W_t (X_t - eta G_t) for t = 0, 1, ..., and all rows of X_0 are equal. Write P = I - J and
-    |Z| = sqrt(E||Z||_F^2 / n), which is a norm. The assumptions are:
+    The update is X_(t+1) = W_t (X_t - eta G_t) for t = 0, 1, ..., and all rows of X_0 are equal. F is the mean of the
+    workers' losses f_i. Write P = I - J and |Z| = sqrt(E||Z||_F^2 / n), which is a norm. The assumptions are:
 
     (a) The rows and columns of each W_t sum to 1. The W_t are fixed, or random and independent of each other.
     (b) No step expands: E||P W_t Z||_F^2 <= ||P Z||_F^2 for every fixed Z. Given (a), this holds if W_t has no

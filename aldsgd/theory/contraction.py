@@ -17,8 +17,9 @@ from aldsgd.theory.mixing import GossipStep, Outcomes, can_list_outcomes, distin
 from aldsgd.theory.orders import CORE, Leading
 from aldsgd.theory.spectra import disagreement_part, groups_of_matrices
 
-#: A rate counts as below one if it is below this value, which leaves room for rounding.
+#: The limits for a rate to count as below one, and as at most one. Both leave room for rounding.
 BELOW_ONE = 1 - 1e-9
+AT_MOST_ONE = 1 + 1e-9
 #: The closed form holds n^4 numbers for each set of active edges. These are the limits on n and on their total.
 MOST_EXACT_WORKERS = 16
 MOST_EXACT_ENTRIES = 64 * 16**4

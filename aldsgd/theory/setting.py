@@ -323,7 +323,7 @@ class Setting:
     def has_leaders(self) -> bool:
         """Whether the method's averaging depends on the losses, so that it differs from its base algorithm."""
         if not self._has_custom_method:
-            return self._is_aldsgd_on_base
+            return self._is_aldsgd_on_base and not (self.probed is not None and self.probed.fault)
         from aldsgd.theory.led_matrices import depends_on_losses  # which imports torch
 
         if not depends_on_losses(self.algorithm, self.lr):

@@ -45,6 +45,7 @@ class Row(NamedTuple):
 def sections(setting: Setting, checks: Mapping[str, Check]) -> dict[str, list[Row]]:
     """Return the rows under their headings. Those about the method that was named come first."""
     base = () if setting.obstacle else _BASE_ROWS
+    keys: dict[str, tuple[str, ...]]
     if setting.has_leaders:
         keys = {method_title(setting): ("connected", *_LEADER_ROWS, "method_bound"), "Its base algorithm": base}
     else:

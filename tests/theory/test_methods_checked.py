@@ -15,6 +15,7 @@ from aldsgd.method.step import Gossip
 from aldsgd.theory import intervals, led_matrices
 from aldsgd.theory.assumptions import check_assumptions
 from aldsgd.theory.gossip import BareStepper
+from aldsgd.theory.sequence import ProbeResult
 from aldsgd.theory.setting import Setting
 from aldsgd.training.settings import Settings
 from experiments.check_assumptions import main
@@ -171,6 +172,13 @@ class Clipped(ALDSGD):
 def test_a_method_without_fixed_matrices_is_unknown_and_its_base_is_not(method, reason):
     checks = check_assumptions(method=method())
     assert checks["consensus"].holds is None and reason in checks["consensus"].value and checks["base_rate"].holds
+
+
+def test_leaders_on_matrices_that_describe_no_long_run_are_unknown():
+    matrices = Setting(graph="ring", workers=4).matrices
+    fading = [np.eye(4) + (matrices[0] - np.eye(4)) / (t + 1) ** 2 for t in range(20)]
+    for source in (fading, ProbeResult(matrices, fault="the averaging has a memory")):
+        assert check_assumptions(matrix=source, w_n=0.2)["consensus"].holds is None
 
 
 def test_leaders_that_act_only_early_or_late_are_seen():
