@@ -10,8 +10,8 @@ examples:
   python paper_tables.py --claims                              write CLAIMS.md
 
 The paper's tables are main_result, paper_final_accuracy, paper_convergence, paper_sparsity, paper_communication and
-paper_ablation. Without "paper_", the last five names give the tables of our extended studies. Any other experiment's
-table has the name of its script; `python -m aldsgd` lists the scripts.
+paper_ablation. Without "paper_", the last five names give the tables of our extended studies, which a script trains
+with --details. Any other experiment's table has the name of its script; `python -m aldsgd` lists the scripts.
 """
 
 import os
@@ -22,6 +22,7 @@ from collections import Counter
 from functools import partial
 from pathlib import Path
 
+from aldsgd.records.listings import NoExperiments, names
 from aldsgd.support.cache import replace_file
 from aldsgd.support.errors import ConfigError
 from aldsgd.support.paths import user_path
@@ -134,6 +135,14 @@ def renew(text: str, root: Path | str = "results") -> str:
     return text
 
 
+def check_has_runs(root: Path) -> None:
+    """Raise ConfigError for a mistyped folder, in which no claim could be measured."""
+    try:
+        names(root)
+    except NoExperiments:  # the paper's tables need no list of runs
+        recorded_studies(root)
+
+
 def check_out(out: Path) -> None:
     """Raise OSError or ConfigError unless ``out`` can be written, before the work for it."""
     if out.exists() and not out.is_file():
@@ -198,7 +207,7 @@ def main(arguments: list[str] | None = None) -> int:
             text = renew(old.replace("\r\n", "\n"), options.results)
             text = text.replace("\n", "\r\n") if "\r\n" in old else text
         elif options.claims:
-            recorded_studies(options.results)  # refuses a mistyped folder, of which nothing would be measured
+            check_has_runs(options.results)
             text = renew(CLAIMS_PAGE.read_text(encoding="utf-8"), options.results)
         else:
             name = "all" if options.table is None else options.table

@@ -17,8 +17,8 @@ preset; their rules are in docs/preregistration.md.
     python -m experiments.main_result --data DIR      first train what is missing
     python -m experiments.main_result --lambda-n 0.1  try another coefficient
 
-experiments/README.md has the running times. The script also trains the extended study in
-experiments/studies/extended/main_result.py, whose table --details prints.
+experiments/README.md has the running times. Only --details adds our extended study, in
+experiments/studies/extended/main_result.py.
 """
 
 import sys

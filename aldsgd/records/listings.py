@@ -15,7 +15,7 @@ from aldsgd.records.runs import Run, as_written, keep_copy, visible_files, write
 from aldsgd.records.same_data import check_same_data
 from aldsgd.records.sharing import Forbidden, locked
 from aldsgd.records.store import LISTED, RunStore, check_folder, open_log, unchanged
-from aldsgd.support.commands import call
+from aldsgd.support.commands import call, call_for_list
 from aldsgd.support.errors import ConfigError
 from aldsgd.support.paths import permitted, user_path
 
@@ -98,8 +98,7 @@ def read_experiment(root: Path | str, name: str) -> dict:
     found = lists(root, name)
     if not found or (preset and preset not in found):
         path = user_path(root) / "experiments" / f"{name}.json"
-        command = call(name, *(["--preset", preset] if preset else ()), results=root)
-        raise MissingRuns(f"{path} is not there: make it with {command}")
+        raise MissingRuns(f"{path} is not there: make it with {call_for_list(name, preset, results=root)}")
     preset = preset or [*found][-1]
     entries = _entries(user_path(root), found[preset])
     return {"experiment": name, "preset": preset, "runs": [{"condition": None} | entry for entry in entries]}
@@ -130,7 +129,7 @@ def load_experiment(root: Path | str, name: str, partial: bool = False, *, skip:
     if len(complete) == len(entries) or (partial and complete):
         return complete
     first = next(entry for entry in entries if entry["key"] not in runs)
-    command = f"make them with {call(listing['experiment'], '--preset', listing['preset'], results=root)}"
+    command = f"make them with {call_for_list(listing['experiment'], listing['preset'], results=root)}"
     raise MissingRuns(
         f"{len(entries) - len(complete)} of {len(entries)} runs of {name} are missing or altered in {root} (first: "
         f"{first['label']}, seed {first['seed']}): {instead(root, command)}"
@@ -295,8 +294,7 @@ def _is_damaged(path: Path) -> bool:
 
 
 def _damage_message(path: Path) -> str:
-    preset = ["--preset", _preset_of(path)] if _preset_of(path) else []
-    command = call(path.name.partition(".")[0], *preset, results=path.parents[1])
+    command = call_for_list(path.name.partition(".")[0], _preset_of(path), results=path.parents[1])
     return f"{path} is damaged: restore the original file, or rebuild it by repeating the training command, {command}"
 
 

@@ -101,3 +101,12 @@ def call(name: str, *options: object, results: Path | str = "results") -> str:
     else:
         words = ["python", "-m", module] if "." in module else ["python", f"{module}.py"]
     return shlex.join([*words, *map(str, options)])
+
+
+def call_for_list(name: str, preset: str = "", *, results: Path | str = "results") -> str:
+    """Return the shell command that trains the runs of a stored list, and writes that list."""
+    options = ["--preset", preset] if preset else []
+    for script in registry().values():
+        if script.extended and name in (script.listed_as, script.tables[0]):
+            return call(script.name, *options, *["--details"] * (name == script.listed_as), results=results)
+    return call(name, *options, results=results)

@@ -12,7 +12,6 @@ from aldsgd.records.listings import add_to_list
 from aldsgd.records.runs import write
 from aldsgd.support.errors import ConfigError
 from experiments.cli.run_lists import complete_runs, plan_command
-from experiments.study.catalogue import with_extended
 from experiments.study.definition import Study
 from experiments.study.results import Results
 
@@ -68,10 +67,9 @@ def archive_seed(study: Study, preset: str, seed: int, folder: Path) -> Path | N
 
     A script lists its runs only when all have finished. Free sessions often end earlier, so they are listed here.
     """
-    listed = plan_command(with_extended(study), preset, str(folder), seeds=[seed])[-1]
+    (listed,) = plan_command([study], preset, str(folder), seeds=[seed])
     finished = [
         {"label": label, "seed": seed, "key": config.key}
-        | ({"condition": listed.conditions[label]} if label in listed.conditions else {})
         for label, _, config in complete_runs(listed.runs, str(folder))
     ]
     if not finished:

@@ -70,19 +70,12 @@ class Request:
 
     @cached_property
     def studies(self) -> list[Study]:
-        """The studies to train or show. Changed settings leave out the extended study, and so does an edit."""
-        is_unwanted = not self._shows_extended and (self.action is Action.SHOW or self.with_edits and edits())
-        studies = [self.study] if self.changes or self.execution.extend or is_unwanted else with_extended(self.study)
-        return [study for study in studies if self.preset in study.seeds]
-
-    @property
-    def _shows_extended(self) -> bool:
+        """The studies to train and show: the script's own, and on request the extended one."""
         # The pre-registered rules of preset long are in the table of the extended study.
-        return self.options.details or self.preset == "long"
-
-    @property
-    def shown(self) -> list[Study]:
-        return self.studies if self._shows_extended else [self.study]
+        is_requested = self.options.details or self.preset == "long"
+        if not is_requested or self.changes or self.execution.extend:
+            return [self.study]
+        return [study for study in with_extended(self.study) if self.preset in study.seeds]
 
     @cached_property
     def edited_files(self) -> list[str]:
@@ -142,10 +135,10 @@ class Request:
         own = self.own_folder
         if not reuses_recorded_runs(self.options, self.execution):
             return [own]
-        recorded = default_folder([study if study in self.shown else self.study], self.preset)
+        recorded = default_folder([study], self.preset)
         if self.action is Action.SHOW and not Path(own).is_dir():
             return [recorded]
-        if study.by_label and study in self.shown:
+        if study.by_label:
             is_own = self.action is not Action.SHOW or run_list.is_stored_in(own)
             return [own] if is_own and not run_list.is_stored_in(recorded) else [recorded]
         lacking = lacking_runs(run_list.runs, [recorded])
@@ -175,6 +168,8 @@ class Request:
     def training_command(self, flags: Sequence[str]) -> str:
         """Return the command that trains this request with these changed settings."""
         words = ["--preset", self.preset, *flags, *self.other_flags()]
+        words += ["--details"] if self.options.details else []
+        words += ["--workers", str(self.options.workers)] if self.options.workers else []
         words += ["--seeds", *map(str, self.seeds)] if self.seeds else []
         words += ["--data", "DIR"] if any(config.dataset != "digits" for *_, config in self.run_lists[0].runs) else []
         words += ["--results", self.options.results] if self.options.results else []
@@ -214,7 +209,8 @@ def _was_interrupted(studies: Sequence[Study], folder: str, seeds: Sequence[int]
 
 def _recorded_preset(study: Study, options: Namespace, changes: Changes) -> str | None:
     """Return the largest preset that has runs of the requested seeds, or None if there is something to train first."""
-    study = with_extended(study)[-1] if options.details and not options.results else study
+    studies = with_extended(study) if options.details else [study]
+    study = studies[-1]
     folder = options.results or default_folder([study])
     adapt = partial(_adapt, folder=folder, with_edits=False)
     results = study.load(folder, overrides=changes.points[0], seeds=options.seeds, adapt=adapt)
@@ -226,7 +222,7 @@ def _recorded_preset(study: Study, options: Namespace, changes: Changes) -> str 
         planned = study.planned_runs(results.preset, seeds=[min(seeds)], adapt=adapt)
         if any(run.config.key not in stored for run in planned):
             return None
-    if options.results and results.preset == "cpu" and _was_interrupted(with_extended(study), folder, options.seeds):
+    if options.results and results.preset == "cpu" and _was_interrupted(studies, folder, options.seeds):
         return None
     return results.preset
 

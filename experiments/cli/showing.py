@@ -57,7 +57,7 @@ def show_request(request: Request, *, only_tables: bool = False) -> None:
     requests = [
         request if preset == request.preset else replace(request, preset=preset) for preset in request.shown_presets
     ]
-    tables = [(each, each.study) for each in requests] + [(request, study) for study in request.shown[1:]]
+    tables = [(each, each.study) for each in requests] + [(request, study) for study in request.studies[1:]]
     destination = _destination(request.options, writes=not only_tables)
     for index, (each, study) in enumerate(tables):
         if index:

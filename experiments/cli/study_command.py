@@ -41,7 +41,9 @@ def make_parser(study: Study, description: str, given: Sequence[str] = ()) -> Pa
     default = "write neither" if study.by_label else f"that of --results, else {OWN_FIGURES}"
     output.add_argument("--out", metavar="DIR", help=f"folder for the figure and the LaTeX table (default: {default})")
     if extended:
-        output.add_argument("--details", action="store_true", help="also print the table of the extended study")
+        output.add_argument(
+            "--details", action="store_true", help="also train and show the extended study, which has more methods"
+        )
     add_wide(arguments)
     if not study.by_label:
         add_method_options(arguments, given)

@@ -52,7 +52,7 @@ def runs_to_store(request: Request) -> list[Planned]:
 
 def _lists_to_store(request: Request) -> list[RunList]:
     """Return the list by which tables and figures find the runs. Changed runs of the paper's tables need none."""
-    return [] if request.is_changed and not request.shown[-1].by_label else _own_lists(request)[-1:]
+    return [] if request.is_changed and not request.studies[-1].by_label else _own_lists(request)[-1:]
 
 
 def _needs_runner(request: Request) -> bool:

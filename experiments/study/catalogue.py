@@ -1,7 +1,8 @@
 """Find studies by name, through the registry (``experiments/registry.toml``). Nothing else imports a script.
 
-A command is an ordered list of studies. Each of the paper's scripts has the study that it declares and an extended
-study; any other script has one. Importing a script loads neither torch nor pandas.
+Each of the paper's scripts has the study that it declares, and an extended study for ``--details``. Any other script
+has one study. Finding the former imports nothing from ``experiments/studies/``, and importing a script loads neither
+torch nor pandas.
 """
 
 import warnings
@@ -84,7 +85,7 @@ def has_extended(study: Study) -> bool:
 
 
 def with_extended(study: Study) -> list[Study]:
-    """Return a study, and the extended study that its script trains after it, if there is one."""
+    """Return a study, and the extended study that ``--details`` adds to it, if there is one."""
     return [study, listed_study(study.name)] if has_extended(study) else [study]
 
 
@@ -102,11 +103,14 @@ def studies_of(name: str) -> list[Study]:
 
 def load_study(name: str) -> Study:
     """Return the first study of a command."""
-    return studies_of(name)[0]
+    script = find(name)
+    return (declared_study(script) if script else None) or studies_of(name)[0]
 
 
 def study_named(table: str) -> Study:
     """Return the study whose table has this name. "paper_sparsity" is the paper's, and "sparsity" the extended one."""
+    if find(table) and (first := load_study(table)).output == table:
+        return first
     studies = studies_of(table) or [listed_study(table)]
     return next((study for study in studies if study.output == table), studies[0])
 
@@ -160,5 +164,6 @@ def default_folder(studies: Sequence[Study] = (), preset: str | None = None) -> 
 
 def folder_for(requests: Sequence[str], *, paper: bool = False) -> Path:
     """Return the default folder for some tables or figures, each given as NAME or NAME.PRESET."""
-    named = [study for request in requests for study in studies_of(request.partition(".")[0]) if study.seeds]
-    return Path(default_folder(paper_studies() if paper else named))
+    wanted = [request.partition(".")[0] for request in requests]
+    named = [*(load_study(name) for name in wanted if find(name)), *map(study_named, wanted)]
+    return Path(default_folder(paper_studies() if paper else [study for study in named if study.seeds]))

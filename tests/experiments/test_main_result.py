@@ -241,4 +241,4 @@ def test_details_shows_the_largest_preset_that_has_further_runs(tmp_path, monkey
 
 def test_a_preset_without_further_runs_names_the_command_that_trains_them():
     printed = paper_tables.render("published.paper", ROOT / "results")
-    assert "`python -m experiments.main_result --preset paper --data DIR`" in printed
+    assert "`python -m experiments.main_result --preset paper --details --data DIR`" in printed

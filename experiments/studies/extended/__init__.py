@@ -1,1 +1,1 @@
-"""The extended study of each of the paper's scripts, which that script trains too and prints with ``--details``."""
+"""The extended study of each of the paper's scripts, which that script trains and shows only with ``--details``."""

@@ -92,7 +92,7 @@ def announced() -> dict[str, str]:
 def table(results: Results) -> Table:
     """Return a line for each label, and then what rotation and leaders add."""
     if not results.has_runs:
-        command = call("published", "--preset", results.name.partition(".")[2] or "mid", "--data", "DIR")
+        command = call("main_result", "--preset", results.name.partition(".")[2] or "mid", "--details", "--data", "DIR")
         return Table.of(f"{results.name}: not measured; `{command}` trains these runs.", [], is_markdown=True)
     record, unit = results.first.row.record, Unit.of(results)
     apart = min(islands({**record, "graphs": 1}), key=len)
