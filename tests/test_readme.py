@@ -26,7 +26,7 @@ from experiments.report.named import Numbers
 from experiments.report.runs import Experiment
 from experiments.running.options import TIMEOUT
 from experiments.shared.scales import PROPOSED
-from experiments.shared.setups.leader_studies import FAMILIES
+from experiments.studies.common.leader_studies import FAMILIES
 from experiments.studies.heterogeneity import faults
 from tests.helpers.quadratics import Quadratics, gossip, random_graph, walk
 

@@ -28,8 +28,8 @@ from baselines import discovery as registry
 from experiments.report.tables.searches import table
 from experiments.running.configuration import RunConfig
 from experiments.running.script import script
-from experiments.shared.modern_gossip import CPU_TODAY, Row, heavy
 from experiments.shared.scales import SMOKE, TUNING_SEED, Entry, method
+from experiments.studies.common.modern_gossip import CPU_TODAY, Row, heavy
 
 SEEDS = dict.fromkeys(("smoke", "cpu"), (TUNING_SEED,))
 #: The studies whose ``rows`` are tuned, and the Dirichlet alpha at which those with label skew are.

@@ -30,7 +30,7 @@ from experiments.report.cells import Cell, Table
 from experiments.report.runs import require_runs
 from experiments.running.script import script
 from experiments.shared.scales import TUNING_SEED, Entry
-from experiments.shared.setups.gossip_diloco import MODELS, compared
+from experiments.studies.common.gossip_diloco import MODELS, compared
 from experiments.study.results import Results, Row
 
 SEEDS = dict.fromkeys(("smoke", "cpu"), (TUNING_SEED,))

@@ -48,9 +48,9 @@ from experiments.shared.scales import (
     Entry,
     method,
 )
-from experiments.shared.setups import heterogeneous as heterogeneous_setup
-from experiments.shared.setups.heterogeneous import conditions
-from experiments.shared.setups.searches import held_out
+from experiments.studies.common import heterogeneous as heterogeneous_setup
+from experiments.studies.common.heterogeneous import conditions
+from experiments.studies.common.searches import held_out
 
 SEEDS = dict.fromkeys(("smoke", "mid"), (TUNING_SEED,))
 #: How far below the best a rate still comes near it (share of accuracy).

@@ -7,9 +7,9 @@ from matplotlib.lines import Line2D
 
 from aldsgd.records.listings import MissingRuns
 from aldsgd.support.commands import call
-from experiments.report.claimed import MARGIN, claims_of, looks, repeated
 from experiments.report.primary_comparisons import NO_DIFFERENCE
-from experiments.report.verdicts import CONFIRMED, REFUTED, verdicts
+from experiments.studies.common.claimed import MARGIN, claims_of, looks, repeated
+from experiments.studies.common.verdicts import CONFIRMED, REFUTED, verdicts
 from figures import style
 from figures.common import Figure, beyond
 from figures.style import ends

@@ -8,10 +8,10 @@ import numpy as np
 import pytest
 
 from aldsgd.support.errors import ConfigError
-from experiments.report import gains, verdicts
-from experiments.report.claimed import BUDGET, claims_of, search_of
 from experiments.report.runs import Experiment
 from experiments.report.selections import is_comparable
+from experiments.studies.common import gains, verdicts
+from experiments.studies.common.claimed import BUDGET, claims_of, search_of
 from experiments.studies.other_methods import referee
 from experiments.tools.pack import pack
 from tests.helpers.calling import call

@@ -21,7 +21,6 @@ from experiments.all import labelled, plan_commands
 from experiments.report.links import seconds_on, target_of
 from experiments.report.runs import Experiment, rate_of
 from experiments.report.tables.searches import chosen
-from experiments.report.tables.who_leads import mean_gain, time_ratio
 from experiments.running.configuration import RunConfig
 from experiments.running.forecast import missing_runs
 from experiments.running.one_run import prepare, train_run
@@ -41,6 +40,7 @@ from experiments.shared.scales import (
     twice,
 )
 from experiments.shared.setups.paper import islands
+from experiments.studies.common.who_leads_table import mean_gain, time_ratio
 from experiments.studies.leader_choice import equal_time
 from experiments.studies.leader_choice.proposal import less_best
 from experiments.studies.robustness import half_rates

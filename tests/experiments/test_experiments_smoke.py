@@ -33,7 +33,7 @@ from experiments.running.options import Execution
 from experiments.running.placement import Placement
 from experiments.running.side_by_side import train_in_pool, work
 from experiments.shared.scales import CPU_CIFAR10, EVERY
-from experiments.shared.setups.heterogeneous import spread_rates
+from experiments.studies.common.heterogeneous import spread_rates
 from experiments.study.catalogue import listed_study
 from tests.helpers import warm
 

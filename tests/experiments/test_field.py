@@ -20,9 +20,9 @@ from experiments.running.configuration import RunConfig
 from experiments.running.one_run import prepare
 from experiments.running.options import Execution
 from experiments.searches import field_rates
-from experiments.shared.modern_gossip import BASES, CPU_TODAY
 from experiments.shared.rates import chosen, found_by
 from experiments.shared.scales import TUNING_SEED, method
+from experiments.studies.common.modern_gossip import BASES, CPU_TODAY
 from experiments.studies.heterogeneity import skew
 from experiments.studies.other_methods import compression, field, local_steps, schedules
 from experiments.studies.other_methods.field import LINKS

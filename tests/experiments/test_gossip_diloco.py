@@ -20,8 +20,8 @@ from experiments.running.one_run import train_run
 from experiments.running.options import Execution
 from experiments.searches import gossip_diloco_rates as search
 from experiments.shared import four_texts
-from experiments.shared.setups import gossip_diloco as gossip_diloco_setup
 from experiments.shared.step_times import waiting_clock
+from experiments.studies.common import gossip_diloco as gossip_diloco_setup
 from experiments.studies.other_methods import gossip_diloco as study
 from figures.all import draw
 

@@ -43,7 +43,7 @@ def test_one_table_imports_neither_torch_nor_other_tables():
         "torch",
         "matplotlib",
         "experiments.report.paper.summary",
-        "experiments.report.gains",
+        "experiments.studies.common.gains",
         "experiments.report.claim",
     )
     assert [module for module in modules if module.startswith(unwanted)] == []

@@ -18,8 +18,9 @@ from aldsgd.records.listings import write_experiment
 from aldsgd.support.errors import ConfigError
 from aldsgd.support.statistics import LEVEL, Interval
 from baselines.discovery import METHODS, VARIANTS
-from experiments.report import verdicts
-from experiments.report.claimed import (
+from experiments.report.runs import Experiment
+from experiments.studies.common import verdicts
+from experiments.studies.common.claimed import (
     BUDGET,
     CLAIMS,
     CONDITIONS,
@@ -32,8 +33,7 @@ from experiments.report.claimed import (
     repeated,
     search_of,
 )
-from experiments.report.gains import at_edge
-from experiments.report.runs import Experiment
+from experiments.studies.common.gains import at_edge
 from experiments.studies.other_methods import referee
 from experiments.studies.other_methods.referee import table as judged_claims
 from experiments.study.results import Results

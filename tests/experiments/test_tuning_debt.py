@@ -10,9 +10,8 @@ import pytest
 
 from aldsgd.records.listings import write_experiment
 from aldsgd.records.store import RunStore
-from experiments.report import gains
-from experiments.report.claimed import CLAIMS, CONDITIONS, looks
-from experiments.report.tables import tuning_debt as tuning_debt_tables
+from experiments.studies.common import gains, tuning_debt_table
+from experiments.studies.common.claimed import CLAIMS, CONDITIONS, looks
 from experiments.study.listed import listed_results
 from tests.helpers.pretended_runs import record
 
@@ -60,7 +59,7 @@ def test_every_draw_gives_the_same_curve(recorded, method):
     ours, theirs = (by_hand(recorded, label, claim.condition) for label in (claim.method, claim.baseline))
     best = theirs.loc[theirs.drop(columns="lr").mean(axis=1).idxmax(), "lr"]
     theirs = theirs[(theirs["lr"] <= 4.001 * best) & (theirs["lr"] >= best / 4.001)]
-    found = tuning_debt_tables.gains(looks(ROOT / "results", "referee")[0], claim)
+    found = tuning_debt_table.gains(looks(ROOT / "results", "referee")[0], claim)
     assert len(found) == len(theirs)
     for tried in (1, 2, 3, len(theirs)):
         assert found[tried - 1] == pytest.approx(best_of(ours, len(ours)) - best_of(theirs, tried)), tried
@@ -68,13 +67,13 @@ def test_every_draw_gives_the_same_curve(recorded, method):
 
 def test_more_configurations_never_make_the_median_choice_worse_on_the_seeds_that_choose():
     found = np.random.default_rng(3).random((6, 1)).repeat(3, axis=1)  # the same with every seed
-    drawn = tuning_debt_tables.drawn(found)
+    drawn = tuning_debt_table.drawn(found)
     assert drawn == sorted(drawn) and drawn[0] == pytest.approx(np.median(found[:, 0]))
-    assert drawn[-1] == tuning_debt_tables.best(found) == pytest.approx(found.max())
+    assert drawn[-1] == tuning_debt_table.best(found) == pytest.approx(found.max())
 
 
 def test_without_a_search_nothing_is_said(tmp_path):
-    assert tuning_debt_tables.table(tmp_path).text[1:] == [["not measured"]]
+    assert tuning_debt_table.table(tmp_path).text[1:] == [["not measured"]]
 
 
 def test_a_search_with_one_seed_cannot_both_choose_and_judge(tmp_path):
@@ -91,7 +90,7 @@ def test_a_search_with_one_seed_cannot_both_choose_and_judge(tmp_path):
             if RunStore(tmp_path).load(one) is None:
                 record(tmp_path, one, 0.7 + 0.1 * (one["own"] == "Mine"), np.random.default_rng(1))
         write_experiment(tmp_path, "referee", "cpu", entries + judged, names)
-        table = tuning_debt_tables.table(tmp_path)
+        table = tuning_debt_table.table(tmp_path)
         assert ("several seeds" in table.caption) == (len(seeds) == 1) and len(table.rows) == len(seeds)
     assert table.rows["all tried"][0].value == pytest.approx(10, abs=1)
     referee = gains.table(

@@ -31,10 +31,10 @@ if not __package__:  # started by its path instead of with python -m
 from aldsgd.support.statistics import paired_by_seed, verdict
 from experiments.report.cells import Cell, plus_minus, scaled
 from experiments.report.columns import AVERAGED, MEAN, WORST, Column, Line, by_label, mean_of
-from experiments.report.tables.asynchronous import GRADIENTS, LESS_SYNCHRONOUS, gradients, synchronous_form
 from experiments.running.script import script
 from experiments.shared.scales import FORMS, Entry
-from experiments.shared.setups.asynchronous import BASES, FURTHER, METHODS, timed
+from experiments.studies.common.asynchronous import BASES, FURTHER, METHODS, timed
+from experiments.studies.common.asynchronous_columns import GRADIENTS, LESS_SYNCHRONOUS, gradients, synchronous_form
 from experiments.study.results import Results
 
 WORKERS = {"smoke": (4, 9), "cpu": (8, 32, 128), "paper": (8, 32, 128, 512)}

@@ -28,7 +28,7 @@ if not __package__:  # started by its path instead of with python -m
 from experiments.report.columns import MEAN, WORST, Column, by_label, itself
 from experiments.running.script import script
 from experiments.shared.scales import WAITING, Entry
-from experiments.shared.setups.asynchronous import BASES, timed
+from experiments.studies.common.asynchronous import BASES, timed
 
 METHODS = (WAITING, "ADSGD", "AD-PSGD", "asynchronous AL-DSGD, any age")
 FURTHER = {

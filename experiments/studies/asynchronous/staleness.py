@@ -29,10 +29,10 @@ if not __package__:  # started by its path instead of with python -m
     sys.path.insert(0, "")
 
 from experiments.report.columns import MEAN, WORST, Column, Line, by_label, itself, versus
-from experiments.report.tables.asynchronous import LESS_ADSGD
 from experiments.running.script import script
 from experiments.shared.scales import ANY_AGE, Entry
-from experiments.shared.setups.asynchronous import BASES, BOUNDED, FADING, timed
+from experiments.studies.common.asynchronous import BASES, BOUNDED, FADING, timed
+from experiments.studies.common.asynchronous_columns import LESS_ADSGD
 from experiments.study.results import Results
 
 METHODS = ("ADSGD", ANY_AGE, "asynchronous AL-DSGD", "asynchronous AL-DSGD, fading")

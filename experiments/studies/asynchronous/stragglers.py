@@ -42,11 +42,11 @@ if not __package__:  # started by its path instead of with python -m
 
 from aldsgd.support.statistics import mean_interval, position
 from experiments.report.columns import MEAN, WORST, by_label
-from experiments.report.tables.asynchronous import GRADIENTS, LESS_ADSGD, LESS_SYNCHRONOUS
 from experiments.running.configuration import DEFAULTS
 from experiments.running.script import script
 from experiments.shared.scales import FORMS, Entry
-from experiments.shared.setups.asynchronous import BASES, FURTHER, METHODS, timed
+from experiments.studies.common.asynchronous import BASES, FURTHER, METHODS, timed
+from experiments.studies.common.asynchronous_columns import GRADIENTS, LESS_ADSGD, LESS_SYNCHRONOUS
 from experiments.study.results import Results
 
 #: How many times slower one worker is.

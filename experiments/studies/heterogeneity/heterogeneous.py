@@ -29,7 +29,7 @@ from experiments.report.columns import beside_dpsgd
 from experiments.running.script import script
 from experiments.shared.scales import MID_FASHION, SMALL, Entry, method
 from experiments.shared.scales import SEEDS as OTHERS
-from experiments.shared.setups.heterogeneous import COMPARED, MID_COMPARED, at_rate, conditions
+from experiments.studies.common.heterogeneous import COMPARED, MID_COMPARED, at_rate, conditions
 
 SEEDS = OTHERS | {"mid": tuple(range(10))}
 

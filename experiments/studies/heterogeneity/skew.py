@@ -32,11 +32,11 @@ from collections.abc import Iterator
 if not __package__:  # started by its path instead of with python -m
     sys.path.insert(0, "")
 
-from experiments.report.tables.modern_gossip import table
 from experiments.running.configuration import RunConfig
 from experiments.running.script import script
-from experiments.shared.modern_gossip import NESTEROV, Row, at_rates, longer
 from experiments.shared.scales import GRAPH, Entry, method
+from experiments.studies.common.modern_gossip import NESTEROV, Row, at_rates, longer
+from experiments.studies.common.modern_gossip_table import table
 
 ALPHAS = (1.0, 0.1)
 PLACES = {"53.8 %": {"workers": 8, "graph": GRAPH}, "ring of 16": {"workers": 16, "graph": "ring"}}

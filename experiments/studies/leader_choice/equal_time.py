@@ -25,14 +25,14 @@ if not __package__:  # started by its path instead of with python -m
     sys.path.insert(0, "")
 
 from experiments.report.columns import beside_dpsgd
-from experiments.report.tables.who_leads import COLUMNS
 from experiments.running.configuration import RunConfig
 from experiments.running.script import script
 from experiments.shared.rates import LEADERS
 from experiments.shared.scales import PROPOSED, TWICE, Entry, twice
-from experiments.shared.setups.leader_studies import FRESH_SEEDS as FRESH
-from experiments.shared.setups.leader_studies import TRAINED_LONGER as LONGER
-from experiments.shared.setups.leader_studies import compared, conditions
+from experiments.studies.common.leader_studies import FRESH_SEEDS as FRESH
+from experiments.studies.common.leader_studies import TRAINED_LONGER as LONGER
+from experiments.studies.common.leader_studies import compared, conditions
+from experiments.studies.common.who_leads_table import COLUMNS
 
 SEEDS = {preset: FRESH[preset] for preset in ("smoke", "cpu")}
 

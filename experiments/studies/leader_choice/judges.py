@@ -31,7 +31,7 @@ if not __package__:  # started by its path instead of with python -m
 from experiments.report.columns import Column, beside_dpsgd, versus
 from experiments.running.script import script
 from experiments.shared.scales import SMOKE, Entry, method
-from experiments.shared.setups.heterogeneous import at_rate, conditions
+from experiments.studies.common.heterogeneous import at_rate, conditions
 
 SEEDS = {"smoke": (0, 1), "mid": tuple(range(10))}
 COMPARED = (

@@ -25,13 +25,13 @@ import sys
 if not __package__:  # started by its path instead of with python -m
     sys.path.insert(0, "")
 
-from experiments.report.tables.who_leads import table
 from experiments.running.script import script
 from experiments.shared.rates import LEADERS
 from experiments.shared.scales import CPU_CIFAR10, SMOKE, Entry
-from experiments.shared.setups.leader_studies import CIFAR10_COMPARED as COMPARED
-from experiments.shared.setups.leader_studies import CIFAR10_SEARCH as CHOSEN
-from experiments.shared.setups.leader_studies import compared, conditions
+from experiments.studies.common.leader_studies import CIFAR10_COMPARED as COMPARED
+from experiments.studies.common.leader_studies import CIFAR10_SEARCH as CHOSEN
+from experiments.studies.common.leader_studies import compared, conditions
+from experiments.studies.common.who_leads_table import table
 
 SEEDS = {"smoke": (0, 1), "cpu": (0, 1, 2, 3, 4)}
 BASES = {"smoke": SMOKE, "cpu": CPU_CIFAR10.but(eval_every=CPU_CIFAR10.epochs)}

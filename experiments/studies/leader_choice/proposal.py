@@ -29,11 +29,11 @@ from aldsgd.support.statistics import Interval
 from experiments.report.cells import Table, points
 from experiments.report.claims import Measure, judge
 from experiments.report.runs import LED, REFERENCE, experiment
-from experiments.report.tables.who_leads import mean_gain, table
 from experiments.running.script import script
 from experiments.shared.scales import PROPOSED, Entry
-from experiments.shared.setups.leader_studies import FRESH_SEEDS as SEEDS
-from experiments.shared.setups.leader_studies import compared
+from experiments.studies.common.leader_studies import FRESH_SEEDS as SEEDS
+from experiments.studies.common.leader_studies import compared
+from experiments.studies.common.who_leads_table import mean_gain, table
 from experiments.study.results import Results
 
 COMPARED = ("D-PSGD", "DSGD-AC", "DSGD-AC, Metropolis", "all-reduce", "AL-DSGD on D-PSGD", PROPOSED)

@@ -46,10 +46,10 @@ import sys
 if not __package__:  # started by its path instead of with python -m
     sys.path.insert(0, "")
 
-from experiments.report.tables.who_leads import table
 from experiments.running.script import script
 from experiments.shared.scales import Entry
-from experiments.shared.setups.leader_studies import COMPARED, SEEDS, compared
+from experiments.studies.common.leader_studies import COMPARED, SEEDS, compared
+from experiments.studies.common.who_leads_table import table
 
 
 def configurations(preset: str, seed: int) -> list[Entry]:

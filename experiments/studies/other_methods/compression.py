@@ -26,11 +26,11 @@ from typing import Any
 if not __package__:  # started by its path instead of with python -m
     sys.path.insert(0, "")
 
-from experiments.report.tables.modern_gossip import table
 from experiments.running.configuration import RunConfig
 from experiments.running.script import script
-from experiments.shared.modern_gossip import Row, at_rates
 from experiments.shared.scales import Entry, method
+from experiments.studies.common.modern_gossip import Row, at_rates
+from experiments.studies.common.modern_gossip_table import table
 
 COMPRESSED: dict[str, dict[str, Any]] = {
     "top-k 1 %": {"compressor": "topk", "share": 0.01},

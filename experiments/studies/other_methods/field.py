@@ -50,8 +50,8 @@ from experiments.report.links import mean_at, seconds_on
 from experiments.report.runs import Experiment, require_runs
 from experiments.running.configuration import RunConfig
 from experiments.running.script import script
-from experiments.shared.modern_gossip import NESTEROV, Row, at_rates
 from experiments.shared.scales import Entry, method
+from experiments.studies.common.modern_gossip import NESTEROV, Row, at_rates
 from experiments.study.measures import Measure
 from experiments.study.results import Results
 

@@ -60,7 +60,7 @@ from experiments.report.runs import require_runs
 from experiments.running.script import script
 from experiments.shared.rates import chosen
 from experiments.shared.scales import Entry
-from experiments.shared.setups.gossip_diloco import MODELS, SEEDS, compared
+from experiments.studies.common.gossip_diloco import MODELS, SEEDS, compared
 from experiments.study.results import Results
 
 #: Not among the runs of ``experiments.all``: it needs transformers and the model hub.

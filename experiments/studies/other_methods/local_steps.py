@@ -36,11 +36,11 @@ from collections.abc import Iterator
 if not __package__:  # started by its path instead of with python -m
     sys.path.insert(0, "")
 
-from experiments.report.tables.modern_gossip import table
 from experiments.running.configuration import RunConfig
 from experiments.running.script import script
-from experiments.shared.modern_gossip import Row, at_rates
 from experiments.shared.scales import Entry, method
+from experiments.studies.common.modern_gossip import Row, at_rates
+from experiments.studies.common.modern_gossip_table import table
 
 TAUS = (4, 16)
 EVERY_STEP = ("all-reduce", "D-PSGD", "AL-DSGD on D-PSGD")

@@ -99,7 +99,13 @@ from aldsgd.support.installation import folder
 from baselines import discovery as registry
 from experiments.cli import training
 from experiments.cli.run_lists import RunList
-from experiments.report.claimed import (
+from experiments.report.layouts import print_table
+from experiments.report.runs import Experiment, experiment
+from experiments.running.command import Session, command
+from experiments.running.configuration import RunConfig
+from experiments.running.options import OWN, RECORDED, Execution, add_wide, execution, launched, parser
+from experiments.shared.scales import MID_CNN, Entry, conditions_of, entries_of, method
+from experiments.studies.common.claimed import (
     AGAIN,
     BESIDE,
     BUDGET,
@@ -114,15 +120,9 @@ from experiments.report.claimed import (
     folder_of,
     search_of,
 )
-from experiments.report.gains import in_short, table
-from experiments.report.layouts import print_table
-from experiments.report.runs import Experiment, experiment
-from experiments.report.verdicts import CONFIRMED, best, decisions, difference, main_parameter
-from experiments.running.command import Session, command
-from experiments.running.configuration import RunConfig
-from experiments.running.options import OWN, RECORDED, Execution, add_wide, execution, launched, parser
-from experiments.shared.modern_gossip import BASES, COSINE, NESTEROV, heavy
-from experiments.shared.scales import MID_CNN, Entry, conditions_of, entries_of, method
+from experiments.studies.common.gains import beside, in_short, redefined, table
+from experiments.studies.common.modern_gossip import BASES, COSINE, NESTEROV, heavy
+from experiments.studies.common.verdicts import CONFIRMED, best, decisions, difference, main_parameter
 from experiments.study.listed import listed_results
 
 NAME = "referee"
@@ -136,6 +136,7 @@ SHARED = {"start": "same", "weights": "metropolis", "tau": 16, "latency": 1e-3, 
 MOMENTUM = ", momentum"
 #: Preset smoke tries every seventh configuration, and so each of three values of a main parameter.
 SAMPLE = 7
+TABLES = {"found_referee": in_short, "found_beside": beside, "found_redefined": redefined}
 #: The lowest learning rate, and that where momentum multiplies steps by ten.
 LOWEST, LOWEST_HEAVY = 0.025, 0.01
 #: Label and condition of what is trained.
@@ -305,10 +306,10 @@ def main(session: Session) -> None:
 def print_debt(results: str, options: Namespace) -> None:
     """What the gains would be with less tuned baselines, where it is asked for."""
     if options.debt:
-        from experiments.report.tables import tuning_debt as tuning_debt_tables
+        from experiments.studies.common import tuning_debt_table
 
         print()
-        print_table(tuning_debt_tables.table(Path(results)), options.wide)
+        print_table(tuning_debt_table.table(Path(results)), options.wide)
 
 
 def train(session: Session, claims: Sequence[Claim], options: Namespace, how: Execution) -> str:

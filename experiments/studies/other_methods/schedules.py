@@ -53,11 +53,11 @@ from experiments.report.cells import PERCENT, Cell, Table, number, points
 from experiments.report.columns import AVERAGED, MEAN, WORST
 from experiments.report.primary_comparisons import NO_DIFFERENCE
 from experiments.report.runs import experiment
-from experiments.report.tables.modern_gossip import table
 from experiments.running.configuration import RunConfig
 from experiments.running.script import script
-from experiments.shared.modern_gossip import NESTEROV, Row, at_rates, longer
 from experiments.shared.scales import GRAPH, Entry, method
+from experiments.studies.common.modern_gossip import NESTEROV, Row, at_rates, longer
+from experiments.studies.common.modern_gossip_table import table
 from experiments.study.results import Results
 
 STATIC = {8: GRAPH, 16: "matcha:1"}

@@ -23,9 +23,9 @@ if not __package__:  # started by its path instead of with python -m
     sys.path.insert(0, "")
 
 from experiments.report.layouts import print_table
-from experiments.report.tables.tuning_debt import table
 from experiments.running.command import Session, command
 from experiments.running.options import Parser, add_wide
+from experiments.studies.common.tuning_debt_table import table
 
 
 def main(session: Session) -> None:

@@ -8,7 +8,7 @@ import numpy as np
 
 from aldsgd.support.commands import call
 from experiments.report.cells import Cell, Table
-from experiments.report.claimed import CONDITIONS, MARGIN, Claim, claims_of, looks, search_of
+from experiments.studies.common.claimed import CONDITIONS, MARGIN, Claim, claims_of, looks, search_of
 from experiments.study.results import Results
 
 #: Title of a column -> how many configurations a baseline has tried.

@@ -8,9 +8,9 @@ import numpy as np
 
 from aldsgd.support.statistics import Interval, corrected, mean_interval, paired_by_seed, position
 from experiments.report.cells import UNKNOWN
-from experiments.report.claimed import AGAIN, CONDITIONS, MARGIN, SEARCH, SEARCHES, SEEDS, Claim, search_of
 from experiments.report.curves import common_end, value_at
 from experiments.report.primary_comparisons import NO_DIFFERENCE
+from experiments.studies.common.claimed import AGAIN, CONDITIONS, MARGIN, SEARCH, SEARCHES, SEEDS, Claim, search_of
 from experiments.study.results import Results
 
 CONFIRMED, REFUTED = "confirmed", "worse here"

@@ -5,7 +5,7 @@ from collections.abc import Callable, Mapping
 from experiments.running.configuration import RunConfig
 from experiments.shared.rates import LEADERS
 from experiments.shared.scales import LEADING, PAPER_CIFAR10, PROPOSED, SMOKE, Entry, method
-from experiments.shared.setups.heterogeneous import NOISE, spread_rates
+from experiments.studies.common.heterogeneous import NOISE, spread_rates
 
 SEEDS = {"smoke": (0, 1), "cpu": tuple(range(10)), "paper": (0, 1, 2, 3, 4)}
 BASES = {"smoke": SMOKE, "cpu": LEADING, "paper": PAPER_CIFAR10}

@@ -6,7 +6,7 @@ from pathlib import Path
 from aldsgd.support.statistics import LEVEL, Interval, mean_interval
 from experiments.report.captions import PRESETS, brief, span
 from experiments.report.cells import PERCENT, Cell, Table, points
-from experiments.report.claimed import (
+from experiments.studies.common.claimed import (
     AGAIN,
     BESIDE,
     BUDGET,
@@ -22,7 +22,16 @@ from experiments.report.claimed import (
     repeated,
     search_of,
 )
-from experiments.report.verdicts import CONFIRMED, Decision, best, decisions, difference, main_parameter, pair, verdicts
+from experiments.studies.common.verdicts import (
+    CONFIRMED,
+    Decision,
+    best,
+    decisions,
+    difference,
+    main_parameter,
+    pair,
+    verdicts,
+)
 from experiments.study.results import Results
 
 #: Columns that only published claims have.

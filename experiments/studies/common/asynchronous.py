@@ -1,8 +1,8 @@
 """Base configurations and methods of the studies on asynchronous training."""
 
 from experiments.running.configuration import RunConfig
-from experiments.shared.modern_gossip import heavy
 from experiments.shared.scales import CPU_FASHION, FORMS, PAPER_CIFAR10, SMOKE, method
+from experiments.studies.common.modern_gossip import heavy
 
 CPU = CPU_FASHION.but(
     train_images=3000, test_images=1000, epochs=4, lr_drops=((2, 0.1), (3, 0.1)), eval_every=1, interim_images=200

@@ -77,7 +77,7 @@ def search_of(label: str, condition: str) -> str:
     return f"{condition}, search of {label}"
 
 
-with open(Path(__file__).parents[1] / "shared" / "claimed.toml", "rb") as _file:
+with open(Path(__file__).parents[2] / "shared" / "claimed.toml", "rb") as _file:
     _found = tomllib.load(_file)
 CLAIMS = tuple(Claim(**claim) for claim in _found["claim"])
 #: Label -> its most important parameter and that one's values.

@@ -3,7 +3,7 @@
 from aldsgd.records.runs import Run
 from experiments.report.columns import Column, Line, versus
 from experiments.shared.scales import FORMS
-from experiments.shared.setups.asynchronous import BOUNDED
+from experiments.studies.common.asynchronous import BOUNDED
 from experiments.study.results import Results
 
 
