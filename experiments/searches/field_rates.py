@@ -14,13 +14,9 @@ checks that each best learning rate lies inside its grid and is the one that the
 Cost: one CPU core; 648 runs of about 2 s.
 """
 
-import sys
 from collections.abc import Iterator, Mapping
 from dataclasses import asdict
 from importlib import import_module
-
-if not __package__:  # started by its path instead of with python -m
-    sys.path.insert(0, "")
 
 from aldsgd.graphs.links import Link
 from aldsgd.support.commands import registry as scripts

@@ -19,11 +19,7 @@ Cost: one CPU core; 112 runs of about 35 s.
 """
 
 import math
-import sys
 from typing import cast
-
-if not __package__:  # started by its path instead of with python -m
-    sys.path.insert(0, "")
 
 from experiments.report.captions import caption
 from experiments.report.cells import Cell, Table

@@ -12,11 +12,6 @@ is extended for all methods.
 Cost: one CPU core; 45 runs of about 1 minute. Preset mid: 36 runs of about 3.5 minutes.
 """
 
-import sys
-
-if not __package__:  # started by its path instead of with python -m
-    sys.path.insert(0, "")
-
 from experiments.report.tables.searches import table
 from experiments.running.script import script
 from experiments.shared.scales import TUNING_SEED, Entry

@@ -13,11 +13,6 @@ checks that each best learning rate lies inside its grid and is the one that the
 Cost: one CPU core; 659 runs. Most take about 1.5 s, and 31 take 15 s.
 """
 
-import sys
-
-if not __package__:  # started by its path instead of with python -m
-    sys.path.insert(0, "")
-
 from experiments.report.tables.searches import table
 from experiments.running.configuration import RunConfig
 from experiments.running.script import script

@@ -24,12 +24,8 @@ Cost: one CPU core; 641 runs. The 378 on Fashion-MNIST take about 3 s each, and 
 from half a minute to 16 minutes.
 """
 
-import sys
 from collections.abc import Callable, Mapping
 from typing import NamedTuple
-
-if not __package__:  # started by its path instead of with python -m
-    sys.path.insert(0, "")
 
 from experiments.report.tables.searches import table
 from experiments.running.configuration import RunConfig

@@ -10,11 +10,6 @@ paper tries the same grid in the paper's setting, with 200 epochs per run.
 Cost: one CPU core; 18 runs of about 12 s.
 """
 
-import sys
-
-if not __package__:  # started by its path instead of with python -m
-    sys.path.insert(0, "")
-
 from experiments.report.tables.searches import table
 from experiments.running.script import script
 from experiments.shared.scales import CIFAR10, CIFAR100, SMALL, TUNING_SEED, Entry, method

@@ -24,7 +24,6 @@ Without it, --certify only lists the edited files, and exits with 1 if there are
 """
 
 import json
-import sys
 import warnings
 from collections.abc import Iterator
 from contextlib import suppress
@@ -33,9 +32,6 @@ from pathlib import Path
 from typing import Any
 
 import numpy as np
-
-if not __package__:  # started by its path instead of with python -m
-    sys.path.insert(0, "")
 
 from aldsgd.support.cache import replace_file
 from aldsgd.support.certified import CERTIFICATE, edits, write_certificate

@@ -18,11 +18,7 @@ Put NAME@ before a selection to label it. Selections without a folder are all lo
 --results, else the first folder that is named, else my_results if any of them fits there, else results.
 """
 
-import sys
 from pathlib import Path
-
-if not __package__:  # started by its path instead of with python -m
-    sys.path.insert(0, "")
 
 from aldsgd.support.choices import AXES, FORMATS
 from experiments.running.command import Session, command

@@ -37,9 +37,6 @@ from pathlib import Path
 from tempfile import mkdtemp
 from typing import Any
 
-if not __package__:  # started by its path instead of with python -m
-    sys.path.insert(0, "")
-
 from aldsgd.support.commands import call
 from aldsgd.support.errors import ConfigError
 from aldsgd.support.streams import rng

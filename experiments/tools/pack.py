@@ -12,12 +12,8 @@ interrupted and repeated. Incomplete experiments, damaged logs, and runs that no
 existing runs that they are merged with. If a check fails, nothing is changed.
 """
 
-import sys
 from collections.abc import Mapping
 from pathlib import Path
-
-if not __package__:  # started by its path instead of with python -m
-    sys.path.insert(0, "")
 
 from aldsgd.records import packed
 from aldsgd.records.archive import as_folder, write_archive

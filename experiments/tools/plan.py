@@ -24,9 +24,6 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any
 
-if not __package__:  # started by its path instead of with python -m
-    sys.path.insert(0, "")
-
 from aldsgd.graphs.links import Link
 from aldsgd.support.choices import FORMATS
 from aldsgd.support.errors import ConfigError

@@ -19,12 +19,8 @@ This needs Linux and root (for network namespaces and tc), and takes a few minut
 cores.
 """
 
-import sys
 from pathlib import Path
 from typing import Any
-
-if not __package__:  # started by its path instead of with python -m
-    sys.path.insert(0, "")
 
 from experiments.report.layouts import to_markdown
 from experiments.report.tables.real_links import table

@@ -9,12 +9,8 @@ and keys do not change, and nothing is trained. It takes seconds, and keeps the 
 DIR/before_recount.
 """
 
-import sys
 from collections.abc import Mapping
 from pathlib import Path
-
-if not __package__:  # started by its path instead of with python -m
-    sys.path.insert(0, "")
 
 from aldsgd.records import packed
 from aldsgd.records.listings import lists_locked

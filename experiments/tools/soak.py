@@ -33,9 +33,6 @@ from typing import TYPE_CHECKING
 
 import numpy as np
 
-if not __package__:  # started by its path instead of with python -m
-    sys.path.insert(0, "")
-
 from aldsgd.records.provenance import environment
 from aldsgd.records.store import RunStore, check_folder
 from aldsgd.records.writer import CLOCK_COLUMNS

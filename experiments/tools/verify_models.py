@@ -19,9 +19,6 @@ from itertools import combinations
 from pathlib import Path
 from typing import TYPE_CHECKING, NamedTuple
 
-if not __package__:  # started by its path instead of with python -m
-    sys.path.insert(0, "")
-
 from aldsgd.records.runs import Run, visible_files
 from aldsgd.records.store import RunStore
 from aldsgd.support.choices import MODELS

@@ -7,19 +7,20 @@ from pathlib import Path
 
 import pytest
 
-from aldsgd.support import commands, source
+from aldsgd.support import commands
 
 ROOT = Path(__file__).parents[2]
 
 
-def test_every_script_prepares_for_being_started_by_its_path():
-    texts = {name: source.kept(path) for name, path in source.project_files().items() if not name.startswith("aldsgd/")}
+def test_the_papers_scripts_prepare_for_being_started_by_their_path():
+    texts = {path.name: path.read_bytes() for path in ROOT.glob("experiments/*.py")}
+    texts |= {f"figures/{path.name}": path.read_bytes() for path in ROOT.glob("figures/paper/*.py")}
     scripts = [name for name, text in texts.items() if b'\nif __name__ == "__main__":' in text]
-    assert len(scripts) > 50 and [name for name in scripts if b"\nif not __package__:" not in texts[name]] == []
+    assert len(scripts) > 12 and [name for name in scripts if b"\nif not __package__:" not in texts[name]] == []
 
 
 @pytest.mark.long
-@pytest.mark.parametrize("script", ["experiments/tools/pack.py", "figures/paper/sparsity.py"])
+@pytest.mark.parametrize("script", ["experiments/sparsity.py", "figures/paper/sparsity.py"])
 def test_a_script_starts_by_its_path(script):
     environment = {name: value for name, value in os.environ.items() if name != "PYTHONPATH"}
     subprocess.run([sys.executable, script, "--help"], cwd=ROOT, env=environment, check=True, capture_output=True)

@@ -23,11 +23,6 @@ The factor is smaller for D-PSGD, whose workers wait only for their neighbours.
 Cost: one CPU core; 105 runs of 1 to 35 s.
 """
 
-import sys
-
-if not __package__:  # started by its path instead of with python -m
-    sys.path.insert(0, "")
-
 from aldsgd.support.statistics import paired_by_seed, verdict
 from experiments.report.cells import Cell, plus_minus, scaled
 from experiments.report.columns import AVERAGED, MEAN, WORST, Column, Line, by_label, mean_of

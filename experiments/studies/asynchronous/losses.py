@@ -20,11 +20,6 @@ the time of a gradient, and a model that is one gradient step older is not much 
 Cost: one CPU core; 120 runs of about 1 s.
 """
 
-import sys
-
-if not __package__:  # started by its path instead of with python -m
-    sys.path.insert(0, "")
-
 from experiments.report.columns import MEAN, WORST, Column, by_label, itself
 from experiments.running.script import script
 from experiments.shared.scales import WAITING, Entry

@@ -23,11 +23,6 @@ not with it.
 Cost: one CPU core; 125 runs of about 1 s.
 """
 
-import sys
-
-if not __package__:  # started by its path instead of with python -m
-    sys.path.insert(0, "")
-
 from experiments.report.columns import MEAN, WORST, Column, Line, by_label, itself, versus
 from experiments.running.script import script
 from experiments.shared.scales import ANY_AGE, Entry

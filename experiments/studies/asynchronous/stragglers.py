@@ -33,12 +33,8 @@ Cost: one CPU core; 510 runs of about 1 s.
 """
 
 import math
-import sys
 
 import numpy as np
-
-if not __package__:  # started by its path instead of with python -m
-    sys.path.insert(0, "")
 
 from aldsgd.support.statistics import mean_interval, position
 from experiments.report.columns import MEAN, WORST, by_label

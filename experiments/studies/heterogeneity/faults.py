@@ -27,13 +27,9 @@ this radius costs D-PSGD more than one point.
 Cost: one CPU core; 310 runs of about 2 s, 10 minutes in total.
 """
 
-import sys
 from typing import Any
 
 import numpy as np
-
-if not __package__:  # started by its path instead of with python -m
-    sys.path.insert(0, "")
 
 from aldsgd.graphs import parse
 from aldsgd.support.statistics import Interval, over_seeds, paired_by_seed, position

@@ -14,11 +14,6 @@ CIFAR-10 for 200 epochs.
 Cost: one CPU core; 150 runs of about 3 s, 8 minutes in total.
 """
 
-import sys
-
-if not __package__:  # started by its path instead of with python -m
-    sys.path.insert(0, "")
-
 from experiments.report.columns import beside_dpsgd
 from experiments.running.script import script
 from experiments.shared.scales import SMALL, Entry, every_method

@@ -19,11 +19,6 @@ bottleneck.
 Cost: one CPU core; 120 runs of 1.5 to 3 s, of which 30 are shared with ``proposal``.
 """
 
-import sys
-
-if not __package__:  # started by its path instead of with python -m
-    sys.path.insert(0, "")
-
 from experiments.report.columns import beside_dpsgd
 from experiments.running.configuration import RunConfig
 from experiments.running.script import script

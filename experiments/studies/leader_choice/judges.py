@@ -23,11 +23,6 @@ Pre-registered rule:
 Cost: one CPU core; 200 runs of about 4 s, 14 minutes in total.
 """
 
-import sys
-
-if not __package__:  # started by its path instead of with python -m
-    sys.path.insert(0, "")
-
 from experiments.report.columns import Column, beside_dpsgd, versus
 from experiments.running.script import script
 from experiments.shared.scales import SMOKE, Entry, method

@@ -28,11 +28,6 @@ than plain averaging.
 Cost: one CPU core; 770 runs of about 1.5 s.
 """
 
-import sys
-
-if not __package__:  # started by its path instead of with python -m
-    sys.path.insert(0, "")
-
 from experiments.running.script import script
 from experiments.shared.scales import Entry
 from experiments.studies.common.leader_studies import FAMILIES_COMPARED as COMPARED

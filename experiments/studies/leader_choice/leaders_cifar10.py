@@ -20,11 +20,6 @@ conclusion about leaders is too narrow.
 Cost: one CPU core; 105 runs of about 15 s.
 """
 
-import sys
-
-if not __package__:  # started by its path instead of with python -m
-    sys.path.insert(0, "")
-
 from experiments.running.script import script
 from experiments.shared.rates import LEADERS
 from experiments.shared.scales import CPU_CIFAR10, SMOKE, Entry

@@ -18,11 +18,7 @@ worker's accuracy, paired by seed, lies above zero. The hypotheses are that fadi
 Cost: one CPU core; 180 runs of about 1.5 s.
 """
 
-import sys
 from pathlib import Path
-
-if not __package__:  # started by its path instead of with python -m
-    sys.path.insert(0, "")
 
 from aldsgd.support.commands import call
 from aldsgd.support.statistics import Interval

@@ -41,11 +41,6 @@ another rule.
 Cost: one CPU core; 530 runs of about 1.5 s.
 """
 
-import sys
-
-if not __package__:  # started by its path instead of with python -m
-    sys.path.insert(0, "")
-
 from experiments.running.script import script
 from experiments.shared.scales import Entry
 from experiments.studies.common.leader_studies import COMPARED, SEEDS, compared

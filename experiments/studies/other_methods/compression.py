@@ -19,12 +19,8 @@ worker accuracy minus D-PSGD's, paired by seed, contains zero.
 Cost: one CPU core; 50 runs of about 3 s.
 """
 
-import sys
 from collections.abc import Iterator
 from typing import Any
-
-if not __package__:  # started by its path instead of with python -m
-    sys.path.insert(0, "")
 
 from experiments.running.configuration import RunConfig
 from experiments.running.script import script

@@ -29,16 +29,12 @@ rarely on slow ones.
 Cost: one CPU core; 260 runs of about 4 s.
 """
 
-import sys
 from collections.abc import Callable, Iterator
 from dataclasses import asdict
 from functools import partial
 from pathlib import Path
 
 import numpy as np
-
-if not __package__:  # started by its path instead of with python -m
-    sys.path.insert(0, "")
 
 from aldsgd.graphs.links import COUNTED, Link
 from aldsgd.records.runs import Run

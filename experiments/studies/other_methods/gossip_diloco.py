@@ -42,13 +42,9 @@ Cost: one CPU core; 42 runs of about 40 s.
 """
 
 import math
-import sys
 from typing import NamedTuple
 
 import numpy as np
-
-if not __package__:  # started by its path instead of with python -m
-    sys.path.insert(0, "")
 
 from aldsgd.graphs.links import Link
 from aldsgd.records.runs import Run

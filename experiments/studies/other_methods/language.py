@@ -41,14 +41,10 @@ minutes each.
 """
 
 import math
-import sys
 from collections.abc import Callable
 from functools import partial
 
 import numpy as np
-
-if not __package__:  # started by its path instead of with python -m
-    sys.path.insert(0, "")
 
 from aldsgd.graphs.links import Link
 from aldsgd.records.runs import Run

@@ -30,11 +30,7 @@ confidence interval of this difference lies above zero.
 Cost: one CPU core; 105 runs of about 2 s.
 """
 
-import sys
 from collections.abc import Iterator
-
-if not __package__:  # started by its path instead of with python -m
-    sys.path.insert(0, "")
 
 from experiments.running.configuration import RunConfig
 from experiments.running.script import script

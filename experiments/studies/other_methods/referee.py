@@ -90,9 +90,6 @@ from functools import partial
 from pathlib import Path
 from typing import Any
 
-if not __package__:  # started by its path instead of with python -m
-    sys.path.insert(0, "")
-
 from aldsgd.records.listings import lists, shown
 from aldsgd.support.errors import ConfigError
 from aldsgd.support.installation import folder

@@ -33,16 +33,12 @@ hypercube is already fast enough and DSGD-AC deliberately slows it.
 Cost: one CPU core; 250 runs of about 3 s.
 """
 
-import sys
 from collections.abc import Iterator
 from functools import lru_cache
 from pathlib import Path
 from typing import NamedTuple
 
 import numpy as np
-
-if not __package__:  # started by its path instead of with python -m
-    sys.path.insert(0, "")
 
 from aldsgd.graphs import parse
 from aldsgd.graphs.links import Link

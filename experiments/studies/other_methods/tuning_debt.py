@@ -16,11 +16,7 @@ which the baseline nearly diverges.
 Expectation: the fewer configurations the baseline tries, the more methods appear to beat it.
 """
 
-import sys
 from pathlib import Path
-
-if not __package__:  # started by its path instead of with python -m
-    sys.path.insert(0, "")
 
 from experiments.report.layouts import print_table
 from experiments.running.command import Session, command

@@ -13,11 +13,6 @@ number of epochs.
 Cost: one CPU core; 10 runs of about 8 minutes (ResNet) or 2 minutes (CNN).
 """
 
-import sys
-
-if not __package__:  # started by its path instead of with python -m
-    sys.path.insert(0, "")
-
 from experiments.report.columns import AT_RATES, beside_dpsgd
 from experiments.running.script import script
 from experiments.shared.rates import own_rate

@@ -14,11 +14,7 @@ The two verdicts use the worst worker at preset mid, with seeds 0 to 4 (docs/pre
     python -m experiments.studies.robustness.causes --data DIR  first train what is missing
 """
 
-import sys
 from collections.abc import Iterator
-
-if not __package__:  # started by its path instead of with python -m
-    sys.path.insert(0, "")
 
 from aldsgd.graphs.paper import EXCHANGED
 from experiments.cli.study_command import main

@@ -13,11 +13,6 @@ Expectation: both methods learn, with a mean accuracy above 30 % and every worke
 Cost: one CPU core; 2 runs of about 30 minutes.
 """
 
-import sys
-
-if not __package__:  # started by its path instead of with python -m
-    sys.path.insert(0, "")
-
 from experiments.running.script import script
 from experiments.shared.scales import PAPER_CIFAR10, PLAIN, Entry, method
 

@@ -13,13 +13,9 @@ Cost: one CPU core; 40 runs of about 13 s, 9 minutes in total. At presets cpu an
 runs of ``sparsity``, so nothing is trained if they are already recorded.
 """
 
-import sys
 from functools import partial
 
 import numpy as np
-
-if not __package__:  # started by its path instead of with python -m
-    sys.path.insert(0, "")
 
 from aldsgd.records.runs import Run
 from aldsgd.support.errors import amount

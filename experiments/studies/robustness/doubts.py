@@ -29,11 +29,6 @@ Cost: one CPU core. Preset mid: 50 runs of 9 to 20 minutes, of which 25 are shar
 ``final_accuracy`` and ``half_rates``.
 """
 
-import sys
-
-if not __package__:  # started by its path instead of with python -m
-    sys.path.insert(0, "")
-
 from experiments.report.columns import AVERAGED, MEGABYTES, RATE, WORST, Column, by_label, versus
 from experiments.report.primary_comparisons import THREE
 from experiments.report.runs import REFERENCE

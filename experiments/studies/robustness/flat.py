@@ -21,12 +21,8 @@ and vanish with any method, whether or not it has leaders.
 Cost: one CPU core; 40 runs of about 4 s.
 """
 
-import sys
 from functools import partial
 from pathlib import Path
-
-if not __package__:  # started by its path instead of with python -m
-    sys.path.insert(0, "")
 
 from aldsgd.support.statistics import Interval, mean_interval, paired_by_seed, verdict
 from aldsgd.theory import records

@@ -13,11 +13,6 @@ this result depends on BatchNorm, or on training for 20 epochs.
 Cost: one CPU core. Preset mid: 15 runs of about 10 minutes.
 """
 
-import sys
-
-if not __package__:  # started by its path instead of with python -m
-    sys.path.insert(0, "")
-
 from experiments.report.columns import AT_RATES, beside_dpsgd
 from experiments.running.script import script
 from experiments.shared.rates import at_own_rates

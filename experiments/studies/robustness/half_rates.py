@@ -16,11 +16,7 @@ Cost: one CPU core; 80 runs of 2 to 10 minutes, some of them shared with ``final
 ``sparsity``.
 """
 
-import sys
 from itertools import product
-
-if not __package__:  # started by its path instead of with python -m
-    sys.path.insert(0, "")
 
 from experiments.report.columns import AT_RATES, beside_dpsgd
 from experiments.running.configuration import RunConfig

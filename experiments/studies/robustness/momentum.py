@@ -20,11 +20,6 @@ full length.
 Cost: one CPU core; 35 runs of about 4 minutes.
 """
 
-import sys
-
-if not __package__:  # started by its path instead of with python -m
-    sys.path.insert(0, "")
-
 from experiments.report.columns import AT_RATES, beside_dpsgd
 from experiments.running.script import script
 from experiments.shared.rates import at_own_rates, at_shared_rate, own_rate

@@ -22,11 +22,6 @@ ranking may or may not change with the learning rate.
 Cost: one CPU core; 460 runs of about 3 s, 25 minutes in total.
 """
 
-import sys
-
-if not __package__:  # started by its path instead of with python -m
-    sys.path.insert(0, "")
-
 from experiments.report.captions import caption, words
 from experiments.report.cells import Cell, Table, Unit
 from experiments.report.runs import REFERENCE, require_runs

@@ -15,11 +15,6 @@ Expectation: the methods differ less on the denser graphs.
 Cost: one CPU core; 100 runs of about 3 s, 5 minutes in total.
 """
 
-import sys
-
-if not __package__:  # started by its path instead of with python -m
-    sys.path.insert(0, "")
-
 from experiments.report.columns import beside_dpsgd
 from experiments.running.script import script
 from experiments.shared.scales import SMALL, Entry, method

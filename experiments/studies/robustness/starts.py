@@ -21,11 +21,7 @@ statistics. The workers' own models do not.
 Cost: one CPU core; 80 runs of about 13 s, 17 minutes in total. Other experiments share 20 of them.
 """
 
-import sys
 from typing import Any
-
-if not __package__:  # started by its path instead of with python -m
-    sys.path.insert(0, "")
 
 from experiments.report.columns import beside_dpsgd
 from experiments.running.script import script
