@@ -9,11 +9,14 @@ from aldsgd.support.shared_names import claim_names
 
 
 def listed() -> str:
-    """Every command by topic, a line each."""
-    lines = ["usage: aldsgd COMMAND [OPTIONS]; for details, run aldsgd COMMAND --help"]
+    """Return every command by topic, with the paper's first and apart."""
+    paper: list[str] = []
+    others: list[str] = []
     for topic, commands in topics().items():
+        lines = paper if topic.startswith("The paper's") else others
         lines += ["", f"{topic}:", *(f"  {name:21s} {about}" for name, about in commands.items())]
-    return "\n".join(lines)
+    usage = "usage: aldsgd COMMAND [OPTIONS]; for details, run aldsgd COMMAND --help"
+    return "\n".join([usage, *paper, "", "-" * 80, "The paper can be reproduced without the commands below.", *others])
 
 
 def main() -> None:
