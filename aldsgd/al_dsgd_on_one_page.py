@@ -2,8 +2,8 @@
 
     python aldsgd/al_dsgd_on_one_page.py
 
-This trains the baseline, AL-DSGD and the control with the authors' graphs, schedule and coefficients. To finish within a
-minute, it uses an MLP on scikit-learn's digits, which says nothing about the gains of the ResNet-50 on CIFAR-10.
+This trains the baseline, AL-DSGD and the control with the authors' graphs, schedule and coefficients. To finish within
+a minute, it uses an MLP on scikit-learn's digits, which says nothing about the gains of the ResNet-50 on CIFAR-10.
 The file imports nothing from this package, and the experiments do not use it: to change them, edit al_dsgd.py. A test
 checks that both train the same models.
 """
