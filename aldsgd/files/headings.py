@@ -14,7 +14,9 @@ from aldsgd.support.errors import ConfigError, brief
 NUMBERED = re.compile(r"column \d+", re.I)
 YEAR = re.compile(r"(?:1[5-9]|20)\d\d").fullmatch
 #: What makes a comment look like a sentence, and not like the names of columns.
-PROSE = re.compile(r"\b(?:an|and|are|at|by|for|from|in|is|of|on|the|to|was|with)\b|\S \S+ \S|[.:!]$", re.I)
+PROSE = re.compile(
+    r"\b(?:an|and|are|at|by|for|from|in|is|of|on|see|the|to|was|with)\b|\S \S+ \S|://|www\.|[.:!]$", re.I
+)
 #: Names of columns, with ``str`` for one whose cells are text, even where all look like numbers.
 Columns = Mapping[str, type | None]
 

@@ -150,11 +150,12 @@ def test_the_limit_counts_each_edge_once_and_precedes_the_reading(tmp_path, monk
         Topology.from_file(tmp_path / "g")
 
 
-def test_a_comment_that_may_be_a_header_needs_an_answer(tmp_path):
-    (tmp_path / "t").write_text("# measured in May, by hand\n" + "".join(f"{i}.5,{i % 2}\n" for i in range(20)))
+@pytest.mark.parametrize("words", ["measured in May, by hand", "Two clusters, see https://example.org", "x, www.a.org"])
+def test_a_comment_that_may_be_a_header_needs_an_answer(tmp_path, words):
+    (tmp_path / "t").write_text(f"# {words}\n" + "".join(f"{i}.5,{i % 2}\n" for i in range(20)))
     with pytest.raises(ConfigError, match="--header"):
         load(f"table:{tmp_path / 't'}")
-    for no_header, target in ((True, "column 2"), (False, "by hand")):
+    for no_header, target in ((True, "column 2"), (False, words.partition(", ")[2])):
         data = load(f"table:{tmp_path / 't'}", no_header=no_header)
         assert data.table.target == target and len(data.train_inputs) + len(data.test_inputs) == 20
 
