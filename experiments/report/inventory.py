@@ -50,24 +50,31 @@ def in_python(name: str) -> str:
     raise ConfigError(f"{name} takes neither a ring nor a complete graph")
 
 
+def summary_of(name: str) -> str:
+    """Return the first paragraph of the docstring that describes a method.
+
+    That is its module's, unless the module is named after another method and this one has its own class.
+    """
+    module = import_module(module_of(name))
+    namesake = module.__name__.rpartition(".")[2]
+    described = module
+    if namesake != name and namesake in METHODS:
+        own, other = (in_python(each).partition("(")[0] for each in (name, namesake))
+        described = getattr(module, own, module) if own != other else module
+    return " ".join((described.__doc__ or "").split("\n\n")[0].split())
+
+
 def catalogue(root: Path) -> Table:
     """One row a method, in the order of the registry."""
     rows = []
-    first_label: dict[str, str] = {}
     for name, entry in METHODS.items():
-        module = module_of(name)
-        path = module.replace(".", "/") + ".py"
-        if module in first_label:
-            head = f"See the row for {first_label[module]}."
-        else:
-            head = (import_module(module).__doc__ or "").split("\n\n")[0]
-            first_label[module] = entry.label
+        path = module_of(name).replace(".", "/") + ".py"
         rows.append(
             {
                 "method, with equation and source": f"[{entry.label}](../{path})",
                 "--method": f"`{name}`",
                 "in Python": f"`{in_python(name)}`",
-                "what it is": " ".join(head.split()),
+                "what it is": summary_of(name),
             }
         )
     caption = (
