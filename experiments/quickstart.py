@@ -28,7 +28,7 @@ from experiments.running.command import Session, command
 from experiments.running.configuration import RunConfig
 from experiments.shared.scales import GRAPH, PLAIN, SEEDS, Entry, method
 from experiments.study.catalogue import BUNDLED, load_study
-from experiments.study.definition import Study
+from experiments.study.listed_study import ListedStudy
 
 #: Not one of ``experiments.all``.
 APART = True
@@ -45,7 +45,7 @@ def configurations(preset: str, seed: int) -> list[Entry]:
     return [(label, method(base, label)) for label in COMPARED]
 
 
-STUDY = Study.from_configurations(
+STUDY = ListedStudy.from_configurations(
     configurations,
     name="quickstart",
     seeds=SEEDS | {"smoke": SEEDS["cpu"]},

@@ -8,6 +8,7 @@ from experiments.cli.request import Request
 from experiments.report.paper.sparsity import degree_name
 from experiments.report.paper.wording import group_name
 from experiments.running.configuration import Planned
+from experiments.study.listed_study import ListedStudy
 from experiments.study.results import Results
 
 
@@ -16,7 +17,7 @@ def print_plan(request: Request) -> None:
     study, changes = request.study, request.changes
     first, *others = request.run_lists
     sections = {first.name: first.runs}
-    if not study.by_label:
+    if not isinstance(study, ListedStudy):
         sections = {}
         for overrides in [*changes.points, *(request.defaults[:1] if changes.swept else [])]:
             blocks = sections_of(request.load(overrides))

@@ -17,6 +17,7 @@ from experiments.report.paper.wording import SETTING, omitted_note, setting
 from experiments.running.wrapping import wrapped
 from experiments.shared.forked import reporting, run_all
 from experiments.study.definition import Study
+from experiments.study.listed_study import ListedStudy
 from experiments.study.results import Results
 from figures.options import PAGE_WIDTH
 
@@ -61,7 +62,7 @@ def write_files(study: Study, results: Results, table: Table, folder: Path, widt
     """Write the figures and the LaTeX table, and return their paths."""
     from figures.catalogue import save_figures  # only here, since it loads matplotlib
 
-    stem = folder / (results.name if study.by_label else file_stem(study.output, results))
+    stem = folder / (results.name if isinstance(study, ListedStudy) else file_stem(study.output, results))
     return write_beside(stem, save_figures(study, results, stem, width), {".tex": to_latex(table, label=study.output)})
 
 
@@ -95,7 +96,7 @@ def show(study: Study, results: Results, destination: Destination) -> None:
         print(f"The runs are stored. Their table needs {error.name}, which is not installed here.")
         return
     print_with_notes_below(table, results, destination.wide)
-    if destination.folder is not None and (destination.strict or not study.by_label):
+    if destination.folder is not None and (destination.strict or not isinstance(study, ListedStudy)):
         destination.pending.append(partial(write_files, study, results, table, destination.folder, destination.width))
 
 

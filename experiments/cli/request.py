@@ -12,7 +12,6 @@ from functools import cached_property, partial
 from pathlib import Path
 from typing import Any
 
-from aldsgd.records.listings import shown
 from aldsgd.records.store import RunStore
 from aldsgd.support.certified import edits
 from aldsgd.support.commands import call
@@ -29,8 +28,9 @@ from experiments.cli.run_lists import (
 )
 from experiments.running.configuration import Planned, RunConfig, named_code
 from experiments.running.options import OWN, Execution, execution
-from experiments.study.catalogue import default_folder, with_extended
+from experiments.study.catalogue import default_folder, listed_study, with_extended
 from experiments.study.definition import Study
+from experiments.study.listed_study import ListedStudy
 from experiments.study.overrides import Overrides, as_flags
 from experiments.study.results import Results
 
@@ -138,7 +138,7 @@ class Request:
         recorded = default_folder([study], self.preset)
         if self.action is Action.SHOW and not Path(own).is_dir():
             return [recorded]
-        if study.by_label:
+        if isinstance(study, ListedStudy):
             is_own = self.action is not Action.SHOW or run_list.is_stored_in(own)
             return [own] if is_own and not run_list.is_stored_in(recorded) else [recorded]
         lacking = lacking_runs(run_list.runs, [recorded])
@@ -159,11 +159,9 @@ class Request:
 
     def results_of(self, study: Study, overrides: Overrides, further_seeds: Sequence[int] = ()) -> Results:
         """Return what the table of a study shows."""
-        if not study.by_label:
-            return self.load(overrides, further_seeds)
-        folder, name = self.folders[study.output][0], self.run_list_of(study).stored_name
-        results = replace(study, output=name).load(folder, self.preset)
-        return replace(results, name=shown(folder, name, self.preset))
+        if isinstance(study, ListedStudy):
+            return study.load_stored_as(self.run_list_of(study).stored_name, self.folders[study.output][0], self.preset)
+        return self.load(overrides, further_seeds)
 
     def training_command(self, flags: Sequence[str]) -> str:
         """Return the command that trains this request with these changed settings."""
@@ -217,11 +215,8 @@ def _recorded_preset(study: Study, options: Namespace, changes: Changes) -> str 
     seeds = {seed for row in results.rows for seed in row.runs}
     if not seeds or not seeds.issuperset(options.seeds or ()) or results.preset not in study.seeds:
         return None
-    if study.by_label:  # its script may have been edited since the list was stored
-        stored = {run.key for row in results.rows for run in row.runs.values()}
-        planned = study.planned_runs(results.preset, seeds=[min(seeds)], adapt=adapt)
-        if any(run.config.key not in stored for run in planned):
-            return None
+    if isinstance(study, ListedStudy) and not study.declares(results, adapt=adapt):
+        return None
     if options.results and results.preset == "cpu" and _was_interrupted(studies, folder, options.seeds):
         return None
     return results.preset
@@ -249,7 +244,7 @@ def _take_dataset_from_data_option(study: Study, options: Namespace) -> None:
 
     options.dataset = getattr(options, "dataset", None)
     if dataset := named_data(options):
-        if study.by_label:
+        if isinstance(study, ListedStudy):
             raise ConfigError(f"the dataset of {study.name} is fixed, so --data must name a folder")
         options.dataset = dataset
 
@@ -258,10 +253,10 @@ def read_request(study: Study, options: Namespace) -> Request:
     """Return what the options ask of a study's script."""
     if options.data:
         _take_dataset_from_data_option(study, options)
-    changes = Changes() if study.by_label else read_changes(options)
+    changes = Changes() if isinstance(study, ListedStudy) else read_changes(options)
     check_options(study, options, changes)
     if options.workers:
-        study = with_extended(study)[-1].with_workers(options.workers)
+        study = (study if isinstance(study, ListedStudy) else listed_study(study.name)).with_workers(options.workers)
     presets = (with_extended(study)[-1] if options.details else study).seeds
     usual = next(preset for preset in ("mid", "cpu", *presets) if preset in presets)
     names_data = bool(options.data or options.download)

@@ -11,6 +11,7 @@ from experiments.report.paper.wording import group_name
 from experiments.running.configuration import Planned
 from experiments.running.options import OWN, Execution
 from experiments.study.definition import Study
+from experiments.study.listed_study import ListedStudy
 from experiments.study.lookup import as_stored, find_runs, list_entries
 from experiments.study.results import Results, Row
 
@@ -59,7 +60,7 @@ def plan_command(studies: Sequence[Study], preset: str, folder: str, **selection
     run_lists = []
     for study in studies:
         planned = study.planned_runs(preset, **selection)
-        if study.by_label:
+        if isinstance(study, ListedStudy):
             labels = [trial.label for trial, _ in planned]
             conditions = {trial.label: trial.comparison for trial, _ in planned if trial.comparison}
         else:  # a label is unique only within its group
@@ -67,7 +68,9 @@ def plan_command(studies: Sequence[Study], preset: str, folder: str, **selection
             names = {rows[0].trial.group: group_name(table, rows[0]) for rows in table.groups}
             labels, conditions = [f"{row.label} ({names[row.trial.group]})" for row in table.rows], {}
         runs = [(label, run.seed, run.config) for label, run in zip(labels, planned, strict=True)]
-        if not studies[0].by_label:  # the paper's scripts reuse what earlier versions of paper_grid have stored
+        if not isinstance(
+            studies[0], ListedStudy
+        ):  # the paper's scripts reuse what earlier versions of paper_grid have stored
             runs = as_stored(runs, folder)
         run_lists.append(RunList(study.output, preset, runs, conditions))
     return run_lists

@@ -14,18 +14,19 @@ from experiments.running.options import OWN, RECORDED, Parser, add_wide, parser,
 from experiments.shared.forked import reporting
 from experiments.study.catalogue import has_extended
 from experiments.study.definition import Study
+from experiments.study.listed_study import ListedStudy
 from experiments.study.lookup import loading_once
 from figures.options import OWN_FIGURES, PAGE_WIDTH, add_style_options
 
 
 def make_parser(study: Study, description: str, given: Sequence[str] = ()) -> Parser:
     """Return the parser of a study's script, with the options of the methods that the ``given`` arguments name."""
-    extended = has_extended(study)
-    arguments = parser(description, None, preset=RECORDED, jobs=True, extend=not study.by_label, presets=study.seeds)
+    extended, is_listed = has_extended(study), isinstance(study, ListedStudy)
+    arguments = parser(description, None, preset=RECORDED, jobs=True, extend=not is_listed, presets=study.seeds)
     arguments.set_defaults(details=False, workers=None, extend=None)
-    if not study.by_label:
+    if not is_listed:
         add_override_options(arguments)
-    if study.by_label or extended:
+    if is_listed or extended:
         arguments.add_argument(
             "--workers",
             type=positive,
@@ -38,14 +39,14 @@ def make_parser(study: Study, description: str, given: Sequence[str] = ()) -> Pa
     output.add_argument(
         "--list", action="store_true", help="list the runs and whether they are recorded; train nothing"
     )
-    default = "write neither" if study.by_label else f"that of --results, else {OWN_FIGURES}"
+    default = "write neither" if is_listed else f"that of --results, else {OWN_FIGURES}"
     output.add_argument("--out", metavar="DIR", help=f"folder for the figure and the LaTeX table (default: {default})")
     if extended:
         output.add_argument(
             "--details", action="store_true", help="also train and show the extended study, which has more methods"
         )
     add_wide(arguments)
-    if not study.by_label:
+    if not is_listed:
         add_method_options(arguments, given)
     add_style_options(arguments)
     return arguments

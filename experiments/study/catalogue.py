@@ -19,6 +19,7 @@ from aldsgd.support.commands import Script, find, registry
 from aldsgd.support.errors import ConfigError
 from experiments.shared.scales import SEEDS
 from experiments.study.definition import MIN_SHARE, Study
+from experiments.study.listed_study import ListedStudy
 
 #: Commands that work on the studies, and so are none themselves.
 ENTRY_POINTS = ("experiments.all", "experiments.run", "figures.all", "paper_tables")
@@ -52,7 +53,7 @@ def declared_study(script: Script) -> Study | None:
     return study
 
 
-def listed_study(name: str) -> Study:
+def listed_study(name: str) -> ListedStudy:
     """Return the study behind a stored list of runs, from the module that defines its ``configurations``.
 
     If there is no such module, as for ``referee`` or for a list that a user's program wrote, the study has no presets.
@@ -61,7 +62,7 @@ def listed_study(name: str) -> Study:
     script = find(name)
     module = vars(import_module(script.extended or script.module)) if script and is_study(script) else {}
     report = vars(import_module(script.report)) if script and module else {}
-    return Study.from_configurations(
+    return ListedStudy.from_configurations(
         module.get("configurations", lambda preset, seed: []),
         name=script.name if script else name,
         output=script.listed_as if script else name,
@@ -130,7 +131,7 @@ def recorded_studies(folder: Path | str, *, paper_only: bool = False) -> list[St
     except NoExperiments as error:
         listed, no_lists = [], error
     loaded = []
-    for study in (study for study in declared if not study.by_label):
+    for study in (study for study in declared if not isinstance(study, ListedStudy)):
         try:
             loaded.append((study, study.load(folder)))
         except ConfigError as error:

@@ -13,12 +13,10 @@ from aldsgd.support.commands import call, find, registry
 from aldsgd.support.errors import ConfigError
 from aldsgd.support.paths import user_path
 from experiments.running.configuration import RunConfig, linked
-from experiments.shared.scales import Entry, resized
 from experiments.shared.trials import Trial
-from experiments.study.listed import listed_results
 from experiments.study.lookup import list_entries, load_rows, remembered
 from experiments.study.overrides import Overrides
-from experiments.study.results import Results
+from experiments.study.results import Results, Row
 
 #: The presets that are shown by default, the one closest to the paper's setting first.
 DEFAULT_PRESETS = ("paper", "mid", "cpu", "smoke")
@@ -26,9 +24,6 @@ DEFAULT_PRESETS = ("paper", "mid", "cpu", "smoke")
 MIN_SHARE = 1 / 3
 #: The presets that a study with ``full_size_first`` shows together, in this order.
 FULL_SIZE_AND_MID = ("paper", "mid")
-
-#: Returns the labelled runs for a preset and a seed.
-Configurations = Callable[[str, int], list[Entry]]
 
 
 class PlannedRun(NamedTuple):
@@ -59,8 +54,6 @@ class Study:
         verdict_preset: The preset for which that rule was written.
         full_size_first: Whether the runs of preset paper are shown before those of preset mid, instead of replacing
             them. The former are too slow to repeat, so only the latter give intervals.
-        by_label: Whether its table selects runs by their labels and settings, instead of following the trials. Its rows
-            then come from the stored list of runs, and its settings cannot be changed on the command line.
         in_all: Whether ``experiments.all`` trains it.
     """
 
@@ -73,35 +66,15 @@ class Study:
     verdicts: Callable[[Results], list[str]] | None = None
     verdict_preset: str = "paper"
     full_size_first: bool = False
-    by_label: bool = False
     in_all: bool = True
 
     def __post_init__(self) -> None:
         object.__setattr__(self, "output", self.output or self.name)
-        if len(self.figures) > 1 and not self.by_label:
+        self._check_figures()
+
+    def _check_figures(self) -> None:
+        if len(self.figures) > 1:
             raise ConfigError(f"{self.name} names several figures, which would share one file name; keep one")
-
-    @classmethod
-    def from_configurations(
-        cls,
-        configurations: Configurations,
-        *,
-        table: Callable[..., Any],
-        figures: Sequence[str] = (),
-        **fields: Any,
-    ) -> "Study":
-        """Return the study of a script that declares (label, configuration) pairs.
-
-        ``table`` takes either the results, or their folder and the name of their list of runs.
-        """
-        takes_results = len(signature(table).parameters) == 1
-        return cls(
-            trials=partial(as_trials, configurations),
-            table=table if takes_results else lambda results: table(results.folder, results.name),
-            figures=figures,
-            by_label=True,
-            **fields,
-        )
 
     def trials_of_seed(self, preset: str, seed: int) -> list[Trial]:
         return list(remembered((self.trials, preset, seed), lambda: self._make_trials(preset, seed)))
@@ -116,14 +89,6 @@ class Study:
             if trial.baseline and (trial.group, trial.baseline) not in rows:
                 warnings.warn(f"{self.name}: the block of {trial.label!r} has no row {trial.baseline!r}", stacklevel=1)
         return trials
-
-    def with_workers(self, workers: int) -> "Study":
-        """Return the same study with another number of workers."""
-
-        def configurations(preset: str, seed: int) -> list[Entry]:
-            return [(trial.label, trial.config, trial.comparison) for trial in self.trials_of_seed(preset, seed)]
-
-        return replace(self, trials=partial(as_trials, resized(configurations, workers)))
 
     def planned_runs(
         self,
@@ -194,21 +159,11 @@ class Study:
         Raises:
             ConfigError: the runs are damaged, or do not fit the study's table.
         """
-        name = f"{self.output}.{preset}" if preset else self.output
-        if self.by_label:
-            return remembered((name, str(folder)), lambda: self._load_list(folder, preset, name))
         if not preset:
             presets = self.preferred_presets(folder)
             return first_with_enough_runs(self.load(folder, each, **selection) for each in presets)
         load = partial(self.load_planned, [folder], preset, **selection)
-        return load() if selection else remembered((name, str(folder), self.trials), load)
-
-    def _load_list(self, folder: Path | str, preset: str | None, name: str) -> Results:
-        # Studies share runs, so a lookup by key would find parts of studies that nobody has trained.
-        stored = lists(folder, self.output)
-        if preset in stored or (stored and not preset):
-            return listed_results(folder, name)
-        return Results(preset or "cpu", [], folder=user_path(folder), name=name)
+        return load() if selection else remembered((f"{self.output}.{preset}", str(folder), self.trials), load)
 
     def load_planned(
         self, folders: Sequence[Path | str], preset: str, further_seeds: Sequence[int] = (), **selection: Any
@@ -220,14 +175,16 @@ class Study:
         folder, plan = folders[0], self.plan(preset, **selection)
         extra_seeds = [] if selection.get("seeds") else self.extra_seeds(folder, preset)
         rows = load_rows(plan, folders, [*extra_seeds, *further_seeds])
-        others = [run for row in rows for run in row.runs.values() if "accuracy" not in run.metrics]
-        if others and not self.by_label:
+        self._check_metrics(rows, folder)
+        listed = any(preset in lists(folder, each) for each in self.list_names)
+        return Results(preset, rows, folder=user_path(folder), name=f"{self.output}.{preset}", listed=listed)
+
+    def _check_metrics(self, rows: Sequence[Row], folder: Path | str) -> None:
+        if others := [run for row in rows for run in row.runs.values() if "accuracy" not in run.metrics]:
             raise ConfigError(
                 f"these tables show accuracy, but {others[0].config['dataset']} is measured by "
                 f"{others[0].metrics[0]}; the runs are stored, and {call('compare', results=folder)} shows them"
             )
-        listed = any(preset in lists(folder, each) for each in self.list_names)
-        return Results(preset, rows, folder=user_path(folder), name=f"{self.output}.{preset}", listed=listed)
 
     def preferred_presets(self, folder: Path | str) -> list[str]:
         """Return the presets, the largest first. With ``full_size_first``, mid comes first while paper lacks rows."""
@@ -245,28 +202,17 @@ class Study:
 
     def output_names(self, folder: Path | str) -> list[str]:
         """Return the names of the tables and figures to show: NAME for the default preset, NAME.PRESET for another."""
-        if self.by_label:
-            return [self.output]
         default = self.load(folder).preset
         presets = self.presets_shown_with(folder, default)
         return [self.output if preset == default else f"{self.output}.{preset}" for preset in presets]
 
     def recorded_presets(self, folder: Path | str) -> list[str]:
         """Return the presets of which a results folder has runs."""
-        if self.by_label:
-            return list(lists(folder, self.output))
         return [preset for preset in self.seeds if self.load(folder, preset).has_runs]
 
     def recorded_table(self, folder: Path | str, preset: str | None = None) -> Any:
         """Return the table of a results folder."""
         return self.table(self.load(folder, preset))
-
-
-def as_trials(configurations: Configurations, preset: str, seed: int) -> list[Trial]:
-    return [
-        Trial(label, config, condition[0] if condition else "")
-        for label, config, *condition in configurations(preset, seed)
-    ]
 
 
 def first_with_enough_runs(candidates: Iterable[Results]) -> Results:

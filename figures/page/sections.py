@@ -22,6 +22,7 @@ from experiments.report.worker_logs import WorkerLog, final_table
 from experiments.study.catalogue import is_extended, is_study, load_study
 from experiments.study.changed import ChangedExperiment
 from experiments.study.definition import Study
+from experiments.study.listed_study import ListedStudy
 from experiments.study.results import Results
 from experiments.study.sweep import Sweep
 from figures import source_data, style
@@ -159,7 +160,7 @@ class Writer:
         folder = "results" if experiment.uses_recorded_runs else shareable(self.results)
         command = call(script.name, *experiment.arguments(), *["--show"] * bool(study), results=folder)
         parts = [self._effect_part(sweep, effect_name(experiment.name, sweep), command) for sweep in sweeps]
-        if study and not study.by_label and len(points) == 1:
+        if study and not isinstance(study, ListedStudy) and len(points) == 1:
             figures = save_figures(study, points[0], self.out / experiment.name, self.width)
             parts.append(self._table_part(experiment.name, study, points[0], command, figures))
         return Section(experiment.title, parts) if parts else None

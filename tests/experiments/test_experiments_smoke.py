@@ -35,6 +35,7 @@ from experiments.running.side_by_side import train_in_pool, work
 from experiments.shared.scales import CPU_CIFAR10, EVERY
 from experiments.studies.common.heterogeneous import spread_rates
 from experiments.study.catalogue import listed_study
+from experiments.study.listed_study import ListedStudy
 from tests.helpers import warm
 
 pytestmark = pytest.mark.long
@@ -49,7 +50,9 @@ def execution(root: Path) -> Execution:
 
 def plan(preset="smoke", seeds=None):
     """Return the runs of each study that ``experiments.all`` trains and that has a stored list."""
-    commands = {name: [study] for name, (*_, study) in runner.select_commands().items() if study.by_label}
+    commands = {
+        name: [study] for name, (*_, study) in runner.select_commands().items() if isinstance(study, ListedStudy)
+    }
     plans, _ = runner.plan_commands(commands, Namespace(preset=preset, seeds=seeds, link=None), "none")
     return {run_list.name: run_list.runs for (run_list,) in plans.values()}
 
