@@ -68,9 +68,8 @@ def plan_command(studies: Sequence[Study], preset: str, folder: str, **selection
             names = {rows[0].trial.group: group_name(table, rows[0]) for rows in table.groups}
             labels, conditions = [f"{row.label} ({names[row.trial.group]})" for row in table.rows], {}
         runs = [(label, run.seed, run.config) for label, run in zip(labels, planned, strict=True)]
-        if not isinstance(
-            studies[0], ListedStudy
-        ):  # the paper's scripts reuse what earlier versions of paper_grid have stored
+        # The paper's scripts reuse what earlier versions of paper_grid have stored.
+        if not isinstance(studies[0], ListedStudy):
             runs = as_stored(runs, folder)
         run_lists.append(RunList(study.output, preset, runs, conditions))
     return run_lists
