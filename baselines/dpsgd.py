@@ -13,8 +13,9 @@ from typing import Annotated, Any
 from aldsgd.graphs import Rotation, Topology, as_graphs
 from aldsgd.graphs.links import Pairs
 from aldsgd.graphs.weights import check_gossip_matrix, equal_weight_alpha, rho
-from aldsgd.method.algorithm import Algorithm, warn_of_negative
+from aldsgd.method.algorithm import Algorithm
 from aldsgd.method.catalogue import Look, Method, Option, Options, Setting, Variant, option
+from aldsgd.method.cautions import warn_of_negative
 from aldsgd.method.defaults import keep_seed, note_argument
 from aldsgd.method.schedule import Schedule
 from aldsgd.method.step import Exchange, Given, Gossip, Metropolis, Step

@@ -1,52 +1,31 @@
-"""The skeleton that every method shares: each worker moves by its local rule, and rows meet before and after.
+"""The base classes of all methods: ``Algorithm``, and ``Wrapper`` for a method on top of another one.
 
-X holds the workers' models as rows. One iteration of a method without state of its own is ``X <- C_t (B_t X - eta D)``,
-where D is the direction of the local rule, for plain SGD the gradient. A method says, as a ``Step``, over which links
-rows meet and with which coefficients, a pure function of t, so nothing about the graph is ever negotiated. It never
-knows where the workers live: ``aldsgd.method.iteration`` carries its steps out, in one process or in several. torch is
-never imported.
+The workers' models are the rows of X. One step of a method without state is ``X <- C_t (B_t X - eta D)``, where D is
+the direction of the local optimizer, which is the gradient for plain SGD. A method returns a ``Step``, which says who
+exchanges with whom and with which weights. It depends only on t, so workers never negotiate the graph.
+``aldsgd.method.iteration`` carries the step out, in one process or in several, and ``aldsgd.method.checks`` rejects an
+invalid method. This module does not import torch.
 """
 
-import warnings
-from collections import Counter
 from collections.abc import Iterator, Mapping
 from fractions import Fraction
 from functools import lru_cache
-from inspect import signature, stack
-from types import FunctionType, SimpleNamespace
+from types import SimpleNamespace
 from typing import TYPE_CHECKING, Any
 
 from aldsgd.graphs import Topology
 from aldsgd.graphs.links import AllReduce
 from aldsgd.method.catalogue import remembers
+from aldsgd.method.cautions import warn_of_negative
 from aldsgd.method.defaults import set_core, with_default_weights
-from aldsgd.method.step import ALONE, DRAWS, Exchange, Step
-from aldsgd.support.as_python import ours, scalar
+from aldsgd.method.step import ALONE, Exchange, Step
 from aldsgd.support.errors import ConfigError, brief
 
 if TYPE_CHECKING:
     from torch import Tensor
 
-#: Shapes of the tensors that a method may declare for each worker, besides so many numbers: a row of X, one number, or
-#: one number for each tensor of the model.
-SHAPES = ("row", "number", "tensors")
-#: What a state holds besides what a method declares.
-GIVEN = ("x", "sizes", "shapes", "losses", *DRAWS)
 #: Functions that every method has.
 HOOKS = ("step", "begin", "update", "description", "in_virtual_time")
-#: Functions that a method could override before version 0.9, and how many arguments each took besides ``self``.
-UNCALLED_HOOKS = {
-    "observe": 2,
-    "move": 4,
-    "before_sending": 4,
-    "settle": 3,
-    "matchings": 1,
-    "needs_loss": 1,
-    "before": 3,
-    "after": 2,
-    "gossip_rows": 2,
-    "leaders": 1,
-}
 
 
 class Algorithm:
@@ -65,28 +44,29 @@ class Algorithm:
     n: int
     centres = 0
     state: Mapping[str, str | int | Fraction] = {}
-    #: Names of the state that stays right beside other workers, as a momentum does, and sums over the workers do not.
-    #: Where workers come and go, it is kept, and a newcomer takes a neighbour's; all other state begins anew.
+    #: The state that stays valid when workers join or leave: a momentum does, but a sum over all workers does not.
+    #: A new worker copies it from a neighbour. All other state is reset.
     lasting: tuple[str, ...] = ()
-    #: Coefficients by name that can make a run diverge where they are above one; "gamma" can below, too.
+    #: The coefficients that can make a run diverge if they exceed one. "gamma" can also do so below one.
     coefficients: Mapping[str, float] = {}
-    #: Name of the attribute that holds a momentum of the method itself, which one of the optimizer would multiply.
+    #: The attribute that holds the method's own momentum, if it has one. The optimizer's would multiply it.
     own_momentum: str | None = None
-    #: By which of ``aldsgd.method.step.DRAWS`` some of its steps judge. shared: samples that all workers share for
-    #: that.
-    draw, shared = "batch", 0
-    #: Whether its memory follows gradients. A worker that has lost its own, as to an overflow in half precision, then
-    #: keeps that as it is, and only exchanges.
+    #: The samples on which workers measure the losses that they compare, one of ``aldsgd.method.step.DRAWS``.
+    draw = "batch"
+    #: The number of samples that all workers share for those losses.
+    shared = 0
+    #: Whether its state tracks gradients. A worker without a gradient, as after an overflow in half precision, then
+    #: leaves its state unchanged, and only exchanges.
     follows_gradients = False
     #: Options of this package's methods that each process may choose for itself, since no other has to know them.
     private: tuple[str, ...] = ()
-    #: Whether its memory holds places of the models, to which it would go back if an outer step moved them.
+    #: Whether its state holds earlier models, to which it would return after an outer step has moved the workers.
     remembers_place = False
-    #: Whether ``step`` reads from t how far the run has come, so that t can be no other count.
+    #: Whether ``step`` takes t as the progress of the run, so that t must count all steps.
     tells_time = False
     #: Whether it runs in virtual time only.
     asynchronous = False
-    #: Whether its workers train alone on purpose, so that no exchange is missing where there was none.
+    #: Whether its workers train alone on purpose, so that missing exchanges cause no warning.
     meets_nobody = False
     #: Names of the attributes that a record keeps (``description``).
     described: tuple[str, ...] = ()
@@ -100,7 +80,7 @@ class Algorithm:
             cls.__init__ = remembers(cls.__init__)  # type: ignore[method-assign]
 
     def __repr__(self) -> str:
-        """Its class, and what it works on: "ALDSGD(DPSGD(ring, 8 workers))"."""
+        """Return the class and its graphs, such as "ALDSGD(DPSGD(ring, 8 workers))"."""
         graphs = getattr(self, "graphs", ())
         on = [graph.name for graph in graphs if isinstance(graph, Topology)] if isinstance(graphs, tuple) else []
         on.append(f"{getattr(self, 'n', 'unknown')} workers")
@@ -138,11 +118,11 @@ class Algorithm:
         yield from step.after
 
     def description(self) -> dict:
-        """What a record should keep of its options, and of the weights that were worked out (JSON-able)."""
+        """Return the options and computed weights that a run's record keeps, as values that JSON can store."""
         return {name: getattr(self, name) for name in self.described}
 
     def in_virtual_time(self) -> "Algorithm":
-        """The method in virtual time, where that is another one."""
+        """Return the method that runs in simulated time, which is usually this one."""
         return self
 
 
@@ -154,7 +134,7 @@ def nested(method: Any) -> Iterator[Any]:
 
 
 def is_plain(method: Algorithm) -> bool:
-    """Whether workers move by the local rule along their gradients, and nothing but models is kept."""
+    """Return whether a method has neither state nor an update rule of its own."""
     return not method.state and getattr(method.update, "__func__", None) is Algorithm.update
 
 
@@ -168,7 +148,7 @@ class Averaged(Algorithm):
         return self.every
 
 
-#: Steps that are remembered; more are a schedule that never repeats.
+#: The size of a wrapper's cache of steps. A schedule with more distinct steps hardly ever repeats one.
 MOST_STEPS = 4096
 
 
@@ -224,7 +204,7 @@ class Wrapper(Algorithm):
                 warn_of_negative(name, exchange)
 
     def __setattr__(self, name: str, value: Any) -> None:
-        """An attribute that is changed as a run goes on counts from the next step."""
+        """Clear the cache of steps, so that an attribute that changes during a run applies from the next step."""
         super().__setattr__(name, value)
         if name != "changed" and "changed" in vars(self):
             self.changed.cache_clear()
@@ -242,11 +222,11 @@ class Wrapper(Algorithm):
         return self.changed(self.core.step(t))
 
     def around(self, step: Step) -> Step:
-        """What becomes of a step of the core."""
+        """Return this method's step, given that of the base algorithm."""
         return step
 
     def mixing(self, step: Step) -> Exchange:
-        """The one exchange of a step of the core: links and weights W_t. Raises ConfigError where there is none."""
+        """Return the edges and weights W_t of a step. Raises ConfigError unless it has exactly one such exchange."""
         if step.before or len(step.after) != 1 or step.losses or isinstance(step.after[0].links, AllReduce):
             raise ConfigError(
                 f"the base algorithm does not mix exactly once after the gradient step; {type(self).__name__} wraps "
@@ -272,8 +252,10 @@ def set_same_start(algorithm: Algorithm, same_start: bool) -> None:
 
 
 def by_row(lr: "float | Tensor", method: str) -> "float | Tensor":
-    """The rate as it multiplies rows (w, P), for a rule that divides by it: a number, (w,) where workers differ, or
-    (w, P) where groups of parameters do. Raises ConfigError where it is zero, or not known."""
+    """Return the learning rate in a shape that broadcasts over rows (w, P), for a method that divides by it.
+
+    ``lr`` is a number, (w,) if workers differ, or (w, P) if parameter groups do. Raises ConfigError if it is zero.
+    """
     if not (lr > 0 if isinstance(lr, float) else lr.is_cuda or bool((lr > 0).all())):
         raise ConfigError(
             f"{method} divides by the learning rate, which is 0 here, or unknown; give learning rates above 0"
@@ -281,112 +263,16 @@ def by_row(lr: "float | Tensor", method: str) -> "float | Tensor":
     return lr if isinstance(lr, float) or lr.ndim == 2 else lr[:, None]
 
 
-def warn_caller(text: str) -> None:
-    """Warn at the line from which the package was called."""
-    modules = (frame.frame.f_globals.get("__name__", "") for frame in stack(0))  # code in ``exec`` may have none
-    level = next(i for i, module in enumerate(modules, 1) if not module.startswith("aldsgd."))
-    warnings.warn(text, stacklevel=level)
-
-
-def warn_of_negative(method: str, exchange: Exchange) -> None:
-    """Warn if the equal weights that the user has asked for give a worker a negative weight for its own model."""
-    hops = getattr(exchange.links, "rounds", ()) if exchange.fixed else ()
-    heard = Counter(hearer for hop in hops for _, hearer in hop)
-    own = 1 - getattr(exchange.rule, "weight", 0.0) * max(heard.values(), default=0)
-    if own < -1e-9:
-        warn_caller(
-            f"{method} may diverge: equal weights give a worker {own:.2f} of its own model here; take "
-            "DPSGD(graph, weights='metropolis'), on the command line --weights metropolis"
-        )
-
-
-def warn_of_two_momenta(method: Any, momentum: float) -> None:
-    """Warn where the optimizer has a momentum beside that of the method, or of one inside it."""
-    while momentum and method is not None:
-        name = getattr(method, "own_momentum", None)
-        if name and (own := getattr(method, name)):
-            warn_caller(
-                f"{type(method).__name__} has a momentum of its own, {name} = {own:g}, and the optimizer has one, "
-                f"too, {momentum:g}: together they make steps many times longer; leave that of the optimizer out"
-            )
-        method = getattr(method, "core", None)
-
-
 def names_of(method: Any) -> tuple[str, ...]:
-    """Names of the workers of a method, as the first of the graphs that it was made with has them; else none."""
+    """Return the workers' names from the first of a method's graphs that has any."""
     if isinstance(method, Topology):
         return method.workers
     given = method if isinstance(method, list | tuple) else getattr(method, "made_with", {}).values()
     return next(filter(None, map(names_of, given)), ())
 
 
-def checked(algorithm: Algorithm | AllReduce) -> Algorithm:
-    """``algorithm`` where it can be trained; an all-reduce by itself is a method, too.
-
-    Raises ConfigError where it is no method, or says too little of itself.
-    """
-    if isinstance(algorithm, AllReduce):
-        algorithm = Averaged(algorithm)
-    if not isinstance(algorithm, Algorithm):
-        raise ConfigError(
-            f"{type(algorithm).__name__} is not a method; pass an instance of an aldsgd.Algorithm, such as DPSGD(graph)"
-        )
-    check_names(algorithm)
-    check_hooks(algorithm)
-    n = scalar(getattr(algorithm, "n", None))
-    if isinstance(n, int) and type(algorithm.n) is not type(n):
-        algorithm.n = n  # counted by another library
-    if not (isinstance(n, int) and n >= 1):
-        raise ConfigError(f"{type(algorithm).__name__} has n = {n!r} workers; set self.n to a whole number, 1 or more")
-    for name, shape in algorithm.state.items():
-        counted = isinstance(shape, int) and not isinstance(shape, bool) and shape >= 1
-        part = isinstance(shape, Fraction) and shape > 0
-        if not (counted or part or shape in SHAPES) or name in GIVEN:
-            raise ConfigError(
-                f"the state {name!r} of {type(algorithm).__name__} is {shape!r}; declare 'row', 'number', 'tensors' or "
-                f"a count, or a Fraction of a row, under a name other than {', '.join(GIVEN)}"
-            )
-    check_step(algorithm, algorithm.step(0))
-    return algorithm
-
-
-def check_hooks(algorithm: Algorithm) -> None:
-    """Raise ConfigError if a method has a hook that training never calls, since another method would be trained."""
-    for method in nested(algorithm):
-        name = type(method).__name__
-        if method.asynchronous:
-            continue
-        if not _accepts(method.update, 4):
-            raise ConfigError(f"{name}.update must take (step, state, gradients, local); rename it if it is a helper")
-        for hook, arguments in UNCALLED_HOOKS.items():
-            function = getattr(method, hook, None)
-            if _accepts(function, arguments) and not _is_helper(method, hook):
-                raise ConfigError(
-                    f"{name}.{hook} is never called; move its code into update(step, state, gradients, local) or "
-                    "step(t) (docs/upgrading.md)"
-                )
-
-
-def _accepts(function: Any, arguments: int) -> bool:
-    """Return whether a function can be called with so many positional arguments."""
-    try:
-        signature(function).bind(*range(arguments))
-    except (TypeError, ValueError):
-        return False
-    return True
-
-
-def _is_helper(method: Algorithm, name: str) -> bool:
-    """Return whether a function is one of this package, or another function of the method refers to its name."""
-    if name not in vars(method) and ours(next(kind for kind in type(method).__mro__ if name in vars(kind))):
-        return True
-    bodies = (vars(kind).items() for kind in type(method).__mro__ if not ours(kind))
-    functions = (function for body in bodies for key, function in body if key not in UNCALLED_HOOKS)
-    return any(name in function.__code__.co_names for function in functions if isinstance(function, FunctionType))
-
-
 def check_names(method: Algorithm) -> None:
-    """Raise ConfigError where an attribute of one's own has taken the place of what every method has by that name."""
+    """Raise ConfigError if a custom attribute hides ``state`` or one of the ``HOOKS``."""
     for name in ("state", *HOOKS):
         own = getattr(method, name)
         if not (isinstance(own, Mapping) if name == "state" else callable(own)):
@@ -394,22 +280,3 @@ def check_names(method: Algorithm) -> None:
                 f"{type(method).__name__}.{name} is {brief(own)}, but every method has something else by that name "
                 "(aldsgd/method/algorithm.py); give yours another"
             )
-
-
-def check_step(algorithm: Algorithm, step: Step) -> None:
-    """Raise ConfigError where a step of a method is none, or is of others than its workers and its state."""
-    if not isinstance(step, Step):
-        raise ConfigError(f"{type(algorithm).__name__}.step gave {type(step).__name__}; return an aldsgd.Step")
-    if isinstance(step.judge, str) and step.judge not in DRAWS and algorithm.state.get(step.judge) != "number":
-        raise ConfigError(
-            f"{type(algorithm).__name__} judges by {step.judge!r}, which is not a 'number' of its state; declare it, "
-            f"or judge by {' or '.join(DRAWS)}"
-        )
-    for exchange in step.exchanges:
-        exchange.links.check(algorithm.n + (0 if isinstance(exchange.links, AllReduce) else algorithm.centres))
-        for name in set(exchange.payload) - {"x", *algorithm.state}:
-            raise ConfigError(
-                f"an exchange of {type(algorithm).__name__} sends {name!r}, which its state does not declare"
-            )
-    if not {*(step.acting or ())} <= {*range(algorithm.n)}:
-        raise ConfigError(f"acting = {step.acting} names others than the workers 0..{algorithm.n - 1}")

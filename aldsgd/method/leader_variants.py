@@ -31,7 +31,8 @@ from itertools import islice
 from types import SimpleNamespace
 from typing import TYPE_CHECKING, Any
 
-from aldsgd.method.algorithm import Wrapper, warn_caller
+from aldsgd.method.algorithm import Wrapper
+from aldsgd.method.cautions import warn_caller
 from aldsgd.method.defaults import keep_seed
 from aldsgd.method.step import DRAWS, Exchange, Rule, Step
 from aldsgd.support.errors import ConfigError, checked_numbers

@@ -20,7 +20,8 @@ import torch.distributed as dist
 from torch import Tensor, nn
 
 from aldsgd.graphs.links import AllReduce, Link
-from aldsgd.method.algorithm import Algorithm, warn_of_two_momenta
+from aldsgd.method.algorithm import Algorithm
+from aldsgd.method.cautions import warn_of_two_momenta
 from aldsgd.method.contact import ContactMonitor
 from aldsgd.method.iteration import advance, send_ahead
 from aldsgd.method.step import Meter

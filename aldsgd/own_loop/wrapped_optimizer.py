@@ -11,7 +11,8 @@ from torch import Tensor, nn
 from torch.nn.parallel import DistributedDataParallel
 
 from aldsgd.asynchronous import Asynchronous
-from aldsgd.method.algorithm import Algorithm, Wrapper, checked
+from aldsgd.method.algorithm import Algorithm, Wrapper
+from aldsgd.method.checks import checked
 from aldsgd.method.step import Step
 from aldsgd.support.errors import ConfigError
 from aldsgd.workers.torch_optimizer import copies_of, rate_of

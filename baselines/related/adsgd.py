@@ -17,8 +17,8 @@ from dataclasses import dataclass
 from typing import Annotated
 
 from aldsgd.asynchronous import AsynchronousGossip
-from aldsgd.method.algorithm import warn_of_negative
 from aldsgd.method.catalogue import Look, Method, OnCore, Option
+from aldsgd.method.cautions import warn_of_negative
 from aldsgd.method.defaults import set_core, with_default_weights
 
 from ..dpsgd import DPSGD

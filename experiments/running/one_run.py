@@ -11,7 +11,8 @@ import torch
 from aldsgd.data.datasets import Data
 from aldsgd.data.shards import steps_per_epoch
 from aldsgd.graphs import parse, worker_count
-from aldsgd.method.algorithm import Algorithm, checked
+from aldsgd.method.algorithm import Algorithm
+from aldsgd.method.checks import checked
 from aldsgd.network import faulty_network as distrust
 from aldsgd.network.clocks import ComputeTimes
 from aldsgd.network.processes import ProcessNetwork

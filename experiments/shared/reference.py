@@ -13,7 +13,8 @@ import torch
 
 from aldsgd.al_dsgd import ALDSGD
 from aldsgd.graphs.links import Arcs, Pairs
-from aldsgd.method.algorithm import Algorithm, checked
+from aldsgd.method.algorithm import Algorithm
+from aldsgd.method.checks import checked
 from aldsgd.method.iteration import advance, started
 from aldsgd.method.step import Step
 from aldsgd.network.one_process import LocalNetwork

@@ -5,7 +5,7 @@ import warnings
 import pytest
 import torch
 
-from aldsgd.method.algorithm import checked
+from aldsgd.method.checks import checked
 from aldsgd.support.errors import ConfigError
 from baselines.related.downpour import Downpour
 from experiments.running.configuration import RunConfig

@@ -7,8 +7,9 @@ from dataclasses import fields
 import pytest
 
 import aldsgd
-from aldsgd.method.algorithm import Algorithm, checked
+from aldsgd.method.algorithm import Algorithm
 from aldsgd.method.catalogue import Look, Method, Options
+from aldsgd.method.checks import checked
 from aldsgd.support.errors import ConfigError
 from baselines import discovery as registry
 from baselines.discovery import from_class

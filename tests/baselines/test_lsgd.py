@@ -7,7 +7,8 @@ import pytest
 import torch
 
 from aldsgd.graphs.links import LINKS, Broadcast
-from aldsgd.method.algorithm import Algorithm, checked
+from aldsgd.method.algorithm import Algorithm
+from aldsgd.method.checks import checked
 from aldsgd.method.step import Exchange, Gossip, Meter, Step
 from aldsgd.support.errors import ConfigError
 from baselines.related.lgd import LGD

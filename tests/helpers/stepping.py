@@ -2,7 +2,7 @@
 
 from types import SimpleNamespace
 
-from aldsgd.method.algorithm import checked
+from aldsgd.method.checks import checked
 from aldsgd.method.iteration import advance, started
 from aldsgd.training.settings import Settings
 from aldsgd.workers.optimizer import LocalRule

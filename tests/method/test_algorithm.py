@@ -12,7 +12,8 @@ from hypothesis import strategies as st
 from aldsgd.al_dsgd import ALDSGD, best_worker, maximum_degree_worker
 from aldsgd.graphs import Topology, paper_graph, paper_set, ring
 from aldsgd.graphs.links import Pairs
-from aldsgd.method.algorithm import Algorithm, checked
+from aldsgd.method.algorithm import Algorithm
+from aldsgd.method.checks import checked
 from aldsgd.method.step import Exchange, Gossip, Step
 from aldsgd.network import one_process as network
 from aldsgd.network.one_process import LocalNetwork

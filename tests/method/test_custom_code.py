@@ -7,7 +7,8 @@ from torch import nn
 
 from aldsgd import ALDSGD, DPSGD, AdaptiveConsensus, Algorithm, ConfigError, Settings, Step, Trainer, load, train
 from aldsgd.graphs import ring
-from aldsgd.method.algorithm import UNCALLED_HOOKS, Wrapper
+from aldsgd.method.algorithm import Wrapper
+from aldsgd.method.checks import UNCALLED_HOOKS
 from aldsgd.training.checkpoint import Checkpoints
 from aldsgd.workers.optimizer import LocalRule
 

@@ -1,0 +1,114 @@
+"""Reject a method that cannot be trained as it is written, before its first step."""
+
+from fractions import Fraction
+from inspect import signature
+from types import FunctionType
+from typing import Any
+
+from aldsgd.graphs.links import AllReduce
+from aldsgd.method.algorithm import Algorithm, Averaged, check_names, nested
+from aldsgd.method.step import DRAWS, Step
+from aldsgd.support.as_python import ours, scalar
+from aldsgd.support.errors import ConfigError
+
+#: The named shapes of ``Algorithm.state``: a row of X, one number, or one number for each tensor of the model.
+SHAPES = ("row", "number", "tensors")
+#: The names that every state has, and that a method therefore must not declare.
+GIVEN = ("x", "sizes", "shapes", "losses", *DRAWS)
+#: Functions that a method could override before version 0.9, and how many arguments each took besides ``self``.
+UNCALLED_HOOKS = {
+    "observe": 2,
+    "move": 4,
+    "before_sending": 4,
+    "settle": 3,
+    "matchings": 1,
+    "needs_loss": 1,
+    "before": 3,
+    "after": 2,
+    "gossip_rows": 2,
+    "leaders": 1,
+}
+
+
+def checked(algorithm: Algorithm | AllReduce) -> Algorithm:
+    """Return the method to train, which for an ``AllReduce`` averages after each step.
+
+    Raises ConfigError if it is not a method, or if its workers, its state or its first step are invalid.
+    """
+    if isinstance(algorithm, AllReduce):
+        algorithm = Averaged(algorithm)
+    if not isinstance(algorithm, Algorithm):
+        raise ConfigError(
+            f"{type(algorithm).__name__} is not a method; pass an instance of an aldsgd.Algorithm, such as DPSGD(graph)"
+        )
+    check_names(algorithm)
+    check_hooks(algorithm)
+    n = scalar(getattr(algorithm, "n", None))
+    if isinstance(n, int) and type(algorithm.n) is not type(n):
+        algorithm.n = n  # it was an integer of NumPy or torch
+    if not (isinstance(n, int) and n >= 1):
+        raise ConfigError(f"{type(algorithm).__name__} has n = {n!r} workers; set self.n to a whole number, 1 or more")
+    for name, shape in algorithm.state.items():
+        is_count = isinstance(shape, int) and not isinstance(shape, bool) and shape >= 1
+        is_fraction = isinstance(shape, Fraction) and shape > 0
+        if not (is_count or is_fraction or shape in SHAPES) or name in GIVEN:
+            raise ConfigError(
+                f"the state {name!r} of {type(algorithm).__name__} is {shape!r}; declare 'row', 'number', 'tensors' or "
+                f"a count, or a Fraction of a row, under a name other than {', '.join(GIVEN)}"
+            )
+    check_step(algorithm, algorithm.step(0))
+    return algorithm
+
+
+def check_hooks(algorithm: Algorithm) -> None:
+    """Raise ConfigError if a method has a hook that training never calls, since another method would be trained."""
+    for method in nested(algorithm):
+        name = type(method).__name__
+        if method.asynchronous:
+            continue
+        if not _accepts(method.update, 4):
+            raise ConfigError(f"{name}.update must take (step, state, gradients, local); rename it if it is a helper")
+        for hook, arguments in UNCALLED_HOOKS.items():
+            function = getattr(method, hook, None)
+            if _accepts(function, arguments) and not _is_helper(method, hook):
+                raise ConfigError(
+                    f"{name}.{hook} is never called; move its code into update(step, state, gradients, local) or "
+                    "step(t) (docs/upgrading.md)"
+                )
+
+
+def _accepts(function: Any, arguments: int) -> bool:
+    """Return whether a function can be called with so many positional arguments."""
+    try:
+        signature(function).bind(*range(arguments))
+    except (TypeError, ValueError):
+        return False
+    return True
+
+
+def _is_helper(method: Algorithm, name: str) -> bool:
+    """Return whether a function is one of this package, or another function of the method refers to its name."""
+    if name not in vars(method) and ours(next(kind for kind in type(method).__mro__ if name in vars(kind))):
+        return True
+    bodies = (vars(kind).items() for kind in type(method).__mro__ if not ours(kind))
+    functions = (function for body in bodies for key, function in body if key not in UNCALLED_HOOKS)
+    return any(name in function.__code__.co_names for function in functions if isinstance(function, FunctionType))
+
+
+def check_step(algorithm: Algorithm, step: Step) -> None:
+    """Raise ConfigError if this is not a ``Step``, or if it names a worker or a tensor that the method lacks."""
+    if not isinstance(step, Step):
+        raise ConfigError(f"{type(algorithm).__name__}.step gave {type(step).__name__}; return an aldsgd.Step")
+    if isinstance(step.judge, str) and step.judge not in DRAWS and algorithm.state.get(step.judge) != "number":
+        raise ConfigError(
+            f"{type(algorithm).__name__} judges by {step.judge!r}, which is not a 'number' of its state; declare it, "
+            f"or judge by {' or '.join(DRAWS)}"
+        )
+    for exchange in step.exchanges:
+        exchange.links.check(algorithm.n + (0 if isinstance(exchange.links, AllReduce) else algorithm.centres))
+        for name in set(exchange.payload) - {"x", *algorithm.state}:
+            raise ConfigError(
+                f"an exchange of {type(algorithm).__name__} sends {name!r}, which its state does not declare"
+            )
+    if not {*(step.acting or ())} <= {*range(algorithm.n)}:
+        raise ConfigError(f"acting = {step.acting} names others than the workers 0..{algorithm.n - 1}")
