@@ -54,7 +54,8 @@ def recorded(results: Path) -> list[str]:
         listed = []
     # These are computed from the runs of other experiments.
     derived = {"tuning_debt": "referee" in listed}
-    derived["leader_effects"] = derived["group_size"] = "mid" in lists(results, "final_accuracy")
+    has_mid = any("mid" in lists(results, name) for name in ("paper_final_accuracy", "final_accuracy"))
+    derived["leader_effects"] = derived["group_size"] = has_mid
     derived["full_size_curves"] = bool(load_levels(results))
     return [*listed, *unlisted, *(name for name, possible in derived.items() if possible)]
 

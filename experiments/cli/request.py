@@ -208,7 +208,7 @@ def _was_interrupted(studies: Sequence[Study], folder: str, seeds: Sequence[int]
 def _recorded_preset(study: Study, options: Namespace, changes: Changes) -> str | None:
     """Return the largest preset that has runs of the requested seeds, or None if there is something to train first."""
     studies = with_extended(study) if options.details else [study]
-    study = studies[-1]
+    study = study if options.results else studies[-1]
     folder = options.results or default_folder([study])
     adapt = partial(_adapt, folder=folder, with_edits=False)
     results = study.load(folder, overrides=changes.points[0], seeds=options.seeds, adapt=adapt)

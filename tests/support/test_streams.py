@@ -184,7 +184,8 @@ def test_nothing_of_a_run_is_seeded_by_hand():
     seeded = tuple(f"{seeder}(torch_seed(" for seeder in seeders)
     found = 0
     for path in (*ROOT.glob("aldsgd/**/*.py"), *ROOT.glob("baselines/**/*.py")):
-        if path.parent.name == "theory" or path.stem in ("streams", "launch"):  # whose workers' scripts seed themselves
+        # The scripts of the launcher's workers seed themselves, and the one-page file imports nothing of ours.
+        if path.parent.name == "theory" or path.stem in ("streams", "launch", "al_dsgd_on_one_page"):
             continue
         for call in ast.walk(ast.parse(path.read_text(encoding="utf-8"))):
             if isinstance(call, ast.Call) and isinstance(call.func, ast.Attribute) and call.func.attr in seeding:
