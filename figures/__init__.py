@@ -1,4 +1,4 @@
-"""One plotting script per figure, run with ``python -m``. They write into ``generated/``; see results/README.md."""
+"""One plotting script per figure, run with ``python -m``. They write into ``my_figures/``; see results/README.md."""
 
 import sys
 from importlib import import_module

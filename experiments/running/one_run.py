@@ -123,7 +123,7 @@ def train_run(
 
     Args:
         started: The time from which ``execution.time_limit`` counts.
-        bars, apart, on_pace, say: How progress is reported; see ``Progress``.
+        bars, apart, on_pace, say: How progress is reported; see ``progress.py``.
     """
     world, record = world or World(execution.device), config.record()
     if world.size == 1 and (complete := store.load(record)):

@@ -1,1 +1,1 @@
-"""What studies share: presets, learning rates, claims and verdicts."""
+"""What studies share: presets, learning rates, and the comparisons of the paper's scripts."""

@@ -1,1 +1,1 @@
-"""Run definitions that several scripts use, such as a study and its learning-rate search."""
+"""Run definitions that several scripts use. Most of those of our own studies are in ``experiments/studies/common``."""
