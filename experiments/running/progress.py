@@ -46,7 +46,7 @@ class Progress:
         self.stopwatch(step)
 
     @contextmanager
-    def watching(self, execution: Execution, log: Watcher | None, *, bars: bool, apart: float) -> Iterator[Watcher]:
+    def watching(self, execution: Execution, log: Callable | None, *, bars: bool, apart: float) -> Iterator[Watcher]:
         """Yield the function that receives the rows of each evaluated epoch.
 
         Args:
