@@ -12,7 +12,6 @@ from functools import cached_property, partial
 from pathlib import Path
 from typing import Any
 
-from aldsgd.records.listings import shown
 from aldsgd.records.store import RunStore
 from aldsgd.support.certified import edits
 from aldsgd.support.commands import call
@@ -29,8 +28,9 @@ from experiments.cli.run_lists import (
 )
 from experiments.running.configuration import Planned, RunConfig, named_code
 from experiments.running.options import OWN, Execution, execution
-from experiments.study.catalogue import default_folder, with_extended
+from experiments.study.catalogue import default_folder, listed_study, with_extended
 from experiments.study.definition import Study
+from experiments.study.listed_study import ListedStudy
 from experiments.study.overrides import Overrides, as_flags
 from experiments.study.results import Results
 
@@ -70,19 +70,12 @@ class Request:
 
     @cached_property
     def studies(self) -> list[Study]:
-        """The studies to train or show. Changed settings leave out the extended study, and so does an edit."""
-        is_unwanted = not self._shows_extended and (self.action is Action.SHOW or self.with_edits and edits())
-        studies = [self.study] if self.changes or self.execution.extend or is_unwanted else with_extended(self.study)
-        return [study for study in studies if self.preset in study.seeds]
-
-    @property
-    def _shows_extended(self) -> bool:
+        """The studies to train and show: the script's own, and on request the extended one."""
         # The pre-registered rules of preset long are in the table of the extended study.
-        return self.options.details or self.preset == "long"
-
-    @property
-    def shown(self) -> list[Study]:
-        return self.studies if self._shows_extended else [self.study]
+        is_requested = self.options.details or self.preset == "long"
+        if not is_requested or self.changes or self.execution.extend:
+            return [self.study]
+        return [study for study in with_extended(self.study) if self.preset in study.seeds]
 
     @cached_property
     def edited_files(self) -> list[str]:
@@ -142,10 +135,10 @@ class Request:
         own = self.own_folder
         if not reuses_recorded_runs(self.options, self.execution):
             return [own]
-        recorded = default_folder([study if study in self.shown else self.study], self.preset)
+        recorded = default_folder([study], self.preset)
         if self.action is Action.SHOW and not Path(own).is_dir():
             return [recorded]
-        if study.by_label and study in self.shown:
+        if isinstance(study, ListedStudy):
             is_own = self.action is not Action.SHOW or run_list.is_stored_in(own)
             return [own] if is_own and not run_list.is_stored_in(recorded) else [recorded]
         lacking = lacking_runs(run_list.runs, [recorded])
@@ -166,15 +159,15 @@ class Request:
 
     def results_of(self, study: Study, overrides: Overrides, further_seeds: Sequence[int] = ()) -> Results:
         """Return what the table of a study shows."""
-        if not study.by_label:
-            return self.load(overrides, further_seeds)
-        folder, name = self.folders[study.output][0], self.run_list_of(study).stored_name
-        results = replace(study, output=name).load(folder, self.preset)
-        return replace(results, name=shown(folder, name, self.preset))
+        if isinstance(study, ListedStudy):
+            return study.load_stored_as(self.run_list_of(study).stored_name, self.folders[study.output][0], self.preset)
+        return self.load(overrides, further_seeds)
 
     def training_command(self, flags: Sequence[str]) -> str:
         """Return the command that trains this request with these changed settings."""
         words = ["--preset", self.preset, *flags, *self.other_flags()]
+        words += ["--details"] if self.options.details else []
+        words += ["--workers", str(self.options.workers)] if self.options.workers else []
         words += ["--seeds", *map(str, self.seeds)] if self.seeds else []
         words += ["--data", "DIR"] if any(config.dataset != "digits" for *_, config in self.run_lists[0].runs) else []
         words += ["--results", self.options.results] if self.options.results else []
@@ -214,19 +207,17 @@ def _was_interrupted(studies: Sequence[Study], folder: str, seeds: Sequence[int]
 
 def _recorded_preset(study: Study, options: Namespace, changes: Changes) -> str | None:
     """Return the largest preset that has runs of the requested seeds, or None if there is something to train first."""
-    study = with_extended(study)[-1] if options.details and not options.results else study
+    studies = with_extended(study) if options.details else [study]
+    study = study if options.results else studies[-1]
     folder = options.results or default_folder([study])
     adapt = partial(_adapt, folder=folder, with_edits=False)
     results = study.load(folder, overrides=changes.points[0], seeds=options.seeds, adapt=adapt)
     seeds = {seed for row in results.rows for seed in row.runs}
     if not seeds or not seeds.issuperset(options.seeds or ()) or results.preset not in study.seeds:
         return None
-    if study.by_label:  # its script may have been edited since the list was stored
-        stored = {run.key for row in results.rows for run in row.runs.values()}
-        planned = study.planned_runs(results.preset, seeds=[min(seeds)], adapt=adapt)
-        if any(run.config.key not in stored for run in planned):
-            return None
-    if options.results and results.preset == "cpu" and _was_interrupted(with_extended(study), folder, options.seeds):
+    if isinstance(study, ListedStudy) and not study.declares(results, adapt=adapt):
+        return None
+    if options.results and results.preset == "cpu" and _was_interrupted(studies, folder, options.seeds):
         return None
     return results.preset
 
@@ -253,7 +244,7 @@ def _take_dataset_from_data_option(study: Study, options: Namespace) -> None:
 
     options.dataset = getattr(options, "dataset", None)
     if dataset := named_data(options):
-        if study.by_label:
+        if isinstance(study, ListedStudy):
             raise ConfigError(f"the dataset of {study.name} is fixed, so --data must name a folder")
         options.dataset = dataset
 
@@ -262,10 +253,10 @@ def read_request(study: Study, options: Namespace) -> Request:
     """Return what the options ask of a study's script."""
     if options.data:
         _take_dataset_from_data_option(study, options)
-    changes = Changes() if study.by_label else read_changes(options)
+    changes = Changes() if isinstance(study, ListedStudy) else read_changes(options)
     check_options(study, options, changes)
     if options.workers:
-        study = with_extended(study)[-1].with_workers(options.workers)
+        study = (study if isinstance(study, ListedStudy) else listed_study(study.name)).with_workers(options.workers)
     presets = (with_extended(study)[-1] if options.details else study).seeds
     usual = next(preset for preset in ("mid", "cpu", *presets) if preset in presets)
     names_data = bool(options.data or options.download)

@@ -14,13 +14,9 @@ checks that each best learning rate lies inside its grid and is the one that the
 Cost: one CPU core; 648 runs of about 2 s.
 """
 
-import sys
 from collections.abc import Iterator, Mapping
 from dataclasses import asdict
 from importlib import import_module
-
-if not __package__:  # started by its path instead of with python -m
-    sys.path.insert(0, "")
 
 from aldsgd.graphs.links import Link
 from aldsgd.support.commands import registry as scripts
@@ -28,8 +24,8 @@ from baselines import discovery as registry
 from experiments.report.tables.searches import table
 from experiments.running.configuration import RunConfig
 from experiments.running.script import script
-from experiments.shared.modern_gossip import CPU_TODAY, Row, heavy
 from experiments.shared.scales import SMOKE, TUNING_SEED, Entry, method
+from experiments.studies.common.modern_gossip import CPU_TODAY, Row, heavy
 
 SEEDS = dict.fromkeys(("smoke", "cpu"), (TUNING_SEED,))
 #: The studies whose ``rows`` are tuned, and the Dirichlet alpha at which those with label skew are.

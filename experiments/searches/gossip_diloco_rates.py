@@ -19,18 +19,14 @@ Cost: one CPU core; 112 runs of about 35 s.
 """
 
 import math
-import sys
 from typing import cast
-
-if not __package__:  # started by its path instead of with python -m
-    sys.path.insert(0, "")
 
 from experiments.report.captions import caption
 from experiments.report.cells import Cell, Table
 from experiments.report.runs import require_runs
 from experiments.running.script import script
 from experiments.shared.scales import TUNING_SEED, Entry
-from experiments.shared.setups.gossip_diloco import MODELS, compared
+from experiments.studies.common.gossip_diloco import MODELS, compared
 from experiments.study.results import Results, Row
 
 SEEDS = dict.fromkeys(("smoke", "cpu"), (TUNING_SEED,))

@@ -13,17 +13,12 @@ checks that each best learning rate lies inside its grid and is the one that the
 Cost: one CPU core; 659 runs. Most take about 1.5 s, and 31 take 15 s.
 """
 
-import sys
-
-if not __package__:  # started by its path instead of with python -m
-    sys.path.insert(0, "")
-
 from experiments.report.tables.searches import table
 from experiments.running.configuration import RunConfig
 from experiments.running.script import script
 from experiments.shared.scales import CPU_CIFAR10, LEADING, SMOKE, TUNING_SEED, TWICE, Entry, method, twice
-from experiments.shared.setups import leader_studies
-from experiments.shared.setups.searches import held_out
+from experiments.studies.common import leader_studies
+from experiments.studies.common.searches import held_out
 
 SEEDS = dict.fromkeys(("smoke", "cpu"), (TUNING_SEED,))
 #: First word of a condition -> its grid; ``ELSE`` for the others.

@@ -24,12 +24,8 @@ Cost: one CPU core; 641 runs. The 378 on Fashion-MNIST take about 3 s each, and 
 from half a minute to 16 minutes.
 """
 
-import sys
 from collections.abc import Callable, Mapping
 from typing import NamedTuple
-
-if not __package__:  # started by its path instead of with python -m
-    sys.path.insert(0, "")
 
 from experiments.report.tables.searches import table
 from experiments.running.configuration import RunConfig
@@ -48,9 +44,9 @@ from experiments.shared.scales import (
     Entry,
     method,
 )
-from experiments.shared.setups import heterogeneous as heterogeneous_setup
-from experiments.shared.setups.heterogeneous import conditions
-from experiments.shared.setups.searches import held_out
+from experiments.studies.common import heterogeneous as heterogeneous_setup
+from experiments.studies.common.heterogeneous import conditions
+from experiments.studies.common.searches import held_out
 
 SEEDS = dict.fromkeys(("smoke", "mid"), (TUNING_SEED,))
 #: How far below the best a rate still comes near it (share of accuracy).

@@ -1,7 +1,8 @@
 """Find studies by name, through the registry (``experiments/registry.toml``). Nothing else imports a script.
 
-A command is an ordered list of studies. Each of the paper's scripts has the study that it declares and an extended
-study; any other script has one. Importing a script loads neither torch nor pandas.
+Each of the paper's scripts has the study that it declares, and an extended study for ``--details``. Any other script
+has one study. Finding the former imports nothing from ``experiments/studies/``, and importing a script loads neither
+torch nor pandas.
 """
 
 import warnings
@@ -18,6 +19,7 @@ from aldsgd.support.commands import Script, find, registry
 from aldsgd.support.errors import ConfigError
 from experiments.shared.scales import SEEDS
 from experiments.study.definition import MIN_SHARE, Study
+from experiments.study.listed_study import ListedStudy
 
 #: Commands that work on the studies, and so are none themselves.
 ENTRY_POINTS = ("experiments.all", "experiments.run", "figures.all", "paper_tables")
@@ -51,7 +53,7 @@ def declared_study(script: Script) -> Study | None:
     return study
 
 
-def listed_study(name: str) -> Study:
+def listed_study(name: str) -> ListedStudy:
     """Return the study behind a stored list of runs, from the module that defines its ``configurations``.
 
     If there is no such module, as for ``referee`` or for a list that a user's program wrote, the study has no presets.
@@ -60,7 +62,7 @@ def listed_study(name: str) -> Study:
     script = find(name)
     module = vars(import_module(script.extended or script.module)) if script and is_study(script) else {}
     report = vars(import_module(script.report)) if script and module else {}
-    return Study.from_configurations(
+    return ListedStudy.from_configurations(
         module.get("configurations", lambda preset, seed: []),
         name=script.name if script else name,
         output=script.listed_as if script else name,
@@ -84,7 +86,7 @@ def has_extended(study: Study) -> bool:
 
 
 def with_extended(study: Study) -> list[Study]:
-    """Return a study, and the extended study that its script trains after it, if there is one."""
+    """Return a study, and the extended study that ``--details`` adds to it, if there is one."""
     return [study, listed_study(study.name)] if has_extended(study) else [study]
 
 
@@ -102,11 +104,14 @@ def studies_of(name: str) -> list[Study]:
 
 def load_study(name: str) -> Study:
     """Return the first study of a command."""
-    return studies_of(name)[0]
+    script = find(name)
+    return (declared_study(script) if script else None) or studies_of(name)[0]
 
 
 def study_named(table: str) -> Study:
     """Return the study whose table has this name. "paper_sparsity" is the paper's, and "sparsity" the extended one."""
+    if find(table) and (first := load_study(table)).output == table:
+        return first
     studies = studies_of(table) or [listed_study(table)]
     return next((study for study in studies if study.output == table), studies[0])
 
@@ -126,7 +131,7 @@ def recorded_studies(folder: Path | str, *, paper_only: bool = False) -> list[St
     except NoExperiments as error:
         listed, no_lists = [], error
     loaded = []
-    for study in (study for study in declared if not study.by_label):
+    for study in (study for study in declared if not isinstance(study, ListedStudy)):
         try:
             loaded.append((study, study.load(folder)))
         except ConfigError as error:
@@ -160,5 +165,6 @@ def default_folder(studies: Sequence[Study] = (), preset: str | None = None) -> 
 
 def folder_for(requests: Sequence[str], *, paper: bool = False) -> Path:
     """Return the default folder for some tables or figures, each given as NAME or NAME.PRESET."""
-    named = [study for request in requests for study in studies_of(request.partition(".")[0]) if study.seeds]
-    return Path(default_folder(paper_studies() if paper else named))
+    wanted = [request.partition(".")[0] for request in requests]
+    named = [*(load_study(name) for name in wanted if find(name)), *map(study_named, wanted)]
+    return Path(default_folder(paper_studies() if paper else [study for study in named if study.seeds]))

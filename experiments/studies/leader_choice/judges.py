@@ -23,15 +23,10 @@ Pre-registered rule:
 Cost: one CPU core; 200 runs of about 4 s, 14 minutes in total.
 """
 
-import sys
-
-if not __package__:  # started by its path instead of with python -m
-    sys.path.insert(0, "")
-
 from experiments.report.columns import Column, beside_dpsgd, versus
 from experiments.running.script import script
 from experiments.shared.scales import SMOKE, Entry, method
-from experiments.shared.setups.heterogeneous import at_rate, conditions
+from experiments.studies.common.heterogeneous import at_rate, conditions
 
 SEEDS = {"smoke": (0, 1), "mid": tuple(range(10))}
 COMPARED = (

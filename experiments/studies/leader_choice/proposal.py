@@ -18,22 +18,18 @@ worker's accuracy, paired by seed, lies above zero. The hypotheses are that fadi
 Cost: one CPU core; 180 runs of about 1.5 s.
 """
 
-import sys
 from pathlib import Path
-
-if not __package__:  # started by its path instead of with python -m
-    sys.path.insert(0, "")
 
 from aldsgd.support.commands import call
 from aldsgd.support.statistics import Interval
 from experiments.report.cells import Table, points
 from experiments.report.claims import Measure, judge
 from experiments.report.runs import LED, REFERENCE, experiment
-from experiments.report.tables.who_leads import mean_gain, table
 from experiments.running.script import script
 from experiments.shared.scales import PROPOSED, Entry
-from experiments.shared.setups.leader_studies import FRESH_SEEDS as SEEDS
-from experiments.shared.setups.leader_studies import compared
+from experiments.studies.common.leader_studies import FRESH_SEEDS as SEEDS
+from experiments.studies.common.leader_studies import compared
+from experiments.studies.common.who_leads_table import mean_gain, table
 from experiments.study.results import Results
 
 COMPARED = ("D-PSGD", "DSGD-AC", "DSGD-AC, Metropolis", "all-reduce", "AL-DSGD on D-PSGD", PROPOSED)

@@ -29,16 +29,12 @@ rarely on slow ones.
 Cost: one CPU core; 260 runs of about 4 s.
 """
 
-import sys
 from collections.abc import Callable, Iterator
 from dataclasses import asdict
 from functools import partial
 from pathlib import Path
 
 import numpy as np
-
-if not __package__:  # started by its path instead of with python -m
-    sys.path.insert(0, "")
 
 from aldsgd.graphs.links import COUNTED, Link
 from aldsgd.records.runs import Run
@@ -50,8 +46,8 @@ from experiments.report.links import mean_at, seconds_on
 from experiments.report.runs import Experiment, require_runs
 from experiments.running.configuration import RunConfig
 from experiments.running.script import script
-from experiments.shared.modern_gossip import NESTEROV, Row, at_rates
 from experiments.shared.scales import Entry, method
+from experiments.studies.common.modern_gossip import NESTEROV, Row, at_rates
 from experiments.study.measures import Measure
 from experiments.study.results import Results
 

@@ -42,13 +42,9 @@ Cost: one CPU core; 42 runs of about 40 s.
 """
 
 import math
-import sys
 from typing import NamedTuple
 
 import numpy as np
-
-if not __package__:  # started by its path instead of with python -m
-    sys.path.insert(0, "")
 
 from aldsgd.graphs.links import Link
 from aldsgd.records.runs import Run
@@ -60,7 +56,7 @@ from experiments.report.runs import require_runs
 from experiments.running.script import script
 from experiments.shared.rates import chosen
 from experiments.shared.scales import Entry
-from experiments.shared.setups.gossip_diloco import MODELS, SEEDS, compared
+from experiments.studies.common.gossip_diloco import MODELS, SEEDS, compared
 from experiments.study.results import Results
 
 #: Not among the runs of ``experiments.all``: it needs transformers and the model hub.

@@ -33,16 +33,12 @@ hypercube is already fast enough and DSGD-AC deliberately slows it.
 Cost: one CPU core; 250 runs of about 3 s.
 """
 
-import sys
 from collections.abc import Iterator
 from functools import lru_cache
 from pathlib import Path
 from typing import NamedTuple
 
 import numpy as np
-
-if not __package__:  # started by its path instead of with python -m
-    sys.path.insert(0, "")
 
 from aldsgd.graphs import parse
 from aldsgd.graphs.links import Link
@@ -53,11 +49,11 @@ from experiments.report.cells import PERCENT, Cell, Table, number, points
 from experiments.report.columns import AVERAGED, MEAN, WORST
 from experiments.report.primary_comparisons import NO_DIFFERENCE
 from experiments.report.runs import experiment
-from experiments.report.tables.modern_gossip import table
 from experiments.running.configuration import RunConfig
 from experiments.running.script import script
-from experiments.shared.modern_gossip import NESTEROV, Row, at_rates, longer
 from experiments.shared.scales import GRAPH, Entry, method
+from experiments.studies.common.modern_gossip import NESTEROV, Row, at_rates, longer
+from experiments.studies.common.modern_gossip_table import table
 from experiments.study.results import Results
 
 STATIC = {8: GRAPH, 16: "matcha:1"}
