@@ -13,6 +13,7 @@ import pytest
 
 from aldsgd.support.commands import registry
 from experiments.study.catalogue import studies_of
+from experiments.study.listed_study import ListedStudy
 
 ROOT = Path(__file__).resolve().parents[1]
 FOLDERS = ("aldsgd", "baselines", "experiments", "figures")
@@ -38,6 +39,7 @@ LAYERS = [
     ["experiments.shared"],
     ["experiments.study"],
     ["experiments.report"],
+    ["experiments.studies.common"],
     ["figures"],
     ["experiments.cli", "experiments.running.script"],
     ["experiments", "paper_tables", "theory_report"],
@@ -125,7 +127,7 @@ def test_the_registry_lists_every_script_with_its_tables_and_figures():
     runnable = runnable_modules("experiments") - parts_of_bench - one_file_studies
     assert {script.module for script in scripts} == runnable | {"paper_tables", "figures.all"}
     for script in scripts:
-        declared = [study.output for study in studies_of(script.name) if not study.by_label]
+        declared = [study.output for study in studies_of(script.name) if not isinstance(study, ListedStudy)]
         assert list(script.tables) == [*declared, *vars(import_module(script.report)).get("TABLES", ())], script.name
     drawing = {module for script in registry().values() for module in script.figures}
     texts = {path: path.read_text(encoding="utf-8") for path in ROOT.glob("figures/*/*.py")}

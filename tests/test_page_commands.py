@@ -178,7 +178,9 @@ def test_every_named_listing_and_example_has_a_test_that_runs_it():
 
 def test_the_options_in_the_table_give_the_keys_of_the_recorded_runs():
     (line,) = [line for line in commands_of(GUIDE) if "OPTIONS" in line]
-    rows = re.findall(r"\| `(--method .*)` \| `(\w{12})` \|", (ROOT / GUIDE).read_text(encoding="utf-8"))
+    rows = re.findall(r"\| `(--method .*)` \| ([\w-]+) \|", (ROOT / GUIDE).read_text(encoding="utf-8"))
+    rules = (ROOT / "docs" / "preregistration.md").read_text(encoding="utf-8")
+    rows = [(options, re.search(rf"(?m)^\| {run} \|.*`(\w{{12}})` \|$", rules)[1]) for options, run in rows]
     recorded = re.findall(r"-(\w{12})\.worker", " ".join(path.name for path in (ROOT / "results" / "models").iterdir()))
     assert rows and sorted(key for _, key in rows) == sorted(recorded)
     for options, key in rows:

@@ -11,7 +11,8 @@ from typing import Any, NamedTuple
 import numpy as np
 import torch
 
-from aldsgd.method.algorithm import Algorithm, checked
+from aldsgd.method.algorithm import Algorithm
+from aldsgd.method.checks import checked
 from aldsgd.method.iteration import advance, started
 from aldsgd.network.one_process import LocalNetwork
 from aldsgd.theory.spectra import disagreement_part

@@ -7,7 +7,8 @@ from itertools import count
 import numpy as np
 import torch
 
-from aldsgd.method.algorithm import Algorithm, check_step, checked, is_plain, names_of
+from aldsgd.method.algorithm import Algorithm, is_plain, names_of
+from aldsgd.method.checks import check_step, checked
 from aldsgd.method.neighbourhood import Neighbourhood
 from aldsgd.method.step import Exchange, Step
 from aldsgd.support.errors import ConfigError

@@ -11,7 +11,8 @@ from typing import NamedTuple
 import numpy as np
 import torch
 
-from aldsgd.method.algorithm import Algorithm, check_step
+from aldsgd.method.algorithm import Algorithm
+from aldsgd.method.checks import check_step
 from aldsgd.method.step import Step
 from aldsgd.support.users_modules import of_the_user
 from aldsgd.theory.gossip import BareStepper

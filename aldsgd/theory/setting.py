@@ -15,7 +15,8 @@ from aldsgd.graphs import Topology, as_graphs, dynamic_set, parse_set
 from aldsgd.graphs.groups import Groups
 from aldsgd.graphs.schedules import Schedule
 from aldsgd.graphs.weights import MOST_WORKERS as MOST_MATCHA_WORKERS
-from aldsgd.method.algorithm import Algorithm, checked, names_of, nested
+from aldsgd.method.algorithm import Algorithm, names_of, nested
+from aldsgd.method.checks import checked
 from aldsgd.support.certified import edits
 from aldsgd.support.errors import ConfigError, amount, brief, checked_choice, checked_counts, plain
 from aldsgd.theory.graph_input import (

@@ -22,7 +22,8 @@ from torch import Tensor, nn
 
 import aldsgd
 from aldsgd.data.datasets import content_hash
-from aldsgd.method.algorithm import Algorithm, check_step
+from aldsgd.method.algorithm import Algorithm
+from aldsgd.method.checks import check_step
 from aldsgd.method.iteration import State, advance, started
 from aldsgd.network.one_process import LocalNetwork
 from aldsgd.support.as_python import digest, ours, plain

@@ -10,7 +10,8 @@ from typing import Any
 import numpy as np
 import torch
 
-from aldsgd.method.algorithm import GIVEN, Algorithm
+from aldsgd.method.algorithm import Algorithm
+from aldsgd.method.checks import GIVEN
 from aldsgd.method.step import Step
 from aldsgd.support.as_python import ours, plain
 

@@ -16,7 +16,8 @@ from torch import nn
 from aldsgd.asynchronous import Asynchronous
 from aldsgd.data.datasets import Data
 from aldsgd.data.tasks import Loss
-from aldsgd.method.algorithm import Algorithm, checked
+from aldsgd.method.algorithm import Algorithm
+from aldsgd.method.checks import checked
 from aldsgd.network.clocks import Clock
 from aldsgd.network.cluster import launched
 from aldsgd.network.one_process import LocalNetwork

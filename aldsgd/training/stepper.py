@@ -14,7 +14,8 @@ from weakref import proxy
 import torch
 from torch import Tensor
 
-from aldsgd.method.algorithm import Algorithm, check_step, set_same_start
+from aldsgd.method.algorithm import Algorithm, set_same_start
+from aldsgd.method.checks import check_step
 from aldsgd.method.contact import ContactMonitor
 from aldsgd.method.iteration import State, advance, send_ahead, started
 from aldsgd.method.step import FORWARD, Meter, Step

@@ -16,7 +16,9 @@ from torch import Tensor, nn
 from aldsgd.data.datasets import Data
 from aldsgd.data.shards import Batches
 from aldsgd.data.tasks import Loss
-from aldsgd.method.algorithm import Algorithm, checked, warn_of_two_momenta
+from aldsgd.method.algorithm import Algorithm
+from aldsgd.method.cautions import warn_of_two_momenta
+from aldsgd.method.checks import checked
 from aldsgd.method.defaults import set_run_seed
 from aldsgd.network.cluster import independence_hint
 from aldsgd.network.nonfinite import name_unsound

@@ -13,6 +13,7 @@ from experiments.running.configuration import Planned, named_code
 from experiments.running.gpus import with_working_gpus
 from experiments.running.options import launched
 from experiments.running.runner import NOTHING_TO_TRAIN
+from experiments.study.listed_study import ListedStudy
 
 
 def train_and_show(request: Request, session: Session) -> None:
@@ -30,7 +31,7 @@ def train_and_show(request: Request, session: Session) -> None:
     except ConfigError as error:
         if re.match(r"no \S+ data in ", str(error)) and launched() == 1:
             show_request(replace(request, action=Action.SHOW), only_tables=True)
-        if str(error).startswith("no cifar") and not request.study.by_label:
+        if str(error).startswith("no cifar") and not isinstance(request.study, ListedStudy):
             error.args = (f"{error}. To try it without any download, use --preset cpu --dataset digits",)
         raise
     show_request(request)
@@ -52,7 +53,7 @@ def runs_to_store(request: Request) -> list[Planned]:
 
 def _lists_to_store(request: Request) -> list[RunList]:
     """Return the list by which tables and figures find the runs. Changed runs of the paper's tables need none."""
-    return [] if request.is_changed and not request.studies[-1].by_label else _own_lists(request)[-1:]
+    return [] if request.is_changed and not isinstance(request.studies[-1], ListedStudy) else _own_lists(request)[-1:]
 
 
 def _needs_runner(request: Request) -> bool:

@@ -14,7 +14,7 @@ from experiments.cli.study_command import run_study
 from experiments.running.command import command
 from experiments.shared.scales import SEEDS
 from experiments.study.catalogue import DEFAULT_TABLE
-from experiments.study.definition import Configurations, Study
+from experiments.study.listed_study import Configurations, ListedStudy
 
 
 def script(
@@ -36,7 +36,7 @@ def script(
         **defaults: Defaults of the script's options, such as ``threads=1``.
     """
     name = Path(file).stem
-    study = Study.from_configurations(
+    study = ListedStudy.from_configurations(
         configurations,
         name=name,
         seeds=seeds,

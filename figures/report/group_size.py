@@ -13,13 +13,14 @@ from aldsgd.records.listings import MissingRuns
 from aldsgd.records.runs import Run
 from experiments.report.paper import wording
 from experiments.report.paper.full_size import accuracy_by_group_size, fitted_accuracy
+from experiments.report.paper.main_seeds import pooled
 from experiments.report.paper.rules import PREDICTED
 from experiments.shared.comparisons import on_graphs
 from experiments.shared.scales import CIFAR10, MID_SEEDS
 from experiments.shared.setups.paper import islands
 from experiments.shared.trials import AUTHORS, Trial
 from experiments.study.lookup import load_rows
-from experiments.study.results import Row
+from experiments.study.results import Results, Row
 from figures import style
 from figures.common import figure
 from figures.paper.common import ACCURACY, finish_panels, record_accuracy
@@ -57,7 +58,7 @@ def load_baselines(folder: Path) -> dict[str, list[Row]]:
             for graphs in (1, 2, 3)
         ]
         rows = load_rows([(Trial("D-PSGD", config, AUTHORS), MID_SEEDS[preset]) for config in configs], [folder])
-        if recorded := [row for row in rows if row.runs]:
+        if recorded := pooled(Results(preset, rows, folder=folder)).recorded_rows:
             by_preset[preset] = recorded
     return by_preset
 
