@@ -16,7 +16,12 @@ LARGE_PRODUCT = 2**23
 
 @cache
 def onednn_is_faster() -> bool:
-    """Tell whether torch multiplies matrices with MKL on an AMD processor, where it is half as fast as oneDNN."""
+    """Tell whether torch multiplies matrices with MKL on an AMD processor with AVX-512.
+
+    MKL is half as fast as oneDNN there. On AMD processors without AVX-512, it is the faster one.
+    """
+    if torch.backends.cpu.get_cpu_capability() != "AVX512":
+        return False
     description = Path("/proc/cpuinfo")
     on_amd = description.exists() and b"AuthenticAMD" in description.read_bytes()
     return on_amd and torch.backends.mkl.is_available() and torch.backends.mkldnn.is_available()

@@ -12,6 +12,7 @@ from aldsgd.graphs import ring
 from aldsgd.training import engine_choice
 from aldsgd.training.start_run import trainer_for
 from aldsgd.workers import faster_layers, long_runs, models
+from aldsgd.workers.faster_layers import onednn_is_faster
 from aldsgd.workers.fused import trial
 from aldsgd.workers.tracing import as_sequential
 from tests.workers.test_fused import Viewed, needs_compiler
@@ -131,3 +132,8 @@ def test_the_faster_pooling_is_exact(size, options):
     with faster_layers.FasterLayers():
         pooled = nn.MaxPool2d(2, **options)(x)
     torch.testing.assert_close(pooled, F.max_pool2d(x, 2, **options), rtol=0, atol=0, equal_nan=True)
+
+
+def test_onednn_is_not_chosen_without_avx512(monkeypatch):
+    monkeypatch.setattr(torch.backends.cpu, "get_cpu_capability", lambda: "AVX2")
+    assert not onednn_is_faster.__wrapped__()
