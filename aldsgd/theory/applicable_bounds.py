@@ -68,8 +68,11 @@ def applicable_bounds(
 
 def _with_restarts(setting: Setting, window: tuple[int, float]) -> tuple[int, float]:
     """The authors' rotation restarts with each of the paper's epochs, and a block across that may contract less."""
-    if setting.sequence is not None or setting.rotation_name != "released" or len(setting.topologies) == 1:
+    if setting.matrix is not None or setting.rotation_name != "released" or len(setting.topologies) == 1:
         return window
+    if setting.sequence is not None:
+        # Below leaders, the base algorithm is built with epochs that have no such block.
+        return (window[0], math.inf) if setting.has_leaders else window
     if 2 * STEPS_PER_EPOCH > most_steps(setting.worker_count):
         return window[0], math.inf
     return _window_of_steps(setting.base_steps(STEPS_PER_EPOCH))

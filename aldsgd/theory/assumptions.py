@@ -560,8 +560,10 @@ def _obstacle_to_bounds(setting: Setting, results: dict[str, _Result]) -> _Resul
         return results["rho"]
     if not setting.groups.connected:
         return _undefined("it needs connected workers", False)
-    if (sequence := setting.sequence) is not None and sequence.first_step and not sequence.is_sample:
-        return _undefined("the first steps differ from the period", None)
+    if (sequence := setting.sequence) is not None and sequence.first_step:
+        return _undefined("the first steps differ from the later ones", None)
+    if setting.parts:
+        return _undefined("it needs one W for the whole model", None)
     if sequence is not None and setting.matrix is None and setting.base_algorithm is not None:
         from aldsgd.theory.running_step import steps_then_mixes  # which imports torch
 

@@ -14,6 +14,7 @@ from aldsgd.theory.assumptions import check_assumptions
 from aldsgd.theory.gossip import matrices
 from aldsgd.theory.orders import CORE, period_moments
 from aldsgd.theory.quadratics import Quadratics, exact_trajectory
+from aldsgd.theory.sequence import ProbeResult
 from aldsgd.theory.setting import Setting
 from baselines.dpsgd import ReleasedDPSGD
 
@@ -121,3 +122,14 @@ def test_it_is_not_claimed_for_leaders_other_updates_or_steps_that_expand(option
     graph = {} if "matrix" in options else {"graph": "ring", "workers": 4}
     checks = check_assumptions(**graph, **options, **CONSTANTS)
     assert checks["consensus"].holds and checks["method_bound"].holds is False
+
+
+def test_it_is_not_claimed_for_steps_that_it_has_not_seen():
+    eye, mean, rng = np.eye(4), np.full((4, 4), 0.25), np.random.default_rng(0)
+    slow, fast = ProbeResult(np.array([eye] * 7 + [mean])), ProbeResult(np.array([eye, 0.3 * eye + 0.7 * mean]))
+    late = [eye] * 500 + [share * eye + (1 - share) * mean for share in rng.uniform(0.2, 0.8, 1500)]
+    restarting = {"graph": "paper:100", "graphs": 2, "rotation": "released", "method": "aldsgd"}
+    restarting["method_options"] = {"core": "dpsgd_released", "first_matching": 0}
+    assert check_assumptions(matrix=fast, leaders=False, **CONSTANTS)["bound"].holds
+    for options in ({"matrix": fast._replace(parts=(fast, slow))}, {"matrix": late}, restarting):
+        assert not check_assumptions(leaders=False, **options, **CONSTANTS)["bound"].holds
