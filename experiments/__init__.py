@@ -3,14 +3,16 @@
 The scripts are main_result, final_accuracy, convergence, sparsity, communication and ablation. To follow a batch from
 one of them to the update, read these functions in order:
 
-    1. ``run_study`` in cli/study_command.py reads the options, and finds the missing runs of the script's ``trials``.
-    2. ``train_missing`` in running/runner.py distributes these runs over the cores or GPUs.
+    1. ``run_study`` in cli/study_command.py reads the options. It hands the script's ``trials`` to
+       cli/study_training.py and cli/training.py, which find the missing runs.
+    2. ``train_missing`` in running/runner.py, with running/dispatch.py, distributes these runs over the cores or GPUs.
     3. ``train_run`` in running/one_run.py builds the data, the models and the method of one run.
     4. ``Trainer.train_epoch`` in aldsgd/training/trainer.py hands each batch to aldsgd/training/stepper.py.
     5. ``advance`` in aldsgd/method/iteration.py applies the gradients, and mixes the models as aldsgd/al_dsgd.py says.
+       That file's docstring names the lines that change the models.
 
 The folder study/ defines what an experiment is, and the scripts need it. The folders studies/, searches/ and tools/
-hold our own additions, and the scripts work without them.
+hold our own additions, and the scripts work without them, unless you ask for --details.
 """
 
 from aldsgd.support.shared_names import share_name

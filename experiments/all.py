@@ -109,9 +109,7 @@ def main(session: Session) -> None:
     arguments.add_argument(
         "--paper", action="store_true", help="train only the runs of the paper's six tables; --preset gives their size"
     )
-    arguments.add_argument(
-        "--only", nargs="+", metavar="EXPERIMENT", help=f"train only these of: {', '.join(select_commands())}"
-    )
+    arguments.add_argument("--only", nargs="+", metavar="EXPERIMENT", help="train only these, such as sparsity")
     arguments.add_argument("--list", action="store_true", help="show the complete and missing runs, and train nothing")
     options = arguments.parse_args()
     if launched() > 1:

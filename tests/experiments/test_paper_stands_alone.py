@@ -121,6 +121,10 @@ class TestWithoutTheOptionalParts:
         expected = paper_tables.render("main_result", ROOT / "results")
         assert run_in(reduced, "paper_tables.py", "--table", "main_result").stdout == expected + "\n"
 
+    def test_the_command_for_all_six(self, reduced):
+        done = run_in(reduced, "-m", "experiments.all", "--paper", "--preset", "smoke", "--list")
+        assert done.returncode == 0 and all(name in done.stdout for name in PAPER_OUTPUTS)
+
     def test_the_claims(self, reduced):
         assert run_in(reduced, "paper_tables.py", "--claims", "--out", "renewed.md").returncode == 0
         assert (reduced / "renewed.md").read_bytes() == (ROOT / "CLAIMS.md").read_bytes()
