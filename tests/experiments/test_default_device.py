@@ -74,18 +74,18 @@ def test_a_long_command_takes_a_gpu_and_says_so(machine, tmp_path, capsys):
 
 
 @pytest.mark.parametrize(
-    ("config", "options"),
+    ("changes", "options"),
     [
-        (MID, "--device cpu"),
-        (MID, "--jobs 2"),
-        (MID, "--engine fused"),
-        (MID.but(method="baselines.dpsgd:DPSGD"), ""),
-        (MID.but(method="adpsgd", real=True), ""),
+        ({}, "--device cpu"),
+        ({}, "--jobs 2"),
+        ({}, "--engine fused"),
+        ({"method": "baselines.dpsgd:DPSGD"}, ""),
+        ({"method": "adpsgd", "real": True}, ""),
     ],
     ids=["device", "jobs", "engine", "custom method", "real time"],
 )
-def test_a_long_command_that_stays_on_the_cpu_names_the_option(machine, tmp_path, capsys, config, options):
-    assert device_of([config], tmp_path, options) == "cpu"
+def test_a_long_command_that_stays_on_the_cpu_names_the_option(machine, tmp_path, capsys, changes, options):
+    assert device_of([MID.but(**changes)], tmp_path, options) == "cpu"
     printed = capsys.readouterr().out
     assert "add --device cuda" in printed and CHOSEN not in printed
 

@@ -126,7 +126,7 @@ def test_it_is_not_claimed_for_leaders_other_updates_or_steps_that_expand(option
 
 def test_it_is_not_claimed_for_steps_that_it_has_not_seen():
     eye, mean, rng = np.eye(4), np.full((4, 4), 0.25), np.random.default_rng(0)
-    slow, fast = ProbeResult(np.array([eye] * 7 + [mean])), ProbeResult(np.array([eye, 0.3 * eye + 0.7 * mean]))
+    slow, fast = ProbeResult(np.array(([eye] * 7 + [mean]) * 8)), ProbeResult(np.array([eye, (eye + mean) / 2] * 32))
     late = [eye] * 500 + [share * eye + (1 - share) * mean for share in rng.uniform(0.2, 0.8, 1500)]
     restarting = {"graph": "paper:100", "graphs": 2, "rotation": "released", "method": "aldsgd"}
     restarting["method_options"] = {"core": "dpsgd_released", "first_matching": 0}
