@@ -83,6 +83,14 @@ def holds_committed_runs(results: Path) -> bool:
     return results.resolve() == Path(BUNDLED).resolve()
 
 
+def _name_of_page(results: Path) -> str:
+    """Return the subfolder for the page of a results folder. The name "paper" is reserved for the project's page."""
+    if holds_committed_runs(results):
+        return "paper"
+    name = results.resolve().name
+    return f"my_{name}" if name.lower() == "paper" else name
+
+
 @reporting()
 @loading_once()
 def script(name: str, draw: Callable[[Path, Path, float], list[Path]], arguments: list[str] | None = None) -> int:
@@ -96,8 +104,7 @@ def script(name: str, draw: Callable[[Path, Path, float], list[Path]], arguments
             draw = partial(draw, only=options.only, paper=options.paper, page=options.page)
             options.results = options.results or folder_for(options.only or [], paper=options.paper or options.page)
             if options.page and not options.out:
-                name_of_page = "paper" if holds_committed_runs(options.results) else options.results.resolve().name
-                options.out = OWN_FIGURES / name_of_page
+                options.out = OWN_FIGURES / _name_of_page(options.results)
         options.results = options.results or folder_for([name.removeprefix("paper.")])
         with requested(options.figure_width, options.figure_style) as width:
             out = options.out or (OWN_FIGURES / "column" if width == style.COLUMN_WIDTH else OWN_FIGURES)

@@ -56,7 +56,7 @@ def plot_comparison(
     # Short curves are shifted apart, which beside a long one would look like a lead.
     shifted = len(rows) if all(len(run.network) <= style.FEW for run in runs) else 1
     last_values, means = [], []
-    fig, (panels,) = style.grid(1, len(quantity.columns), 3.0, 1.8, sharex="all", sharey="all")
+    fig, (panels,) = style.grid(1, len(quantity.columns), 3.0, 1.3, sharex="all", sharey="all")
     for axes, (title, column) in zip(panels, quantity.columns.items(), strict=True):
         for place, row in enumerate(rows):
             x, by_seed = _aligned_curves(row, column, axis)

@@ -12,6 +12,8 @@ from matplotlib.figure import Figure
 SUFFIX = ".source.csv"
 #: Every table has these columns. A figure may add others, such as the number of edges.
 COLUMNS = ("panel", "quantity", "dataset", "comparison", "method", "graphs", "seed", "epoch", "worker", "value")
+#: The names that a reader sees come last, in this order.
+_LAST = {"shown_name": 1, "shown_baseline": 2}
 _VALUES: WeakKeyDictionary[Axes, list[dict[str, Any]]] = WeakKeyDictionary()
 
 
@@ -37,4 +39,4 @@ def source_table(figure: Figure) -> pd.DataFrame:
     ]
     columns = dict.fromkeys([*COLUMNS, *(name for row in rows for name in row)])
     # Programs may read the other columns by their position.
-    return pd.DataFrame(rows, columns=sorted(columns, key=lambda name: name == "shown_name"))
+    return pd.DataFrame(rows, columns=sorted(columns, key=lambda name: _LAST.get(name, 0)))

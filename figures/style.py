@@ -32,6 +32,7 @@ from figures.looks import Look, look, looks  # noqa: F401
 from figures.options import COLUMN_WIDTH, PAGE_WIDTH, WIDTHS  # noqa: F401
 from figures.sheets import SMALLEST, figure_size, magnification, magnify_marks, narrow, sheet, small, warn_if_too_high  # noqa: F401
 
+COLUMN_HEIGHT = 4.5  # inches: half a page, which a figure of the paper for one column does not exceed
 FEW = 8  # a curve of more points has its interval shaded
 BESIDE = 12  # points over which curves of few points stand beside one another
 MOST_PIECES = 5  # lines into which one word is broken

@@ -120,9 +120,8 @@ class Changes:
         return "".join(f", {symbol(name)} = {overrides.get(name, 'default')}" for name in self.swept)
 
     def note(self) -> str:
-        """Return the sentences that say what the user changed, and what was chosen for lack of data."""
-        digits = "No data was given, so these runs use the bundled digits." if self.on_digits else ""
-        return f"{describe(self.typed)} {digits}".strip()
+        """Return the sentence that says what the user changed."""
+        return describe(self.typed)
 
     def adds_runs(self, study: Study, preset: str) -> bool:
         """Return whether they ask for runs that the study does not declare, and do not just select rows."""

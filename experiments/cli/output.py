@@ -12,8 +12,9 @@ from pathlib import Path
 from aldsgd.records.runs import write
 from aldsgd.support.errors import ConfigError
 from experiments.report.cells import Table
+from experiments.report.latex_tables import width_beside
 from experiments.report.layouts import print_table, to_latex
-from experiments.report.paper.wording import SETTING, omitted_note, setting
+from experiments.report.paper.wording import SETTING, setting
 from experiments.running.wrapping import wrapped
 from experiments.shared.forked import reporting, run_all
 from experiments.study.definition import Study
@@ -63,7 +64,8 @@ def write_files(study: Study, results: Results, table: Table, folder: Path, widt
     from figures.catalogue import save_figures  # only here, since it loads matplotlib
 
     stem = folder / (results.name if isinstance(study, ListedStudy) else file_stem(study.output, results))
-    return write_beside(stem, save_figures(study, results, stem, width), {".tex": to_latex(table, label=study.output)})
+    texts = {".tex": to_latex(table, study.output, width_beside(width))}
+    return write_beside(stem, save_figures(study, results, stem, width), texts)
 
 
 def write_beside(stem: Path, figures: Sequence[Path], texts: Mapping[str, str]) -> list[Path]:
@@ -81,7 +83,6 @@ def print_with_notes_below(table: Table, results: Results, wide: bool | None) ->
         return
     shown = results.without_missing_rows()
     subject, described, notes = table.caption.partition(setting(shown))
-    notes = notes.replace(f" {omitted_note(shown)}", "")  # the script says this below, with the command
     print_table(table._replace(caption=subject + described), wide)
     if notes:
         print(f"\n{wrapped(f'Notes: {notes.strip()}')}", flush=True)

@@ -46,6 +46,7 @@ FOR_PRINT = {
     r"Preset paper uses": "These runs use",
     r"Preset (mid|long) uses": "These runs use",
     r"This preset is": "This is",
+    r" \d+ of \d+ runs are complete; the rest is not measured\.": "",
     r"(?<= seeds) \([\d, ]+\)|(?<= seed) \(\d+\)": "",
     r" \(`experiments\.\w+`\)": "",
     r": ([\w/]+\.(py|md|toml)|equal_time)(?=\.( |$))": ": see the repository",

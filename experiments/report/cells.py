@@ -17,6 +17,8 @@ if TYPE_CHECKING:
     import pandas as pd
 
 UNKNOWN = "not measured"
+#: The sentence by which a caption says that its table has a column per worker. Narrow layouts leave out both.
+WORKER_COLUMNS = "Numbered columns are single workers."
 
 
 class Label(str):
@@ -96,6 +98,16 @@ class Table(NamedTuple):
         named = (self.titles.get(name, name) for name in self.to_plot)
         with_intervals = [title for title, own in cells.items() if own and isinstance(own[0], Estimate)]
         return [title for title in named if cells.get(title)] or with_intervals[:3]
+
+    @property
+    def workers(self) -> list[str]:
+        """The titles of the columns of single workers."""
+        return [title for title in self.rows if title.isdecimal()] if WORKER_COLUMNS in self.caption else []
+
+    def without_workers(self) -> "Table":
+        """Return the table without the columns of single workers."""
+        caption = self.caption.replace(f" {WORKER_COLUMNS}", "")
+        return self._replace(rows=self.rows.drop(columns=self.workers), caption=caption)
 
     def heading(self, title: str) -> str:
         """Return what a reader sees above a column."""

@@ -6,17 +6,22 @@ from typing import NamedTuple
 
 from aldsgd.records.listings import MissingRuns
 from aldsgd.support.errors import amount
+from aldsgd.support.statistics import Interval
+from experiments.report.captions import listed
 from experiments.report.cells import Table
 from experiments.report.claims import count_neighbours
 from experiments.report.paper import further_seeds, rules, wording
+from experiments.report.paper.communication import bytes_to_reach, target_accuracy
 from experiments.report.paper.full_size import FullSizeRuns
-from experiments.report.paper.full_size_curves import judge_bytes, judge_speed
+from experiments.report.paper.full_size_curves import average_accuracy, judge_bytes, judge_speed
 from experiments.report.paper.main_seeds import MainSeeds
 from experiments.report.paper.rules import Verdict
+from experiments.report.paper.sparsity import num_edges
 from experiments.report.statements import REFUTED
 from experiments.report.tables.theory_floor import FLOOR_TESTS, floor_cases, recorded_floors
 from experiments.shared.trials import AUTHORS, EQUAL_TERMS
 from experiments.study.catalogue import load_study
+from experiments.study.results import Row
 
 _REPRODUCES = {"Yes": "reproduces", "Partly": "partly reproduces", "No": "does not reproduce"}
 _SOURCES = {
@@ -179,17 +184,24 @@ def verdict_table(root: Path) -> Table:
     return Table.of("Gains are in percentage points of test accuracy.", lines, is_markdown=True)
 
 
+class Evidence(NamedTuple):
+    """The columns of the table `full_size_curves` that decide an answer. ``name`` is that of their files."""
+
+    name: str
+    title: str
+    columns: tuple[str, ...]
+    caption: str
+
+
 class Question(NamedTuple):
     """A question, and the function that answers it from a results folder or raises ``MissingRuns``.
 
-    If the experiment's own table lacks the deciding numbers, ``evidence`` names their columns in the table
-    `full_size_curves`, and ``note`` explains them.
+    It has ``evidence`` if the experiment's own table lacks the deciding numbers.
     """
 
     text: str
     answer: Callable[[Path], object]
-    evidence: tuple[str, ...] = ()
-    note: str = ""
+    evidence: Evidence | None = None
 
 
 def finding(runs: FullSizeRuns) -> str:
@@ -211,13 +223,54 @@ def _answer_main_result(root: Path) -> str:
     return " ".join([first, "These numbers are from seed 0.", *further]) if further else first
 
 
+def _small_resnet_gains(root: Path, script: str, comparison: str) -> list[tuple[Row, Interval]]:
+    """Return the rows of AL-DSGD on CIFAR-10 in one comparison at preset mid, each with its mean worker's gain."""
+    results = load_study(script).load(root, "mid")
+    rows = [row for row in results.rows if (row.comparison, row.config.dataset) == (comparison, "cifar10")]
+    if not (gains := [(row, gain) for row in rows if (gain := results.gain(row, "mean"))]):
+        raise MissingRuns(f"{script} is not recorded at preset mid")
+    return gains
+
+
 def _answer_final_accuracy(root: Path) -> str:
     runs = FullSizeRuns.load(root)
+    on_equal_terms = listed(
+        f"{wording.difference(gain)} over {wording.BASE_NAMES[row.config.core]}"
+        for row, gain in _small_resnet_gains(root, "final_accuracy", EQUAL_TERMS)
+    )
     return (
         f"On graphs of 7 edges, the mean worker gains {runs.gain('sparse_al_dsgd'):+z.2f} points over the authors' "
         f"D-PSGD, which disconnects workers, and {runs.gain('sparse_on_matcha'):+z.2f} over MATCHA, which does not. "
-        "Both gains include rotation."
+        f"Both gains include rotation. With the small ResNet and the same graphs for all, it gains {on_equal_terms}."
     )
+
+
+def _answer_sparsity(root: Path) -> str:
+    *_, sparse, sparsest = (
+        f"{wording.difference(gain)} at {num_edges(row.config)} edges"
+        for row, gain in _small_resnet_gains(root, "sparsity", AUTHORS)
+    )
+    equal = [100 * gain.mean for _, gain in _small_resnet_gains(root, "sparsity", EQUAL_TERMS)]
+    return (
+        f"{_sparsity(root)} With the small ResNet, the gain goes from {sparse} to {sparsest}, and on equal terms it "
+        f"is between {min(equal):+z.2f} and {max(equal):+z.2f}."
+    )
+
+
+def _answer_convergence(root: Path) -> str:
+    runs = FullSizeRuns.load(root)
+    ours, matcha = (average_accuracy(runs[name]) for name in ("sparse_on_matcha", "sparse_matcha"))
+    return (
+        f"{judge_speed(runs)} With leaders and rotation together, AL-DSGD on MATCHA has {ours:.1f} %, and MATCHA "
+        f"{matcha:.1f} %."
+    )
+
+
+def _answer_communication(root: Path) -> str:
+    runs = FullSizeRuns.load(root)
+    target = target_accuracy(runs.row("sparse_baseline"))
+    ours, matcha = (bytes_to_reach(runs[name], target) / 1e9 for name in ("sparse_on_matcha", "sparse_matcha"))
+    return f"{judge_bytes(runs)} On MATCHA, it first reaches that target after {ours:.0f} GB, against {matcha:.0f} GB."
 
 
 def _answer_ablation(root: Path) -> str:
@@ -239,18 +292,26 @@ QUESTIONS = {
     "final_accuracy": Question("Is AL-DSGD more accurate than D-PSGD and MATCHA?", _answer_final_accuracy),
     "convergence": Question(
         "Does AL-DSGD converge faster?",
-        lambda root: judge_speed(FullSizeRuns.load(root)),
-        evidence=("mean worker", "worst worker", "training loss"),
-        note="Test accuracy (%) and training loss of single full-size runs, averaged over all evaluations. AL-DSGD "
-        "differs from the control only in its leaders, whereas its gains in the next table also include rotation.",
+        _answer_convergence,
+        Evidence(
+            "full_size_speed",
+            "Averages over training, with the control",
+            ("mean worker", "worst worker", "training loss"),
+            "Test accuracy (%) and training loss of single full-size runs, averaged over all evaluations. AL-DSGD "
+            "differs from the control only in its leaders, whereas its gains in the next table also include rotation.",
+        ),
     ),
-    "sparsity": Question("Is the gain larger on sparse graphs?", _sparsity),
+    "sparsity": Question("Is the gain larger on sparse graphs?", _answer_sparsity),
     "communication": Question(
         "Does AL-DSGD need less communication?",
-        lambda root: judge_bytes(FullSizeRuns.load(root)),
-        evidence=("GB to reach", "GB to stay"),
-        note="Bytes that all workers of a full-size run send until the mean worker first reaches 95 % of the "
-        "baseline's final accuracy, and until it stays above that. A saving must show in both columns.",
+        _answer_communication,
+        Evidence(
+            "full_size_bytes",
+            "Bytes to reach a target, and to stay above it",
+            ("GB to reach", "GB to stay"),
+            "Bytes that all workers of a full-size run send until the mean worker first reaches 95 % of the "
+            "baseline's final accuracy, and until it stays above that. A saving must show in both columns.",
+        ),
     ),
     "ablation": Question("Which part of AL-DSGD matters?", _answer_ablation),
 }

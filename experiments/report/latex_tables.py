@@ -2,6 +2,9 @@
 
 A table is never scaled. Long text is wrapped, columns that do not fit go into further panels below the first, and
 rows that do not fit continue in another float. Widths are estimated from Computer Modern, which is wider than Times.
+
+A table for one column of a two-column page has no columns of single workers. If it still does not fit, each interval
+goes below its value.
 """
 
 import hashlib
@@ -19,6 +22,8 @@ from experiments.report.panels import Extent, split_columns
 
 #: Text width of a two-column page in inches. Most conference styles have a little more.
 PAGE_WIDTH = 6.5
+#: A narrower table stands in one column of such a page.
+ONE_COLUMN_BELOW = 4.75
 # All other lengths are in TeX points.
 POINTS_PER_INCH = 72.27
 PAGE_HEIGHT = 540.0
@@ -31,6 +36,8 @@ INDENT = 8
 RULES_HEIGHT = 22.0
 #: Text that is narrower is never wrapped.
 WRAP_ABOVE = 100
+#: The same in one column, where a title is also wrapped at every word.
+WRAP_ABOVE_IN_COLUMN = 64
 #: A column may be widened to this, so that its title takes fewer lines.
 TITLE_WIDTH = 40
 #: LaTeX first sets a caption in one line, which must be shorter than 16,384 pt at up to 12 pt.
@@ -90,6 +97,8 @@ def latex(text: str) -> str:
 
 def text_width(text: str) -> float:
     """Estimate the printed width of a cell, erring on the wide side."""
+    if "\n" in text:
+        return max(map(text_width, text.split("\n")))
     text = re.sub(r"\[([^]]+)\]\([^)\s]+\)", r"\1", text)
     width = 0.0
     for index, part in enumerate(text.replace("**", "").split("`")):
@@ -118,11 +127,16 @@ def longest_word(texts: Sequence[str]) -> float:
     return max(map(text_width, words), default=0.0)
 
 
-def measure(position: int, title: str, cells: Sequence[str]) -> Extent:
+def measure(position: int, title: str, cells: Sequence[str], *, in_column: bool) -> Extent:
     natural = max(map(text_width, cells), default=0.0)
-    for_title = max(longest_word([title]), min(text_width(title), TITLE_WIDTH))
-    least = min(natural, max(WRAP_ABOVE, longest_word(cells) + INDENT + 1))
+    for_title = max(longest_word([title]), 0 if in_column else min(text_width(title), TITLE_WIDTH))
+    least = min(natural, max(WRAP_ABOVE_IN_COLUMN if in_column else WRAP_ABOVE, longest_word(cells) + INDENT + 1))
     return Extent(position, math.ceil(max(natural, for_title)), math.ceil(max(least, for_title)))
+
+
+def stack_intervals(row: Sequence[str]) -> list[str]:
+    """Return a row in which each interval, and any word after it, is on a line below its value."""
+    return [row[0], *(re.sub(r"^(\S+) (± \S+) ?", r"\1\n\2\n", cell).rstrip("\n") for cell in row[1:])]
 
 
 def count_keys(rows: Sequence[Sequence[str]]) -> int:
@@ -150,7 +164,8 @@ class Panel:
             return LINE_HEIGHT * len(wrap_lines(row[0], self.page_width - INDENT)) + 5
         cells = ((row[position], width) for position, width in self.widths.items())
         return LINE_HEIGHT * max(
-            len(wrap_lines(text, width - INDENT)) if text_width(text) > width else 1 for text, width in cells
+            len(wrap_lines(text, width - INDENT) if text_width(text) > width else text.split("\n"))
+            for text, width in cells
         )
 
     def tabular(self, rows: Sequence[Sequence[str]]) -> list[str]:
@@ -181,8 +196,26 @@ class Panel:
     def _cell(self, text: str, width: int) -> str:
         """Let LaTeX wrap a wide cell. Later lines are indented, so that it is clear where a row begins."""
         if text_width(text) <= width:
-            return self.escape(text)
+            first, *below = map(self.escape, text.split("\n"))
+            lines = r"\\".join([first, *below])
+            return rf"\begin{{tabular}}[t]{{@{{}}r@{{}}}}{lines}\end{{tabular}}" if below else first
+        text = text.replace("\n", " ")
         return rf"\parbox[t]{{{width}pt}}{{\raggedright\hangindent={INDENT}pt {self.escape(text)}\strut}}"
+
+
+def make_panels(
+    titles: Sequence[str], rows: Sequence[Sequence[str]], width: int, escape: Callable[[str], str], *, in_column: bool
+) -> list[Panel]:
+    columns = [[row[position] for row in rows if not is_heading(row)] for position in range(len(titles))]
+    extents = [
+        measure(position, titles[position], cells, in_column=in_column) for position, cells in enumerate(columns)
+    ]
+    sides = ["l" if position == 0 or holds_text(cells) else "r" for position, cells in enumerate(columns)]
+    keys = count_keys(rows)
+    return [
+        Panel(titles, sides, widths, width, escape)
+        for widths in split_columns(extents[:keys], extents[keys:], width, NARROWEST_GAP)
+    ]
 
 
 def split_pages(panels: Sequence[Panel], rows: Sequence[Sequence[str]], caption_height: float) -> Iterator[list[str]]:
@@ -215,8 +248,13 @@ def split_caption(text: str, escape: Callable[[str], str]) -> tuple[str, str]:
     return " ".join(words[:count]), " ".join(words[count:])
 
 
+def width_beside(figure_width: float) -> float:
+    """Return the width in inches of the table that goes with a figure of this width."""
+    return min(max(figure_width, 3.0), PAGE_WIDTH)
+
+
 def to_latex(table: Table, label: str = "", page_width: float = PAGE_WIDTH) -> str:
-    r"""Return a table as one or more ``table*`` floats.
+    r"""Return a table as one or more ``table*`` floats, or as ``table`` floats at the width of one column.
 
     Args:
         table: The table.
@@ -225,16 +263,16 @@ def to_latex(table: Table, label: str = "", page_width: float = PAGE_WIDTH) -> s
     """
     named = re.match(r"([a-z][\w.]*): ", table.caption)
     label = label or (named[1] if named else hashlib.sha256(table.caption.encode()).hexdigest()[:8])
+    in_column = page_width < ONE_COLUMN_BELOW
+    table, environment = (table.without_workers(), "table") if in_column else (table, "table*")
     titles, *rows = table.text
-    columns = [[row[position] for row in rows if not is_heading(row)] for position in range(len(titles))]
-    extents = [measure(position, titles[position], cells) for position, cells in enumerate(columns)]
-    sides = ["l" if position == 0 or holds_text(cells) else "r" for position, cells in enumerate(columns)]
     escape = latex if table.is_markdown else _escape_latex
-    width, keys = int(page_width * POINTS_PER_INCH), count_keys(rows)
-    panels = [
-        Panel(titles, sides, widths, width, escape)
-        for widths in split_columns(extents[:keys], extents[keys:], width, NARROWEST_GAP)
-    ]
+    width = int(page_width * POINTS_PER_INCH)
+    panels = make_panels(titles, rows, width, escape, in_column=in_column)
+    if in_column and len(panels) > 1:
+        stacked_rows = [*map(stack_intervals, rows)]
+        if len(stacked := make_panels(titles, stacked_rows, width, escape, in_column=True)) < len(panels):
+            panels, rows = stacked, stacked_rows
     caption, notes = split_caption(for_print(table.caption), escape)
     caption_height = 12.0 * math.ceil(1.25 * text_width(f"Table 1: {table.title} {caption}") / width) + 24
     reference = "tab:" + re.sub(r"[^A-Za-z0-9_.-]", "-", label)
@@ -244,9 +282,8 @@ def to_latex(table: Table, label: str = "", page_width: float = PAGE_WIDTH) -> s
     for number, page in enumerate(split_pages(panels, rows, caption_height)):
         first = [rf"\caption{{{title}{escape(caption)}}}", rf"\label{{{reference}}}"]
         top = [rf"Table~\ref{{{reference}}}, continued\par"] if number else first
-        floats.append(
-            "\n".join([r"\begin{table*}[tp]", r"\centering", *top, r"\smallskip", font, *page, r"\end{table*}"])
-        )
+        lines = [rf"\begin{{{environment}}}[tp]", r"\centering", *top, r"\smallskip", font, *page]
+        floats.append("\n".join([*lines, rf"\end{{{environment}}}"]))
     if notes:  # outside the float, where they can run over several pages
         floats.append(rf"{{\footnotesize\noindent Notes on Table~\ref{{{reference}}}: {escape(notes)}\par}}")
     return "\n\n".join(floats)

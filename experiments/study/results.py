@@ -128,7 +128,6 @@ class Results:
         changes: The settings that the user changed, as command-line arguments. Empty for the study as declared.
         change_note: The sentences with which a caption states the changes. Selecting methods is not a change.
         chosen_seeds: The seeds that replace the preset's, if any.
-        omitted_rows: The number of rows that ``without_missing_rows`` has removed.
         folder: The results folder.
         name: The name of the study's table, as NAME or NAME.PRESET.
         listed: Whether the folder has a list of the study's runs, which shows that it was trained there.
@@ -139,7 +138,6 @@ class Results:
     changes: str = ""
     change_note: str = ""
     chosen_seeds: Sequence[int] = ()
-    omitted_rows: int = 0
     _: KW_ONLY
     folder: Path = Path("results")
     name: str = ""
@@ -204,7 +202,7 @@ class Results:
                 groups.add(rows[0].trial.group)
             keys |= recorded
         shown = [row for row in self.rows if row.runs and row.trial.group in groups] or self.rows
-        return replace(self, rows=shown, omitted_rows=self.omitted_rows + len(self.rows) - len(shown))
+        return replace(self, rows=shown)
 
     # The comparisons that a study declares.
 

@@ -1,6 +1,7 @@
 """Write index.html, and all tables in one Markdown file and one LaTeX file."""
 
 import re
+import tempfile
 from collections.abc import Sequence
 from functools import partial
 from pathlib import Path
@@ -10,7 +11,7 @@ from markdown_it import MarkdownIt
 from markupsafe import Markup
 
 from aldsgd.records.listings import MissingRuns
-from experiments.report.cells import is_heading
+from experiments.report.cells import WORKER_COLUMNS, is_heading
 from experiments.report.claim_verdicts import finding
 from experiments.report.escaping import printable
 from experiments.report.layouts import join_tables, numbered_title
@@ -22,7 +23,8 @@ from experiments.study.definition import Study
 from figures import style
 from figures.common import holds_committed_runs
 from figures.page import explorer
-from figures.page.sections import Section, Writer, shareable
+from figures.page.folder import replace_page
+from figures.page.sections import Section, Writer
 from figures.worker_curves import logs_outside_experiments
 
 _README = Path(__file__).parents[2] / "README.md"
@@ -43,9 +45,10 @@ def _render(results: Path, sections: Sequence[Section], *, is_ours: bool) -> str
         lstrip_blocks=True,
     )
     environment.globals.update(is_heading=is_heading, numbered_title=numbered_title, announced=ANNOUNCED)
+    environment.globals.update(worker_columns=WORKER_COLUMNS)
     runs = FullSizeRuns.load(results) if is_ours else None
     return environment.get_template("index.html.jinja").render(
-        folder=printable(shareable(results)),
+        folder=printable(results.resolve().name),
         sections=sections,
         runs=runs,
         finding=finding(runs) if runs else "",
@@ -63,6 +66,13 @@ def write_page(results: Path, out: Path, width: float, studies: Sequence[Study])
     Raises:
         MissingRuns: there is nothing to show.
     """
+    with tempfile.TemporaryDirectory() as folder:
+        written = _build(results, Path(folder), width, studies)
+        replace_page(Path(folder), out)
+    return [out / path.name for path in written]
+
+
+def _build(results: Path, out: Path, width: float, studies: Sequence[Study]) -> list[Path]:
     is_ours = holds_committed_runs(results)
     writer = Writer(results, out, width, with_answers=is_ours)
     made = run_all([partial(writer.study_section, study) for study in studies])
@@ -73,7 +83,7 @@ def write_page(results: Path, out: Path, width: float, studies: Sequence[Study])
         sections.append(writer.runs_section(logs))
     if not sections:
         raise MissingRuns(f"{results} has no run to show: train one first, or name another folder with --results")
-    tables = {part.name: part.table for section in sections for part in section.parts}
+    tables = {part.name: part.table for section in sections for part in (*section.evidence, *section.parts)}
     texts = {
         "tables.md": join_tables(tables, "markdown"),
         "tables.tex": join_tables(tables, "latex"),

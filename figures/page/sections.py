@@ -16,7 +16,7 @@ from experiments.report.cells import Table
 from experiments.report.claim_verdicts import QUESTIONS, Question
 from experiments.report.layouts import to_csv, to_latex
 from experiments.report.paper import wording
-from experiments.report.paper.effect import effect_name, effect_table
+from experiments.report.paper.effect import effect_name, effect_table, values_text
 from experiments.report.paper.full_size_curves import curves_table
 from experiments.report.worker_logs import WorkerLog, final_table
 from experiments.study.catalogue import is_extended, is_study, load_study
@@ -27,14 +27,19 @@ from experiments.study.results import Results
 from experiments.study.sweep import Sweep
 from figures import source_data, style
 from figures.catalogue import draw_functions, save_figures
+from figures.page.folder import ASSETS
 from figures.paper.common import paper_sheet
 from figures.paper.effect import save_effect
 from figures.sheets import restyled
 from figures.worker_curves import draw_logs
 
-#: The subfolder for the files that only the page refers to.
-_ASSETS = "page"
 _PHONE_DPI = 250
+#: Stands in a command for the folders that the page does not reveal.
+_PLACEHOLDER = "PATH/TO"
+#: With more workers, a printed page has no room for a column per worker. The table's CSV file still has them.
+_MOST_WORKER_COLUMNS = 12
+#: Of the runs outside the experiments, so many get a figure for each metric. Nobody reads hundreds of panels.
+_MOST_DRAWN = 8
 
 
 class _Image(NamedTuple):
@@ -78,20 +83,31 @@ class _Part:
 class Section(NamedTuple):
     """An experiment. The parts after the first, such as those with smaller networks, are folded.
 
-    ``evidence`` has the numbers that decide the answer, if the first part lacks them.
+    ``evidence`` has the table that decides the answer, if the first part lacks those numbers.
     """
 
     question: str
     parts: list[_Part]
     answer: str = ""
     note: str = ""
-    evidence: Table | None = None
+    evidence: Sequence[_Part] = ()
 
 
-def shareable(folder: Path) -> str:
-    """Return a folder relative to the working directory, or else its name, so that the page has no private path."""
+def _shareable(folder: Path) -> str:
+    """Return a folder relative to the working directory, or else with a placeholder for its private path."""
     folder, here = folder.resolve(), Path.cwd().resolve()
-    return folder.relative_to(here).as_posix() if folder.is_relative_to(here) else folder.name
+    return folder.relative_to(here).as_posix() if folder.is_relative_to(here) else f"{_PLACEHOLDER}/{folder.name}"
+
+
+def _first_values(arguments: Sequence[str]) -> list[str]:
+    """Return the arguments of a sweep with only the first value of each swept option."""
+    options: list[list[str]] = []
+    for word in arguments:
+        if word.startswith("--") or not options:
+            options.append([word])
+        elif len(options[-1]) == 1 or options[-1][0] in ("--methods", "--seeds"):
+            options[-1].append(word)
+    return [word for option in options for word in option]
 
 
 @dataclass(frozen=True)
@@ -104,16 +120,15 @@ class Writer:
     with_answers: bool
 
     def _part(self, name: str, table: Table, command: str, figures: Sequence[Path], *shown: Results) -> _Part:
-        files = {"LaTeX": f"{_ASSETS}/{name}.tex", "CSV": f"{_ASSETS}/{name}.csv"}
-        for path, text in zip(files.values(), (to_latex(table, name), to_csv(table)), strict=True):
+        files, whole = {"LaTeX": f"{ASSETS}/{name}.tex", "CSV": f"{ASSETS}/{name}.csv"}, table
+        if len(table.workers) > _MOST_WORKER_COLUMNS:
+            table = table.without_workers()
+        for path, text in zip(files.values(), (to_latex(table, name), to_csv(whole)), strict=True):
             style.write_file(self.out / path, f"{text}\n".encode())
         return _Part(name, table, command, figures, files, {run.key for results in shown for *_, run in results})
 
     def _table_part(self, name: str, study: Study, results: Results, command: str, figures: Sequence[Path]) -> _Part:
-        shown, table = results.without_missing_rows(), study.table(results)
-        # This sentence is for a script, which can train the missing rows.
-        table = table._replace(caption=table.caption.replace(f" {wording.omitted_note(shown)}", ""))
-        return self._part(name, table, command, figures, shown)
+        return self._part(name, study.table(results), command, figures, results.without_missing_rows())
 
     def _draw_for_phones(self, study: Study, results: Results) -> str:
         """Draw a ``FIGURE`` in the layout of one column, whose text can be read on a narrow screen."""
@@ -124,7 +139,7 @@ class Writer:
             figure = modules[0].FIGURE.plot(results)
             style.lay_out(figure, _PHONE_DPI)
             figure.savefig(png := io.BytesIO(), format="png", dpi=_PHONE_DPI, metadata={"Software": None})
-        path = f"{_ASSETS}/{results.name}.phone.png"
+        path = f"{ASSETS}/{results.name}.phone.png"
         style.write_file(self.out / path, png.getvalue())
         return path
 
@@ -132,7 +147,7 @@ class Writer:
         preset = name.partition(".")[2]
         results = study.load(self.results, preset or None)
         paths = [path for draw in draw_functions(study, preset) for path in draw(self.results, self.out, self.width)]
-        folder = "results" if self.with_answers else shareable(self.results)  # commands find the bundled runs alone
+        folder = "results" if self.with_answers else _shareable(self.results)  # commands find the bundled runs alone
         if results.preset in study.seeds and not is_extended(study):
             command = call(study.name, "--preset", results.preset, "--show", results=folder)
         else:
@@ -157,23 +172,33 @@ class Writer:
             print(f"left out: {experiment.name}: {error}", file=sys.stderr)
             return None
         study = load_study(script.name) if is_study(script) else None
-        folder = "results" if experiment.uses_recorded_runs else shareable(self.results)
+        folder = "results" if experiment.uses_recorded_runs else _shareable(self.results)
         command = call(script.name, *experiment.arguments(), *["--show"] * bool(study), results=folder)
         parts = [self._effect_part(sweep, effect_name(experiment.name, sweep), command) for sweep in sweeps]
         if study and not isinstance(study, ListedStudy) and len(points) == 1:
             figures = save_figures(study, points[0], self.out / experiment.name, self.width)
             parts.append(self._table_part(experiment.name, study, points[0], command, figures))
+        elif study and not isinstance(study, ListedStudy) and sweeps:
+            # A sweep's own table has only the rows that it affects, so it lacks the baselines and the control.
+            first = sweeps[0].points[0]
+            note = f"{first.results.change_note} These rows have {values_text(first.values)}.".strip()
+            command = call(script.name, *_first_values(experiment.arguments()), "--show", results=folder)
+            parts.append(
+                self._table_part(experiment.name, study, replace(first.results, change_note=note), command, [])
+            )
         return Section(experiment.title, parts) if parts else None
 
     def _answered_section(self, question: Question, parts: list[_Part]) -> Section:
         """Return the section of one of the paper's experiments. Our answers apply only to the project's own runs."""
         if not self.with_answers:
             return Section(question.text, parts)
-        evidence = None
-        if question.evidence:
+        evidence = []
+        if wanted := question.evidence:
             curves = curves_table(self.results)
-            evidence = curves._replace(rows=curves.rows[["method", "graphs", *question.evidence]])
-        return Section(question.text, parts, str(question.answer(self.results)), question.note, evidence)
+            rows = curves.rows[["method", "graphs", *wanted.columns]]
+            table = curves._replace(rows=rows, title=wanted.title, caption=wanted.caption)
+            evidence.append(self._part(wanted.name, table, call("tables", "--table", "full_size_curves"), []))
+        return Section(question.text, parts, str(question.answer(self.results)), evidence=evidence)
 
     def study_section(self, study: Study) -> Section | None:
         """Return the section of a study, or None if too many of its runs are missing."""
@@ -191,11 +216,15 @@ class Writer:
 
     def runs_section(self, logs: Sequence[WorkerLog]) -> Section:
         """Return the section of the runs that belong to no experiment, with one part for each metric."""
-        parts = []
+        parts, notes = [], [wording.DIGITS] if any(log.dataset == "digits" for log in logs) else []
         for number, quantity in enumerate(dict.fromkeys(log.quantity for log in logs), start=1):
             name, alike = "other_runs" + f".{number}" * (number > 1), [log for log in logs if log.quantity == quantity]
             table = final_table(alike, title=f"Other runs: {quantity}")
-            figures = draw_logs(alike, self.out / name, self.width)
-            parts.append(self._part(name, table, call("figures", results=shareable(self.results)), figures))
-        note = wording.DIGITS if any(log.dataset == "digits" for log in logs) else ""
-        return Section("Runs outside the experiments, worker by worker", parts, note=note)
+            figures = draw_logs(alike[:_MOST_DRAWN], self.out / name, self.width)
+            if len(alike) > _MOST_DRAWN:
+                notes.append(
+                    f"The figures show the {quantity} of the first {_MOST_DRAWN} of {len(alike)} configurations. The "
+                    "table has all, and its command draws all."
+                )
+            parts.append(self._part(name, table, call("figures", results=_shareable(self.results)), figures))
+        return Section("Runs outside the experiments, worker by worker", parts, note=" ".join(notes))

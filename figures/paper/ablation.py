@@ -106,7 +106,9 @@ def plot_gains(results: Results, *, notes: str = "") -> Figure:
     # LINE_HEIGHT has room for a name that is wrapped once.
     text_lines = max([2, *(len(name.splitlines()) for name in _wrap_names(lines))])
     height = 0.6 + LINE_HEIGHT * text_lines / 2 * len(lines)
-    figure, ((accuracies, gains),) = style.grid(1, 2, height + 0.4, height, sharey="all", width_ratios=[1, 1.7])
+    figure, ((accuracies, gains),) = style.grid(
+        1, 2, height + 0.4, min(height, style.COLUMN_HEIGHT - 0.4), across=2, sharey="all", width_ratios=[1, 1.7]
+    )
     has_second_set = False
     for position, (_, row) in enumerate(lines):
         if row is not None:
@@ -116,6 +118,9 @@ def plot_gains(results: Results, *, notes: str = "") -> Figure:
     gains.axvline(0, color="0.3", linewidth=0.7, zorder=1)
     accuracies.set(title="Worst worker", xlabel=ACCURACY)
     gains.set(title="Gain over the first row of the block", xlabel="percentage points")
+    if style.narrow():
+        accuracies.set(title="Worst", xlabel="accuracy (%)")
+        gains.set(title="Gain", xlabel="points")
     for axes in (accuracies, gains):
         name_lines(axes, lines)
     looks = {"interval excludes zero": FILLED, "interval includes zero": OPEN}

@@ -141,7 +141,8 @@ def record_accuracy(axes: Axes, row: Row, measure: Measure | str, **columns: Any
 def record_gain(axes: Axes, row: Row, baseline: Row, measure: Measure | str, **columns: Any) -> None:
     theirs = baseline.values(measure)
     gains = {seed: value - theirs[seed] for seed, value in row.values(measure).items() if seed in theirs}
-    source_data.record(axes, source_rows(row, gains, scale=100, quantity=GAIN, baseline=baseline.label, **columns))
+    names = {"baseline": baseline.label, "shown_baseline": wording.name_of(baseline)}
+    source_data.record(axes, source_rows(row, gains, scale=100, quantity=GAIN, **names, **columns))
 
 
 def record_curve(axes: Axes, row: Row, curve: Curve, epochs: Sequence[int], *, scale: float, **columns: Any) -> None:

@@ -95,11 +95,11 @@ def plot(results: Results) -> Figure:
     groups = recorded_groups(results)
     left_out = _far_below(groups[0]) if len(groups) == 1 else None
     if len(groups) == 1:
-        figure, by_group = style.grid(1, 3, 2.9, 1.8, width_ratios=[1, 1.25, 0.8])
+        figure, by_group = style.grid(1, 3, 2.9, 1.35, width_ratios=[1, 1.25, 0.8])
         titles = zip(by_group[0], ("Training loss", "Test accuracy", "Last epochs, enlarged"), strict=True)
         places = "(a)", "(b)", "(c)"
     else:
-        figure, panels = style.grid(3, len(groups), 5.8, 1.9, across=len(groups), sharey="row")
+        figure, panels = style.grid(3, len(groups), 5.8, 1.35, across=len(groups), sharey="row")
         sheets.lower_to_style(figure, least=0.55)
         by_group = panels.T
         titles = zip(panels[0], (column_title(results, rows[0]) for rows in groups), strict=True)

@@ -1,5 +1,6 @@
 """The figure of a sweep: curves against one setting, or heat maps over two."""
 
+import math
 from collections.abc import Mapping, Sequence
 from itertools import cycle
 from pathlib import Path
@@ -24,13 +25,22 @@ from figures.style import ends
 
 MAX_PANEL_ROWS = 12
 _PANEL_HEIGHT = 1.75
+#: A figure for one column has at most so many panels, and they share so many inches. The rest is for the legend.
+_MOST_IN_COLUMN, _COLUMN_PANELS_HEIGHT = 6, style.COLUMN_HEIGHT - 0.6
 #: Values that span this factor get a logarithmic axis.
 _LOG_SPAN = 20
 #: Curves stand this many points apart, so that their intervals do not hide each other.
 _DODGE = 4
 #: A heat map with more columns has no room for numbers, and a curve with more points none for all its ticks.
 _MAX_LABELLED = 7
-_AXIS_NAMES = {"c1": "$w_N$", "c2": r"$w_\tau$", "p1": r"$\lambda_N$", "p2": r"$\lambda_\tau$", "lr": "learning rate"}
+_AXIS_NAMES = {
+    "c1": "$w_N$",
+    "c2": r"$w_\tau$",
+    "p1": r"$\lambda_N$",
+    "p2": r"$\lambda_\tau$",
+    "lr": "learning rate",
+    "dirichlet_alpha": r"Dirichlet $\alpha$",
+}
 
 
 def _record(axes: Axes, sweep: Sweep, outcome: Outcome, worker: str, minus: Row | None = None) -> None:
@@ -84,7 +94,12 @@ def _axis_name(setting: str) -> str:
 
 
 def _tick_label(values: Mapping[str, Any]) -> str:
-    return style.verbatim("\n".join(map(text.value_text, values.values())))
+    return style.verbatim("\n".join("IID" if _is_iid(values) else text.value_text(each) for each in values.values()))
+
+
+def _is_iid(values: Mapping[str, Any]) -> bool:
+    """Return whether a point has no Dirichlet split, which is the limit of a large alpha."""
+    return values == {"dirichlet_alpha": None}
 
 
 def _lay_out_axis(sweep: Sweep) -> tuple[dict[str, float], bool]:
@@ -92,7 +107,10 @@ def _lay_out_axis(sweep: Sweep) -> tuple[dict[str, float], bool]:
 
     A default that is no number, such as the IID split beside values of alpha, makes the axis one of categories.
     """
-    points = {_tick_label(point.values): [*point.values.values()] for point in (sweep.default, *sweep.points)}
+    ordered = [point.values for point in (sweep.default, *sweep.points)]
+    if any(map(_is_iid, ordered)):
+        ordered.sort(key=lambda values: values["dirichlet_alpha"] or np.inf)
+    points = {_tick_label(values): [*values.values()] for values in ordered}
     if len(sweep.points) == 1 or not all(isinstance(values[0], int | float) for values in points.values()):
         return {label: float(index) for index, label in enumerate(points)}, False
     numbers = {label: float(values[0]) for label, values in points.items()}
@@ -122,33 +140,50 @@ def _plot_curve(
         artist.set_transform(axes.transData + ScaledTranslation(shift / 72, 0, axes.figure.dpi_scale_trans))
 
 
+def _quantities(sweep: Sweep, num_blocks: int) -> list[str]:
+    """Return what the panels of a comparison show: the "level", the "gain", and the effects on "worst" and "mean"."""
+    if style.narrow() and num_blocks > 1:
+        return ["worst"]
+    return ["level", "gain", "worst"] if _has_gains(sweep) else ["level", "worst", "mean"]
+
+
+def _intervals(axes: Axes, sweep: Sweep, series: Series, quantity: str) -> list[Interval | None]:
+    if quantity == "level":
+        return _levels(axes, sweep, series.outcomes)
+    return _gains(axes, sweep, series) if quantity == "gain" else _effects(axes, sweep, series, quantity)
+
+
+def _quantity_name(sweep: Sweep, quantity: str) -> str:
+    unit = text.unit_of(sweep)
+    if quantity == "level":
+        return f"worst worker, {unit.metric}{' (%)' if unit.scale == 100 else ''}"
+    name = "worst worker's gain" if quantity == "gain" else f"{quantity} worker minus {text.reference_name(sweep)}"
+    return f"{name}{' (points)' if unit.scale == 100 else ''}"
+
+
 def _plot_block(
-    panels: Sequence[Axes], sweep: Sweep, block: Sequence[Series], looks: Mapping[str, Mapping[str, Any]]
+    panels: Mapping[str, Axes], sweep: Sweep, block: Sequence[Series], looks: Mapping[str, Mapping[str, Any]]
 ) -> None:
-    """Draw the series of one comparison: the worst worker, and two paired differences."""
+    """Draw the series of one comparison into the panel of each quantity."""
     (positions, _), scale = _lay_out_axis(sweep), text.unit_of(sweep).scale
     baselines = {}
     for index, series in enumerate(block):
         x = [positions[_tick_label(outcome.values)] for outcome in series.outcomes]
         look = {"scale": scale, "shift": _DODGE * (index - (len(block) - 1) / 2)}
         look |= looks[text.method_name(series.default.row)]
-        _plot_curve(panels[0], x, _levels(panels[0], sweep, series.outcomes), **look)
-        if _has_gains(sweep):
-            differences = _gains(panels[1], sweep, series), _effects(panels[2], sweep, series, "worst")
-        else:
-            differences = _effects(panels[1], sweep, series, "worst"), _effects(panels[2], sweep, series, "mean")
-        for axes, intervals in zip(panels[1:], differences, strict=True):
-            _plot_curve(axes, x, intervals, **look)
-        if series.default.baseline is not None:
+        for quantity, axes in panels.items():
+            _plot_curve(axes, x, _intervals(axes, sweep, series, quantity), **look)
+        if series.default.baseline is not None and "level" in panels:
             outcomes = [each._replace(row=each.baseline) for each in series.outcomes if each.baseline]
             baselines[text.method_name(series.default.baseline)] = outcomes
     for index, (name, outcomes) in enumerate(baselines.items()):
         x = [positions[_tick_label(outcome.values)] for outcome in outcomes]
-        means = [level and Interval(level.mean, np.nan, level.n) for level in _levels(panels[0], sweep, outcomes)]
+        axes = panels["level"]
+        means = [level and Interval(level.mean, np.nan, level.n) for level in _levels(axes, sweep, outcomes)]
         dashes = 4 * index, (4, 4)  # the dashes of two equal baselines alternate
-        _plot_curve(panels[0], x, means, scale=scale, shift=0, color=looks[name]["color"], linestyle=dashes)
+        _plot_curve(axes, x, means, scale=scale, shift=0, color=looks[name]["color"], linestyle=dashes)
     diverged = {_tick_label(each.values) for series in block for each in series.outcomes if each.diverged_seeds}
-    for axes in panels:
+    for axes in panels.values():
         for label in sorted(diverged):
             place = {"transform": axes.get_xaxis_transform(), "ha": "center", "va": "bottom", "rotation": 90}
             axes.text(positions[label], 0.03, "diverged", color=style.ALERT, fontsize=style.small(), **place)
@@ -168,23 +203,28 @@ def _label_axis(axes: Axes, sweep: Sweep) -> None:
     axes.set_xlabel(", ".join(map(_axis_name, sweep.names)))
 
 
+def _make_panels(rows: int, columns: int, height: float, each: float) -> tuple[Figure, np.ndarray]:
+    """Return ``style.grid``. In one column, the panels share a horizontal axis and at most half a page."""
+    across = 1 if rows * columns <= 3 else 2
+    each = min(each, _COLUMN_PANELS_HEIGHT / math.ceil(rows * columns / across))
+    return style.grid(rows, columns, height, each, across=across, sharex="all" if style.narrow() else "")
+
+
 def _plot_curves(sweep: Sweep, blocks: Mapping[str, Sequence[Series]]) -> Figure:
-    unit, reference = text.unit_of(sweep), text.reference_name(sweep)
+    unit, quantities = text.unit_of(sweep), _quantities(sweep, len(blocks))
     all_series = [series for block in blocks.values() for series in block]
     rows = [series.default.row for series in all_series]
-    baselines = [series.default.baseline for series in all_series if series.default.baseline]
+    baselines = [series.default.baseline for series in all_series if series.default.baseline and "level" in quantities]
     looks = _looks([*rows, *baselines])
-    worst, mean = (f"{worker} worker minus {reference}" for worker in ("worst", "mean"))
-    differences = ("worst worker's gain", worst) if _has_gains(sweep) else (worst, mean)
-    figure, panels = style.grid(len(blocks), 3, 0.7 + _PANEL_HEIGHT * len(blocks), _PANEL_HEIGHT)
+    figure, panels = _make_panels(len(blocks), len(quantities), 0.7 + _PANEL_HEIGHT * len(blocks), _PANEL_HEIGHT)
     for (name, block), own in zip(blocks.items(), panels, strict=True):
-        _plot_block(own, sweep, block, looks)
+        by_quantity = dict(zip(quantities, own, strict=True))
+        _plot_block(by_quantity, sweep, block, looks)
         own[0].set_title(style.verbatim(name))
-        own[0].set_ylabel(f"worst worker, {unit.metric}{' (%)' if unit.scale == 100 else ''}")
-        for axes, difference in zip(own[1:], differences, strict=True):
-            axes.axhline(0, color=style.INK, linewidth=0.7, zorder=1)
-            axes.set_ylabel(f"{difference}{' (points)' if unit.scale == 100 else ''}")
-        for axes in own:
+        for quantity, axes in by_quantity.items():
+            if quantity != "level":
+                axes.axhline(0, color=style.INK, linewidth=0.7, zorder=1)
+            axes.set_ylabel(_quantity_name(sweep, quantity))
             _label_axis(axes, sweep)
     entries = {text.method_name(row): looks[text.method_name(row)] for row in rows}
     for row in baselines:
@@ -249,9 +289,10 @@ def _plot_heat_maps(sweep: Sweep, shown: Sequence[Series]) -> Figure:
     norm = CenteredNorm(halfrange=largest or 1)
     num_rows = len({text.value_text(point.values[sweep.names[0]]) for point in sweep.points})
     height = 0.9 + 0.35 * min(num_rows, _MAX_LABELLED)
-    figure, panels = style.grid(len(shown), 2, 0.5 + height * len(shown), height)
+    workers = ("worst",) if style.narrow() and len(shown) > 1 else ("worst", "mean")
+    figure, panels = _make_panels(len(shown), len(workers), 0.5 + height * len(shown), height + 0.3)
     for series, own in zip(shown, panels, strict=True):
-        for axes, worker in zip(own, ("worst", "mean"), strict=True):
+        for axes, worker in zip(own, workers, strict=True):
             _plot_heat_map(axes, sweep, series, worker, norm)
     source_data.letter_panels(figure)
     label = f"{unit.metric} minus {reference}{' (points)' if unit.scale == 100 else ''}"
@@ -265,13 +306,14 @@ def plot_effect(sweep: Sweep) -> Figure:
     blocks: dict[str, list[Series]] = {}
     for series in sweep.series:
         blocks.setdefault(text.block_name(sweep, series), []).append(series)
+    most = _MOST_IN_COLUMN if style.narrow() else MAX_PANEL_ROWS
     if len(sweep.names) == 2 and len(sweep.points) > 1:
-        figure, count = _plot_heat_maps(sweep, sweep.series[:MAX_PANEL_ROWS]), len(sweep.series)
+        figure, count = _plot_heat_maps(sweep, sweep.series[:most]), len(sweep.series)
     else:
-        figure, count = _plot_curves(sweep, dict(list(blocks.items())[:MAX_PANEL_ROWS])), len(blocks)
+        figure, count = _plot_curves(sweep, dict(list(blocks.items())[:most])), len(blocks)
     style.heading(figure, text.title_of(sweep))
-    if count > MAX_PANEL_ROWS:
-        style.caption(figure, f"Only the first {MAX_PANEL_ROWS} of {count} comparisons are drawn; the table has all.")
+    if count > most:
+        style.caption(figure, f"Only the first {most} of {count} comparisons are drawn; the table has all.")
     style.caption(figure, text.describe_sweep(sweep))
     return figure
 

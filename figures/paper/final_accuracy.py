@@ -5,6 +5,7 @@ from collections.abc import Sequence
 
 from matplotlib.axes import Axes
 from matplotlib.figure import Figure
+from matplotlib.lines import Line2D
 
 if not __package__:  # started by its path instead of with python -m
     sys.path.insert(0, "")
@@ -14,6 +15,7 @@ from experiments.study.results import Results, Row
 from figures import style
 from figures.paper.common import (
     ACCURACY,
+    SHORT_TITLES,
     PaperFigure,
     add_caption,
     explain_comparisons,
@@ -34,6 +36,14 @@ def plot_group(axes: Axes, rows: Sequence[Row]) -> None:
         if position:
             axes.axvline(position - 0.5, color="0.9", linewidth=0.5, zorder=0)
     name_methods(axes, rows)
+    if style.narrow():  # the legend has the names
+        axes.set_xticks([])
+
+
+def add_colour_legend(figure: Figure, rows: Sequence[Row]) -> None:
+    colours = {style.verbatim(wording.name_of(row)): look_of(row).color for row in rows}
+    handles = [Line2D([], [], label=name, color=color, marker="o", linestyle="none") for name, color in colours.items()]
+    style.key(figure, handles)
 
 
 def write_gains(axes: Axes, results: Results, rows: Sequence[Row]) -> None:
@@ -67,15 +77,10 @@ def explain_gains(results: Results) -> str:
 
 def make_panels(counts: Sequence[int]) -> tuple[Figure, list[list[Axes]]]:
     """Return rows with these numbers of panels. Each row fills the width and has one vertical scale."""
-    if style.narrow():
-        figure = style.empty(1.75 * sum(counts))
-        column = figure.add_gridspec(sum(counts), 1)
-        places = [[column[sum(counts[:line]) + k] for k in range(count)] for line, count in enumerate(counts)]
-    else:
-        figure = style.empty(2.5 * len(counts))
-        lines = figure.add_gridspec(len(counts), 1)
-        grids = [lines[line].subgridspec(1, count) for line, count in enumerate(counts)]
-        places = [[grid[k] for k in range(grid.ncols)] for grid in grids]
+    figure = style.empty((1.9 if style.narrow() else 2.5) * len(counts))
+    lines = figure.add_gridspec(len(counts), 1)
+    grids = [lines[line].subgridspec(1, count) for line, count in enumerate(counts)]
+    places = [[grid[k] for k in range(grid.ncols)] for grid in grids]
     panels = [[figure.add_subplot(place) for place in line] for line in places]
     for first, *others in panels:
         for axes in others:
@@ -95,9 +100,13 @@ def plot_workers(results: Results) -> Figure:
         for axes, rows in zip(panel_row, groups, strict=True):
             plot_group(axes, rows)
             write_gains(axes, results, rows)
-            axes.set(title=style.verbatim(wording.capitalized(rows[0].trial.comparison)), ylabel=f"{name}\n{ACCURACY}")
+            title = wording.capitalized(comparison := rows[0].trial.comparison)
+            title = SHORT_TITLES.get(comparison, title) if style.narrow() else title
+            axes.set(title=style.verbatim(title), ylabel=f"{name}\n{ACCURACY}")
         low, high = panel_row[0].get_ylim()
-        panel_row[0].set_ylim(low, high + 0.25 * (high - low))  # room for the gains
+        panel_row[0].set_ylim(low, high + (0.35 if style.narrow() else 0.25) * (high - low))  # room for the gains
+    if style.narrow():
+        add_colour_legend(figure, [row for rows in recorded_groups(results) for row in rows])
     subject = (
         "Test accuracy after the last epoch, with one dot per worker, from worker 0 on the left, and one colour per "
         "method."

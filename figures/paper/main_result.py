@@ -6,6 +6,7 @@ from dataclasses import replace
 from statistics import fmean
 from textwrap import fill
 
+import numpy as np
 from matplotlib.axes import Axes
 from matplotlib.figure import Figure
 from matplotlib.lines import Line2D
@@ -20,6 +21,7 @@ from experiments.report.paper import wording
 from experiments.report.paper.convergence import Curve, common_epochs, curve_note, worst_accuracy
 from experiments.report.paper.main_result import CONTROL, EVERY_EDGE, headline_rows
 from experiments.report.paper.main_seeds import pooled
+from experiments.report.paper.workers import one_worker
 from experiments.shared.setups.paper import islands
 from experiments.shared.trials import AUTHORS
 from experiments.study.overrides import method_name
@@ -45,6 +47,8 @@ from figures.paper.graph import MARKED, OTHERS, POSITIONS, UNUSED_EDGE, USED_EDG
 
 #: The authors' schedule uses this many matchings of a graph.
 USED_MATCHINGS = 2
+#: The share of a panel's height that the text of a gain needs on either side of its centre.
+_CLEARANCE = 0.1
 #: Label of a row -> the sentence of the caption that defines it.
 DEFINITIONS = {
     CONTROL: "The control is AL-DSGD without its leaders, which is the authors' D-PSGD on both graphs.",
@@ -83,6 +87,25 @@ def plot_graph(axes: Axes, graph: str, index: int) -> None:
     axes.set_title(f"Graph {'AB'[index]}")
 
 
+def _worker_limits(row: Row) -> list[float]:
+    """Return the ends of the bar of each worker's final accuracy, in percent."""
+    means, errors = style.ends([row.interval(one_worker(worker)) for worker in range(row.config.workers)])
+    return [*np.nan_to_num(means - errors), *np.nan_to_num(means + errors)]
+
+
+def _write_gain(axes: Axes, text: str, rows: Sequence[Row], position: int, start: float, points: float) -> None:
+    """Write a gain beside its arrow or, if the workers' markers leave no room there, above them."""
+    own, everyone = _worker_limits(rows[position]), [limit for row in rows for limit in _worker_limits(row)]
+    middle, span = start + points / 2, max(everyone) - min(everyone)
+    if min(own) - middle > _CLEARANCE * span:
+        axes.annotate(text, (position + 0.04, middle), va="center", fontweight="bold")
+        return
+    above = {"xytext": (0, 4), "textcoords": "offset points", "ha": "center", "va": "bottom"}
+    axes.annotate(text, (position, min(max(own), 100)), fontweight="bold", **above)
+    axes.update_datalim([(position, max(own) + 2 * _CLEARANCE * span)])
+    axes.autoscale_view()
+
+
 def plot_final(axes: Axes, results: Results, rows: Sequence[Row], marked: Sequence[int]) -> None:
     """Draw every worker's final accuracy, and an arrow for each gain of the worst worker."""
     for position, row in enumerate(rows):
@@ -98,7 +121,7 @@ def plot_final(axes: Axes, results: Results, rows: Sequence[Row], marked: Sequen
         arrow = {"arrowstyle": "->", "linewidth": 0.9, "shrinkA": 0, "shrinkB": 3}
         axes.annotate("", (position, start + points), (position, start), arrowprops=arrow)
         text = f"{points:+z.1f}" + (f"\n±{100 * gain.half_width:.1f}" if gain.n > 1 else "")
-        axes.annotate(text, (position + 0.04, start + points / 2), va="center", fontweight="bold")
+        _write_gain(axes, text, rows, position, start, points)
         record_gain(axes, row, baseline, "worst", worker="worst")
     name_methods(axes, rows)
     if len(rows) <= 4:
@@ -136,11 +159,11 @@ def plot_worst_worker(axes: Axes, row: Row) -> None:
 def make_panels(*, with_graphs: bool) -> tuple[Figure, list[Axes]]:
     """Return the panels of the two graphs, if wanted, of the final accuracies and of the curves."""
     if not with_graphs:
-        figure, _ = style.grid(1, 2, 3.2, 2.1, sharey="all")
+        figure, _ = style.grid(1, 2, 3.2, 1.9, sharey="all")
         return figure, figure.axes
     if style.narrow():
-        figure = style.empty(5.6)
-        grid = figure.add_gridspec(3, 2, height_ratios=[1, 1.5, 1.1])
+        figure = style.empty(3.9)
+        grid = figure.add_gridspec(3, 2, height_ratios=[1.1, 1.3, 1])
         places = [grid[0, 0], grid[0, 1], grid[1, :], grid[2, :]]
     else:
         figure = style.empty(3.7)

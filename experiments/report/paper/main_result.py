@@ -45,9 +45,10 @@ def third_party_line() -> wording.Line:
 
 
 def has_papers_task(results: Results) -> bool:
-    """Return whether the runs have the data and the graph to which the announced gains and the outside check refer."""
+    """Return whether the runs have the setting to which the announced gains and the outside check refer."""
     configs = [row.config for row in results.rows]
-    return all((each.dataset, each.split, each.graph) == ("cifar10", "iid", "paper:100") for each in configs)
+    settings = {(each.dataset, each.split, each.graph, each.model, each.epochs) for each in configs}
+    return settings == {("cifar10", "iid", "paper:100", "resnet50_narrow", 200)}
 
 
 def announced_line() -> wording.Line:

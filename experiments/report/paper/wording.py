@@ -29,10 +29,7 @@ _OTHER_WEIGHTS = {
     "matcha": "With 5 edges, MATCHA has the mixing weight α = 0.667 here, and 0.41 to 0.45 in the authors' code.",
 }
 _ASSUMED = "The authors give no settings for CIFAR-100, so we assume those for CIFAR-10."
-DIGITS = (
-    "The digits only try out the command. They do not show the paper's effect, and rankings on them "
-    "need not hold on CIFAR."
-)
+DIGITS = "Rankings on the digits need not hold on CIFAR."
 EQUAL_TERMS_MEANS = "On equal terms: D-PSGD uses every edge, and all methods have the same graphs."
 COMPARISONS = {
     AUTHORS: "As the authors compare: the baselines stay on one graph, A, while AL-DSGD "
@@ -179,14 +176,8 @@ def statistics(results: Results) -> str:
     elif counts:
         sentences.append(f"Means over {span(counts)} seeds; ± gives the 95 % interval.")
     if any(not row.runs for row in results.rows):
-        sentences.append("A dash marks runs that are not recorded yet.")
-    if results.omitted_rows:
-        sentences.append(omitted_note(results))
+        sentences.append("A dash marks a missing run.")
     return " ".join(sentences)
-
-
-def omitted_note(results: Results) -> str:
-    return f"{amount(results.omitted_rows, 'more row')} can be trained."
 
 
 def comparison_notes(results: Results) -> list[str]:

@@ -3,11 +3,11 @@
 from functools import partial
 
 from aldsgd.records.runs import Run
-from experiments.report.cells import Cell, Table
+from experiments.report.cells import WORKER_COLUMNS, Cell, Table
 from experiments.report.paper import wording
 from experiments.study.results import Measure, Results, Row
 
-SUBJECT = "Test accuracy (%) of workers 0 to 7 after the last epoch, their mean, and the worst worker of each run."
+SUBJECT = f"Final test accuracy (%): the mean over workers, and the worst worker of each run. {WORKER_COLUMNS}"
 #: The accuracies that the paper's tables show, in percent and with its gain. Add "averaged" for the averaged model.
 ACCURACIES = ("mean", "worst")
 
