@@ -14,8 +14,10 @@ from operator import attrgetter, or_
 from pathlib import Path
 from typing import Annotated, Any, get_args
 
+from aldsgd.al_dsgd import ALDSGD
+from aldsgd.al_dsgd_variants import Timed
 from aldsgd.method.algorithm import Wrapper
-from aldsgd.method.catalogue import Look, Method, Option, Options, Variant, arguments_of
+from aldsgd.method.catalogue import Look, Method, OnCore, Option, Options, Variant, arguments_of
 from aldsgd.method.schedule import KINDS
 from aldsgd.records.runs import Run
 from aldsgd.support.as_python import tuples
@@ -239,6 +241,8 @@ def _variant_of(record: Mapping) -> str:
     else:
         found, told = own.label if own else _label_from_name(str(record.get("method"))), {}
         found += f" on {core.label}" if own and core else ""
+    if ":" in str(record.get("method")) and core and core.name != "dpsgd" and not (own and own.variants):
+        found += f" on {core.label}"
     for label in holding("core"):
         made = {name: value for name, value in variants[label].changes.items() if name not in ("method", "core")}
         if not made.items() <= told.items():
@@ -300,8 +304,8 @@ def from_class(name: str, own: type) -> Method:
     """The entry of a user's class: its own ``METHOD``, or one made from what its constructor takes.
 
     A constructor's first argument is the number of workers where it is called n, else the graphs, or for a ``Wrapper``
-    D-PSGD on them; the others are options and need defaults. Raises ConfigError where one has none, and for what is no
-    class.
+    D-PSGD on them; the others are options and need defaults. A subclass of ``ALDSGD`` gets the base algorithm that
+    ``--core`` names. Raises ConfigError where an argument has no default, and for what is no class.
     """
     if isinstance(entry := getattr(own, "METHOD", None), Method):
         return entry
@@ -309,7 +313,8 @@ def from_class(name: str, own: type) -> Method:
         first, *rest = taken(own if isinstance(own, type) else None)
     except (TypeError, ValueError):
         raise ConfigError(f"{name} is not a method class, whose first argument must be n or the graphs") from None
-    arguments = [first]
+    arguments, is_variant = [first], issubclass(own, ALDSGD) and first.name != "n"
+    from_run = ("seed", "rotation", "steps_per_epoch", "share") if is_variant else ("seed", "rotation")
     for argument in rest:
         if argument.default is argument.empty:
             raise ConfigError(
@@ -320,9 +325,11 @@ def from_class(name: str, own: type) -> Method:
                 f"{name}: its argument {argument.name} has a {type(argument.default).__name__} as its "
                 "default, which cannot be an option; give a tuple"
             )
-        if Option.of(argument) is None and argument.name not in ("seed", "rotation"):
+        if Option.of(argument) is None and argument.name not in from_run:
             told = Annotated[kind_of(argument), Option(f"{argument.name} of {own.__name__}")]  # type: ignore[valid-type]
             argument = argument.replace(annotation=told)
         arguments.append(argument)
-    base = Weights if issubclass(own, Wrapper) and first.name != "n" else Options
+    base: type[Options] = Weights if issubclass(own, Wrapper) and first.name != "n" else Options
+    if is_variant:  # --timing sets the argument share
+        base = Timed if any(argument.name == "share" for argument in rest) else OnCore
     return Method.of(name, own.__name__, own, base, arguments=arguments)

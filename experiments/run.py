@@ -3,6 +3,7 @@
 examples:
   python -m experiments.run --method aldsgd --graph ring --workers 12 --epochs 20 --seeds 0 1 2
   python -m experiments.run --lambda-n 0 0.1 0.4 --seeds 0 1 2    a sweep: each value minus the default
+  python -m experiments.run --methods dpsgd matcha aldsgd         tune each method, and compare them
 
 The script prints the final metrics of the worst, mean and best worker and of the averaged model, with 95 % confidence
 intervals over the seeds. Runs are stored in my_results/, separately from the recorded runs in results/. After Ctrl-C,
@@ -22,9 +23,11 @@ from aldsgd.records.store import Run
 from aldsgd.support.commands import call
 from aldsgd.support.statistics import mean_interval
 from experiments.cli.heading import print_edits
+from experiments.cli.output import print_rerun
 from experiments.cli.run_lists import distinct
 from experiments.cli.run_sweep import read_sweep
 from experiments.cli.sweep_options import accept_several
+from experiments.cli.tuning_options import add_tuning_options, check_without_methods, named_methods
 from experiments.report.captions import describe_runs
 from experiments.running.command import Session, command
 from experiments.running.configuration import linked
@@ -32,12 +35,23 @@ from experiments.running.extending import extended
 from experiments.running.gpus import with_working_gpus
 from experiments.running.options import OWN, execution
 from experiments.running.run_options import run_parser
+from experiments.study.tuning import FINAL_SEEDS
 
 
 def main(session: Session) -> None:
-    parser = run_parser(__doc__)
+    methods = named_methods(sys.argv[1:])
+    parser = run_parser(__doc__, [*sys.argv[1:], *(f"--method={name}" for name in methods)])
+    add_tuning_options(parser)
     accept_several(parser)
+    if methods:
+        parser.set_defaults(seeds=FINAL_SEEDS)
     options = parser.parse_args()
+    if methods:
+        from experiments.cli.tuned_comparison import compare_methods  # only here, since it loads matplotlib
+
+        compare_methods(session, options)
+        return
+    check_without_methods(options)
     sweep = read_sweep(options)
     how = with_working_gpus(execution(options, OWN))
     from experiments.running.runner import as_present, train_missing
@@ -55,6 +69,7 @@ def main(session: Session) -> None:
         from experiments.cli.effects import show_run_effect
 
         show_run_effect(sweep, options.seeds, how.results, figures=options.results)
+    print_rerun(entries, how.results)
 
 
 def print_final_metrics(runs: list[Run], folder: str) -> None:

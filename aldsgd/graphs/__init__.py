@@ -4,6 +4,7 @@ Everything here is a pure function of its arguments.
 """
 
 import numbers
+import os
 import warnings
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, replace
@@ -249,10 +250,12 @@ def parse(spec: str, workers: int | None = None, seed: int = 0) -> Topology:
         if len(sides) != 2 or not all(map(is_number, sides)):
             raise ConfigError(f"graph {brief(spec)} needs its sides, such as torus:4x4")
         graph = torus(*map(int, sides))
+    elif os.path.isfile(spec):
+        raise ConfigError(f"to read the graph from a file, write file:{plain(spec)}")
     else:
         raise ConfigError(f"unknown graph {brief(spec)}: known are {KNOWN}, and the schedules {SCHEDULES}")
     if workers is not None and graph.n != workers:
-        raise ConfigError(f"graph {plain(spec)} has {graph.n} workers, not the {workers} asked for: make them agree")
+        raise ConfigError(f"graph {plain(spec)} has {graph.n} workers, not {workers}: give --workers {graph.n}")
     return graph
 
 

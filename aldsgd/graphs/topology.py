@@ -136,8 +136,8 @@ class Topology:
         if workers is not None and found != worker_count(workers):
             where = f" (its line {place} names worker {brief(largest)})" if n is None else ""
             raise ConfigError(
-                f"graph file:{plain(str(path))} has {brief(found)} workers, not the {workers} asked for{where}: "
-                "make them agree"
+                f"graph file:{plain(str(path))} has {brief(found)} workers, not {workers}{where}: "
+                f"give --workers {brief(found)}"
             )
         if n is None and workers is None and found > 2 * len(ids) + 16:
             raise ConfigError(

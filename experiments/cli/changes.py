@@ -152,7 +152,8 @@ def add_override_options(parser: argparse.ArgumentParser) -> None:
         nargs="+",
         metavar="METHOD",
         help=f"show only these of {', '.join(PAPER_METHODS)}. Any other method of docs/api.md, or your own as "
-        "module:Class, is added beside D-PSGD on equal terms, and takes its options as in experiments.run",
+        "module:Class, is added beside D-PSGD on equal terms, and takes its options as in experiments.run. A subclass "
+        "of ALDSGD is added beside each row of AL-DSGD",
     )
     group.add_argument("--dataset", help=f"one of {', '.join(DATASETS)}, or your own (docs/data.md)")
     group.add_argument("--model", help=f"one of {', '.join(MODELS)}, or your own as module:function")

@@ -15,8 +15,11 @@ from experiments.report.cells import Table
 from experiments.report.latex_tables import width_beside
 from experiments.report.layouts import print_table, to_latex
 from experiments.report.paper.wording import SETTING, setting
+from experiments.report.rerun import rerun_table
+from experiments.running.configuration import Planned
 from experiments.running.wrapping import wrapped
 from experiments.shared.forked import reporting, run_all
+from experiments.study.catalogue import BUNDLED
 from experiments.study.definition import Study
 from experiments.study.listed_study import ListedStudy
 from experiments.study.results import Results
@@ -47,6 +50,13 @@ def print_paragraphs(paragraphs: Iterable[str]) -> None:
     """Print each paragraph and a blank line."""
     for paragraph in paragraphs:
         print(f"{wrapped(paragraph)}\n")
+
+
+def print_rerun(planned: Iterable[Planned], folder: str) -> None:
+    """Print the runs in a user's folder beside the project's, if the project has recorded any of them."""
+    if Path(folder).resolve() != BUNDLED.resolve() and (table := rerun_table(planned, folder, BUNDLED)):
+        print()
+        print_table(table)
 
 
 def file_stem(name: str, results: Results) -> str:

@@ -65,6 +65,8 @@ def show_request(request: Request, *, only_tables: bool = False) -> None:
         _show_study(each, study, destination)
         if not only_tables:
             _print_missing_runs(each, study)
+    if request.action is Action.TRAIN and request.preset != "smoke":
+        output.print_rerun(request.run_lists[0].runs, request.own_folder)
     output.write_pending(destination)
 
 

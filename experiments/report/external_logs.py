@@ -25,7 +25,10 @@ from experiments.report.cells import Unit
 from experiments.report.worker_logs import WorkerLog, quantity_of
 
 #: Some forks end the name of the run with two hyphens for one metric, and with one for the others.
-LOG_FILE = re.compile(r"(?:(?P<run>.*?)[-_]+)?r(?P<worker>\d{1,4})-(?P<metric>[A-Za-z][\w-]*)\.log")
+#: Others put settings, such as delay0.5, between the worker and the metric.
+LOG_FILE = re.compile(
+    r"(?:(?P<run>.*?)[-_]+)?r(?P<worker>\d{1,4})(?P<settings>(?:-[A-Za-z_]+[\d.]+)*)-(?P<metric>[A-Za-z][\w-]*)\.log"
+)
 JSON_FILE = re.compile(r"(?P<worker>\d{1,4})\.json")
 NEEDED_FILES = "files such as r0-acc.log or 0.json, with a number per epoch"
 #: Our column -> its name in ``.log`` files and in ``.json`` files.
@@ -94,8 +97,8 @@ def _find_runs(folder: Path) -> Iterator[tuple[tuple[Path, str], Files]]:
         runs: dict[str, Files] = {}
         for name in sorted(name for name in names if not is_stray(name)):
             if match := LOG_FILE.fullmatch(name) or JSON_FILE.fullmatch(name):
-                parts = {"run": "json", "metric": ""} | match.groupdict("")
-                by_worker = runs.setdefault(parts["run"], {}).setdefault(parts["metric"], {})
+                parts = {"run": "json", "settings": "", "metric": ""} | match.groupdict("")
+                by_worker = runs.setdefault(parts["run"] + parts["settings"], {}).setdefault(parts["metric"], {})
                 if by_worker.setdefault(int(parts["worker"]), Path(parent, name)).name != name:
                     warnings.warn(f"{Path(parent, name)} is left out: its worker has another such file", stacklevel=1)
         yield from (((Path(parent), prefix), files) for prefix, files in runs.items())

@@ -36,6 +36,16 @@ class Trial:
         return self.config.dataset, self.config.model, graph, self.comparison
 
 
+def is_variant(config: RunConfig) -> bool:
+    """Return whether a run has a user's method with a base algorithm to choose, as a subclass of ``ALDSGD`` has."""
+    return ":" in config.method and config.record().get("core") is not None
+
+
+def is_whole_al_dsgd(label: str, config: RunConfig) -> bool:
+    """Return whether a row has AL-DSGD itself, and not one of its parts, as most rows of the ablation have."""
+    return config.method == "aldsgd" and label.startswith("AL-DSGD")
+
+
 def equivalent_configs(config: RunConfig) -> list[RunConfig]:
     """Return ``config`` followed by the configurations that train the same models under another key.
 

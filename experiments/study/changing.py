@@ -11,7 +11,7 @@ from aldsgd.support.users_modules import of_the_user
 from baselines import discovery
 from experiments.running.configuration import RunConfig
 from experiments.shared.comparisons import on_graphs
-from experiments.shared.trials import Trial
+from experiments.shared.trials import Trial, is_variant, is_whole_al_dsgd
 from experiments.study.overrides import (
     COEFFICIENTS,
     LARGE_IMAGE_SETS,
@@ -70,9 +70,10 @@ def uses_option(config: RunConfig, name: str, value: Any) -> bool:
 
 
 def select_methods(trials: Sequence[Trial], names: Sequence[str], options: Mapping[str, Any]) -> list[Trial]:
-    """Keep the trials of the named methods. A method that the study lacks is added, with its ``options``.
+    """Keep the trials of the named methods, and those that they are compared with.
 
-    It is compared with each D-PSGD that uses every edge, so those trials are kept too.
+    A method that the study lacks is added, with its ``options``. A variant of AL-DSGD goes beside each trial of
+    AL-DSGD, and any other method beside each D-PSGD that uses every edge.
     """
     declared = {method_name(trial.config) for trial in trials}
     references: dict[tuple[str, ...], Trial] = {}
@@ -80,16 +81,36 @@ def select_methods(trials: Sequence[Trial], names: Sequence[str], options: Mappi
         if trial.config.method == "dpsgd":
             references.setdefault(trial.group, trial)
 
-    added = [
-        trial
-        for name in names
-        if name not in declared
-        for trial in add_method(name, list(references.values()), options)
-    ]
-    baselines = [references[trial.group] for trial in added]
-    selected = [trial for trial in trials if method_name(trial.config) in names or trial in baselines] + added
+    added, kept = [], [trial for trial in trials if method_name(trial.config) in names]
+    for name in (name for name in names if name not in declared):
+        if name not in PAPER_METHODS and is_variant(RunConfig(method=name)):
+            originals = originals_for(trials, options.get("core"))
+            added += [as_variant(original, name, options) for original in originals]
+            kept += originals
+        else:
+            added += add_method(name, list(references.values()), options)
+    baselines = {(trial.group, trial.baseline) for trial in (*kept, *added)}
+    selected = [trial for trial in trials if trial in kept or (trial.group, trial.label) in baselines] + added
     groups = list(dict.fromkeys(trial.group for trial in trials))
     return sorted(selected, key=lambda trial: groups.index(trial.group))
+
+
+def originals_for(trials: Sequence[Trial], core: str | None) -> list[Trial]:
+    """Return the trials of AL-DSGD, or only those on the base algorithm ``core``."""
+    originals = [trial for trial in trials if is_whole_al_dsgd(trial.label, trial.config)]
+    if not (selected := [trial for trial in originals if core in (None, trial.config.core)]):
+        where = f" on {core}" if core else ""
+        raise ConfigError(f"this table has no AL-DSGD{where} to compare a variant with; use experiments.run --methods")
+    return selected
+
+
+def as_variant(original: Trial, name: str, options: Mapping[str, Any]) -> Trial:
+    """Return a trial of AL-DSGD with a user's variant in its place. It keeps the graphs and the baseline."""
+    own_options = {option: value for option, value in options.items() if option in option_defaults(name)}
+    config = original.config.but(method=name, **own_options)
+    with of_the_user(f"{name} cannot be made"):
+        config.algorithm(steps_per_epoch=1)
+    return replace(original, label=original.label.replace("AL-DSGD", discovery.method(name).label, 1), config=config)
 
 
 def add_method(name: str, references: Sequence[Trial], options: Mapping[str, Any]) -> list[Trial]:
@@ -161,7 +182,8 @@ def with_fields(config: RunConfig, dataset: str = "", epochs: int = 0, **setting
     try:
         parse(config.graph, config.workers)
     except ConfigError as error:
-        raise ConfigError(f"--graph must be a graph of {config.workers} workers in this experiment: {error}") from None
+        reason = str(error).partition(": give --workers")[0]
+        raise ConfigError(f"--graph must be a graph of {config.workers} workers in this experiment: {reason}") from None
     return on_graphs(config, config.graphs)
 
 

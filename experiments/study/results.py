@@ -18,7 +18,7 @@ from aldsgd.support.errors import ConfigError
 from aldsgd.support.statistics import Interval, over_seeds, paired_by_seed
 from baselines.discovery import VARIANTS, label_of, variant_of
 from experiments.running.configuration import RunConfig, from_record
-from experiments.shared.trials import Trial
+from experiments.shared.trials import Trial, is_variant, is_whole_al_dsgd
 from experiments.study.fields import ROW_FIELDS, Record, check_field, condition_of
 from experiments.study.measures import VALUES, Measure
 
@@ -222,6 +222,16 @@ class Results:
         wanted = row.trial.group, row.trial.baseline
         return next((other for other in self.rows if (other.trial.group, other.label) == wanted), None)
 
+    def original_of(self, row: Row) -> Row | None:
+        """Return the row of AL-DSGD beside a user's variant of it, or None for any other row."""
+        if not is_variant(row.config):
+            return None
+        place = row.trial.group, row.config.core, row.config.graphs
+        originals = (other for other in self.rows if is_whole_al_dsgd(other.label, other.config))
+        return next(
+            (each for each in originals if (each.trial.group, each.config.core, each.config.graphs) == place), None
+        )
+
     def gain(self, row: Row, measure: Measure | str) -> Interval | None:
         """Return a row minus its baseline, paired by seed."""
         return row.minus(self.baseline_of(row), measure)
@@ -261,8 +271,14 @@ class Results:
         return self.with_rows(self.recorded_rows[:1])
 
     def best(self, measure: Measure | str) -> "Results":
-        """Return the first row with the largest mean. A run that diverged to NaN counts as 0."""
-        means = [np.nan_to_num([*row.values(measure).values()]).mean() for row in self.recorded_rows]
+        """Return the first row with the best mean of the task's metric.
+
+        A run that diverged to NaN counts as 0, or as infinite if a lower value is better.
+        """
+        run = self[0].run
+        sign, diverged = (1, 0.0) if run.higher_is_better(run.metrics[0]) else (-1, np.inf)
+        values = (np.array([*row.values(measure).values()]) for row in self.recorded_rows)
+        means = [sign * np.where(np.isnan(each), diverged, each).mean() for each in values]
         return self.with_rows([self.recorded_rows[np.argmax(means)]])
 
     def _split(self, key: Callable[[Row], Any]) -> dict[Any, "Results"]:

@@ -278,7 +278,7 @@ def test_a_ring_written_in_another_way(content, tmp_path):
         graph = parse(f"file:{path}", workers)
         assert graph.n == 8 and {frozenset(edge) for edge in graph.edges} == set(map(frozenset, RING.edges))
     other = 10 if content in (WRITTEN["counted from 1"], WRITTEN["KONECT"]) else 9  # of 9, worker 0 would rest
-    with pytest.raises(ConfigError, match=f"has 8 workers, not the {other} asked for"):
+    with pytest.raises(ConfigError, match=f"has 8 workers, not {other}.*: give --workers 8"):
         parse(f"file:{path}", other)
 
 

@@ -33,9 +33,12 @@ def rotation_pairs(results: Results) -> list[tuple[Row, Row]]:
 def ablation_table(results: Results) -> Table:
     results = results.without_missing_rows()
     lines: list[wording.Line] = []
+
+    def line_of(row: Row) -> wording.Line:
+        return wording.row_head(row) | coefficient_cells(row) | result_cells(results, row)
+
     for rows in results.groups:
-        own = [wording.row_head(row) | coefficient_cells(row) | result_cells(results, row) for row in rows]
-        block = wording.block(results, rows, own)
+        block = wording.block(results, rows, wording.with_pairs(results, rows, line_of))
         heading = str(block[0]["method"])
         lines += [{"method": Label(heading, name_block(heading))}, *block[1:]]
     if pairs := rotation_pairs(results):

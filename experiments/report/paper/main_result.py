@@ -2,6 +2,7 @@
 
 import csv
 from collections.abc import Sequence
+from functools import partial
 from pathlib import Path
 
 from experiments.report.cells import Cell, Label, Table
@@ -76,11 +77,12 @@ def _apart_lines(apart: Results) -> list[wording.Line]:
 def _authors_block(results: Results, rows: Sequence[Row], *, with_seeds: bool) -> list[wording.Line]:
     """Return the authors' pair and the announced gains, and then our own runs under a heading of their own."""
     ours, named = [row for row in rows if row.label in (CONTROL, EVERY_EDGE)], preregistered_rows(results)
-    pair = [_line(results, row, with_seeds=with_seeds) for row in rows if row not in ours]
+    line_of = partial(_line, results, with_seeds=with_seeds)
+    pair = wording.with_pairs(results, [row for row in rows if row not in ours], line_of)
     lines = wording.block(results, rows, [*pair, announced_line()] if has_papers_task(results) else pair)
     if ours:  # for programs, these rows remain in the same block
         lines.append({"method": Label(str(lines[0]["method"]), "**Our controls**")})
-    lines += [_line(results, row, with_seeds=with_seeds) for row in ours]
+    lines += map(line_of, ours)
     if AL_DSGD in named and CONTROL in named:
         pairs = {"seeds": Cell(len(named[AL_DSGD].runs.keys() & named[CONTROL].runs.keys()))} if with_seeds else {}
         lines.append({"method": "AL-DSGD minus control", **pairs, **gain_cells(named[AL_DSGD], named[CONTROL])})
@@ -96,7 +98,8 @@ def main_result_table(results: Results) -> Table:
         if rows[0].trial.comparison == AUTHORS:
             lines += _authors_block(results, rows, with_seeds=with_seeds)
         else:
-            lines += wording.block(results, rows, [_line(results, row, with_seeds=with_seeds) for row in rows])
+            own = wording.with_pairs(results, rows, partial(_line, results, with_seeds=with_seeds))
+            lines += wording.block(results, rows, own)
     lines += _apart_lines(apart)
     on_equal_terms = ", or on equal terms over D-PSGD" if len(results.groups) > 1 else ""
     notes = [f"Gains are in points over the baseline{on_equal_terms}.", _PAIRED if with_seeds else ""]

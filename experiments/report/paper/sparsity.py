@@ -50,6 +50,9 @@ def sparsity_table(results: Results) -> Table:
                     gains = {degree_name(row.config): wording.difference(results.gain(row, name)) for row in compared}
                     over = wording.row_label(baselines[0])
                     lines.append({"method": Label(f"gain over {over}", f"gain over {over.shown}"), **gains})
+                if pairs := [pair for row in rows if (pair := wording.against_original(results, row))]:
+                    gains = {degree_name(row.config): wording.difference(results.gain(row, name)) for row in pairs}
+                    lines.append({"method": wording.pair_label(pairs[0]), **gains})
     subject = "Test accuracy (%) after the last epoch, by the number of edges per graph."
     shown = {title: f"{num_edges(config)} edges ({wording.level_of(config)})" for title, config in levels.items()}
     return wording.study_table("Sparsity", results, lines, subject, "Gains are in points.", DEGREE_NOTE, shown=shown)

@@ -1,6 +1,7 @@
 """Captions, headings and cells that the paper's tables and figures share."""
 
 from collections.abc import Callable, Iterable, Mapping, Sequence
+from dataclasses import replace
 
 from aldsgd.graphs.paper import EXCHANGED
 from aldsgd.records.keys import file_name_only
@@ -9,7 +10,7 @@ from aldsgd.support.statistics import Interval
 from experiments.report.captions import capitalized, listed, plain_name, precision_note, span
 from experiments.report.cells import Cell, Estimate, Label, Table, scaled
 from experiments.running.configuration import RunConfig
-from experiments.shared.trials import AUTHORS, AUTHORS_SCHEDULE, EQUAL_TERMS, EQUAL_TERMS_ONE_GRAPH
+from experiments.shared.trials import AUTHORS, AUTHORS_SCHEDULE, EQUAL_TERMS, EQUAL_TERMS_ONE_GRAPH, is_variant
 from experiments.study.overrides import PAPER_METHODS, method_name
 from experiments.study.results import Results, Row
 
@@ -69,7 +70,7 @@ SHOWN_AS = {
 
 def base_algorithm(config: RunConfig) -> str:
     """Return the method that decides which edges a run uses."""
-    return config.core if config.method == "aldsgd" else config.method
+    return config.core if config.method == "aldsgd" or is_variant(config) else config.method
 
 
 def method_label(label: str, config: RunConfig) -> Label:
@@ -80,6 +81,9 @@ def method_label(label: str, config: RunConfig) -> Label:
     """
     has_leaders = config.method == "aldsgd"
     base = BASE_NAMES.get(base_algorithm(config))
+    if base is not None and is_variant(config):
+        name, on, rest = label.partition(" on ")
+        return Label(label, f"{name} on {base}{_ROLES.get(f'AL-DSGD{on}{rest}', '')}")
     if base is None or label not in _ROLES:
         return Label(label, SHOWN_AS.get(label, label))
     return Label(label, (f"AL-DSGD on {base}" if has_leaders else base) + _ROLES[label])
@@ -183,7 +187,8 @@ def statistics(results: Results) -> str:
 def comparison_notes(results: Results) -> list[str]:
     """Return the definition of each comparison that the results have."""
     notes = list(dict.fromkeys(COMPARISONS.get(row.trial.comparison, "") for row in results.rows))
-    has_added_method = any(method_name(row.config) not in PAPER_METHODS for row in results.rows)
+    configs = [row.config for row in results.rows]
+    has_added_method = any(method_name(config) not in PAPER_METHODS and not is_variant(config) for config in configs)
     return [*notes, ADDED_METHOD] if has_added_method and EQUAL_TERMS_MEANS in notes else notes
 
 
@@ -225,9 +230,32 @@ def block(results: Results, rows: Sequence[Row], lines: Sequence[Line]) -> list[
     return [] if results.recorded_share else [heading(name), *lines]
 
 
+def against_original(results: Results, row: Row) -> Row | None:
+    """Return a variant's row with AL-DSGD as its baseline, or None for a row that is no variant."""
+    original = results.original_of(row)
+    return original and replace(row, trial=replace(row.trial, baseline=original.label))
+
+
+def pair_label(row: Row) -> Label:
+    """Return the label of the line that has a variant minus AL-DSGD."""
+    name = row.label.partition(" on ")[0]
+    on_matcha = ", on MATCHA" * (row.config.core == "matcha")
+    return Label(f"{row.label} minus {row.trial.baseline}", f"{name} minus AL-DSGD{on_matcha}")
+
+
+def with_pairs(results: Results, rows: Sequence[Row], line_of: Callable[[Row], Line]) -> list[Line]:
+    """Return a line for each row, and then a line with the gains of each variant over AL-DSGD."""
+    lines = [*map(line_of, rows)]
+    for row in rows:
+        if (paired := against_original(results, row)) and paired.trial.baseline != row.trial.baseline:
+            gains = {title: cell for title, cell in line_of(paired).items() if title.startswith("gain")}
+            lines += [{"method": pair_label(paired), **gains}] if gains else []
+    return lines
+
+
 def blocks(results: Results, line_of: Callable[[Row], Line]) -> list[Line]:
     """Return a line for each row, in one ``block`` for each group."""
-    return [line for rows in results.groups for line in block(results, rows, [*map(line_of, rows)])]
+    return [line for rows in results.groups for line in block(results, rows, with_pairs(results, rows, line_of))]
 
 
 def make_table(

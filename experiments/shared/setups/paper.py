@@ -44,7 +44,7 @@ def of_graphs(label: str, graphs: int) -> str:
 def islands(config: Mapping[str, Any]) -> list[list[int]]:
     """Return the groups of workers that never communicate with each other under a recorded run's schedule."""
     graphs = parse_set(config["graph"], config["graphs"], config["workers"])
-    gossip = config["core"] if config["method"] == "aldsgd" else config["method"]
+    gossip = config.get("core") or config["method"]
     used = 2 if gossip == "dpsgd_released" else None
     edges = {edge for graph in graphs for matching in graph.matchings[:used] for edge in matching}
     return Topology.from_edges(config["workers"], sorted(edges)).components()

@@ -92,7 +92,6 @@ from typing import Any
 
 from aldsgd.records.listings import lists, shown
 from aldsgd.support.errors import ConfigError
-from aldsgd.support.installation import folder
 from baselines import discovery as registry
 from experiments.cli import training
 from experiments.cli.run_lists import RunList
@@ -123,6 +122,9 @@ from experiments.studies.common.verdicts import CONFIRMED, best, decisions, diff
 from experiments.study.listed import listed_results
 
 NAME = "referee"
+HELP = (__doc__ or "").partition("\nSetting:")[0] + (
+    "\nThe docstring of experiments/studies/other_methods/referee.py has the setting and the pre-registered rule."
+)
 CHOOSING = {"smoke": (100,), "cpu": (100, 101, 102), "mid": (100,)}
 JUDGING = {"smoke": (30, 31), "cpu": tuple(range(30, 30 + SEEDS)), "mid": tuple(range(30, 30 + AGAIN))}
 #: Training images that a search tests on instead.
@@ -261,7 +263,7 @@ def varied(defaults: Mapping[str, Any], name: str, *values: str) -> dict[str, li
 
 
 def main(session: Session) -> None:
-    p = parser(__doc__, None, preset=RECORDED, jobs=True, presets=JUDGING)
+    p = parser(HELP, None, preset=RECORDED, jobs=True, presets=JUDGING)
     add_wide(p)
     p.add_argument("--method", metavar="MODULE:CLASS",
                    help="test your own method; its runs are stored in my_results")  # fmt: skip
@@ -293,10 +295,6 @@ def main(session: Session) -> None:
     print_table(table(listed_results(how.results, shown(how.results, name, options.preset))), options.wide)
     if options.debt and name != NAME:
         raise ConfigError("--debt reads only the runs of the unedited code; leave it out, or undo the edits")
-    ours = folder() / "results"  # of the checkout, wherever the command runs
-    if options.method and (ours / "experiments").is_dir():
-        print("\nPublished gains that were judged by the same rule:\n")
-        print_table(in_short(ours), options.wide)
     print_debt(how.results, options)
 
 

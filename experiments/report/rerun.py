@@ -1,0 +1,64 @@
+"""A user's reruns beside the project's recorded runs, with the scatter that the project's seeds show."""
+
+import math
+from collections.abc import Iterable, Mapping
+from pathlib import Path
+
+from aldsgd.records.runs import Run
+from aldsgd.records.store import RunStore
+from aldsgd.support.statistics import Interval, mean_interval
+from experiments.report.cells import Cell, Table, Unit
+from experiments.report.paper import wording
+from experiments.running.configuration import Planned, RunConfig
+from experiments.study.lookup import find_runs
+from experiments.study.measures import VALUES
+
+#: The project's runs of a configuration are looked for among these seeds, and those of the user.
+_RECORDED_SEEDS = range(10)
+_CAPTION = (
+    "The worst worker's final {metric}, averaged over the seeds that you and we both have. Other rounding changes the "
+    "course of a run, usually by less than another seed does. The scatter is the 95 % range of this difference if each "
+    "of your runs had another seed, estimated from all our seeds of the configuration."
+)
+
+
+def scatter(over_seeds: Interval, num_pairs: int) -> float:
+    """Return t s sqrt(2 / k), which bounds the difference of two means of k runs, from the interval t s / sqrt(n)."""
+    return over_seeds.half_width * math.sqrt(over_seeds.n) * math.sqrt(2 / num_pairs)
+
+
+def _line(label: str, config: RunConfig, yours: Mapping[int, Run], recorded: Path, unit: Unit) -> wording.Line:
+    seeds, worst = sorted({*_RECORDED_SEEDS, *yours}), VALUES["worst"]
+    found = find_runs([config.but(seed=seed) for seed in seeds], [recorded])
+    ours = {seed: unit.scale * worst(run) for seed, run in zip(seeds, found, strict=True) if run is not None}
+    your_mean = mean_interval([unit.scale * worst(run) for run in yours.values()]).mean
+    our_mean = mean_interval([ours[seed] for seed in yours]).mean
+    difference, bound = your_mean - our_mean, scatter(mean_interval([*ours.values()]), len(yours))
+    is_measured = not math.isnan(bound)
+    return {
+        "method": label,
+        "seeds": Cell(len(yours)),
+        "yours": Cell(your_mean, "{:.2f}".format),
+        "recorded": Cell(our_mean, "{:.2f}".format),
+        "difference": Cell(difference, "{:+z.2f}".format),
+        "scatter": Cell(bound if is_measured else None, "±{:.2f}".format, "not measured"),
+        "within it": ("yes" if abs(difference) <= bound else "NO") if is_measured else "",
+    }
+
+
+def rerun_table(planned: Iterable[Planned], folder: Path | str, recorded: Path) -> Table | None:
+    """Return a line for each configuration of which both folders have a run, or None if there is none."""
+    entries = {config.key: (label, seed, config) for label, seed, config in planned}
+    own = RunStore(folder).found(set(entries))
+    entries = {key: entry for key, entry in entries.items() if key in own}
+    theirs = find_runs([config for *_, config in entries.values()], [recorded])
+    rows: dict[str, tuple[RunConfig, dict[int, Run]]] = {}
+    for (key, (label, seed, config)), run in zip(entries.items(), theirs, strict=True):
+        if run is not None:
+            rows.setdefault(label, (config, {}))[1][seed] = own[key]
+    if not rows:
+        return None
+    first = next(run for run in theirs if run is not None)
+    unit = Unit(first.metrics[0], on="validation" if first.config.get("validation") else "test")
+    lines = [_line(label, config, yours, recorded, unit) for label, (config, yours) in rows.items()]
+    return wording.make_table(_CAPTION.format(metric=unit.label), lines, title="Your rerun beside our record")
