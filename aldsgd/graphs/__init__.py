@@ -255,7 +255,9 @@ def parse(spec: str, workers: int | None = None, seed: int = 0) -> Topology:
     else:
         raise ConfigError(f"unknown graph {brief(spec)}: known are {KNOWN}, and the schedules {SCHEDULES}")
     if workers is not None and graph.n != workers:
-        raise ConfigError(f"graph {plain(spec)} has {graph.n} workers, not {workers}: give --workers {graph.n}")
+        raise ConfigError(
+            f"graph {plain(spec)} has {graph.n} workers, not {workers}: change the graph, or give --workers {graph.n}"
+        )
     return graph
 
 

@@ -137,7 +137,7 @@ class Topology:
             where = f" (its line {place} names worker {brief(largest)})" if n is None else ""
             raise ConfigError(
                 f"graph file:{plain(str(path))} has {brief(found)} workers, not {workers}{where}: "
-                f"give --workers {brief(found)}"
+                f"change the graph, or give --workers {brief(found)}"
             )
         if n is None and workers is None and found > 2 * len(ids) + 16:
             raise ConfigError(

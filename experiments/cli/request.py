@@ -232,6 +232,9 @@ def check_options(study: Study, options: Namespace, changes: Changes) -> None:
     if not (options.workers or options.details):
         return
     purpose = f"{'--workers' if options.workers else '--details'} is for the extended study"
+    if options.workers and "methods" in changes.typed:
+        command = call("run", "--workers", options.workers, "--methods", *options.methods)
+        raise ConfigError(f"{purpose}, whose methods are fixed; to compare yours, use {command}")
     if changes or options.extend:
         raise ConfigError(f"{purpose}, whose settings are fixed; omit {changes.flags()[0] if changes else '--extend'}")
     if options.preset and options.preset not in with_extended(study)[-1].seeds:

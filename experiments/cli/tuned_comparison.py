@@ -35,9 +35,9 @@ def compare_methods(session: Session, options: Namespace) -> None:
     methods = read_methods(options)
     how = with_working_gpus(execution(options, OWN))
     folder = Path(options.out or options.results or OWN_FIGURES)
-    style.check_out(folder)
     with sheets.requested(options.figure_width, options.figure_style) as width:
         tuning = read_tuning(options, methods, how)
+        style.check_out(folder)
         present = as_present([(label, 0, config) for label, config in methods.items()], how)
         tuning = replace(tuning, methods={label: config for label, _, config in present})
         _print_plan(tuning, how)

@@ -60,6 +60,7 @@ class Table(NamedTuple):
         title: A few words that distinguish the table from others; empty if its caption begins with its name.
         is_markdown: Whether links, code and bold type are markup. Otherwise all is plain text, as a user's names are.
         to_plot: The columns that the general figure shows. By default, it shows the first ones with intervals.
+        secondary: The columns that are left out, like those of single workers, in one column of a two-column page.
     """
 
     caption: str
@@ -70,6 +71,7 @@ class Table(NamedTuple):
     title: str = ""
     is_markdown: bool = False
     to_plot: Sequence[str] = ()
+    secondary: Sequence[str] = ()
 
     @classmethod
     def of(
@@ -108,6 +110,11 @@ class Table(NamedTuple):
         """Return the table without the columns of single workers."""
         caption = self.caption.replace(f" {WORKER_COLUMNS}", "")
         return self._replace(rows=self.rows.drop(columns=self.workers), caption=caption)
+
+    def for_one_column(self) -> "Table":
+        """Return the table with only its main columns."""
+        table = self.without_workers()
+        return table._replace(rows=table.rows.drop(columns=list(self.secondary)), secondary=())
 
     def heading(self, title: str) -> str:
         """Return what a reader sees above a column."""

@@ -3,8 +3,8 @@
 A table is never scaled. Long text is wrapped, columns that do not fit go into further panels below the first, and
 rows that do not fit continue in another float. Widths are estimated from Computer Modern, which is wider than Times.
 
-A table for one column of a two-column page has no columns of single workers. If it still does not fit, each interval
-goes below its value.
+A table for one column of a two-column page has only its main columns. If it still does not fit, each interval goes
+below its value.
 """
 
 import hashlib
@@ -27,6 +27,8 @@ ONE_COLUMN_BELOW = 4.75
 # All other lengths are in TeX points.
 POINTS_PER_INCH = 72.27
 PAGE_HEIGHT = 540.0
+#: A column of a two-column paper is 9 inches high.
+COLUMN_HEIGHT = 640.0
 FONT_SIZE, LINE_HEIGHT = 8, 9.5
 #: The gap between columns is narrowed to the second if that keeps a table in one panel.
 USUAL_GAP, NARROWEST_GAP = 8, 4
@@ -38,6 +40,8 @@ RULES_HEIGHT = 22.0
 WRAP_ABOVE = 100
 #: The same in one column, where a title is also wrapped at every word.
 WRAP_ABOVE_IN_COLUMN = 64
+#: The same once the intervals are stacked.
+WRAP_ABOVE_IF_STACKED = 36
 #: A column may be widened to this, so that its title takes fewer lines.
 TITLE_WIDTH = 40
 #: LaTeX first sets a caption in one line, which must be shorter than 16,384 pt at up to 12 pt.
@@ -127,10 +131,10 @@ def longest_word(texts: Sequence[str]) -> float:
     return max(map(text_width, words), default=0.0)
 
 
-def measure(position: int, title: str, cells: Sequence[str], *, in_column: bool) -> Extent:
+def measure(position: int, title: str, cells: Sequence[str], wrap_above: int) -> Extent:
     natural = max(map(text_width, cells), default=0.0)
-    for_title = max(longest_word([title]), 0 if in_column else min(text_width(title), TITLE_WIDTH))
-    least = min(natural, max(WRAP_ABOVE_IN_COLUMN if in_column else WRAP_ABOVE, longest_word(cells) + INDENT + 1))
+    for_title = max(longest_word([title]), min(text_width(title), TITLE_WIDTH) if wrap_above == WRAP_ABOVE else 0)
+    least = min(natural, max(wrap_above, longest_word(cells) + INDENT + 1))
     return Extent(position, math.ceil(max(natural, for_title)), math.ceil(max(least, for_title)))
 
 
@@ -204,12 +208,10 @@ class Panel:
 
 
 def make_panels(
-    titles: Sequence[str], rows: Sequence[Sequence[str]], width: int, escape: Callable[[str], str], *, in_column: bool
+    titles: Sequence[str], rows: Sequence[Sequence[str]], width: int, escape: Callable[[str], str], wrap_above: int
 ) -> list[Panel]:
     columns = [[row[position] for row in rows if not is_heading(row)] for position in range(len(titles))]
-    extents = [
-        measure(position, titles[position], cells, in_column=in_column) for position, cells in enumerate(columns)
-    ]
+    extents = [measure(position, titles[position], cells, wrap_above) for position, cells in enumerate(columns)]
     sides = ["l" if position == 0 or holds_text(cells) else "r" for position, cells in enumerate(columns)]
     keys = count_keys(rows)
     return [
@@ -218,16 +220,18 @@ def make_panels(
     ]
 
 
-def split_pages(panels: Sequence[Panel], rows: Sequence[Sequence[str]], caption_height: float) -> Iterator[list[str]]:
+def split_pages(
+    panels: Sequence[Panel], rows: Sequence[Sequence[str]], caption_height: float, page_height: float
+) -> Iterator[list[str]]:
     """Yield the contents of each float. A panel is broken only if it is higher than a page."""
     page: list[str] = []
-    room = PAGE_HEIGHT - caption_height
+    room = page_height - caption_height
     for panel in panels:
         head, heights, start = RULES_HEIGHT + panel.height(panel.titles), [*map(panel.height, rows)], 0
         while start < len(rows):
             if page and head + sum(heights[start:]) > room:
                 yield page
-                page, room = [], PAGE_HEIGHT - 2 * LINE_HEIGHT
+                page, room = [], page_height - 2 * LINE_HEIGHT
             end, room = start + 1, room - head - heights[start]
             while end < len(rows) and heights[end] <= room:
                 end, room = end + 1, room - heights[end]
@@ -264,14 +268,14 @@ def to_latex(table: Table, label: str = "", page_width: float = PAGE_WIDTH) -> s
     named = re.match(r"([a-z][\w.]*): ", table.caption)
     label = label or (named[1] if named else hashlib.sha256(table.caption.encode()).hexdigest()[:8])
     in_column = page_width < ONE_COLUMN_BELOW
-    table, environment = (table.without_workers(), "table") if in_column else (table, "table*")
+    table, environment = (table.for_one_column(), "table") if in_column else (table, "table*")
     titles, *rows = table.text
     escape = latex if table.is_markdown else _escape_latex
     width = int(page_width * POINTS_PER_INCH)
-    panels = make_panels(titles, rows, width, escape, in_column=in_column)
+    panels = make_panels(titles, rows, width, escape, WRAP_ABOVE_IN_COLUMN if in_column else WRAP_ABOVE)
     if in_column and len(panels) > 1:
         stacked_rows = [*map(stack_intervals, rows)]
-        if len(stacked := make_panels(titles, stacked_rows, width, escape, in_column=True)) < len(panels):
+        if len(stacked := make_panels(titles, stacked_rows, width, escape, WRAP_ABOVE_IF_STACKED)) < len(panels):
             panels, rows = stacked, stacked_rows
     caption, notes = split_caption(for_print(table.caption), escape)
     caption_height = 12.0 * math.ceil(1.25 * text_width(f"Table 1: {table.title} {caption}") / width) + 24
@@ -279,7 +283,9 @@ def to_latex(table: Table, label: str = "", page_width: float = PAGE_WIDTH) -> s
     font = rf"\fontsize{{{FONT_SIZE}}}{{{LINE_HEIGHT}}}\selectfont"
     title = rf"\textbf{{{escape(table.title)}.}} " if table.title else ""
     floats = []
-    for number, page in enumerate(split_pages(panels, rows, caption_height)):
+    for number, page in enumerate(
+        split_pages(panels, rows, caption_height, COLUMN_HEIGHT if in_column else PAGE_HEIGHT)
+    ):
         first = [rf"\caption{{{title}{escape(caption)}}}", rf"\label{{{reference}}}"]
         top = [rf"Table~\ref{{{reference}}}, continued\par"] if number else first
         lines = [rf"\begin{{{environment}}}[tp]", r"\centering", *top, r"\smallskip", font, *page]

@@ -182,7 +182,7 @@ def with_fields(config: RunConfig, dataset: str = "", epochs: int = 0, **setting
     try:
         parse(config.graph, config.workers)
     except ConfigError as error:
-        reason = str(error).partition(": give --workers")[0]
+        reason = str(error).partition(", or give --workers")[0]
         raise ConfigError(f"--graph must be a graph of {config.workers} workers in this experiment: {reason}") from None
     return on_graphs(config, config.graphs)
 

@@ -271,7 +271,12 @@ def explain_comparisons(results: Results) -> str:
 
 
 def finish_panels(figure: Figure) -> Figure:
-    """Give the panels their letters, and cut axes of accuracy where a wide interval passes 0 or 100 %."""
+    """Give the panels their letters, and cut axes of accuracy where a wide interval passes 0 or 100 %.
+
+    In one column, the panels also give way to a long legend, so that the figure stays within half a page.
+    """
+    if style.narrow():
+        figure.set_figheight(min(figure.get_figheight(), style.COLUMN_HEIGHT * max(1, style.magnification())))
     source_data.letter_panels(figure)
     for axes in figure.axes:
         for which, label in (("x", axes.get_xlabel()), ("y", axes.get_ylabel())):

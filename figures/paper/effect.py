@@ -268,7 +268,7 @@ def _plot_heat_map(axes: Axes, sweep: Sweep, series: Series, worker: str, norm: 
 
 
 def _rounded(value: float, sign: str = "") -> str:
-    return f"{value:{sign}z.{'2g' if abs(value) < 10 else '0f'}}"
+    return f"{round(value, 12):{sign}z.{'2g' if abs(value) < 10 else '0f'}}"
 
 
 def _order(value: Any) -> tuple[bool, Any]:

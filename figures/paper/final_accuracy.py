@@ -48,13 +48,16 @@ def add_colour_legend(figure: Figure, rows: Sequence[Row]) -> None:
 
 def write_gains(axes: Axes, results: Results, rows: Sequence[Row]) -> None:
     """Write the worst worker's gain at the top of the panel, in bold if its interval excludes zero."""
+    is_crowded = style.narrow() and len(rows) > 4
     for position, row in enumerate(rows):
         baseline, gain = results.baseline_of(row), results.gain(row, "worst")
         if baseline is not None and gain is not None:
             axes.text(
                 position,
                 0.99,
-                f"{100 * gain.mean:+z.1f}" + (f"\n± {100 * gain.half_width:.1f}" if gain.n > 1 else ""),
+                f"{100 * gain.mean:+z.1f}"
+                + (f"\n± {100 * gain.half_width:.1f}" if gain.n > 1 and not is_crowded else ""),
+                rotation=90 * is_crowded,
                 transform=axes.get_xaxis_transform(),
                 ha="center",
                 va="top",

@@ -62,7 +62,7 @@ def test_the_notebook_installs_trains_resumes_and_contributes_its_seed(tmp_path,
     measured = next(line for line in shown.splitlines() if line.startswith("| AL-DSGD "))
     gain = float(measured.strip("| ").rpartition("|")[2].split()[0].replace("−", "-"))
     assert gain == pytest.approx(100 * (al_dsgd - baseline), abs=0.051)
-    assert "only try out the command" in shown and "| announced" not in shown
+    assert "need not hold on CIFAR" in shown and "| announced" not in shown
 
     # The session ends before the last run is finished. Only the drive survives.
     shutil.rmtree(session), session.mkdir()

@@ -178,7 +178,7 @@ def test_the_four_sparse_runs_make_one_block_without_empty_rows(script, all_eigh
     assert "\N{EN DASH}" not in out and "\nNotes: " in out
     assert "can be trained" not in out
     caption = script.STUDY.recorded_table(all_eight, "paper").caption
-    assert f"{len(list(script.trials('paper'))) - 4} more rows can be trained." in caption
+    assert "can be trained" not in caption
     assert out.splitlines()[-2].startswith("Not recorded yet")
     text = " ".join(out.split())
     assert ("is +6.00 points" in text and "gains +0.30 points" in text) == (script is final_accuracy)

@@ -70,10 +70,25 @@ def test_every_recorded_table_compiles_and_fits_its_page(tmp_path):
     assert re.findall(r"Overfull.*|Float too large.*", done.stdout) == []
 
 
+@pytest.mark.long
+@pytest.mark.skipif(not shutil.which("pdflatex"), reason="needs pdflatex")
+def test_each_table_of_the_paper_is_one_table_in_one_column(tmp_path):
+    tables = [paper_tables.render(name, RESULTS, "latex", 3.25) for name in PAPER_OUTPUTS]
+    for text in tables:
+        assert (text.count(r"\begin{table}"), text.count(r"\toprule"), text.count("table*")) == (1, 1, 0), text
+        assert "& 7 &" not in text and "Numbered columns" not in text and "can be trained" not in text
+    assert "5.80" in tables[0]
+    lengths = r"\textwidth=6.75in\columnsep=0.25in\textheight=9in"
+    preamble = r"\documentclass[twocolumn]{article}\usepackage{booktabs}" + lengths + r"\begin{document}"
+    (tmp_path / "all.tex").write_text(preamble + "\n\\clearpage\n".join(tables) + r"\end{document}", encoding="utf-8")
+    log = subprocess.check_output(["pdflatex", "-halt-on-error", "all.tex"], cwd=tmp_path, text=True, errors="replace")
+    assert re.findall(r"Overfull.*|Float too large.*", log) == []
+
+
 def test_a_label_that_recurs_in_another_block_makes_no_column_of_values_repeat():
     table = paper_tables.table("paper_sparsity", Path(__file__).parents[2] / "results")
-    text = to_latex(table, page_width=3.5)
-    assert text.count("begin{tabular}") > 1 and text.count("5.24") == 1
+    text = to_latex(table, page_width=2.2)
+    assert text.count("toprule") > 1 and text.count("5.24") == 1
 
 
 @pytest.mark.parametrize("sentence", ["Run {} has no values of worker 7.", "W" * 30 + "{}", "数据{}。 ±"])

@@ -221,7 +221,7 @@ def test_both_names_of_the_main_result_give_their_own_table():
 def test_a_preset_can_be_appended_to_the_name_of_the_table():
     results = ROOT / "results"
     small = paper_tables.render("main_result.mid", results)
-    assert "announced gain" in small and "small ResNet" in small
+    assert "announced gain" not in small and "third party" not in small and "small ResNet" in small
     assert paper_tables.render("main_result.paper", results) == paper_tables.render("main_result", results) != small
     with pytest.raises(ConfigError, match="sparsity has no preset 'huge'"):
         paper_tables.render("paper_sparsity.huge", results)

@@ -120,7 +120,7 @@ def test_the_settings_of_a_single_run_apply_to_every_row():
     assert ended.code == 0 and "--preset paper without --batch" in ended.out, ended.err
     assert [settings.items() <= run.config.items() for run in RunStore("mine").runs()] == [True] * 5
     assert "disconnects no worker" in next(Path("mine").glob("*.caption.txt")).read_text(encoding="utf-8")
-    assert "only try out the command" in ended.out and "announced" not in ended.out and "third party" not in ended.out
+    assert "need not hold on CIFAR" in ended.out and "announced" not in ended.out and "third party" not in ended.out
     assert run_study(sparsity, "--graph", "ring").refused
 
 

@@ -187,7 +187,8 @@ def test_changed_settings_leave_the_list_of_a_results_folder_alone(here):
     assert len(read_experiment("mine", "published")["runs"]) == 4
     assert run_study(main_result, *common, "--lr", "0.05", "--methods", "aldsgd").code == 0
     assert files(here / "mine" / "experiments") == listed
-    assert [run.config["method"] for run in RunStore("mine").runs() if run.config["lr"] == 0.05] == ["aldsgd"] * 2
+    changed = sorted(run.config["method"] for run in RunStore("mine").runs() if run.config["lr"] == 0.05)
+    assert changed == ["aldsgd", "aldsgd", "dpsgd", "dpsgd_released"]
 
 
 @every_script

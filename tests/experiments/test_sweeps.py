@@ -27,7 +27,7 @@ SELECTION = {"methods": ["aldsgd"], "dataset": "cifar10"}
 
 def record(folder, accuracies, **changes):
     for trial, _ in final_accuracy.STUDY.plan("cpu", overrides=SELECTION | changes):
-        for seed, accuracy in enumerate(accuracies):
+        for seed, accuracy in enumerate(accuracies if trial.config.method == "aldsgd" else ()):
             write_run(folder, trial.config.but(seed=seed), [accuracy] * 8)
 
 
@@ -87,11 +87,11 @@ def test_the_table_and_the_curves_have_the_paired_intervals(tmp_path, figures):
     expected = stats.ttest_rel([41, 66], [50, 70]).confidence_interval()
     assert (first["worst, effect, low"], first["worst, effect, high"]) == pytest.approx(tuple(expected))
     (figure,) = figures.values()
-    levels, differences = (axes.containers[0] for axes in figure.axes[:2])
+    levels, differences = (axes.containers[0] for axes in figure.axes[0:3:2])
     assert levels[0].get_xydata() == pytest.approx(np.array([[0, 53.5], [0.2, 60], [0.4, 63]]))
     assert differences[0].get_xydata()[:, 1] == pytest.approx([-6.5, 0, 3])
     assert differences[2][0].get_segments()[0][:, 1] == pytest.approx(tuple(expected))
-    plotted = source_data.source_table(figure).query("panel == 'b' and setting == 'lambda_N = 0'")
+    plotted = source_data.source_table(figure).query("panel == 'c' and setting == 'lambda_N = 0'")
     assert plotted["value"].tolist() == pytest.approx([-9, -4])
 
 

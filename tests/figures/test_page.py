@@ -28,6 +28,8 @@ from tests.helpers.studies import PAPER_OUTPUTS, run_study
 pytestmark = pytest.mark.long
 ROOT = Path(__file__).parents[2]
 LAPTOP, PHONE = 1280, 360
+#: The tables that decide answers 3 and 5 come before those of their experiments.
+TABLES = [*PAPER_OUTPUTS[:3], "full_size_speed", *PAPER_OUTPUTS[3:7], "full_size_bytes", *PAPER_OUTPUTS[7:]]
 CELLS = "rows => rows.map(row => [...row.cells].map(cell => cell.textContent.trim()))"
 
 
@@ -130,9 +132,16 @@ def test_the_controls_and_the_folded_results_work_with_the_keyboard(ours, open_p
 
 def test_every_table_is_numbered_and_equals_that_of_paper_tables(ours, open_page):
     page = open_page(ours)
-    assert page.locator("table[data-name]").evaluate_all("all => all.map(table => table.dataset.name)") == PAPER_OUTPUTS
+    assert page.locator("table[data-name]").evaluate_all("all => all.map(table => table.dataset.name)") == TABLES
     assert len(page.locator(".answer").all_inner_texts()) == 6 and "disconnects" in page.inner_text("h1")
-    for number, name in enumerate(PAPER_OUTPUTS, start=1):
+    assert (
+        page.locator("table[data-name]").count()
+        == page.locator("pre").count()
+        == page.locator("a:text('CSV')").count() - len(PAPER_OUTPUTS)
+    )
+    assert (ours / "tables.md").read_text(encoding="utf-8").count("**Table ") == len(TABLES)
+    for name in PAPER_OUTPUTS:
+        number = TABLES.index(name) + 1
         table = paper_tables.table(name, ROOT / "results")
         expected = [[line[0].strip("*")] if line[0].startswith("**") else line for line in table.text]
         assert page.locator(f'table[data-name="{name}"] tr').evaluate_all(CELLS) == expected
@@ -164,27 +173,35 @@ def test_the_controls_and_the_folded_results_work_in_firefox(ours, tmp_path):
         firefox.cleanup()
 
 
+def print_as_a_reader(page, pdf):
+    """Print with the browser's header and footer, check that the PDF has no path, and return its text."""
+    page.pdf(path=pdf, format="A4", display_header_footer=True)
+    text = subprocess.check_output(["pdftotext", "-raw", pdf, "-"], encoding="utf-8")
+    assert "file:" not in text + subprocess.check_output(["pdfinfo", "-url", pdf], text=True)
+    return unicodedata.normalize("NFKC", "".join(text.split()))
+
+
 def test_the_printed_page_has_every_figure_table_and_column(ours, open_page, tmp_path):
     if not shutil.which("pdftotext"):
         pytest.skip("needs poppler-utils")
-    page, pdf = open_page(ours), tmp_path / "page.pdf"
-    page.pdf(path=pdf, format="A4")
+    page, pdf = open_page(ours, PHONE), tmp_path / "page.pdf"
+    printed = print_as_a_reader(page, pdf)
     assert page.locator("details[open]").count() == 0, "the screen shows what it showed before"
-    text = subprocess.check_output(["pdftotext", "-raw", pdf, "-"], encoding="utf-8")
-    printed = unicodedata.normalize("NFKC", "".join(text.split()))
     images = subprocess.check_output(["pdfimages", "-list", pdf], text=True)
-    assert len(re.findall(r"(?m)^ *\d+ +\d+ image ", images)) == len(PAPER_OUTPUTS)
+    assert len(re.findall(r"(?m)^ *\d+ +\d+ image +1050 ", images)) == len(PAPER_OUTPUTS)  # 7 inches wide
     for number, name in enumerate(PAPER_OUTPUTS, start=1):
         assert f"Figure{number}." in printed and f"Table{number}." in printed
         for line in paper_tables.table(name, ROOT / "results").text:
             assert "".join("".join(line).split()).replace("**", "") in printed, (name, line)
 
 
-def test_the_numbers_of_each_answer_are_in_an_unfolded_table_of_its_section(ours, open_page):
+def test_the_numbers_of_each_answer_are_in_the_tables_of_its_section(ours, open_page):
     for section in open_page(ours).locator("section:has(.answer)").all():
-        cells = " ".join(section.locator("td:visible").all_inner_texts()).split()
+        cells = " ".join(section.locator("td").all_text_contents()).split()
         answer = section.locator(".answer").inner_text()
         assert set(re.findall(r"[+-]\d+\.\d+|\d+\.\d(?= %)", answer)) <= set(cells)
+        if "D-PSGD, which disconnects" in answer or "sparser graphs" in answer:
+            assert "-1.55" in answer, "the loss on equal terms is mentioned"
         if "bytes" in answer:
             rows = section.locator(".evidence tr").evaluate_all(CELLS)
             sent = {(method, graphs): float(stay) for method, graphs, _, stay in rows[1:]}
@@ -217,7 +234,7 @@ def test_the_page_fits_the_screen_and_all_its_links_and_images_exist(width, ours
     page.evaluate("document.querySelectorAll('details').forEach(folded => folded.open = true)")
     assert page.evaluate("document.documentElement.scrollWidth") == width
     assert page.evaluate("[...document.images].every(image => image.naturalWidth > 0)")
-    assert page.evaluate("document.querySelector('picture img').currentSrc").endswith(".phone.png") == (width == PHONE)
+    assert page.locator("figure img:visible").first.get_attribute("src").endswith(".phone.png") == (width == PHONE)
     files = [local_file(url, ours) for url in page.evaluate("[...document.links].map(link => link.href)")]
     assert {path.stem for path in files if path.suffix == ".pdf"} == set(PAPER_OUTPUTS)
     assert sum(path.stat().st_size for path in [ours / "index.html", *ours.rglob("*.png")]) < 5e6
@@ -245,6 +262,28 @@ def test_a_users_folder_shows_their_runs_as_text_and_none_of_our_verdicts(tmp_pa
     assert [local_file(url, out) for url in page.evaluate("[...document.links].map(link => link.href)")]
 
 
+def test_a_page_replaces_the_earlier_one_and_prints_64_workers_without_a_path(tmp_path, monkeypatch, open_page):
+    (tmp_path / "here").mkdir()
+    monkeypatch.chdir(tmp_path / "here")
+    first, second, out = tmp_path / "A/paper", tmp_path / "B/paper", Path("my_figures/my_paper").resolve()
+    write_run(first, config := RunConfig(method="dpsgd", epochs=4), [0.5] * 8)
+    write_experiment(first, "secret", "cpu", [("mine", 0, config.record())])
+    write_run(second, RunConfig(method="dpsgd", epochs=4, workers=64, graph="ring"), [0.75] * 63 + [0.25])
+    assert script("all", draw, ["--page", "--results", str(first)]) == 0
+    for name in ("notes.txt", "page/secret.tex"):
+        (out / name).write_text("mine")
+    assert script("all", draw, ["--page", "--results", str(second)]) == 0
+
+    assert [path.relative_to(out).as_posix() for path in out.rglob("secret*")] == ["page/secret.tex"]
+    assert (out / "notes.txt").exists() and not Path("my_figures/paper").exists()
+    assert pd.read_csv(out / "page/other_runs.csv", comment="#")["63"].tolist() == [25.0]
+    page = open_page(out)
+    assert page.inner_text("pre").endswith("--results PATH/TO/paper")
+    assert page.locator("thead th").all_inner_texts()[-2:] == ["mean", "worst"]
+    if shutil.which("pdftotext"):
+        assert "74.225.0" in print_as_a_reader(page, tmp_path / "page.pdf")
+
+
 def test_a_folder_without_runs_gives_one_line(tmp_path, capsys):
     assert script("all", draw, ["--page", "--results", str(tmp_path), "--out", str(tmp_path / "out")]) == 2
     assert capsys.readouterr().err.count("\n") == 1 and not (tmp_path / "out/index.html").exists()
@@ -258,7 +297,8 @@ def test_a_users_page_has_the_experiment_with_their_method_and_the_effect_of_the
     monkeypatch.chdir(tmp_path)
     monkeypatch.syspath_prepend(tmp_path)
     (tmp_path / "paged.py").write_text("from aldsgd import DPSGD\n\n\nclass Paged(DPSGD):\n    pass\n")
-    for options in (("--methods", "paged:Paged"), ("--methods", "aldsgd", "--lambda-n", 0.4), ("--methods", "aldsgd")):
+    changes = (), ("--lambda-n", 0.4), ("--lambda-n", 0.4, 0.2)
+    for options in (("--methods", "paged:Paged"), *(("--methods", "aldsgd", *change) for change in changes)):
         ended = run_study(convergence, "--preset", "smoke", "--seeds", 0, "--results", "mine", "--jobs", 1, *options)
         assert ended.code == 0, ended.err
     (tmp_path / "mine/changed_settings/damaged.json").write_text("[")
@@ -267,6 +307,9 @@ def test_a_users_page_has_the_experiment_with_their_method_and_the_effect_of_the
 
     page = open_page(tmp_path / "my_figures/mine")
     assert "Paged" in page.locator("tbody th").all_text_contents()
+    (of_sweep,) = page.locator("details:has-text('These rows have lambda_N = 0.4')").all()
+    assert "authors' D-PSGD" in of_sweep.locator("tbody th").all_text_contents()
+    assert "--lambda-n 0.4 --seeds 0 --show" in of_sweep.locator("pre").text_content()
     assert sum("Effect of lambda_N = 0.4" in title for title in page.locator("h3").all_text_contents()) == 1
     assert page.locator('table[data-name="other_runs"]').count() == 0
 

@@ -278,7 +278,7 @@ def test_a_ring_written_in_another_way(content, tmp_path):
         graph = parse(f"file:{path}", workers)
         assert graph.n == 8 and {frozenset(edge) for edge in graph.edges} == set(map(frozenset, RING.edges))
     other = 10 if content in (WRITTEN["counted from 1"], WRITTEN["KONECT"]) else 9  # of 9, worker 0 would rest
-    with pytest.raises(ConfigError, match=f"has 8 workers, not {other}.*: give --workers 8"):
+    with pytest.raises(ConfigError, match=f"has 8 workers, not {other}.*, or give --workers 8"):
         parse(f"file:{path}", other)
 
 
@@ -569,7 +569,7 @@ def test_numbers_with_gaps_are_taken_in_their_order_where_they_are_as_many_as_wo
     (tmp_path / "some.txt").write_text("3 17\n17 90\n90 3\n90 200\n")
     with pytest.warns(UserWarning, match="its 4 workers are renumbered, in the order of 3, 17"):
         assert sorted(parse(f"file:{tmp_path / 'some.txt'}", 4).edges) == [(0, 1), (0, 2), (1, 2), (2, 3)]
-    with pytest.raises(ConfigError, match="has 201 workers, not the 5"):
+    with pytest.raises(ConfigError, match="has 201 workers, not 5"):
         parse(f"file:{tmp_path / 'some.txt'}", 5)
 
 
@@ -592,5 +592,5 @@ def test_a_file_of_another_size_than_the_run_is_refused_before_it_is_built(tmp_p
     path = tmp_path / "graph.txt"
     for largest in (10**9, 10**20):
         path.write_text(f"0 1\n\n1 {largest}\n")
-        with pytest.raises(ConfigError, match=f"has {largest + 1} workers, not the 4 .* line 3 names worker {largest}"):
+        with pytest.raises(ConfigError, match=f"has {largest + 1} workers, not 4 .* line 3 names worker {largest}"):
             parse(f"file:{path}", 4)

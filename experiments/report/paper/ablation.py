@@ -48,6 +48,7 @@ def ablation_table(results: Results) -> Table:
     subject = "Final test accuracy (%) of the mean and the worst worker with single parts of AL-DSGD switched on."
     notes = (
         "Gains are in points over the first row of the block. "
-        "The lowest-loss leader's coefficient comes first. An isolated worker has no leader."
+        "Any pair of coefficients begins with the lowest-loss leader's. An isolated worker has no leader."
     )
-    return wording.study_table("Ablation", results, lines, subject, notes)
+    table = wording.study_table("Ablation", results, lines, subject, notes)
+    return table._replace(secondary=list(COEFFICIENT_COLUMNS))

@@ -8,8 +8,8 @@ from experiments.report.captions import listed
 from experiments.report.cells import Cell, Table
 from experiments.report.links import first_reached
 from experiments.report.paper import wording
-from experiments.report.paper.workers import ACCURACIES
-from experiments.shared.trials import AUTHORS, EQUAL_TERMS
+from experiments.report.paper.workers import ACCURACIES, gain_cells
+from experiments.shared.trials import AUTHORS, EQUAL_TERMS, is_variant
 from experiments.study.measures import bytes_sent
 from experiments.study.results import Results, Row
 
@@ -85,10 +85,11 @@ def communication_table(results: Results) -> Table:
         line[f"{unit} to target"] = target_cell(row, target, unit_size)
         for name in ACCURACIES:
             line[f"{name} worker"] = wording.estimate(row.interval(name), spread=True)
-        return line
+        return line | gain_cells(row, results.baseline_of(row)) if is_variant(row.config) else line
 
     lines = wording.blocks(results, line_of)
     subject = "Bytes sent by all workers together, and test accuracy (%) after the last epoch."
     note = "" if reference is None else target_note(reference) + lost_target_note(results, target)
     shown = {f"{unit} to target": f"{unit} to first reach the target"}
-    return wording.study_table("Communication", results, lines, subject, note, shown=shown)
+    gains = wording.GAINS if any(is_variant(row.config) for row in results.rows) else ""
+    return wording.study_table("Communication", results, lines, subject, note, gains, shown=shown)

@@ -73,4 +73,6 @@ def convergence_table(results: Results) -> Table:
         "Training loss and test accuracy (%) of the worst worker at the given epochs: the highest loss and the "
         "lowest accuracy of any worker."
     )
-    return wording.study_table("Convergence", results, lines, subject, curve_note(results), wording.GAINS)
+    table = wording.study_table("Convergence", results, lines, subject, curve_note(results), wording.GAINS)
+    early = [f"{quantity}, epoch {epoch}" for epoch in shown[:-1] for quantity in ("train loss", "accuracy")]
+    return table._replace(secondary=early)

@@ -1,0 +1,171 @@
+"""From a variant of AL-DSGD to a table: the paper's comparison, tuning in one command, and judging a rerun."""
+
+import re
+import statistics
+from pathlib import Path
+
+import pandas as pd
+import pytest
+from scipy import stats
+
+from aldsgd.records.store import RunStore
+from experiments import ablation, communication, convergence, final_accuracy, main_result, run, sparsity
+from experiments.report.external_logs import external_logs
+from experiments.report.rerun import rerun_table
+from experiments.running.configuration import RunConfig
+from experiments.shared.trials import is_variant
+from experiments.study.tuning import Tuning
+from figures import style
+from tests.helpers.calling import SHORT, call
+from tests.helpers.made_up_runs import write_run
+from tests.helpers.studies import run_study
+
+GUIDE = Path(__file__).parents[2] / "docs/custom_methods.md"
+VARIANT = "smoothed:Smoothed"
+pytestmark = pytest.mark.filterwarnings("ignore::aldsgd.support.errors.DisconnectedWarning")
+
+
+@pytest.fixture(scope="module")
+def folder_of_variant(tmp_path_factory):
+    folder = tmp_path_factory.mktemp("variant")
+    listing = re.search(r"listing: smoothed -->\n```python\n(.*?)```", GUIDE.read_text(encoding="utf-8"), re.DOTALL)
+    (folder / "smoothed.py").write_text(listing[1], encoding="utf-8")
+    return folder
+
+
+@pytest.fixture(autouse=True)
+def in_folder_of_variant(folder_of_variant, monkeypatch):
+    monkeypatch.chdir(folder_of_variant)
+    monkeypatch.syspath_prepend(folder_of_variant)
+
+
+def height_in_inches(pdf):
+    return float(re.search(rb"/MediaBox *\[([^]]*)\]", pdf.read_bytes())[1].split()[3]) / 72
+
+
+def test_a_variant_has_the_options_of_al_dsgd():
+    variant = RunConfig(method=VARIANT, core="matcha", budget=0.25, period=2, timing="late", epochs=2).algorithm(5)
+    assert (type(variant.core).__name__, variant.period, variant.steps_per_epoch) == ("MATCHA", 2, 5)
+    assert [variant.share_at(t) for t in (4, 5)] == [0, 1]
+
+
+@pytest.mark.parametrize("script", [main_result, final_accuracy, convergence, sparsity, communication, ablation])
+def test_a_variant_stands_beside_al_dsgd_and_its_baseline_in_each_script(script, tmp_path):
+    planned = script.STUDY.plan("smoke", overrides={"methods": [VARIANT]})
+    for trial in {trial.config.key: trial for trial, _ in planned}.values():
+        write_run(
+            tmp_path, trial.config, [0.75 if is_variant(trial.config) else 0.5 if "AL" in trial.label else 0.375] * 8
+        )
+    results = script.STUDY.load(tmp_path, "smoke", overrides={"methods": [VARIANT]}, seeds=[0])
+    variants = [row for row in results.rows if is_variant(row.config)]
+    declared = {trial.config.core for trial in script.trials("smoke") if trial.config.method == "aldsgd"}
+    assert {row.config.core for row in variants} == declared
+    for row in variants:
+        assert results.original_of(row).config.key == row.config.but(method="aldsgd").key
+        assert results.gain(row, "mean").mean == 0.375
+    pairs = [line for line in script.STUDY.table(results).text if line[0].startswith("Smoothed minus AL-DSGD")]
+    expected = "+18.75" if script is convergence else "+25.00"  # a made-up curve averages 3/4 of its final value
+    assert pairs and {cell for line in pairs for cell in line[1:]} - {""} == {expected}
+
+
+def test_a_selected_method_keeps_its_baseline():
+    planned = main_result.STUDY.plan("smoke", overrides={"methods": ["aldsgd"]})
+    assert [trial.config.method for trial, _ in planned] == ["dpsgd_released", "aldsgd", "dpsgd", "aldsgd"]
+
+
+@pytest.mark.long
+def test_tuning_gives_the_runs_of_the_separate_commands(tmp_path):
+    setting = *SHORT, "--workers", 4, "--graph", "ring", "--dirichlet-alpha", 5, "--jobs", 1
+    methods = "--methods", "matcha", "aldsgd_matcha", f"{VARIANT}_matcha", "--memory", 0
+    search = "--lr", 0.01, 0.3, "--tuning-seeds", 7, "--seeds", 0, 1
+    ended = call(run, *setting, *methods, *search, "--results", tmp_path / "one", "--width", 3.3)
+    assert ended.code == 0, ended.err
+    assert ended.out.index("12 runs to train") < ended.out.index("[1/") and "at the edge of the grid" in ended.out
+    (tex,) = tmp_path.glob("one/*.tex")
+    assert r"\begin{table}" in tex.read_text() and height_in_inches(tex.with_suffix(".pdf")) <= 4.5
+    table = pd.read_csv(tex.with_suffix(".csv"), comment="#", index_col="method")
+    assert table["gain, mean, mean"].iloc[-1] == 0, "without memory, the variant is AL-DSGD"
+
+    def separately(folder, *options):
+        assert call(run, *setting, "--method", "matcha", *options, "--results", tmp_path / folder).code == 0
+        return RunStore(tmp_path / folder).runs()
+
+    tried = {lr: separately(str(lr), "--lr", lr, "--validation", 6, "--seeds", 7)[0] for lr in (0.01, 0.3)}
+    best = max(tried, key=lambda lr: tried[lr].final["mean_accuracy"])
+    final = separately("final", "--lr", best, "--seeds", 0, 1)
+    assert {each.key for each in (*tried.values(), *final)} <= RunStore(tmp_path / "one").stored_keys()
+    expected = [best, 100 * statistics.fmean(each.final["mean_accuracy"] for each in final)]
+    assert table.loc["MATCHA", ["lr", "mean, mean"]].tolist() == pytest.approx(expected)
+    assert "to train" not in call(run, *setting, *methods, *search, "--results", tmp_path / "one").out
+
+
+def test_the_choice_follows_the_validation_samples_and_not_the_test_set(tmp_path):
+    config = RunConfig(method="dpsgd", epochs=4)
+    tuning = Tuning(methods={"A": config}, rates=[0.1, 0.2, 0.4], validation=9, tuning_seeds=[7], seeds=[0])
+    for lr, on_validation, on_test in ((0.1, 0.5, 0.9), (0.2, 0.6, 0.1), (0.4, float("nan"), 0.9)):
+        write_run(tmp_path, config.but(lr=lr, seed=7, validation=9), [on_validation] * 8)
+        write_run(tmp_path, config.but(lr=lr, seed=7), [on_test] * 8)
+    chosen = tuning.choose(tuning.search_results(tmp_path))
+    assert chosen == {"A": 0.2} and not tuning.at_edge(chosen) and tuning.at_edge({"A": 0.4}) == ["A"]
+
+
+@pytest.mark.parametrize(
+    ("options", "advice"),
+    [
+        ("--methods dpsgd", "two or more methods"),
+        ("--methods dpsgd dpsgd", "two or more methods"),
+        ("--methods dpsgd dpsgd_matcha", "no base algorithm"),
+        ("--methods dpsgd matcha --lambda-n 0.1", "--lambda-n has no effect"),
+        ("--methods dpsgd matcha --lr 0.1", "two or more values"),
+        ("--methods dpsgd matcha --lr 0.1 -1", "lr"),
+        ("--methods dpsgd matcha --seeds 100", "also a seed of the search"),
+        ("--methods dpsgd matcha --epochs 1 2", "tunes only --lr"),
+        ("--methods dpsgd adpsgd", "--virtual"),
+        ("--tuning-seeds 1", "without --methods"),
+    ],
+)
+def test_a_comparison_that_makes_no_sense_is_rejected(options, advice, tmp_path):
+    ended = call(run, *options.split(), "--results", tmp_path / "runs")
+    assert ended.refused and advice in ended.err and not (tmp_path / "runs").exists()
+
+
+@pytest.mark.parametrize(("yours", "verdict"), [(0.52, "yes"), (0.58, "NO")])
+def test_a_rerun_is_judged_by_the_scatter_of_the_recorded_seeds(yours, verdict, tmp_path):
+    config, ours = RunConfig(method="dpsgd", epochs=4), [50, 51, 49, 52]
+    for seed, accuracy in enumerate(ours):
+        write_run(tmp_path / "ours", config.but(seed=seed), [accuracy / 100] * 8)
+    write_run(tmp_path / "ours", config.but(lr=0.1), [0.5] * 8)
+    planned = [(f"lr {lr}", 0, config.but(lr=lr)) for lr in (config.lr, 0.1, 0.7)]
+    for *_, each in planned:
+        write_run(tmp_path / "yours", each, [yours] * 8)
+    _, several, single = rerun_table(planned, tmp_path / "yours", tmp_path / "ours").text
+    bound = stats.t.ppf(0.975, 3) * statistics.stdev(ours) * 2**0.5
+    assert several[2:] == [f"{100 * yours:.2f}", "50.00", f"{100 * yours - 50:+.2f}", f"±{bound:.2f}", verdict]
+    assert single[-2:] == ["not measured", ""]
+    assert rerun_table(planned[2:], tmp_path / "yours", tmp_path / "ours") is None
+
+
+@pytest.mark.long
+def test_a_sweep_for_one_column_fits_half_a_page_and_has_iid_on_the_right(tmp_path, monkeypatch):
+    labels, save = [], style.save
+
+    def recording(figure, stem):
+        labels.extend(
+            label.get_text()
+            for label in sorted(figure.axes[-1].get_xticklabels(), key=lambda text: text.get_position())
+        )
+        return save(figure, stem)
+
+    monkeypatch.setattr(style, "save", recording)
+    options = "--methods", "dpsgd", "--dirichlet-alpha", 5, 0.5, "--epochs", 1, "--seeds", 0, "--width", 3.3
+    ended = run_study(final_accuracy, *options, "--jobs", 1, "--results", tmp_path)
+    assert ended.code == 0, ended.err
+    (pdf,) = tmp_path.glob("*_effect.pdf")
+    assert height_in_inches(pdf) <= 4.5 and labels == ["0.5", "5", "IID"]
+
+
+def test_settings_between_the_worker_and_the_metric_belong_to_the_name_of_a_run(tmp_path):
+    for delay, accuracy in (("0.5", 80), ("2", 70)):
+        for worker in range(2):
+            (tmp_path / f"dsgd-lr0.1-r{worker}-delay{delay}-parts2-acc.log").write_text(f"50\n{accuracy + worker}\n")
+    assert [log.final["value"].tolist() for log in external_logs(tmp_path)] == [[80, 81], [70, 71]]
