@@ -2,7 +2,6 @@
 
 from argparse import Namespace
 from collections.abc import Mapping
-from dataclasses import replace
 from functools import partial
 from pathlib import Path
 
@@ -18,6 +17,7 @@ from experiments.report.latex_tables import width_beside
 from experiments.report.layouts import print_table, to_csv, to_latex
 from experiments.report.tuned import describe_tuning, search_table, tuned_table
 from experiments.running.command import Session
+from experiments.running.configuration import Planned
 from experiments.running.forecast import announce
 from experiments.running.gpus import with_working_gpus
 from experiments.running.options import OWN, Execution, execution
@@ -38,19 +38,19 @@ def compare_methods(session: Session, options: Namespace) -> None:
     with sheets.requested(options.figure_width, options.figure_style) as width:
         tuning = read_tuning(options, methods, how)
         style.check_out(folder)
-        present = as_present([(label, 0, config) for label, config in methods.items()], how)
-        tuning = replace(tuning, methods={label: config for label, _, config in present})
-        _print_plan(tuning, how)
+        planned = _as_held(tuning.search_runs(), how)
+        _print_plan(tuning, planned, how)
 
-        training.train(session, "search", tuning.search_runs(), how)
-        search = tuning.search_results(how.results)
+        training.train(session, "search", planned, how)
+        search = tuning.search_results(planned, how.results)
         chosen = tuning.choose(search)
         print()
         print_table(search_table(tuning, search, chosen))
         print()
-        training.train(session, "final runs", tuning.final_runs(chosen), how)
 
-        results = tuning.final_results(chosen, how.results)
+        planned = _as_held(tuning.final_runs(chosen), how)
+        training.train(session, "final runs", planned, how)
+        results = tuning.final_results(planned, how.results)
         table = tuned_table(tuning, chosen, results)
         print()
         print_table(table)
@@ -60,11 +60,19 @@ def compare_methods(session: Session, options: Namespace) -> None:
         output.write_pending(destination)
 
 
-def _print_plan(tuning: Tuning, how: Execution) -> None:
+def _as_held(planned: list[Planned], how: Execution) -> list[Planned]:
+    """Return the runs of the code as it is now. They keep their keys if the user edits a file during the training."""
+    planned = as_present(planned, how)
+    for *_, config in planned:
+        config.hold()
+    return planned
+
+
+def _print_plan(tuning: Tuning, search: list[Planned], how: Execution) -> None:
     """Print the setting, and the cost of both stages. The time of a run does not depend on its learning rate."""
-    search, final = tuning.search_runs(), tuning.final_runs(dict.fromkeys(tuning.methods, tuning.rates[0]))
+    final = tuning.final_runs(dict.fromkeys(tuning.methods, tuning.rates[0]))
     print(f"Setting: {describe_runs(list(tuning.methods.values()))}")
-    print_edits(tuning.methods.values())
+    print_edits(config for *_, config in search)
     plan = (
         f"The search has {amount(len(search), 'run')}: {len(tuning.methods)} methods, {len(tuning.rates)} learning "
         f"rates and {amount(len(tuning.tuning_seeds), 'seed')}, evaluated on {tuning.validation:,} held-out training "

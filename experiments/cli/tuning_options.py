@@ -115,6 +115,8 @@ def _read_field(name: str, typed: object) -> Any:
 def read_tuning(options: Namespace, methods: dict[str, RunConfig], execution: Execution) -> Tuning:
     """Return the search and the final runs that a command line asks for. Raises ConfigError."""
     first = next(iter(methods.values()))
+    if not isinstance(first.lr, float):
+        raise ConfigError("--methods tunes one learning rate for all workers; leave out those of single workers")
     given = {_read_field("lr", [rate]) for rate in options.lr or ()}
     rates = sorted(given or (first.lr * factor for factor in GRID_FACTORS))
     if len(rates) < 2:

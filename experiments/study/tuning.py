@@ -1,13 +1,14 @@
 """Give several methods the same search over learning rates on validation samples, and plan their final runs."""
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
+from aldsgd.records.same_data import check_same_data
+from aldsgd.records.store import RunStore
 from experiments.running.configuration import Planned, RunConfig
 from experiments.shared.trials import Trial
-from experiments.study.lookup import load_rows
-from experiments.study.results import Results
+from experiments.study.results import Results, Row
 
 #: The default grid has the default learning rate times these factors.
 GRID_FACTORS = (1 / 16, 1 / 8, 1 / 4, 1 / 2, 1, 2)
@@ -35,18 +36,17 @@ class Tuning:
     tuning_seeds: Sequence[int]
     seeds: Sequence[int]
 
-    def _candidates(self, label: str) -> list[Trial]:
-        config = self.methods[label].but(validation=self.validation)
-        return [Trial(f"{label}, lr {rate:g}", config.but(lr=rate), label) for rate in self.rates]
-
     def search_runs(self) -> list[Planned]:
-        trials = [trial for label in self.methods for trial in self._candidates(label)]
-        return [(trial.label, seed, trial.config.but(seed=seed)) for seed in self.tuning_seeds for trial in trials]
+        return [
+            (f"{label}, lr {rate!r}", seed, config.but(seed=seed, lr=rate, validation=self.validation))
+            for seed in self.tuning_seeds
+            for label, config in self.methods.items()
+            for rate in self.rates
+        ]
 
-    def search_results(self, folder: Path | str) -> Results:
+    def search_results(self, planned: Sequence[Planned], folder: Path | str) -> Results:
         """Return a row for each method and learning rate. Its ``comparison`` is the label of the method."""
-        planned = [(trial, self.tuning_seeds) for label in self.methods for trial in self._candidates(label)]
-        return Results("", load_rows(planned, [folder]))
+        return _load(planned, folder, lambda label, config: Trial(label, config, label.rpartition(", lr ")[0]))
 
     def choose(self, search: Results) -> dict[str, float]:
         """Return the learning rate at which each method's mean worker ends best on the validation samples."""
@@ -56,16 +56,26 @@ class Tuning:
         """Return the methods that might do better outside the grid."""
         return [label for label, rate in chosen.items() if rate in (self.rates[0], self.rates[-1])]
 
-    def _finalists(self, chosen: Mapping[str, float]) -> list[Trial]:
-        baseline = next(iter(self.methods))
+    def final_runs(self, chosen: Mapping[str, float]) -> list[Planned]:
         return [
-            Trial(label, config.but(lr=chosen[label]), "", baseline=None if label == baseline else baseline)
+            (label, seed, config.but(seed=seed, lr=chosen[label]))
+            for seed in self.seeds
             for label, config in self.methods.items()
         ]
 
-    def final_runs(self, chosen: Mapping[str, float]) -> list[Planned]:
-        trials = self._finalists(chosen)
-        return [(trial.label, seed, trial.config.but(seed=seed)) for seed in self.seeds for trial in trials]
+    def final_results(self, planned: Sequence[Planned], folder: Path | str) -> Results:
+        """Return a row for each method. The first is the baseline of the others."""
+        first = next(iter(self.methods))
+        return _load(planned, folder, lambda label, config: Trial(label, config, "", None if label == first else first))
 
-    def final_results(self, chosen: Mapping[str, float], folder: Path | str) -> Results:
-        return Results("", load_rows([(trial, self.seeds) for trial in self._finalists(chosen)], [folder]))
+
+def _load(planned: Sequence[Planned], folder: Path | str, trial_of: Callable[[str, RunConfig], Trial]) -> Results:
+    """Return a row for each label of these complete runs."""
+    stored = RunStore(folder).found({config.key for *_, config in planned})
+    check_same_data(stored.values(), "remove those of one copy, and train them again")
+    rows = []
+    for label in dict.fromkeys(label for label, *_ in planned):
+        configs = {seed: config for other, seed, config in planned if other == label}
+        runs = {seed: stored[config.key] for seed, config in configs.items()}
+        rows.append(Row(trial_of(label, next(iter(configs.values()))), list(runs), runs))
+    return Results("", rows)

@@ -105,6 +105,6 @@ def test_an_extended_table_equals_the_longer_one_and_is_compared_with_the_shorte
     assert ended.code == 0, ended.err
     assert run_study(main_result, *options, "--epochs", 3, "--results", "whole").code == 0
     longer = {each.key: each.ends("test_loss") for each in RunStore("mine").runs() if each.config["epochs"] == 3}
-    assert longer == {each.key: each.ends("test_loss") for each in RunStore("whole").runs()} and len(longer) == 2
-    assert effect_table("*extend_1*")["epochs"].tolist() == [2, 3] * 2
+    assert longer == {each.key: each.ends("test_loss") for each in RunStore("whole").runs()} and len(longer) == 4
+    assert effect_table("*extend_1*")["epochs"].tolist() == [2, 3] * 4
     assert run_study(main_result, *options, "--extend", 1, "--results", "other").refused

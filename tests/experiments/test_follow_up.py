@@ -105,7 +105,7 @@ def test_the_choice_follows_the_validation_samples_and_not_the_test_set(tmp_path
     for lr, on_validation, on_test in ((0.1, 0.5, 0.9), (0.2, 0.6, 0.1), (0.4, float("nan"), 0.9)):
         write_run(tmp_path, config.but(lr=lr, seed=7, validation=9), [on_validation] * 8)
         write_run(tmp_path, config.but(lr=lr, seed=7), [on_test] * 8)
-    chosen = tuning.choose(tuning.search_results(tmp_path))
+    chosen = tuning.choose(tuning.search_results(tuning.search_runs(), tmp_path))
     assert chosen == {"A": 0.2} and not tuning.at_edge(chosen) and tuning.at_edge({"A": 0.4}) == ["A"]
 
 

@@ -27,8 +27,9 @@ SELECTION = {"methods": ["aldsgd"], "dataset": "cifar10"}
 
 def record(folder, accuracies, **changes):
     for trial, _ in final_accuracy.STUDY.plan("cpu", overrides=SELECTION | changes):
-        for seed, accuracy in enumerate(accuracies if trial.config.method == "aldsgd" else ()):
-            write_run(folder, trial.config.but(seed=seed), [accuracy] * 8)
+        for seed, accuracy in enumerate(accuracies):
+            if RunStore(folder).find((config := trial.config.but(seed=seed)).key) is None:  # baselines are shared
+                write_run(folder, config, [accuracy] * 8)
 
 
 def show(folder, *options):
@@ -73,7 +74,7 @@ def test_one_changed_value_is_paired_with_the_default(options, changes, column, 
     record(tmp_path, [0.50, 0.70])
     record(tmp_path, [0.52, 0.74], **changes)
     show(tmp_path, *options.split())
-    rows = written_table(figures)
+    rows = written_table(figures).query("block.str.contains('AL-DSGD')")
     assert rows[column].tolist() == values * 3 and rows["worst, mean"].tolist() == pytest.approx([60, 63] * 3)
     assert rows["worst, effect, mean"].dropna().tolist() == pytest.approx([3] * 3)
 
