@@ -26,7 +26,7 @@ def describe_tuning(tuning: Tuning) -> str:
     configs = list(tuning.methods.values())
     graphs = dict.fromkeys(graph_name(config.graph) for config in configs if config.uses_graph)
     on_graph = f" on {listed(graphs)}" if graphs else ""
-    rotating = f" ({configs[0].graphs} rotating graphs)" if graphs and configs[0].graphs > 1 else ""
+    rotating = f" ({count} rotating graphs)" if (count := max(config.graphs for config in configs)) > 1 else ""
     return (
         f"{wording.SETTING} {describe_runs(configs)}, {amount(configs[0].workers, 'worker')}{on_graph}{rotating}, "
         f"{_split_name(configs[0])}. Each method has the best of the learning rates "

@@ -66,7 +66,13 @@ class Tuning:
     def final_results(self, planned: Sequence[Planned], folder: Path | str) -> Results:
         """Return a row for each method. The first is the baseline of the others."""
         first = next(iter(self.methods))
-        return _load(planned, folder, lambda label, config: Trial(label, config, "", None if label == first else first))
+        # Rows are paired only on one graph, so a method that uses none gets the name of the others' graph.
+        graph = next((config.graph for config in self.methods.values() if config.uses_graph), RunConfig.graph)
+
+        def trial_of(label: str, config: RunConfig) -> Trial:
+            return Trial(label, config.but(graph=graph), "", baseline=None if label == first else first)
+
+        return _load(planned, folder, trial_of)
 
 
 def _load(planned: Sequence[Planned], folder: Path | str, trial_of: Callable[[str, RunConfig], Trial]) -> Results:

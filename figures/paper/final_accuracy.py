@@ -33,11 +33,11 @@ def plot_group(axes: Axes, rows: Sequence[Row]) -> None:
     for position, row in enumerate(rows):
         look = {"color": look_of(row).color, "markersize": 3, "markeredgewidth": 0}
         plot_final_workers(axes, position, row, range(row.config.workers), **look)
-        if position:
+        if position and not style.narrow():  # in one column, a gain is wider than its method's place
             axes.axvline(position - 0.5, color="0.9", linewidth=0.5, zorder=0)
     name_methods(axes, rows)
     if style.narrow():  # the legend has the names
-        axes.set_xticks([])
+        axes.set(xticks=[], xlabel="method")
 
 
 def add_colour_legend(figure: Figure, rows: Sequence[Row]) -> None:

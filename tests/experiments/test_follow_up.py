@@ -12,6 +12,7 @@ from aldsgd.records.store import RunStore
 from experiments import ablation, communication, convergence, final_accuracy, main_result, run, sparsity
 from experiments.report.external_logs import external_logs
 from experiments.report.rerun import rerun_table
+from experiments.report.tuned import tuned_table
 from experiments.running.configuration import RunConfig
 from experiments.shared.trials import is_variant
 from experiments.study.tuning import Tuning
@@ -107,6 +108,16 @@ def test_the_choice_follows_the_validation_samples_and_not_the_test_set(tmp_path
         write_run(tmp_path, config.but(lr=lr, seed=7), [on_test] * 8)
     chosen = tuning.choose(tuning.search_results(tuning.search_runs(), tmp_path))
     assert chosen == {"A": 0.2} and not tuning.at_edge(chosen) and tuning.at_edge({"A": 0.4}) == ["A"]
+
+
+def test_a_method_without_a_graph_is_paired_with_the_others(tmp_path):
+    methods = {"A": RunConfig(method="allreduce", epochs=4), "B": RunConfig(method="dpsgd", graph="ring", epochs=4)}
+    tuning = Tuning(methods=methods, rates=[0.1, 0.2], validation=9, tuning_seeds=[7], seeds=[0])
+    planned = tuning.final_runs(chosen := {"A": 0.1, "B": 0.2})
+    for (*_, config), accuracy in zip(planned, (0.5, 0.75), strict=True):
+        write_run(tmp_path, config, [accuracy] * 8)
+    table = tuned_table(tuning, chosen, tuning.final_results(planned, tmp_path))
+    assert table.text[-1] == ["B", "0.2*", "75.0", "75.0", "+25.00", "+25.00"]
 
 
 @pytest.mark.parametrize(
