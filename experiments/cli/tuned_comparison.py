@@ -42,7 +42,7 @@ def compare_methods(session: Session, options: Namespace) -> None:
         _print_plan(tuning, planned, how)
 
         training.train(session, "search", planned, how)
-        search = tuning.search_results(planned, how.results)
+        search = tuning.search_results(planned, str(how.results))
         chosen = tuning.choose(search)
         print()
         print_table(search_table(tuning, search, chosen))
@@ -50,7 +50,7 @@ def compare_methods(session: Session, options: Namespace) -> None:
 
         planned = _as_held(tuning.final_runs(chosen), how)
         training.train(session, "final runs", planned, how)
-        results = tuning.final_results(planned, how.results)
+        results = tuning.final_results(planned, str(how.results))
         table = tuned_table(tuning, chosen, results)
         print()
         print_table(table)
@@ -79,7 +79,7 @@ def _print_plan(tuning: Tuning, search: list[Planned], how: Execution) -> None:
         f"samples. Then {amount(len(final), 'final run')} use all training samples and the test set."
     )
     print(wrapped(plan), flush=True)
-    if lacking_runs(search, [how.results]):
+    if lacking_runs(search, [str(how.results)]):
         announce("search and final runs", [*search, *final], how)
 
 

@@ -2,7 +2,6 @@
 
 import argparse
 from argparse import Namespace
-from collections.abc import Sequence
 from pathlib import Path
 from typing import Any
 
@@ -31,7 +30,7 @@ def _method_and_core(name: str) -> tuple[str, str | None]:
     return (name.removesuffix(_ON_MATCHA), "matcha") if name.endswith(_ON_MATCHA) else (name, None)
 
 
-def named_methods(arguments: Sequence[str]) -> list[str]:
+def named_methods(arguments: list[str]) -> list[str]:
     """Return the methods after ``--methods``. The parser needs them first, since they add their options to it."""
     scanner = Parser(add_help=False)
     scanner.add_argument("--methods", nargs="*", default=[])

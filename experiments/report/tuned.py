@@ -37,7 +37,7 @@ def describe_tuning(tuning: Tuning) -> str:
 
 def search_table(tuning: Tuning, search: Results, chosen: Mapping[str, float]) -> Table:
     """Return one line per method, and one column per learning rate."""
-    unit, lines = Unit.of(search), []
+    unit, lines = Unit.of(search), list[wording.Line]()
     digits = 1 if unit.scale == 100 else 3
     for label, rows in search.by_name.items():
         cells = {

@@ -10,7 +10,7 @@ from aldsgd.support.statistics import Interval
 from experiments.report.captions import capitalized, listed, plain_name, precision_note, span
 from experiments.report.cells import Cell, Estimate, Label, Table, scaled
 from experiments.running.configuration import RunConfig
-from experiments.shared.trials import AUTHORS, AUTHORS_SCHEDULE, EQUAL_TERMS, EQUAL_TERMS_ONE_GRAPH, is_variant
+from experiments.shared.trials import AUTHORS, AUTHORS_SCHEDULE, EQUAL_TERMS, EQUAL_TERMS_ONE_GRAPH, Trial, is_variant
 from experiments.study.overrides import PAPER_METHODS, method_name
 from experiments.study.results import Results, Row
 
@@ -233,7 +233,7 @@ def block(results: Results, rows: Sequence[Row], lines: Sequence[Line]) -> list[
 def against_original(results: Results, row: Row) -> Row | None:
     """Return a variant's row with AL-DSGD as its baseline, or None for a row that is no variant."""
     original = results.original_of(row)
-    return original and replace(row, trial=replace(row.trial, baseline=original.label))
+    return original and replace(row, trial=Trial(row.label, row.config, row.comparison, baseline=original.label))
 
 
 def pair_label(row: Row) -> Label:
