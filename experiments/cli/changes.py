@@ -120,9 +120,8 @@ class Changes:
         return "".join(f", {symbol(name)} = {overrides.get(name, 'default')}" for name in self.swept)
 
     def note(self) -> str:
-        """Return the sentences that say what the user changed, and what was chosen for lack of data."""
-        digits = "No data was given, so these runs use the bundled digits." if self.on_digits else ""
-        return f"{describe(self.typed)} {digits}".strip()
+        """Return the sentence that says what the user changed."""
+        return describe(self.typed)
 
     def adds_runs(self, study: Study, preset: str) -> bool:
         """Return whether they ask for runs that the study does not declare, and do not just select rows."""
@@ -153,7 +152,8 @@ def add_override_options(parser: argparse.ArgumentParser) -> None:
         nargs="+",
         metavar="METHOD",
         help=f"show only these of {', '.join(PAPER_METHODS)}. Any other method of docs/api.md, or your own as "
-        "module:Class, is added beside D-PSGD on equal terms, and takes its options as in experiments.run",
+        "module:Class, is added beside D-PSGD on equal terms, and takes its options as in experiments.run. A subclass "
+        "of ALDSGD is added beside each row of AL-DSGD",
     )
     group.add_argument("--dataset", help=f"one of {', '.join(DATASETS)}, or your own (docs/data.md)")
     group.add_argument("--model", help=f"one of {', '.join(MODELS)}, or your own as module:function")

@@ -12,10 +12,14 @@ from pathlib import Path
 from aldsgd.records.runs import write
 from aldsgd.support.errors import ConfigError
 from experiments.report.cells import Table
+from experiments.report.latex_tables import width_beside
 from experiments.report.layouts import print_table, to_latex
-from experiments.report.paper.wording import SETTING, omitted_note, setting
+from experiments.report.paper.wording import SETTING, setting
+from experiments.report.rerun import rerun_table
+from experiments.running.configuration import Planned
 from experiments.running.wrapping import wrapped
 from experiments.shared.forked import reporting, run_all
+from experiments.study.catalogue import BUNDLED
 from experiments.study.definition import Study
 from experiments.study.listed_study import ListedStudy
 from experiments.study.results import Results
@@ -48,6 +52,13 @@ def print_paragraphs(paragraphs: Iterable[str]) -> None:
         print(f"{wrapped(paragraph)}\n")
 
 
+def print_rerun(planned: Iterable[Planned], folder: str) -> None:
+    """Print the runs in a user's folder beside the project's, if the project has recorded any of them."""
+    if Path(folder).resolve() != BUNDLED.resolve() and (table := rerun_table(planned, folder, BUNDLED)):
+        print()
+        print_table(table)
+
+
 def file_stem(name: str, results: Results) -> str:
     """Return the name of the output files. It holds the preset, changes and seeds, so that none replaces another."""
     seeds = ["--seeds", *map(str, results.chosen_seeds)] if results.chosen_seeds else []
@@ -63,7 +74,8 @@ def write_files(study: Study, results: Results, table: Table, folder: Path, widt
     from figures.catalogue import save_figures  # only here, since it loads matplotlib
 
     stem = folder / (results.name if isinstance(study, ListedStudy) else file_stem(study.output, results))
-    return write_beside(stem, save_figures(study, results, stem, width), {".tex": to_latex(table, label=study.output)})
+    texts = {".tex": to_latex(table, study.output, width_beside(width))}
+    return write_beside(stem, save_figures(study, results, stem, width), texts)
 
 
 def write_beside(stem: Path, figures: Sequence[Path], texts: Mapping[str, str]) -> list[Path]:
@@ -81,7 +93,6 @@ def print_with_notes_below(table: Table, results: Results, wide: bool | None) ->
         return
     shown = results.without_missing_rows()
     subject, described, notes = table.caption.partition(setting(shown))
-    notes = notes.replace(f" {omitted_note(shown)}", "")  # the script says this below, with the command
     print_table(table._replace(caption=subject + described), wide)
     if notes:
         print(f"\n{wrapped(f'Notes: {notes.strip()}')}", flush=True)

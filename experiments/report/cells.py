@@ -17,6 +17,8 @@ if TYPE_CHECKING:
     import pandas as pd
 
 UNKNOWN = "not measured"
+#: The sentence by which a caption says that its table has a column per worker. Narrow layouts leave out both.
+WORKER_COLUMNS = "Numbered columns are single workers."
 
 
 class Label(str):
@@ -58,6 +60,7 @@ class Table(NamedTuple):
         title: A few words that distinguish the table from others; empty if its caption begins with its name.
         is_markdown: Whether links, code and bold type are markup. Otherwise all is plain text, as a user's names are.
         to_plot: The columns that the general figure shows. By default, it shows the first ones with intervals.
+        secondary: The columns that are left out, like those of single workers, in one column of a two-column page.
     """
 
     caption: str
@@ -68,6 +71,7 @@ class Table(NamedTuple):
     title: str = ""
     is_markdown: bool = False
     to_plot: Sequence[str] = ()
+    secondary: Sequence[str] = ()
 
     @classmethod
     def of(
@@ -96,6 +100,21 @@ class Table(NamedTuple):
         named = (self.titles.get(name, name) for name in self.to_plot)
         with_intervals = [title for title, own in cells.items() if own and isinstance(own[0], Estimate)]
         return [title for title in named if cells.get(title)] or with_intervals[:3]
+
+    @property
+    def workers(self) -> list[str]:
+        """The titles of the columns of single workers."""
+        return [title for title in self.rows if title.isdecimal()] if WORKER_COLUMNS in self.caption else []
+
+    def without_workers(self) -> "Table":
+        """Return the table without the columns of single workers."""
+        caption = self.caption.replace(f" {WORKER_COLUMNS}", "")
+        return self._replace(rows=self.rows.drop(columns=self.workers), caption=caption)
+
+    def for_one_column(self) -> "Table":
+        """Return the table with only its main columns."""
+        table = self.without_workers()
+        return table._replace(rows=table.rows.drop(columns=list(self.secondary)), secondary=())
 
     def heading(self, title: str) -> str:
         """Return what a reader sees above a column."""

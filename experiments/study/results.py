@@ -18,7 +18,7 @@ from aldsgd.support.errors import ConfigError
 from aldsgd.support.statistics import Interval, over_seeds, paired_by_seed
 from baselines.discovery import VARIANTS, label_of, variant_of
 from experiments.running.configuration import RunConfig, from_record
-from experiments.shared.trials import Trial
+from experiments.shared.trials import Trial, is_variant, is_whole_al_dsgd
 from experiments.study.fields import ROW_FIELDS, Record, check_field, condition_of
 from experiments.study.measures import VALUES, Measure
 
@@ -128,7 +128,6 @@ class Results:
         changes: The settings that the user changed, as command-line arguments. Empty for the study as declared.
         change_note: The sentences with which a caption states the changes. Selecting methods is not a change.
         chosen_seeds: The seeds that replace the preset's, if any.
-        omitted_rows: The number of rows that ``without_missing_rows`` has removed.
         folder: The results folder.
         name: The name of the study's table, as NAME or NAME.PRESET.
         listed: Whether the folder has a list of the study's runs, which shows that it was trained there.
@@ -139,7 +138,6 @@ class Results:
     changes: str = ""
     change_note: str = ""
     chosen_seeds: Sequence[int] = ()
-    omitted_rows: int = 0
     _: KW_ONLY
     folder: Path = Path("results")
     name: str = ""
@@ -204,7 +202,7 @@ class Results:
                 groups.add(rows[0].trial.group)
             keys |= recorded
         shown = [row for row in self.rows if row.runs and row.trial.group in groups] or self.rows
-        return replace(self, rows=shown, omitted_rows=self.omitted_rows + len(self.rows) - len(shown))
+        return replace(self, rows=shown)
 
     # The comparisons that a study declares.
 
@@ -223,6 +221,16 @@ class Results:
     def baseline_of(self, row: Row) -> Row | None:
         wanted = row.trial.group, row.trial.baseline
         return next((other for other in self.rows if (other.trial.group, other.label) == wanted), None)
+
+    def original_of(self, row: Row) -> Row | None:
+        """Return the row of AL-DSGD beside a user's variant of it, or None for any other row."""
+        if not is_variant(row.config):
+            return None
+        place = row.trial.group, row.config.core, row.config.graphs
+        originals = (other for other in self.rows if is_whole_al_dsgd(other.label, other.config))
+        return next(
+            (each for each in originals if (each.trial.group, each.config.core, each.config.graphs) == place), None
+        )
 
     def gain(self, row: Row, measure: Measure | str) -> Interval | None:
         """Return a row minus its baseline, paired by seed."""
@@ -263,8 +271,14 @@ class Results:
         return self.with_rows(self.recorded_rows[:1])
 
     def best(self, measure: Measure | str) -> "Results":
-        """Return the first row with the largest mean. A run that diverged to NaN counts as 0."""
-        means = [np.nan_to_num([*row.values(measure).values()]).mean() for row in self.recorded_rows]
+        """Return the first row with the best mean of the task's metric.
+
+        A run that diverged to NaN counts as 0, or as infinite if a lower value is better.
+        """
+        run = self[0].run
+        sign, diverged = (1, 0.0) if run.higher_is_better(run.metrics[0]) else (-1, np.inf)
+        values = (np.array([*row.values(measure).values()]) for row in self.recorded_rows)
+        means = [sign * np.where(np.isnan(each), diverged, each).mean() for each in values]
         return self.with_rows([self.recorded_rows[np.argmax(means)]])
 
     def _split(self, key: Callable[[Row], Any]) -> dict[Any, "Results"]:

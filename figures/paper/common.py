@@ -141,7 +141,8 @@ def record_accuracy(axes: Axes, row: Row, measure: Measure | str, **columns: Any
 def record_gain(axes: Axes, row: Row, baseline: Row, measure: Measure | str, **columns: Any) -> None:
     theirs = baseline.values(measure)
     gains = {seed: value - theirs[seed] for seed, value in row.values(measure).items() if seed in theirs}
-    source_data.record(axes, source_rows(row, gains, scale=100, quantity=GAIN, baseline=baseline.label, **columns))
+    names = {"baseline": baseline.label, "shown_baseline": wording.name_of(baseline)}
+    source_data.record(axes, source_rows(row, gains, scale=100, quantity=GAIN, **names, **columns))
 
 
 def record_curve(axes: Axes, row: Row, curve: Curve, epochs: Sequence[int], *, scale: float, **columns: Any) -> None:
@@ -270,7 +271,12 @@ def explain_comparisons(results: Results) -> str:
 
 
 def finish_panels(figure: Figure) -> Figure:
-    """Give the panels their letters, and cut axes of accuracy where a wide interval passes 0 or 100 %."""
+    """Give the panels their letters, and cut axes of accuracy where a wide interval passes 0 or 100 %.
+
+    In one column, the panels also give way to a long legend, so that the figure stays within half a page.
+    """
+    if style.narrow():
+        figure.set_figheight(min(figure.get_figheight(), style.COLUMN_HEIGHT * max(1, style.magnification())))
     source_data.letter_panels(figure)
     for axes in figure.axes:
         for which, label in (("x", axes.get_xlabel()), ("y", axes.get_ylabel())):

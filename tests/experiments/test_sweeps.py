@@ -28,7 +28,8 @@ SELECTION = {"methods": ["aldsgd"], "dataset": "cifar10"}
 def record(folder, accuracies, **changes):
     for trial, _ in final_accuracy.STUDY.plan("cpu", overrides=SELECTION | changes):
         for seed, accuracy in enumerate(accuracies):
-            write_run(folder, trial.config.but(seed=seed), [accuracy] * 8)
+            if RunStore(folder).find((config := trial.config.but(seed=seed)).key) is None:  # baselines are shared
+                write_run(folder, config, [accuracy] * 8)
 
 
 def show(folder, *options):
@@ -73,7 +74,7 @@ def test_one_changed_value_is_paired_with_the_default(options, changes, column, 
     record(tmp_path, [0.50, 0.70])
     record(tmp_path, [0.52, 0.74], **changes)
     show(tmp_path, *options.split())
-    rows = written_table(figures)
+    rows = written_table(figures).query("block.str.contains('AL-DSGD')")
     assert rows[column].tolist() == values * 3 and rows["worst, mean"].tolist() == pytest.approx([60, 63] * 3)
     assert rows["worst, effect, mean"].dropna().tolist() == pytest.approx([3] * 3)
 
@@ -87,11 +88,11 @@ def test_the_table_and_the_curves_have_the_paired_intervals(tmp_path, figures):
     expected = stats.ttest_rel([41, 66], [50, 70]).confidence_interval()
     assert (first["worst, effect, low"], first["worst, effect, high"]) == pytest.approx(tuple(expected))
     (figure,) = figures.values()
-    levels, differences = (axes.containers[0] for axes in figure.axes[:2])
+    levels, differences = (axes.containers[0] for axes in figure.axes[0:3:2])
     assert levels[0].get_xydata() == pytest.approx(np.array([[0, 53.5], [0.2, 60], [0.4, 63]]))
     assert differences[0].get_xydata()[:, 1] == pytest.approx([-6.5, 0, 3])
     assert differences[2][0].get_segments()[0][:, 1] == pytest.approx(tuple(expected))
-    plotted = source_data.source_table(figure).query("panel == 'b' and setting == 'lambda_N = 0'")
+    plotted = source_data.source_table(figure).query("panel == 'c' and setting == 'lambda_N = 0'")
     assert plotted["value"].tolist() == pytest.approx([-9, -4])
 
 

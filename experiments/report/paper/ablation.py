@@ -33,9 +33,12 @@ def rotation_pairs(results: Results) -> list[tuple[Row, Row]]:
 def ablation_table(results: Results) -> Table:
     results = results.without_missing_rows()
     lines: list[wording.Line] = []
+
+    def line_of(row: Row) -> wording.Line:
+        return wording.row_head(row) | coefficient_cells(row) | result_cells(results, row)
+
     for rows in results.groups:
-        own = [wording.row_head(row) | coefficient_cells(row) | result_cells(results, row) for row in rows]
-        block = wording.block(results, rows, own)
+        block = wording.block(results, rows, wording.with_pairs(results, rows, line_of))
         heading = str(block[0]["method"])
         lines += [{"method": Label(heading, name_block(heading))}, *block[1:]]
     if pairs := rotation_pairs(results):
@@ -45,6 +48,7 @@ def ablation_table(results: Results) -> Table:
     subject = "Final test accuracy (%) of the mean and the worst worker with single parts of AL-DSGD switched on."
     notes = (
         "Gains are in points over the first row of the block. "
-        "The lowest-loss leader's coefficient comes first. An isolated worker has no leader."
+        "Any pair of coefficients begins with the lowest-loss leader's. An isolated worker has no leader."
     )
-    return wording.study_table("Ablation", results, lines, subject, notes)
+    table = wording.study_table("Ablation", results, lines, subject, notes)
+    return table._replace(secondary=list(COEFFICIENT_COLUMNS))
