@@ -14,6 +14,7 @@ from experiments.cli.run_lists import reuses_recorded_runs
 from experiments.cli.run_sweep import RunSweep
 from experiments.report.captions import listed
 from experiments.report.cells import Table
+from experiments.report.latex_tables import width_beside
 from experiments.report.layouts import print_table, to_csv, to_latex
 from experiments.report.paper.effect import effect_name, effect_table
 from experiments.report.paper.wording import SETTING
@@ -148,7 +149,7 @@ def show_run_effect(runs: RunSweep, seeds: Sequence[int], folder: str, *, figure
 def _write_effect(sweep: Sweep, table: Table, stem: Path, width: float) -> list[Path]:
     from figures.paper.effect import save_effect  # only here, since it loads matplotlib
 
-    texts = {".tex": to_latex(table, label=stem.name), ".csv": to_csv(table)}
+    texts = {".tex": to_latex(table, stem.name, width_beside(width)), ".csv": to_csv(table)}
     return output.write_beside(stem, save_effect(sweep, stem, width), texts)
 
 

@@ -18,7 +18,7 @@ from aldsgd.records.store import RunStore
 from aldsgd.support.errors import ConfigError, plain
 from baselines.discovery import METHODS
 from experiments.report import comparison
-from experiments.report.cells import Cell, Table, Unit, shown_text
+from experiments.report.cells import WORKER_COLUMNS, Cell, Table, Unit, shown_text
 from experiments.report.curves import NAMES, Quantity, Summary
 from experiments.report.selections import relabelled
 from experiments.study.results import Row
@@ -230,11 +230,13 @@ def final_table(logs: Sequence[WorkerLog], summary: Summary | None = None, *, ti
         lines.append(
             {"runs": log.label, "epoch": Cell(log.last_epoch), **{name: cells.get(name, "") for name in titles}}
         )
-    subject = f"{logs[0].quantity} of the mean worker, the worst worker and each worker"
+    subject = f"{logs[0].quantity} of the mean and the worst worker"
     if summary.target is not None:
         subject = f"first epoch at which the {subject} reaches {summary.target:g}"
     averaged = "Values are means over the seeds." * any(log.rows["seed"].nunique() > 1 for log in logs)
-    caption = " ".join(filter(None, [f"The {subject}.", summary.description, averaged, describe_logs(logs)]))
+    caption = " ".join(
+        filter(None, [f"The {subject}.", WORKER_COLUMNS, summary.description, averaged, describe_logs(logs)])
+    )
     shown = {name: name + summary.mark for name in ("mean", "worst")} if summary.mark else {}
     return Table.of(caption, lines, shown=shown, concise=True, title=title)
 
