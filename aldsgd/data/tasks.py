@@ -3,9 +3,9 @@
 A metric is a function of sums over samples, so that it is the same however a test set is cut into batches.
 """
 
-import warnings
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
+from copy import deepcopy
 from dataclasses import dataclass, replace
 
 import numpy as np
@@ -55,7 +55,7 @@ class Task:
 
 def look_at(loss: Loss, targets: Tensor) -> None:
     """Try a loss of one's own on outputs near the ``targets`` (b, k). Raise ConfigError where it takes each output with
-    every target, as torch does with shapes (b,) and (b, 1); warn where it wants other outputs than the metrics do."""
+    every target, as torch does with shapes (b,) and (b, 1)."""
 
     def of(outputs: Tensor, shape: tuple[int, ...] = (-1, targets.shape[1]), turn: int = 0) -> Tensor:
         return loss(outputs.clone(), targets.roll(turn, 0).reshape(shape)).detach()
@@ -64,11 +64,7 @@ def look_at(loss: Loss, targets: Tensor) -> None:
         """Whether it is all the same which target belongs to which output."""
         return torch.allclose(of(near, shape), of(near, shape, turn=1))
 
-    near, mistaken, lower = targets * (1 - 0.1 * torch.rand_like(targets)), False, False
-    with suppress(Exception):  # it may take no such outputs
-        here = targets.cpu()  # outside their range, where an assertion on a GPU would end all work there
-        least, *beside = (loss(share * here, here.clone()).detach() for share in (1, 0.9, 1.1))
-        lower = bool(min(beside) < least - 1e-5 * (1 + least.abs()))
+    near, mistaken = targets * (1 - 0.1 * torch.rand_like(targets)), False
     with suppress(Exception):
         mistaken = targets.shape[1] == 1 and crossed(-1, 1) and not crossed(-1)
     if mistaken:
@@ -76,12 +72,26 @@ def look_at(loss: Loss, targets: Tensor) -> None:
             "the loss broadcasts each output against every target: both have shape (b, 1), and it reshapes only one "
             "of them to (b,); reshape both or neither"
         )
-    if lower:
-        warnings.warn(
-            "r2 and rmse compare the raw outputs with the targets, but this loss is lower when they differ, for "
-            "example because it applies a sigmoid; use averaged_loss and test_loss instead",
-            stacklevel=7,
-        )
+
+
+def has_link_function(loss: Loss, targets: Tensor) -> bool:
+    """Return whether a loss is lower beside the targets than at them, as when it applies a sigmoid to the outputs."""
+    with suppress(Exception), torch.no_grad(), torch.random.fork_rng(devices=[]):  # it may take no such outputs
+        here = targets.cpu()  # outside their range, an assertion on a GPU would end all work there
+        least, *beside = (deepcopy(loss)(share * here, here.clone()) for share in (1, 0.9, 1.1))
+        return bool(min(beside) < least - 1e-5 * (1 + least.abs()))
+    return False
+
+
+def measured_by_loss(task: Task) -> Task:
+    """Return the task with its loss as the only metric. R^2 and RMSE would take the outputs for predictions."""
+    loss = deepcopy(task.loss)  # a loss with a state must not see the test samples twice
+
+    def sums(outputs: Tensor, targets: Tensor) -> Tensor:
+        return len(targets) * loss(outputs.to(targets.dtype), targets.clone()).double().reshape(1)
+
+    metrics = {"objective": False}
+    return replace(task, metrics=metrics, sums=sums, measure=lambda sums, targets: (sums[0] / len(targets),))
 
 
 def token_loss(outputs: Tensor, targets: Tensor) -> Tensor:
@@ -137,7 +147,8 @@ def task_of(data, loss: Loss | None = None) -> Task:
         raise ConfigError(f"the loss is a {name}; give a function (outputs, targets) -> scalar")
     if isinstance(loss, nn.Module) and any(p.requires_grad for p in loss.parameters()):
         raise ConfigError("the loss has parameters, which are not trained; make them part of the model")
-    return replace(task, loss=loss)
+    task = replace(task, loss=loss)
+    return measured_by_loss(task) if not task.classes and has_link_function(loss, data.train_targets[:64]) else task
 
 
 @dataclass(frozen=True)

@@ -19,9 +19,10 @@ from aldsgd.files.encodings import content_of, text_of
 from aldsgd.files.graph_layouts import read_table
 from aldsgd.files.graph_matrix import Weights, parse_weights, weights_of_text
 from aldsgd.files.graph_printed import holds_groups, parse_printed, read_matchings
-from aldsgd.files.graph_reading import Reading, check_size, graph_of
+from aldsgd.files.graph_reading import Reading, check_size, ends_of, graph_of
 from aldsgd.files.graph_table import BY_LINE_HEADING, HEADING, table_of, table_of_items, table_of_neighbours
 from aldsgd.files.named_arrays import choose_matrices
+from aldsgd.files.rows import ERROR_CELL
 from aldsgd.files.stored_arrays import NPY, load_archive, load_npy, to_numpy
 from aldsgd.support.errors import ConfigError, one_line, plain
 from aldsgd.support.graph_limits import MOST_EDGES, edge_count, worker_count
@@ -29,6 +30,8 @@ from aldsgd.support.graph_limits import MOST_EDGES, edge_count, worker_count
 MOST_BYTES = 32 * MOST_EDGES
 #: numpy.savetxt writes 1,000 steps of 100 workers in 250 MB.
 MOST_WEIGHT_BYTES = 2**28
+#: The most lines of metadata above the edges, and the words before a number that is a count there, and no worker.
+MOST_METADATA, COUNTED = 20, ("nodes", "vertices", "workers", "edges", "links")
 
 
 def read_graph(path: str | Path) -> Reading:
@@ -41,7 +44,7 @@ def read_graph(path: str | Path) -> Reading:
     was_collecting = gc.isenabled()
     gc.disable()  # a large file makes a million small lists, and looking for cycles among them doubles the time
     try:
-        reading = _read_printed(text, shown) or _read_format(text) or read_table(table_of(text, shown))
+        reading = _read_printed(text, shown) or _read_format(text) or _read_rows(text, shown)
     except ConfigError:
         raise
     except Exception as error:  # each format has errors of its own
@@ -104,6 +107,31 @@ def _read_format(text: str) -> Reading | None:
     if isinstance(read, str):
         raise ValueError(read)
     return read(text) if read else None
+
+
+def _read_rows(text: str, shown: str) -> Reading:
+    """Read rows in any layout. If they fit none, lines of metadata may stand above a list of numbered edges."""
+    try:
+        return read_table(table_of(text, shown))
+    except ConfigError:
+        if not (count := _count_metadata(text)):
+            raise
+    reading = read_table(table_of("\n" * count + text.split("\n", count)[-1], shown))
+    return reading._replace(notes=(f"its first {count} lines are no edges, and are left out", *reading.notes))
+
+
+def _count_metadata(text: str) -> int:
+    """Count the first lines, such as "Nodes: 4", if they are several and none can be an edge to a worker below."""
+    lines = [re.findall(r"[^\s,;:=|]+", line) for line in text.split("\n")]
+    count = next((i for i, words in enumerate(lines[:MOST_METADATA]) if words and words[0].isdecimal()), 0)
+    above, below = [words for words in lines[:count] if words], [words for words in lines[count:] if words]
+    if above and ends_of(above[-1]):  # the header of the edges
+        count = lines.index(above.pop())
+    workers = {word for words in below for word in words[:2]}
+    words_above = [word for words in above for word in words if not word.isdecimal()]
+    has_edge = any(workers.intersection(words) and words[0].lower() not in COUNTED for words in above)
+    is_plain = all(map(str.isdecimal, workers)) and not any(map(ERROR_CELL.search, words_above))
+    return count if len(above) > 1 and is_plain and not has_edge and len({words[0] for words in above}) > 1 else 0
 
 
 def _as_rows(stored: Any, shown: str) -> str:
@@ -189,7 +217,7 @@ def _of_node_links(found: dict) -> Reading:
     """Read nodes and links, as networkx and D3 write them."""
     edges = "links" if "links" in found else "edges"
     edge_count(len(found[edges]) // 2)
-    for name in ("id", "name"):  # without either, nodes are known by their places
+    for name in ("id", "name", "key"):  # without any, nodes are known by their places
         graph = nx.node_link_graph(found, name=name, edges=edges)
         if len(graph) == len(found["nodes"]):
             return _of_networkx(graph)

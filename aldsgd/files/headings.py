@@ -13,10 +13,6 @@ from aldsgd.support.errors import ConfigError, brief
 #: Names of columns in a file that has no heading.
 NUMBERED = re.compile(r"column \d+", re.I)
 YEAR = re.compile(r"(?:1[5-9]|20)\d\d").fullmatch
-#: What makes a comment look like a sentence, and not like the names of columns.
-PROSE = re.compile(
-    r"\b(?:an|and|are|at|by|for|from|in|is|of|on|see|the|to|was|with)\b|\S \S+ \S|://|www\.|[.:!]$", re.I
-)
 #: Names of columns, with ``str`` for one whose cells are text, even where all look like numbers.
 Columns = Mapping[str, type | None]
 
@@ -58,7 +54,7 @@ def heading(
             raise ConfigError(f"{shown}, may be a heading or a row: say --no-header, or --header")
     if not named:
         is_asked = asked.no_header is False or known and {*known} <= {*marked}
-        if not is_asked and any(map(PROSE.search, marked)):
+        if marked and not is_asked:
             raise ConfigError(
                 f"the comment {brief(', '.join(marked))} in {path} may name the columns, or only be a comment: say "
                 "--header, or --no-header"

@@ -27,7 +27,7 @@ def workbook(content: io.BytesIO, path: Path, known: Columns, asked: Asked) -> t
     if asked.sheet not in (None, *names):
         raise ConfigError(f"{path} has no sheet {asked.sheet!r}; there are: {', '.join(names)}")
     sheets = {name: read_sheet(book, name) for name in ([asked.sheet] if asked.sheet else names)}
-    found = {name: sheet.to_python(skip_empty_area=False) for name, (sheet, _) in sheets.items()}
+    found = {name: sheet.to_python(skip_empty_area=False, preserve_errors=True) for name, (sheet, _) in sheets.items()}
     found = {name: rows for name, rows in found.items() if len(rows) > 1 < len(rows[0])}
     for likely in (lambda rows: known and any({*known} <= {*map(str, row)} for row in rows[:100]),
                    lambda rows: len(rows) > 10):  # fmt: skip
@@ -36,6 +36,7 @@ def workbook(content: io.BytesIO, path: Path, known: Columns, asked: Asked) -> t
         several = f"tables on the sheets {', '.join(map(repr, found))}: name one with --sheet"
         raise ConfigError(f"{path} has {several if found else 'no sheet with a table: name another file'}")
     [(name, rows)] = found.items()
+    check_cells(rows, f"sheet {name!r} of {path}", calamine.CellError)
     for (first, left), (last, right) in sheets[name][1]:
         for row in rows[first : last + 1] if left == right else ():  # it holds for each of its rows; others are titles
             row[left] = rows[first][left]
@@ -57,6 +58,20 @@ def read_sheet(book: Any, name: str) -> tuple[Any, list]:
     except package("python_calamine", "a workbook").MergedCellsNotSupported:
         return book.get_sheet_by_name(name, load_merged_cells=False), []
     return sheet, sheet.merged_cell_ranges or []
+
+
+def check_cells(rows: list[list], place: str, error: type[Any]) -> None:
+    """Raise ConfigError for the first cell that holds an error, such as #REF!."""
+    for i, row in enumerate(rows, start=1):
+        for j, cell in enumerate(row, start=1):
+            if isinstance(cell, error):
+                raise ConfigError(f"cell {column_letters(j)}{i} in {place} holds {cell.value}: correct it, or empty it")
+
+
+def column_letters(number: int) -> str:
+    """Return "A" for 1, and "AA" for 27."""
+    before, last = divmod(number - 1, 26)
+    return (column_letters(before) if before else "") + chr(ord("A") + last)
 
 
 def check_formulas(content: io.BytesIO, path: Path) -> None:

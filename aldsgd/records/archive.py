@@ -10,6 +10,7 @@ from contextlib import contextmanager
 from dataclasses import replace
 from pathlib import Path
 
+from aldsgd.records.inputs import recorded_inputs, without_folder
 from aldsgd.records.keys import stem, without_folders
 from aldsgd.records.listings import all_lists, lists_locked, read_experiment
 from aldsgd.records.runs import Run
@@ -27,7 +28,7 @@ def write_archive(root: Path, path: Path) -> int:
     """Write the runs and lists of a results folder, without checkpoints, to a zip file. Returns the number of files."""
     with lists_locked(root):
         runs = RunStore(root).runs()
-        if all(without_folders(run.config) == run.config for run in runs):
+        if all(without_folders(run.config) == run.config and _shareable_meta(run) == run.meta for run in runs):
             members = {file.relative_to(root).as_posix(): file for file in sorted(root.glob("*/*"))}
             with writing(path, ": ask the owner of the runs to make them readable"):
                 contents = {name: file.read_bytes() for name, file in members.items() if MEMBER.fullmatch(name)}
@@ -44,13 +45,22 @@ def write_archive(root: Path, path: Path) -> int:
     return len(contents)
 
 
+def _shareable_meta(run: Run) -> dict:
+    """Return a run's record without the folders of the files that the user's code has read."""
+    inputs = {
+        kind: {without_folder(name): value for name, value in each.items()}
+        for kind, each in recorded_inputs(run).items()
+    }
+    return run.meta | {"extra": run.meta["extra"] | {"inputs": inputs}} if inputs else run.meta
+
+
 def _contents_without_paths(root: Path, runs: list[Run]) -> dict[str, bytes]:
     """Return the files of an archive in which records name a file without its folder, and have the keys for that."""
     texts: dict[str, str] = {}
     keys: dict[str, str] = {}
     for run in runs:
         config = without_folders(run.config)
-        renamed = replace(run, config=config, stem=stem(config))
+        renamed = replace(run, config=config, meta=_shareable_meta(run), stem=stem(config))
         if renamed.key in keys.values():
             raise ConfigError(
                 f"{run.file} holds the same run as another record, with its file in another folder: move one of the "

@@ -25,14 +25,19 @@ def idle_fields(config: Config) -> frozenset[str]:
     return OF_BATCHNORM if config.get("model") in UNNORMALISED else frozenset()
 
 
+def edit_hash(edits: Iterable[str]) -> str:
+    """Return the short name of an edit, given its entries "FILE:HASH". It also names the edit's files and its patch."""
+    edits = sorted(set(map(str, edits)))
+    hashes = {edit.rpartition(":")[2] for edit in edits}
+    return (hashes.pop() if len(hashes) == 1 else key({"edits": edits}))[:6]
+
+
 def describe_field(config: Config, name: str) -> str:
     """Return a field for a label, such as "lr 0.1". A hash is shortened, and a file is named without its folder."""
     value = config[name]
     if name == "edits" and value:
-        if len(value) > 1:
-            return f"{len(value)} edited files ({key({name: value})[:6]})"
-        file, _, digest = str(value[0]).rpartition(":")
-        return f"edited {PurePosixPath(file).name} ({digest[:6]})"
+        file = PurePosixPath(str(value[0]).rpartition(":")[0]).name
+        return f"{f'{len(value)} edited files' if len(value) > 1 else f'edited {file}'} ({edit_hash(value)})"
     if name.endswith("_content"):
         return f"{name.removesuffix('_content')} files {str(value)[:6]}"
     if name.endswith("_source"):

@@ -3,6 +3,7 @@
 from collections.abc import Sequence
 from pathlib import Path
 
+from aldsgd.records.inputs import first_conflict, first_split, is_same
 from aldsgd.records.keys import key
 from aldsgd.records.listings import (
     all_lists,
@@ -53,6 +54,43 @@ def check_other_seeds(ours: Sequence[Run], theirs: Sequence[Run]) -> None:
         by_settings.get(key(run.config | {"seed": None}), []).append(run)
     for runs in by_settings.values():
         check_same_data(runs, "keep the folders apart")
+
+
+def check_same_code(ours: Sequence[Run], theirs: Sequence[Run]) -> None:
+    """Raise ConfigError if the keys of two folders would merge different versions of the user's code, or split one."""
+    if conflict := first_conflict(ours, theirs):
+        one, other, name = conflict
+        raise ConfigError(
+            f"{one.file} and {other.file} have the same hash of their code, but differ in its input {name}: keep the "
+            "folders apart"
+        )
+    if split := first_split(ours, theirs):
+        raise ConfigError(
+            f"{split[0].file} and {split[1].file} are runs of the same code under two hashes, so they would not count "
+            "as seeds of one configuration: keep the folders apart, or train the missing seeds in one of them"
+        )
+    check_same_fingerprints(ours, theirs, "keep the folders apart")
+
+
+def check_same_fingerprints(ours: Sequence[Run], theirs: Sequence[Run], advice: str) -> None:
+    """Raise ConfigError if two runs from Python would count as seeds, although their model or the like differs."""
+
+    def fingerprint(run: Run) -> dict:
+        extra = run.meta.get("extra", {})
+        return {"number of parameters": extra.get("parameters"), **extra.get("fingerprint", {})}
+
+    saved: dict[str, list[Run]] = {}
+    for run in ours:
+        if str(run.config.get("method")).startswith("python:"):
+            saved.setdefault(key(run.config | {"seed": None}), []).append(run)
+    for run in theirs:
+        for other in saved.get(key(run.config | {"seed": None}), ()):
+            here, there = fingerprint(other), fingerprint(run)
+            if names := [name for name in here if name in there and not is_same(here[name], there[name])]:
+                raise ConfigError(
+                    f"{other.file} has the same name and settings as the run of seed {run.config.get('seed')}, but "
+                    f"another {names[-1]}: {advice}"
+                )
 
 
 def _check_fit(root: Path, other: Path, name: str, preset: str, *, known_keys: set[str]) -> None:

@@ -2,7 +2,9 @@
 
 import os
 import sys
-from contextlib import suppress
+from collections.abc import Iterable, Iterator
+from contextlib import contextmanager, suppress
+from functools import cache
 from importlib.util import source_from_cache
 from traceback import walk_stack
 from typing import Any, NamedTuple
@@ -19,11 +21,21 @@ _SYSTEM_FOLDERS = ("/proc/", "/sys/", "/dev/", "/etc/", "/usr/lib/", "/usr/share
 
 
 class Read(NamedTuple):
-    """A file that was read: its absolute path, whether it was opened by a relative one, and its ``stamp`` then."""
+    """A file that was read.
+
+    Attributes:
+        path: Its absolute path.
+        is_relative: Whether it was opened by a relative one.
+        stamp: Its ``stamp`` when the command first read it.
+        at_import: Whether a module read it while it was imported.
+        command: The ``command_number`` then.
+    """
 
     path: str
     is_relative: bool
     stamp: tuple[int, int] | None
+    at_import: bool = False
+    command: int = 0
 
 
 #: The modules that a command line has named. Their reads count even if they lie inside this project or are installed.
@@ -31,14 +43,50 @@ _named_modules: set[str] = set()
 #: Source file -> what was read while its code was running, by path.
 _reads: dict[str, dict[str, Read]] = {}
 _written: set[str] = set()
+#: The edited files of this project, and the modules that they bring in.
+_edited_files: set[str] = set()
+_helper_files: set[str] = set()
+_recordings: list[set[str]] = []
+_command_number = 0
+
+
+@cache
+def _install_hook() -> None:
+    source.project_files()  # the hook needs them, and must not open a file itself
+    sys.addaudithook(_on_event)
 
 
 def watch(module: str) -> None:
     """Start noting reads. Call this before a user's module is imported, which may read files itself."""
-    if not _named_modules:
-        source.project_files()  # the hook needs them, and must not open a file itself
-        sys.addaudithook(_on_event)
+    _install_hook()
     _named_modules.add(module)
+
+
+def watch_files(helpers: Iterable[object] = (), *, edited: Iterable[object]) -> None:
+    """Start noting the reads of edited files of this project, and of the modules that they bring in."""
+    _install_hook()
+    _helper_files.update(map(str, helpers))
+    _edited_files.update(map(str, edited))
+
+
+def begin_command() -> None:
+    """Mark the start of a command. A notebook runs several in one process, and may change files between them."""
+    global _command_number
+    _command_number += 1
+
+
+def command_number() -> int:
+    return _command_number
+
+
+@contextmanager
+def recording() -> Iterator[set[str]]:
+    """Collect the paths that the user's code reads within the block."""
+    _recordings.append(set())
+    try:
+        yield _recordings[-1]
+    finally:
+        _recordings.pop()
 
 
 def stamp(path: str) -> tuple[int, int] | None:
@@ -67,22 +115,33 @@ def _on_event(event: str, arguments: tuple[Any, ...]) -> None:
         path = os.path.abspath(source_from_cache(given) if given.endswith(".pyc") else given)
         if source.is_installed(path) or path.startswith(_SYSTEM_FOLDERS) or "__pycache__" in path:
             return
-        for reader in _readers(is_module=path.endswith(".py")):
-            if flags & (os.O_WRONLY | os.O_RDWR):
+        for reader, at_import in _readers(is_module=path.endswith(".py")).items():
+            if flags & (os.O_WRONLY | os.O_TRUNC | os.O_APPEND | os.O_CREAT):
                 _written.add(path)
-            else:
-                _reads.setdefault(reader, {})[path] = Read(path, not os.path.isabs(given), stamp(path))
+                continue
+            reads = _reads.setdefault(reader, {})
+            if path not in reads or reads[path].command != _command_number:
+                reads[path] = Read(path, not os.path.isabs(given), stamp(path), at_import, _command_number)
+            for paths in _recordings:
+                paths.add(path)
 
 
-def _readers(*, is_module: bool) -> set[str]:
-    """Return the user's source files on the call stack."""
-    readers: set[str] = set()
-    for frame, _ in walk_stack(sys._getframe()):
+def _readers(*, is_module: bool) -> dict[str, bool]:
+    """Return the user's source files on the call stack, and whether the read belongs to the import of one of them."""
+    readers: list[str] = []
+    at_import = is_ours = False
+    for frame, _ in walk_stack(sys._getframe().f_back.f_back):  # type: ignore[union-attr]
         module, file = str(frame.f_globals.get("__name__")), frame.f_code.co_filename
         if module.startswith(_COMMAND):
-            return set() if module == _DATA_LOADER and not is_module else readers
-        if module in _named_modules or source.is_users_file(file):
-            readers.add(os.path.abspath(file))
+            readers = [] if module == _DATA_LOADER and not is_module else readers
+            break
+        # An edited file also calls the unedited code, which reads checkpoints and the like.
+        is_edit = file in _helper_files or file in _edited_files and not is_ours
+        if is_edit or module in _named_modules or source.is_users_file(file):
+            readers.append(os.path.abspath(file))
+            at_import |= frame.f_code.co_name == "<module>" and module != "__main__"
         elif frame.f_code.co_name == "<module>" and not readers:  # a library is loading its own settings
             break
-    return readers
+        else:
+            is_ours |= module.startswith("aldsgd.") and module != source.__name__
+    return dict.fromkeys(readers, at_import)

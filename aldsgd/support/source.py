@@ -12,7 +12,7 @@ import sys
 import sysconfig
 import tempfile
 import time
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
 from functools import cache
 from importlib.machinery import ModuleSpec, PathFinder, SourceFileLoader
@@ -52,6 +52,9 @@ def freeze_if_command() -> None:
         return
     if not is_frozen():
         sys.meta_path.insert(sys.meta_path.index(PathFinder), _CopyFinder)
+    from aldsgd.support.certified import watch_edits  # which imports this module
+
+    watch_edits()
 
 
 def _inherit(path: str) -> None:
@@ -80,6 +83,17 @@ def passed_on() -> Iterator[Path | None]:
         yield path
     finally:
         os.environ.pop(_INHERITED, None)
+
+
+@contextmanager
+def replaced(contents: Mapping[str, bytes]) -> Iterator[None]:
+    """Let the processes that start within the block inherit other contents of some files, given by their paths."""
+    own = {path: kept(path) for path in contents}
+    _copies.update(contents)
+    try:
+        yield
+    finally:
+        _copies.update(own)
 
 
 @cache

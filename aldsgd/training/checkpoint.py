@@ -242,6 +242,15 @@ class Checkpoints:
             raise ConfigError(f"{self.folder} holds a checkpoint of another run ({difference(there, here)}); {advice}")
         return None
 
+    def is_whole(self) -> bool:
+        """Return whether there is a checkpoint, and the newest one is undamaged."""
+        try:
+            return bool(Snapshot(self._paths()[0]))
+        except ConfigError:
+            raise
+        except DAMAGED:
+            return False
+
     def copy_newest(self, target: Path, changes: Mapping[str, Any]) -> None:
         """Make the newest checkpoint one of another run, whose identity differs by ``changes``.
 
@@ -253,7 +262,9 @@ class Checkpoints:
         except ConfigError:
             raise
         except DAMAGED as error:
-            raise ConfigError(f"{self.folder} is damaged ({one_line(error)}); restore it, or remove it") from None
+            raise ConfigError(
+                f"{self.folder} is damaged ({one_line(error)}); restore it, or repeat the command that trained that run"
+            ) from None
         copy.save(snapshot.state["epoch"], snapshot.state, ((i, snapshot.worker(i)) for i in snapshot.tensors))
 
     def drop_first_format(self) -> None:

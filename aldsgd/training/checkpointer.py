@@ -2,8 +2,9 @@
 
 import math
 import time
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from contextlib import contextmanager
+from contextvars import ContextVar
 from functools import partial
 from typing import Any, NoReturn
 
@@ -19,6 +20,18 @@ CONTINUE, SAVE, TIME_UP, SIGNAL = 0, 1, 2, 100
 #: Several processes vote about this often, and at least every so many steps. A vote makes all of them wait for the
 #: slowest, which a step of decentralized training otherwise does not.
 VOTE_SECONDS, VOTE_STEPS = 0.5, 50
+
+_BEFORE_SAVING: ContextVar[Callable[[], None]] = ContextVar("before saving", default=lambda: None)
+
+
+@contextmanager
+def before_each_checkpoint(action: Callable[[], None]) -> Iterator[None]:
+    """Within the block, let rank 0 call ``action`` just before it writes a checkpoint."""
+    token = _BEFORE_SAVING.set(action)
+    try:
+        yield
+    finally:
+        _BEFORE_SAVING.reset(token)
 
 
 class Abandoned(BaseException):
@@ -98,6 +111,8 @@ class Checkpointer:
     def save(self, complete_epochs: int, mid_epoch: MidEpoch | None = None) -> None:
         """Write a checkpoint, and then stop the run if the processes have voted to."""
         self.trainer.warn_of_unsaved_state()
+        if self.network.rank == 0:
+            _BEFORE_SAVING.get()()
         self.trainer.save(self.store, complete_epochs, self.rows, mid_epoch)
         position = self.trainer.describe_position(complete_epochs, mid_epoch)
         if position != self.trainer.resumed:

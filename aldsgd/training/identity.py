@@ -26,6 +26,7 @@ from aldsgd.method.algorithm import Algorithm
 from aldsgd.method.checks import check_step
 from aldsgd.method.iteration import State, advance, started
 from aldsgd.network.one_process import LocalNetwork
+from aldsgd.support import module_state
 from aldsgd.support.as_python import digest, ours, plain
 from aldsgd.training.settings import Settings
 from aldsgd.workers.flat_models import lent, trainable
@@ -79,6 +80,7 @@ def options_of(name: str, value: Any, usual: Any = ..., own: bool = False, commo
         yield from options_of(f"{name}.{key}", part, default, own, common and key not in private)
 
 
+@module_state.preserved()
 def first_steps(algorithm: Algorithm, settings: Settings, steps: int) -> list[float]:
     """What the first steps of a method make of a few numbers for each worker, by the optimizer of a run: a number for
     each step, as long as they can be taken: a method may be written for the tensors of one model alone."""
@@ -164,6 +166,7 @@ def common_options(algorithm: Algorithm) -> dict[str, Any]:
     return {each.name: each.value for each in options_of("method", algorithm) if each.common and "." in each.name}
 
 
+@module_state.preserved()
 def method_of(algorithm: Algorithm) -> dict[str, Any]:
     """What every process must hold alike of its method (JSON-able), by the names of a message. How a method of the
     user's weighs what it hears is up to each."""

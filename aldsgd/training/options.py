@@ -21,9 +21,7 @@ class TrainingOptions:
 
     epochs: int = option(10, "number of epochs")
     batch: int = option(16, "mini-batch size of each worker")
-    lr: float | tuple[float, ...] = option(
-        0.4, "learning rate: one number, or one per worker; optimizers other than sgd default to 0.001"
-    )
+    lr: float | tuple[float, ...] = option(0.4, "learning rate; optimizers other than sgd default to 0.001")
     weight_decay: float = option(
         5e-4, "weight decay of all parameters; adam defaults to 0, adamw to 0.01, and muon to 0.1"
     )

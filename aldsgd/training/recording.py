@@ -1,6 +1,6 @@
 """Turn a run that was trained in Python into a record like those that the commands store."""
 
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from dataclasses import asdict, fields
 from pathlib import Path
 from typing import Any
@@ -9,6 +9,7 @@ import torch
 
 from aldsgd.data.datasets import content_hash
 from aldsgd.records.keys import stem, without_folders
+from aldsgd.records.merging import check_same_fingerprints
 from aldsgd.records.provenance import environment
 from aldsgd.records.runs import Run
 from aldsgd.records.store import RunStore
@@ -16,6 +17,7 @@ from aldsgd.records.writer import CLOCK_COLUMNS, AlreadyComplete, columns, lines
 from aldsgd.support.as_python import plain
 from aldsgd.support.choices import DATASETS
 from aldsgd.support.errors import ConfigError
+from aldsgd.training.fingerprint import fingerprint_of
 from aldsgd.training.identity import options_of
 from aldsgd.training.options import TrainingOptions
 
@@ -32,6 +34,7 @@ def as_run(trainer: Any, rows: Sequence[dict], *, name: str | None, model: str |
         name: The label in tables; by default the class of the method.
         model: The name of a built-in model, if it is one.
     """
+    is_named = name is not None
     name = type(trainer.algorithm).__name__ if name is None else name
     if not isinstance(name, str) or not name.strip():
         raise ConfigError(f"the name of a run must be a text that is not empty, not {name!r}")
@@ -55,6 +58,8 @@ def as_run(trainer: Any, rows: Sequence[dict], *, name: str | None, model: str |
         "steps_per_epoch": trainer.steps,
         "content": {"data": data},
         "diverged": trainer.diverged,
+        # Runs with a name of the user's may draw their own split for each seed.
+        "fingerprint": fingerprint_of(trainer, with_split=not is_named),
     }
     names = columns(tuple(trainer.task.metrics), trainer.settings.also, virtual="virtual_s" in rows[-1])
     text = "\n".join([",".join(names), *lines_of(rows, names), ""])
@@ -66,6 +71,7 @@ def store_run(run: Run, rows: list[dict], folder: str | Path, *, trainer: Any) -
     store, device = RunStore(folder), trainer.workers.device
     if trainer.network.rank > 0:  # every rank runs the user's script, and rank 0 writes
         return store.folder / run.file
+    check_same_fingerprints(store.runs(), [run], "give this one another name")
     gpu = torch.cuda.get_device_name(device) if device.type == "cuda" else None
     made_with = environment(gpu, torch.get_num_threads())
     layout = run.metrics, run.config.get("also", ()), "virtual_s" in run.final
@@ -96,11 +102,20 @@ def _method_fields(trainer: Any) -> dict[str, Any]:
     found: dict[str, Any] = {"graph": None, "graphs": 1}
     if isinstance(graphs, tuple) and graphs:
         found = {"graph": str(getattr(graphs[0], "name", "custom")).removesuffix(":A"), "graphs": len(graphs)}
+    unused_seeds = set(_unused_seeds("method", trainer.algorithm))
     for option in options_of("method", trainer.algorithm):
         is_runs_seed = option.name.endswith(".seed") and (option.usual or option.value == trainer.settings.seed)
-        if option.value is not None and not is_runs_seed:
+        if option.value is not None and not is_runs_seed and option.name not in unused_seeds:
             found["method_class" if option.name == "method" else option.name.replace(".", "_")] = option.value
     return found
+
+
+def _unused_seeds(name: str, method: Any) -> Iterator[str]:
+    """Yield the names of the seeds that nobody has given, in methods that draw no random numbers."""
+    if getattr(method, "run_seed", 0) is None:
+        yield f"{name}.seed"
+    for argument, value in getattr(method, "made_with", {}).items():
+        yield from _unused_seeds(f"{name}.{argument}", value)
 
 
 def _setting_fields(trainer: Any) -> dict[str, Any]:

@@ -6,9 +6,11 @@ from dataclasses import replace
 from functools import partial
 from pathlib import Path
 
+from aldsgd.records.labels import edit_hash
 from aldsgd.support.errors import amount
 from baselines.discovery import variant_of
 from experiments.cli import output
+from experiments.cli.references import retrain_references
 from experiments.cli.request import Action, Request
 from experiments.cli.run_lists import reuses_recorded_runs
 from experiments.cli.run_sweep import RunSweep
@@ -25,7 +27,7 @@ from experiments.study.changed import changed_experiments, remember
 from experiments.study.lookup import load_rows
 from experiments.study.overrides import Overrides, as_flags
 from experiments.study.results import Results
-from experiments.study.sweep import CODE, Sweep, edits_digest, make_sweep
+from experiments.study.sweep import CODE, Sweep, make_sweep
 from figures.options import OWN_FIGURES
 
 NO_UNEDITED_RUNS = (
@@ -50,7 +52,7 @@ def _further_seeds(request: Request) -> Sequence[int]:
 def _described(results: Results, flags: Sequence[str], notes: Sequence[str] = ()) -> Results:
     """Return results with the sentences that say what is changed, and with the words for their file names."""
     if edits := sorted({edit for row in results.rows for edit in row.config.record().get("edits", ())}):
-        flags = [*flags, "edited", edits_digest(edits)]
+        flags = [*flags, "edited", edit_hash(edits)]
         notes = [*notes, f"Edited code: {listed(edit.partition(':')[0] for edit in edits)}."]
     return replace(results, changes=shlex.join(flags), change_note=" ".join(filter(None, notes)))
 
@@ -106,6 +108,9 @@ def show_changes(request: Request, destination: output.Destination) -> None:
         of_settings = make_sweep(_original(shorter, changes.points[0], seeds), points, reference="shorter run")
     sweeps = [of_settings] if of_settings else []
     of_edit = _compare_code(request, seeds) if request.edited_files else None
+    if request.action is Action.TRAIN and retrain_references([of_settings, of_edit], request.execution):
+        show_changes(replace(request), destination)  # a copy has not yet looked for the runs
+        return
     if of_edit and not changes.swept:
         sweeps.append(of_edit)
         advice = advice if of_edit.series else wrapped(NO_UNEDITED_RUNS)

@@ -88,7 +88,13 @@ class Request:
 
     def selection(self, overrides: Overrides) -> dict[str, Any]:
         """Return the keyword arguments for ``Study.planned_runs``."""
-        adapt = partial(_adapt, folder=self.own_folder, with_edits=self.with_edits, extend=self.execution.extend)
+        adapt = partial(
+            _adapt,
+            options=self.options,
+            folder=self.own_folder,
+            with_edits=self.with_edits,
+            extend=self.execution.extend,
+        )
         return {"overrides": overrides, "seeds": self.seeds, "link": self.options.link, "adapt": adapt}
 
     @property
@@ -179,15 +185,17 @@ class Request:
         return as_flags({name: value for name, value in values.items() if value})
 
 
-def _adapt(configs: list[RunConfig], *, folder: str, with_edits: bool, extend: int | None = None) -> list[RunConfig]:
+def _adapt(
+    configs: list[RunConfig], *, options: Namespace, folder: str, with_edits: bool, extend: int | None = None
+) -> list[RunConfig]:
     """Return the configurations under which a results folder has these runs, given the user's code and files."""
     if not (extend or edits() or any(named_code(vars(config)) or config.paths_as_names() for config in configs)):
         return configs
     from experiments.running.extending import extended
     from experiments.running.present import present
 
-    configs = present([extended(config, extend or None) for config in configs], folder)
-    return configs if with_edits or not edits() else [replace(config, edits=()) for config in configs]
+    configs, only_shows = [extended(config, extend or None) for config in configs], options.show or options.list
+    return present(configs, folder, execution(options, folder), only_shows=only_shows, with_edits=with_edits)
 
 
 def _was_interrupted(studies: Sequence[Study], folder: str, seeds: Sequence[int] | None) -> bool:
@@ -210,7 +218,7 @@ def _recorded_preset(study: Study, options: Namespace, changes: Changes) -> str 
     studies = with_extended(study) if options.details else [study]
     study = study if options.results else studies[-1]
     folder = options.results or default_folder([study])
-    adapt = partial(_adapt, folder=folder, with_edits=False)
+    adapt = partial(_adapt, options=options, folder=folder, with_edits=False)
     results = study.load(folder, overrides=changes.points[0], seeds=options.seeds, adapt=adapt)
     seeds = {seed for row in results.rows for seed in row.runs}
     if not seeds or not seeds.issuperset(options.seeds or ()) or results.preset not in study.seeds:

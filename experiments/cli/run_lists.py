@@ -81,8 +81,9 @@ def asks_for_more_than_logs(options: Namespace) -> bool:
 
 
 def reuses_recorded_runs(options: Namespace, execution: Execution) -> bool:
-    """Return whether a command takes runs from the project's results. One that names a folder uses only that."""
-    return not options.results and execution.results == OWN and not asks_for_more_than_logs(options)
+    """Return whether a command takes runs from the project's results. Naming a folder or an engine rules that out."""
+    is_open = not options.results and execution.engine == "auto"
+    return is_open and execution.results == OWN and not asks_for_more_than_logs(options)
 
 
 def distinct(entries: Iterable[Planned]) -> list[Planned]:

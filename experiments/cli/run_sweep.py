@@ -1,11 +1,11 @@
 """Sweeps of ``experiments.run``: one configuration at several values of one or two settings."""
 
-import sys
 from argparse import Namespace
 from collections.abc import Sequence
 from contextlib import suppress
 from dataclasses import dataclass, replace
 
+from aldsgd.support import module_state
 from aldsgd.support.errors import ConfigError
 from experiments.cli.sweep_options import at_default, at_each_point, take_axes
 from experiments.running.configuration import DEFAULTS, RunConfig, option_names
@@ -46,9 +46,7 @@ def read_sweep(options: Namespace) -> RunSweep:
     """Return the configurations that a command line describes. Raises ConfigError if one is invalid."""
     axes = take_axes(options)
     rates = options.lr or ()
-    if len(rates) > 1 and str(len(rates)) == str(options.workers or DEFAULTS["workers"]):
-        print("note: one learning rate for each worker gives a single run, and no sweep", file=sys.stderr)
-    elif len(rates) > 1:
+    if len(rates) > 1:
         axes["lr"], options.lr = [[rate] for rate in rates], None
 
     variants = [*at_each_point(options, axes)]
@@ -56,7 +54,11 @@ def read_sweep(options: Namespace) -> RunSweep:
     points = [*map(configuration, variants)]
     options.data = variants[0].data  # it is unset if it names a dataset
     typed = {name: getattr(options, name, None) for name in (*DEFAULTS, *sorted(option_names(points[0].method)))}
-    typed |= axes | ({"lr": rates} if rates else {}) | {"link": options.link, "extend": options.extend}
+    typed |= (
+        axes
+        | ({"lr": rates} if rates else {})
+        | {"worker_lr": options.worker_lr, "link": options.link, "extend": options.extend}
+    )
     typed |= {"dataset": points[0].dataset} if points[0].dataset != DEFAULTS["dataset"] else {}
     flags = as_flags(shareable({name: value for name, value in typed.items() if value is not None}))
     sweep = RunSweep(flags, points, list(axes))
@@ -65,10 +67,12 @@ def read_sweep(options: Namespace) -> RunSweep:
     sweep = replace(sweep, points=list({config.key: config for config in points}.values()))
     for config in sweep.points:
         config.settings()  # an invalid value is rejected before any other is trained
-    with suppress(ConfigError):
+    with suppress(ConfigError), module_state.preserved():
         default = configuration(default_options)
         default.algorithm(steps_per_epoch=1)
-        sweep = replace(sweep, default=default)
+        # Learning rates are tuned, so the default is just another one, and is not trained unasked.
+        if "lr" not in axes or default.lr in {config.lr for config in sweep.points}:
+            sweep = replace(sweep, default=default)
     if len({config.graph for config in sweep.configs if config.uses_graph}) > 1:
         raise ConfigError("the default graph has 8 workers, so a sweep over --workers needs a --graph, such as ring")
     return sweep

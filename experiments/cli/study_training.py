@@ -2,6 +2,7 @@
 
 import re
 from dataclasses import replace
+from pathlib import Path
 
 from aldsgd.support.errors import ConfigError, amount
 from experiments.cli.request import Action, Request
@@ -62,8 +63,10 @@ def _needs_runner(request: Request) -> bool:
     # Under a launcher, the processes may see different folders, so none of them can decide this alone.
     if _lists_to_store(request) or asks_for_more_than_logs(options) or launched() > 1:
         return True
+    if request.execution.engine != "auto" or Path(request.own_folder, "states").is_dir():
+        return True  # the runner checks the engines of the stored runs, and repairs their final states
     if any("data" in named_code(vars(config)) for *_, config in runs):
-        return True  # the runner checks that the user's function still returns the same samples
+        return True  # the runner compares the samples of records that have no beginning
     return len(complete_runs(runs, request.own_folder)) < len(runs)
 
 

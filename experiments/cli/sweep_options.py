@@ -12,7 +12,7 @@ from experiments.running.options import Execution
 
 #: Name of a setting -> the values that were typed.
 Axes = Mapping[str, Sequence[Any]]
-MAX_POINTS = 400
+MAX_POINTS, MAX_RUNS = 400, 2000
 #: Options that have no meaning once a setting is back at its default.
 _DEPENDENTS = {"dirichlet_alpha": ("split", "min_shard"), "momentum": ("nesterov",)}
 
@@ -55,6 +55,10 @@ def at_each_point(options: argparse.Namespace, axes: Axes) -> Iterator[argparse.
         raise ConfigError(f"a sweep varies one or two settings, not {len(axes)}; give the others one value each")
     if (count := math.prod(map(len, axes.values()))) > MAX_POINTS:
         raise ConfigError(f"this sweep has {count:,} combinations of values; the limit is {MAX_POINTS}")
+    if count * len(options.seeds or ()) > MAX_RUNS:
+        raise ConfigError(
+            f"this sweep has {count} values and {len(options.seeds):,} seeds; the limit is {MAX_RUNS:,} runs"
+        )
     for values in product(*axes.values()):
         yield argparse.Namespace(**vars(options) | dict(zip(axes, values, strict=True)))
 

@@ -15,7 +15,18 @@ from aldsgd.support.errors import ConfigError
 from aldsgd.support.statistics import WHEN, Interval
 from experiments.report.captions import brief
 from experiments.report.cells import Cell, Estimate, Table, Unit
-from experiments.report.curves import UNITS, Quantity, Summary, common_end, common_start, curve, spent, value_at
+from experiments.report.conditions import describe_conditions, rounding_note
+from experiments.report.curves import (
+    EVALUATED,
+    UNITS,
+    Quantity,
+    Summary,
+    common_end,
+    common_start,
+    curve,
+    spent,
+    value_at,
+)
 from experiments.report.headings import MODELS
 from experiments.report.selections import distinct, other_differences
 from experiments.running.outdated import check_current, outdated
@@ -77,6 +88,13 @@ def compared(
     baseline, seeds = rows[0], max(len(row.runs) for row in rows)
     reference = baseline.label if len(baseline.label) <= LONGEST_IN_HEADING else "the first row"
     lines, headings = [], dict[str, str]()
+
+    def has_same_samples(row: Row) -> bool:
+        is_evaluated = any(map(EVALUATED.fullmatch, quantity.columns.values()))
+        return not is_evaluated or row.record.get("validation") == baseline.record.get("validation")
+
+    if not all(map(has_same_samples, rows)):
+        subject += " Rows that are evaluated on different validation or test samples are not subtracted."
     for row, differences in zip(rows, other_differences(rows), strict=True):
         if not row.runs.keys() & baseline.runs.keys():
             warnings.warn(
@@ -99,16 +117,18 @@ def compared(
                 line[title] = unit.show(Interval(values[0], 0.0, len(values)))
             else:
                 line[title] = unit.show(row.interval(measure))
-            gain = None if row is baseline else row.minus(baseline, measure)
+            gain = None if row is baseline or not has_same_samples(row) else row.minus(baseline, measure)
             if summary.target is not None and gain and np.isnan(gain.mean):
                 gain = None
             gains[gain_title] = replace(unit, seeds=seeds).gain(gain)
         lines.append(line | gains if len(rows) > 1 else line)
+    conditions = describe_conditions(row.record for row in rows)
     caption = (
-        f"{subject} Mean ± half-width of the 95 % Student-t interval over seeds. {setting(rows)}. "
+        f"{subject} Mean ± half-width of the 95 % Student-t interval over seeds. {setting(rows)}, {conditions}. "
         f"Differences are paired by seed; {WHEN}."
     )
-    return Table.of(caption, lines, shown=headings)
+    paired = ((run, baseline.runs[seed]) for row in rows for seed, run in row.runs.items() if seed in baseline.runs)
+    return Table.of(f"{caption} {rounding_note(paired)}".strip(), lines, shown=headings)
 
 
 def _values(

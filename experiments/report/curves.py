@@ -40,7 +40,7 @@ class Quantity:
         metrics = set.intersection(*({*run.metrics, "loss"} for run in runs))
         logged = set.intersection(*({*run.final} for run in runs)) - {"epoch", "worker"}
         columns = {name for name in logged if not re.match(r"(own_|fresh_)?test_", name)}
-        samples = "validation" if all(run.config.get("validation") for run in runs) else "test"
+        samples = " or ".join(sorted({"validation" if run.config.get("validation") else "test" for run in runs}))
         if (tested := metric.removeprefix("test_")) in metrics:
             parts, name = {model: f"{model}_{tested}" for model in MODELS}, f"{samples} {tested}"
         elif metric in columns:

@@ -30,6 +30,7 @@ from aldsgd.support.statistics import by_seed
 from baselines.discovery import label_of
 from experiments.report.runs import REFERENCE
 from experiments.running.configuration import DEFAULTS
+from experiments.running.present import is_of_code_on_disk
 from experiments.study.fields import Record, agree, own_fields
 from experiments.study.results import ListedTrial, Row
 
@@ -84,7 +85,11 @@ class Query:
         label, *others = re.split(BETWEEN_FIELDS, fields, maxsplit=1)
         if label and not re.match(r"\s*\w+\s*=", label):
             runs, fields = [run for run in runs if label_of(run) == label.strip()], "".join(others)
-        wanted = parse_fields(fields).items()
+        # "none" also stands for an empty list, as in edits=none.
+        wanted = [
+            (name, [] if value is None and STORED_DEFAULTS.get(name) == [] else value)
+            for name, value in parse_fields(fields).items()
+        ]
         return [
             run
             for run in runs
@@ -98,7 +103,7 @@ class Query:
             advice = "name a key, fields such as method=dpsgd, a method as tables call it, such as D-PSGD, or a folder"
             raise ConfigError(f"no complete run in {folder} fits {self.wanted!r}; {instead(folder, advice)}")
         if len(rows) > 1 and all(map(_is_version, varying_fields(row.record for row in rows))):
-            rows = [max(distinct(rows), key=_recorded_at)]
+            rows = [max(distinct(rows), key=lambda row: (_is_on_disk(row), _recorded_at(row)))]
         if len(rows) > 1:
             names = sorted(varying_fields(row.record for row in rows), key=lambda name: (_is_version(name), name))
             example = ",".join(f"{name}={json.dumps(rows[0].record.get(name))}" for name in names[:3])
@@ -150,8 +155,14 @@ def _recorded_at(row: Row) -> int:
     return max(run.file.stat().st_mtime_ns for run in row.runs.values())
 
 
+def _is_on_disk(row: Row) -> bool:
+    """Return whether the code that a row was trained with is the code on disk."""
+    run = next(iter(row.runs.values()))
+    return is_of_code_on_disk(run, RunStore(run.file.parent.parent))
+
+
 def distinct(rows: Sequence[Row]) -> list[Row]:
-    """Return the rows with labels that all differ. Those that name versions of the same code say which is newest."""
+    """Return the rows with labels that all differ. Of several versions, they mark that on disk, or the newest."""
     labels = distinct_labels([row.label for row in rows], [row.record for row in rows])
     versions: dict[str, dict[int, int]] = {}
     for i, row in enumerate(rows):
@@ -159,9 +170,13 @@ def distinct(rows: Sequence[Row]) -> list[Row]:
             settings = key({name: value for name, value in row.record.items() if not _is_version(name)} | {"seed": 0})
             versions.setdefault(settings, {})[i] = _recorded_at(row)
     for times in versions.values():
-        if min(times.values()) < (newest := max(times.values())):
-            for i, time in times.items():
-                labels[i] = re.sub(r", (older|newest)$", "", labels[i]) + (", newest" if time == newest else ", older")
+        marks, newest = dict[int, str](), max(times.values())
+        if on_disk := [i for i in times if len(times) > 1 and _is_on_disk(rows[i])]:
+            marks = {i: "on disk" if i in on_disk else "not on disk" for i in times}
+        elif min(times.values()) < newest:
+            marks = {i: "newest" if time == newest else "older" for i, time in times.items()}
+        for i, mark in marks.items():
+            labels[i] = re.sub(r", (older|newest|(not )?on disk)$", "", labels[i]) + f", {mark}"
     return [relabelled(row, label) for row, label in zip(rows, numbered(labels), strict=True)]
 
 
@@ -183,7 +198,8 @@ def latest(folder: Path) -> list[Row]:
     if not rows:
         train = f"train more first, such as {call('run', '--method', 'dpsgd', results=folder)}"
         raise ConfigError(f"{folder} has no complete run: {instead(folder, train)}")
-    newest, edits = rows[-1].record, {row.record.get("method"): row.record.get("edits") for row in rows}
+    by_preference = sorted(rows, key=lambda row: "edits" in row.record and _is_on_disk(row))
+    newest, edits = rows[-1].record, {row.record.get("method"): row.record.get("edits") for row in by_preference}
     current = [row for row in rows if row.record.get("edits") in (None, edits[row.record.get("method")])]
     similar = [row for row in current if is_comparable(row.record, newest)]
     if len(similar) == 1:

@@ -164,8 +164,10 @@ def _worker_rows(table: Rows, column: str, *, is_unfinished: bool) -> pd.DataFra
     """Return the rows of the workers at the complete evaluations. Raises ConfigError if a value is missing."""
     names = dict.fromkeys(("epoch", "worker", "train_loss", column))
     rows = pd.DataFrame({name: table.column(name) for name in names}).assign(line=table.lines[1:])
-    is_blank = {name: np.array([not cells[table.header.index(name)] for cells in table.cells[1:]]) for name in names}
-    rows = rows.assign(trains=~is_blank["train_loss"].astype(bool), is_blank=is_blank["epoch"] | is_blank[column])
+    is_blank = {
+        name: np.array([not cells[table.header.index(name)] for cells in table.cells[1:]], bool) for name in names
+    }
+    rows = rows.assign(trains=~is_blank["train_loss"], is_blank=is_blank["epoch"] | is_blank[column])
     workers = rows[rows["worker"].notna()]
     if is_unfinished:  # the summary row of an epoch is written after those of its workers
         workers = workers[workers["epoch"].isin(rows.loc[rows["worker"].isna(), "epoch"])]

@@ -12,7 +12,7 @@ from dataclasses import dataclass, field
 from typing import Any, TextIO
 
 from aldsgd.network.cluster import adopt_task, current_task, under_torchrun
-from aldsgd.support import attempt
+from aldsgd.support import attempt, opened_files
 from aldsgd.support.errors import ConfigError, DisconnectedWarning
 from aldsgd.support.terminal import survive_closed_terminal
 from aldsgd.training.signals import Stopped, TimeUp, has_hung_up, signals_as_exceptions
@@ -106,6 +106,7 @@ def command(main: Callable[[Session], object]) -> None:
     """
     session, errors = Session(), sys.stderr
     adopt_task()
+    opened_files.begin_command()
     rank, size = os.environ.get("RANK", "0"), os.environ.get("WORLD_SIZE", "1")
     if rank.isdecimal() and size.isdecimal() and 0 < int(rank) < int(size):
         sys.stdout = sys.stderr = open(os.devnull, "w")

@@ -10,7 +10,6 @@ from aldsgd.records.store import RunStore
 from aldsgd.support.errors import ConfigError, amount
 from aldsgd.training.watching import TensorBoard
 from experiments.running.configuration import RunConfig
-from experiments.running.extending import state_folder
 from experiments.running.options import Execution
 
 
@@ -29,15 +28,17 @@ def export_curves(runs: Iterable[Run], folder: str | Path) -> None:
 
 
 def check_kept(store: RunStore, complete: Sequence[RunConfig], execution: Execution) -> None:
-    """Raise ConfigError if the command asks for models or final states that complete runs have not kept."""
-    asked = {}
+    """Raise ConfigError if the command asks for models that complete runs have not saved, or for another engine."""
     if execution.save_models:
-        asked["--save-models"] = [Path(execution.save_models, store.stem(config.record())) for config in complete]
-    if execution.keep_state:
-        asked["--keep-state"] = [state_folder(store, config) for config in complete]
-    for option, folders in asked.items():
+        folders = [Path(execution.save_models, store.stem(config.record())) for config in complete]
         if absent := [folder for folder in folders if not folder.exists()]:
             raise ConfigError(
-                f"{option} cannot apply to {amount(len(absent), 'run')} that {store.root} already has without it "
+                f"--save-models cannot apply to {amount(len(absent), 'run')} that {store.root} already has without it "
                 f"(first: {absent[0].name}); use --results DIR to retrain in a new folder"
+            )
+    for run in filter(None, (store.load(config.record()) for config in complete)) if execution.engine != "auto" else ():
+        if (engine := run.meta.get("extra", {}).get("engine")) != execution.engine:
+            raise ConfigError(
+                f"{run.file} was trained with the engine {engine or 'of an earlier version'}, not {execution.engine}; "
+                "leave out --engine, or use --results DIR to retrain in a new folder"
             )

@@ -6,7 +6,6 @@ final state that the shorter run has kept in ``RESULTS/states``.
 
 import os
 import re
-import warnings
 from collections.abc import Sequence
 from contextlib import suppress
 from pathlib import Path
@@ -14,6 +13,7 @@ from typing import TYPE_CHECKING
 
 from aldsgd.records.sharing import writable_folder
 from aldsgd.records.store import RunStore
+from aldsgd.records.writer import AlreadyComplete, Busy
 from aldsgd.support.errors import ConfigError, amount
 from experiments.running.configuration import RunConfig
 from experiments.running.interrupted import checkpointed_epochs
@@ -49,8 +49,8 @@ def state_folder(store: RunStore, config: RunConfig) -> Path:
     return store.root / "states" / store.stem(config.record())
 
 
-def keep_state(store: RunStore, config: RunConfig, result: "Result", *, required: bool) -> None:
-    """Write the final state of a run. All processes call this. Unless it is ``required``, failing only warns."""
+def keep_state(store: RunStore, config: RunConfig, result: "Result") -> None:
+    """Write the final state of a run. All processes call this. Raises ConfigError if it cannot be written."""
     from aldsgd.training.checkpoint import Checkpoints
 
     trainer, state = result.trainer, result.state
@@ -59,12 +59,21 @@ def keep_state(store: RunStore, config: RunConfig, result: "Result", *, required
     try:
         state.save(Checkpoints(folder, trainer.identity() if writes else ""), trainer.network)
     except ConfigError as error:
-        if required:
-            raise ConfigError(f"the run is recorded, but not its final state: {error}") from None
-        warnings.warn(f"the run is recorded, but --extend cannot continue it: {error}", stacklevel=2)
+        raise ConfigError(f"the final state cannot be kept (--no-keep-state does without): {error}") from None
     if writes:
         with suppress(OSError):  # the results folder may be under version control
             (folder.parent / ".gitignore").write_text("*\n", encoding="utf-8")
+
+
+def lacks_state(store: RunStore, config: RunConfig, keep: bool | None) -> bool:
+    """Return whether a complete run should have a final state and has no whole one.
+
+    By default, a state whose folder is gone is not missed, so that deleting it frees the space.
+    """
+    from aldsgd.training.checkpoint import Checkpoints
+
+    folder = state_folder(store, config)
+    return bool(folder.exists() if keep is None else keep) and not Checkpoints(folder).is_whole()
 
 
 def start_from_kept_states(store: RunStore, configs: Sequence[RunConfig], more: int, *, or_from_start: bool) -> None:
@@ -95,4 +104,8 @@ def start_from_kept_states(store: RunStore, configs: Sequence[RunConfig], more: 
     for config, folder in sources:
         target = writable_folder(store.root / "checkpoints" / store.stem(config.record()))
         record = config.record()
-        Checkpoints(folder).copy_newest(target, {name: record.get(name) for name in ("epochs", "interim_images")})
+        # The log's lock keeps out another command that extends the same run, and which then does the copying.
+        with suppress(AlreadyComplete, Busy), store.writer(record, {}):
+            if checkpointed_epochs(store, config) is None:
+                changes = {name: record.get(name) for name in ("epochs", "interim_images")}
+                Checkpoints(folder).copy_newest(target, changes)

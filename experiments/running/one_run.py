@@ -4,6 +4,7 @@ import contextlib
 import time
 import warnings
 from collections.abc import Callable
+from functools import partial
 from pathlib import Path
 
 import torch
@@ -22,11 +23,12 @@ from aldsgd.records.runs import Run
 from aldsgd.records.sharing import writable_folder
 from aldsgd.records.store import RunStore
 from aldsgd.records.writer import AlreadyComplete, RunWriter
-from aldsgd.support import attempt
+from aldsgd.support import attempt, module_state
 from aldsgd.support.errors import ConfigError
 from aldsgd.support.source_digests import project_digest
 from aldsgd.support.users_modules import imported, of_the_user
 from aldsgd.training.checkpoint import Checkpoints
+from aldsgd.training.checkpointer import before_each_checkpoint
 from aldsgd.training.samples import Samples
 from aldsgd.training.start_run import trainer_for
 from aldsgd.training.trainer import Trainer
@@ -40,9 +42,10 @@ from experiments.running.forecast import Pace
 from experiments.running.model_builders import gets_data_by_position
 from experiments.running.model_export import save_models
 from experiments.running.options import Execution
-from experiments.running.present import check_inputs, inputs_of, note_inputs
 from experiments.running.progress import Progress
+from experiments.running.run_inputs import check_inputs, inputs_of, note_inputs
 from experiments.running.samples import samples_of
+from experiments.running.versions import kinds_of, version_of
 
 #: A larger graph would take more space than the log, and no figure could show it.
 MAX_RECORDED_EDGES = 2000
@@ -62,6 +65,7 @@ def build_parts(config: RunConfig, execution: Execution) -> tuple[Callable, Data
     return config.build(data), data, algorithm
 
 
+@module_state.preserved()
 def check(config: RunConfig, execution: Execution) -> None:
     """Raise the errors that ``prepare`` would raise, without allocating models. A custom builder is called once."""
     settings = config.settings(engine=execution.engine)
@@ -97,7 +101,7 @@ def prepare(config: RunConfig, execution: Execution, world: World | None = None)
     )
     if changed := [name.partition("_")[0] for name in held if held[name] != now.get(name)]:
         raise ConfigError(f"the file of its {changed[0]} was changed after the command began; start it again")
-    check_inputs(config)
+    check_inputs(config, execution)
     build, data, algorithm = build_parts(config, execution)
     if world is None or world.size == 1:
         return trainer_for(algorithm, build, data, config.settings(execution.device, execution.engine))
@@ -128,13 +132,15 @@ def train_run(
     world, record = world or World(execution.device), config.record()
     if world.size == 1 and (complete := store.load(record)):
         return complete
-    trainer = world.together(lambda: prepare(config, execution, world))
-    if execution.engine_reason:
-        trainer.workers.engine_reason, trainer.may_fall_back = execution.engine_reason, True
     device = torch.cuda.get_device_name(world.device) if world.device.startswith("cuda") else None
     provenance = environment(device, torch.get_num_threads())
     deadline = None if execution.time_limit is None or started is None else started + execution.time_limit
+    checkpoints = checkpoints_of(store, config)
     with contextlib.ExitStack() as stack:
+        world.together(lambda: stack.enter_context(without_trace(config)))
+        trainer = world.together(lambda: prepare(config, execution, world))
+        if execution.engine_reason:
+            trainer.workers.engine_reason, trainer.may_fall_back = execution.engine_reason, True
         writer: RunWriter | None = None
 
         def open_log() -> str:
@@ -147,8 +153,7 @@ def train_run(
 
         if not world.first(open_log):
             return store.load(record)
-        if writer is not None:
-            stack.callback(note_inputs, config, checkpoints_of(store, config).folder)
+        stack.enter_context(before_each_checkpoint(partial(note_inputs, config, execution, checkpoints.folder)))
         progress = Progress(trainer, store, config, world, on_pace, say)
         log = writer.append if writer else None
         on_rows = stack.enter_context(progress.watching(execution, log, bars=bars, apart=apart))
@@ -157,7 +162,7 @@ def train_run(
             on_rows,
             progress=bars,
             place=1,
-            checkpoints=checkpoints_of(store, config).folder,
+            checkpoints=checkpoints.folder,
             checkpoint_every=execution.checkpoint_every,
             deadline=deadline,
             checkpoint_seconds=60 * execution.checkpoint_minutes,
@@ -171,19 +176,28 @@ def train_run(
         seconds = trainer.spent + time.perf_counter() - began
         extra = {"processes": world.size, "wire_bytes": wire_bytes, "seconds_total": seconds}
         extra |= describe_custom_files(config)
+        if inputs := inputs_of(config, execution, checkpoints.folder):
+            extra["inputs"] = inputs
         if writer is not None and provenance["clean"] and set(trainer.earlier_sources) - {project_digest()}:
             writer.environment["clean"] = False  # other code has trained a part of this run
-        run = None if writer is None else writer.finish(describe_training(trainer, execution, faults) | extra)
-        attempt.record_progress()
         keeps_state = seconds > KEEP_AFTER_SECONDS if execution.keep_state is None else execution.keep_state
         if world.first(lambda: "keep" if keeps_state else ""):  # the clock of rank 0 decides
-            world.together(lambda: keep_state(store, config, result, required=bool(execution.keep_state)))
+            world.together(lambda: keep_state(store, config, result))
+        run = None if writer is None else writer.finish(describe_training(trainer, execution, faults) | extra)
+        attempt.record_progress()
         if execution.save_models:
             result.about["model"] = None if ":" in config.model else config.model
             save_models(result, Path(execution.save_models) / store.stem(record), world, run)
         if run is not None:
-            checkpoints_of(store, config).remove()
+            checkpoints.remove()
         return run
+
+
+def without_trace(config: RunConfig) -> contextlib.AbstractContextManager[None]:
+    """Return a context that undoes what a run does to the variables of the user's modules."""
+    for kind in kinds_of(config):
+        version_of(kind, config)  # a new process learns only now which modules these are
+    return module_state.preserved()
 
 
 def describe_training(trainer: Trainer, execution: Execution, faults: dict | None) -> dict:
@@ -210,8 +224,6 @@ def describe_training(trainer: Trainer, execution: Execution, faults: dict | Non
 def describe_custom_files(config: RunConfig) -> dict:
     """Return what a record keeps of the user's code and graph, so that readers need neither."""
     found = registry.appearance(config.method)
-    if inputs := inputs_of(config):
-        found["inputs"] = inputs
     if config.uses_graph and config.graph.startswith("file:"):
         graph = parse(config.graph, config.workers)
         found |= {"matchings": graph.matchings} if len(graph.edges) <= MAX_RECORDED_EDGES else {}

@@ -23,6 +23,7 @@ from aldsgd.support.graph_limits import is_number
 from aldsgd.support.paths import expand_arguments, expand_value
 
 TIMEOUT = 300.0
+MAX_SEEDS = 1000
 #: Where runs of one's own are kept, beside the committed ones.
 OWN = "my_results"
 #: The preset of a script that shows what is recorded before it trains anything.
@@ -206,7 +207,14 @@ class Parser(argparse.ArgumentParser):
             self.description = self.description.replace(f"python -m {module()}", self.prog)
 
     def parse_args(self, args: Any = None, namespace: Any = None) -> Any:
-        return super().parse_args(expand_arguments(sys.argv[1:] if args is None else args), namespace)
+        words = [*map(self._with_hyphens, sys.argv[1:] if args is None else args)]
+        return super().parse_args(expand_arguments(words), namespace)
+
+    def _with_hyphens(self, word: str) -> str:
+        """Accept --weight_decay for --weight-decay, as sweep tools write it."""
+        name, equals, value = word.partition("=")
+        hyphenated = name.replace("_", "-")
+        return hyphenated + equals + value if hyphenated in self._option_string_actions else word
 
     def format_help(self) -> str:
         self.explain()
@@ -248,15 +256,16 @@ def parser(
     return p
 
 
-def may_use_all_cores(given: Collection[str]) -> bool:
-    """Return whether neither the ``given`` options nor the environment say how many cores to use.
-
-    A new process imports the main script again. Only our own scripts are known to be safe to import.
-    """
+def may_start_processes() -> bool:
+    """A new process imports the main script again. Only our own scripts are known to be safe to import."""
     script = Path(getattr(sys.modules["__main__"], "__file__", None) or os.devnull).resolve()
-    ours = script.is_relative_to(Path(__file__).resolve().parents[1])
+    return script.is_relative_to(Path(__file__).resolve().parents[1])
+
+
+def may_use_all_cores(given: Collection[str]) -> bool:
+    """Return whether neither the ``given`` options nor the environment say how many cores to use."""
     in_environment = any(map(os.environ.get, ("OMP_NUM_THREADS", "MKL_NUM_THREADS", "WORLD_SIZE")))
-    return ours and not ("jobs" in given or "threads" in given or in_environment)
+    return may_start_processes() and not ("jobs" in given or "threads" in given or in_environment)
 
 
 def execution(options: argparse.Namespace, folder: str | None = None) -> Execution:
@@ -270,6 +279,8 @@ def execution(options: argparse.Namespace, folder: str | None = None) -> Executi
         raise ConfigError(
             f"--gpus and --device {plain(given['device'])} both choose the devices; leave out one of them"
         )
+    if len(options.seeds or ()) > MAX_SEEDS:
+        raise ConfigError(f"--seeds has {len(options.seeds):,} values; the limit is {MAX_SEEDS:,}")
     for seed in options.seeds or ():
         if not 0 <= seed < 2**32:
             raise ConfigError(f"--seeds {seed} must not be negative, and must be below 2^32")

@@ -10,9 +10,11 @@ from functools import partial
 
 from aldsgd.files.data_names import own_data
 from aldsgd.records.store import RunStore
+from aldsgd.support.choices import ENGINES
 from aldsgd.support.machine import available_memory
 from aldsgd.workers.long_runs import repays_fused
 from experiments.running import estimate
+from experiments.running.arithmetic import Arithmetic
 from experiments.running.configuration import RunConfig
 from experiments.running.estimate import Workload
 from experiments.running.gpus import expected_gpu_count
@@ -43,6 +45,7 @@ class Job:
     left: float = 1.0
     engine: str | None = None
     layout: Layout | None = None
+    engine_reason: str = "the engine of its checkpoint"
 
     @classmethod
     def from_store(cls, store: RunStore, config: RunConfig) -> "Job":
@@ -51,6 +54,13 @@ class Job:
             return cls(config, workload)
         engine, layout = checkpointed_setup(store, config)
         return cls(config, workload, 1 - epochs / config.epochs, engine, layout)
+
+    def like(self, partner: Arithmetic | None) -> "Job":
+        """Return the job with the engine and the layout of a run on a CPU with which it will be compared."""
+        if partner is None or partner.gpu or partner.engine not in ENGINES[1:]:
+            return self
+        reason = "the engine of the run with which it is compared"
+        return replace(self, engine=partner.engine, layout=partner.layout, engine_reason=reason)
 
     @property
     def plain_seconds(self) -> float:
@@ -133,7 +143,7 @@ def with_engine(job: Job, execution: Execution) -> Execution:
     if job.engine == "auto" or (job.engine in (None, "fused") and not job.workload.fusable):
         return execution
     if job.engine:
-        return replace(execution, engine=job.engine, engine_reason="the engine of its checkpoint")
+        return replace(execution, engine=job.engine, engine_reason=job.engine_reason)
     # The processes of a launcher must all choose alike, also on machines with different numbers of cores.
     threads = estimate.threads_of(execution) if launched() == 1 else 1
     usable = estimate.fused_threads(job.config, execution, job.workload)

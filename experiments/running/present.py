@@ -1,31 +1,73 @@
-"""Turn planned configurations into those of the code and files that a command would train with now. Loads no torch."""
+"""Turn planned configurations into those of the code and files that a command would train with now.
+
+Only the user's own code, or an edit, makes this load torch.
+"""
 
 import json
 from collections import defaultdict
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import replace
 from pathlib import Path
 
-from aldsgd.records.runs import write
+from aldsgd.records.inputs import Inputs, recorded_inputs
+from aldsgd.records.keys import file_name_only
+from aldsgd.records.runs import Run
 from aldsgd.records.store import RunStore
+from aldsgd.support.as_python import digest
+from aldsgd.support.cache import cache_dir
 from aldsgd.support.certified import edits
 from aldsgd.support.errors import ConfigError
 from aldsgd.support.opened_files import INPUTS_FILE
+from baselines import discovery
 from experiments.running.configuration import RunConfig, named_code
-from experiments.running.users_code import HASHED_AS_BYTES, MODULES, Inputs, version_of
+from experiments.running.edits import file_of, relevant_edits
+from experiments.running.options import Execution
+from experiments.running.users_code import code_of_edits, code_on_disk
+from experiments.running.versions import Stored, Version, kinds_of, version_of
+
+#: The configuration of a finished or an interrupted run, the inputs of each kind of its code, and the run if finished.
+Started = tuple[Mapping, Mapping[str, Inputs], Run | None]
 
 
-def present(configs: Sequence[RunConfig], folder: str | Path) -> list[RunConfig]:
+def present(
+    configs: Sequence[RunConfig],
+    folder: str | Path,
+    execution: Execution | None = None,
+    *,
+    only_shows: bool = False,
+    with_edits: bool = True,
+) -> list[RunConfig]:
     """Return the configurations under whose keys a results folder has, or will get, the runs of the present code.
 
     Call this before looking up any run. For the user's own modules, it also decides the keys of the configurations that
     this process makes later.
+
+    Args:
+        execution: Says where the data is.
+        only_shows: Whether to run none of the user's code, and so to trust the beginnings of the stored runs.
+        with_edits: False asks for the runs of the unedited code.
     """
-    store = RunStore(folder)
-    _match_users_code([config for config in configs if not config.is_held], store)
-    edited = (config if config.edits == edits() else replace(config, edits=edits()) for config in configs)
-    return [_with_stored_paths(config, store) for config in edited]
+    store, wanted = RunStore(folder), edits() if with_edits else ()
+    configs = [config if _has_edits(config, wanted) else replace(config, edits=wanted) for config in configs]
+    open_configs = [config for config in configs if not config.is_held]
+    _match_users_code(open_configs, store, None if only_shows else execution or Execution())
+    return [config if config.is_held else _with_stored_paths(_with_version(config), store) for config in configs]
+
+
+def _has_edits(config: RunConfig, wanted: Sequence[str]) -> bool:
+    return [*map(file_of, config.edits)] == [*map(file_of, wanted)] if config.is_held else config.edits == wanted
+
+
+def _with_version(config: RunConfig) -> RunConfig:
+    """Give the edited files of a run the one hash of their version. Up to version 0.9, each had that of its syntax."""
+    if not (files := config.edited_files):
+        return config
+    version = version_of("edits", config)
+    if version.key_hash in version.code.earlier_hashes:
+        return config
+    renamed = (f"{file_of(edit)}:{version.key_hash}" if file_of(edit) in files else edit for edit in config.edits)
+    return replace(config, edits=tuple(renamed))
 
 
 def _with_stored_paths(config: RunConfig, store: RunStore) -> RunConfig:
@@ -40,52 +82,99 @@ def _was_started(record: dict, store: RunStore) -> bool:
     return store.load(record) is not None or (store.root / "checkpoints" / store.stem(record)).is_dir()
 
 
-def _match_users_code(configs: Sequence[RunConfig], store: RunStore) -> None:
-    names = {name for config in configs for name in named_code(vars(config)).values()}
-    if all(name.partition(":")[0] in HASHED_AS_BYTES for name in names):
+def _match_users_code(configs: Sequence[RunConfig], store: RunStore, execution: Execution | None) -> None:
+    versions: dict[int, tuple[Version, RunConfig]] = {}
+    for config in configs:
+        for kind in kinds_of(config):
+            version = version_of(kind, config)
+            if version.probes_of(config):
+                versions[id(version)] = version, config
+    if not versions:
         return
-    stored: dict[str, dict[str, list[Inputs]]] = defaultdict(lambda: defaultdict(list))
-    for record, inputs in (*_stored_inputs(store), *_interrupted_by_earlier_version(configs, store)):
-        for kind, name in named_code(record).items():
-            if isinstance(inputs, dict) and isinstance(files := inputs.get(kind, {}), dict):
-                stored[name.partition(":")[0]][str(record.get(f"{kind}_source"))].append(files)
-    for name in names:
-        version_of(name).match_stored(stored[name.partition(":")[0]])
+    started = [*_started_runs(store), *_interrupted_by_earlier_version(configs, store)]
+    for version, config in versions.values():
+        subject = _subject(version.kind, config.record())
+        stored, note = _by_hash(version.kind, subject, started), _note_of(store, subject)
+        version.match(stored, execution, _read_note(note))
+        if execution is not None and {version.key_hash, *version.candidates(stored, None)} != {version.key_hash}:
+            with suppress(OSError):
+                note.parent.mkdir(parents=True, exist_ok=True)
+                note.write_text(version.key_hash, encoding="utf-8")
 
 
-def _stored_inputs(store: RunStore) -> Iterator[tuple[dict, dict[str, Inputs]]]:
-    """Yield the configuration and the inputs of each finished or interrupted run."""
+def _note_of(store: RunStore, subject: object) -> Path:
+    """Return the file that names the version that was checked last, where syntax and files fit several."""
+    return cache_dir() / "versions" / digest(repr([str(store.root.resolve()), subject]))
+
+
+def _read_note(note: Path) -> str:
+    with suppress(OSError, ValueError):
+        return note.read_text(encoding="utf-8")
+    return ""
+
+
+def _subject(kind: str, record: Mapping) -> tuple:
+    """Return what the runs have in common that use the same piece of the user's code, in any version."""
+    if kind == "edits":
+        return kind, *(file_of(str(edit)) for edit in record.get("edits") or ())
+    return kind, named_code(record).get(kind), file_name_only(str(record.get("dataset"))) if kind == "model" else None
+
+
+def _hash_in(kind: str, record: Mapping) -> str:
+    if kind != "edits":
+        return str(record.get(f"{kind}_source"))
+    return "".join(dict.fromkeys(str(edit).rpartition(":")[2] for edit in record["edits"]))
+
+
+def _by_hash(kind: str, subject: tuple, started: Sequence[Started]) -> dict[str, list[Stored]]:
+    stored = defaultdict(list)
+    for record, inputs, run in started:
+        if _subject(kind, record) == subject:
+            stored[_hash_in(kind, record)].append(Stored(inputs.get(kind, {}), run))
+    return stored
+
+
+def _started_runs(store: RunStore) -> Iterator[Started]:
     for run in store.runs():
-        yield run.config, run.meta.get("extra", {}).get("inputs", {})
+        yield run.config, recorded_inputs(run), run
     for path in (store.root / "checkpoints").glob(f"*/{INPUTS_FILE}"):
-        with suppress(OSError, ValueError, LookupError, TypeError):
+        with suppress(OSError, ValueError, LookupError, TypeError, AttributeError):
             noted = json.loads(path.read_bytes())
-            yield dict(noted["config"]), dict(noted["inputs"])
+            yield dict(noted["config"]), {kind: dict(each) for kind, each in noted["inputs"].items()}, None
 
 
-def _interrupted_by_earlier_version(configs: Sequence[RunConfig], store: RunStore) -> Iterator[tuple[dict, dict]]:
+def _interrupted_by_earlier_version(configs: Sequence[RunConfig], store: RunStore) -> Iterator[Started]:
+    """Yield the runs that have a checkpoint without a list of inputs, under one of the hashes of earlier versions."""
     for config in configs if (store.root / "checkpoints").is_dir() else ():
-        hashes = {f"{kind}_source": version_of(name).bytes_hash for kind, name in named_code(vars(config)).items()}
-        if hashes and _was_started(record := replace(config, full_paths=True).record() | hashes, store):
-            yield record, {}
+        codes = {kind: version_of(kind, config).code for kind in named_code(vars(config))}
+        for which, full_paths in (("bytes_hash", True), ("modules_hash", config.full_paths)):
+            hashes = {f"{kind}_source": getattr(code, which) for kind, code in codes.items()}
+            record = replace(config, full_paths=full_paths).record() | hashes
+            if (store.root / "checkpoints" / store.stem(record)).is_dir():
+                yield record, {}, None
 
 
-def inputs_of(config: RunConfig) -> dict[str, Inputs]:
-    """Return what the user's code of a run has used so far, for its record."""
-    return {kind: version_of(name).inputs() for kind, name in named_code(vars(config)).items()}
-
-
-def check_inputs(config: RunConfig) -> None:
-    """Raise ConfigError if the run would read other files than the runs that have the same hash in their keys."""
-    for name in named_code(vars(config)).values():
-        version = version_of(name)
-        if changed := version.changed(version.expected):
-            raise ConfigError(f"{changed[0]}, which {name} reads, was changed after the command began; start it again")
-
-
-def note_inputs(config: RunConfig, checkpoints: Path) -> None:
-    """Keep the inputs of an unfinished run, so that it is not resumed with other files."""
-    inputs = inputs_of(config)
-    if checkpoints.is_dir() and any(files.keys() - {MODULES} for files in inputs.values()):
-        with suppress(ConfigError):  # the error that ended the run matters more
-            write({checkpoints / INPUTS_FILE: json.dumps({"config": config.record(), "inputs": inputs})})
+def is_of_code_on_disk(run: Run, store: RunStore) -> bool:
+    """Return whether ``--show`` would take a run for one of the present code. This imports none of that code."""
+    record, method = run.config, str(run.config.get("method"))
+    wrapped = [name for name in map(record.get, ("core", "inner")) if name in discovery.METHODS]
+    edited = relevant_edits(
+        edits(),
+        (method, *wrapped),
+        reads_files=record.get("dataset") != "digits",
+        is_asynchronous="virtual_s" in run.final or bool(record.get("real")),
+    )
+    if _subject("edits", {"edits": edited}) != _subject("edits", record):
+        return False
+    try:
+        codes = {kind: code_on_disk(name) for kind, name in named_code(record).items()}
+    except ConfigError:
+        return False
+    codes |= {"edits": code_of_edits(tuple(map(file_of, edited)))} if edited else {}
+    started = [*_started_runs(store)] if codes else []
+    for kind, code in codes.items():
+        version, subject = Version(kind, code, (), code.modules_hash), _subject(kind, record)
+        version.match(_by_hash(kind, subject, started), None, _read_note(_note_of(store, subject)))
+        if version.key_hash != _hash_in(kind, record):
+            return False
+    return True

@@ -37,6 +37,9 @@ def run_parser(doc: str, argv: Sequence[str] | None = None) -> Parser:
     p.add_argument("-h", "--help", action=Help)
     group = p.add_argument_group("configuration of the run")
     add_fields(group, RunConfig, skip=("seed",))
+    group.add_argument(
+        "--worker-lr", nargs="+", metavar="LR", help="one learning rate for each worker, in place of --lr"
+    )
     given = sys.argv[1:] if argv is None else argv
     own = [word.partition("=")[2] or after for word, after in zip(given, [*given, ""][1:], strict=True)
            if word.partition("=")[0] in ("--method", "--help", "-h")]  # fmt: skip
@@ -77,6 +80,12 @@ def named_data(options: argparse.Namespace) -> str | None:
 def configuration(options: argparse.Namespace) -> RunConfig:
     """Return the configuration that the options describe. Raises ConfigError for an option that has no effect on it."""
     given = read_fields(options, RunConfig)
+    if isinstance(given.get("lr"), tuple):
+        raise ConfigError("--lr takes one value here; give a learning rate for each worker as --worker-lr")
+    if rates := getattr(options, "worker_lr", None):
+        if "lr" in given:
+            raise ConfigError("--worker-lr replaces --lr; give only one of them")
+        given |= read_fields(argparse.Namespace(lr=rates), RunConfig)
     if own := named_data(options):
         given["dataset"] = own
     if options.data and "dataset" not in given and not Path(options.data).is_file():

@@ -7,7 +7,7 @@ import hashlib
 import json
 import sys
 import tempfile
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import replace
 from functools import partial
@@ -21,7 +21,7 @@ from aldsgd.records.listings import check_experiment
 from aldsgd.records.provenance import environment
 from aldsgd.records.store import RunStore, check_folder
 from aldsgd.records.writer import Busy
-from aldsgd.support import attempt
+from aldsgd.support import attempt, module_state, source
 from aldsgd.support.certified import edits
 from aldsgd.support.choices import BY_COLUMN
 from aldsgd.support.errors import ConfigError, package
@@ -39,7 +39,7 @@ from experiments.running.dispatch import (
 )
 from experiments.running.estimate import cores
 from experiments.running.exports import check_kept, export_curves
-from experiments.running.extending import start_from_kept_states
+from experiments.running.extending import lacks_state, start_from_kept_states
 from experiments.running.forecast import Forecast, announce
 from experiments.running.garbage import importing_torch
 from experiments.running.gpus import with_working_gpus
@@ -48,6 +48,7 @@ from experiments.running.placement import place
 from experiments.running.present import present
 from experiments.running.same_source import agree_on_source
 from experiments.running.side_by_side import train_in_pool
+from experiments.running.unedited import keep_patches
 from experiments.running.wrapping import wrapped
 
 if TYPE_CHECKING:
@@ -65,6 +66,7 @@ def train_missing(
     select: Callable[[list[Planned], Execution], list[Planned]] | None = None,
     listed: Sequence[tuple[str, str]] = (),
     isolate: bool = False,
+    unedited: Mapping[str, bytes] | None = None,
 ) -> RunStore:
     """Train every entry that the store lacks, and return the store. Under a launcher, the ranks above 0 end here.
 
@@ -76,12 +78,13 @@ def train_missing(
         select: Returns the entries to keep. It is called after the time has been announced, so it may load torch.
         listed: The name and the preset of each list of runs that the caller will write.
         isolate: Use a worker process even for one job, so that a failed run does not stop the others.
+        unedited: Train the entries as they are, in worker processes that have these contents of the edited files.
 
     Raises:
         ConfigError: A configuration, the data or the results folder cannot be used. Nothing was trained.
     """
     environment()  # notes the commit now, before the user edits the checkout
-    execution, entries = with_working_gpus(execution), as_present(entries, execution)
+    execution, entries = with_working_gpus(execution), as_present(entries, execution) if unedited is None else entries
     store, forecast = RunStore(execution.results), announce(name, entries, execution)
     if select is not None and len(selected := select(entries, execution)) < len(entries):
         entries = selected
@@ -95,6 +98,10 @@ def train_missing(
         todo = absent(store, entries, execution)
         complete = [config for i, (_, _, config) in enumerate(entries) if i not in todo]
         check_kept(store, complete, execution)
+        for config in complete:
+            if lacks_state(store, config, execution.keep_state):
+                repair_state(store, config, execution)
+            checkpoints_of(store, config).remove()
         if execution.tensorboard:
             export_curves(filter(None, (store.load(config.record()) for config in complete)), execution.tensorboard)
         if execution.extend:
@@ -107,7 +114,9 @@ def train_missing(
             import torch
 
             from aldsgd.network.world import join
-            from experiments.running.one_run import check
+            from experiments.running.one_run import check, checkpoints_of
+            from experiments.running.repairing import repair_state
+            from experiments.running.run_inputs import hold_inputs
             from experiments.running.samples import started_in_file_order
             from experiments.running.workloads import inspect_runs
 
@@ -120,7 +129,7 @@ def train_missing(
             if session.shared:
                 avoid_tqdm_semaphore()  # Session.end skips the interpreter's clean-up
             world.together(lambda: prepare_process(execution, world))
-            agree_on_source((config for _, _, config in entries), world)
+            agree_on_source([config for _, _, config in entries], world)
             world.together(lambda: [config.hold() for _, _, config in entries])  # on every rank
             different = "the processes were started with different options: {}; give all the same command"
             world.compare(digest(entries), different + independence_hint())
@@ -133,15 +142,20 @@ def train_missing(
             checked = {entry[2].dataset: entry for entry in missing}.values() if isolate else missing
             world.together(lambda: [check(config, execution) for _, _, config in checked])
             describe_work(missing, execution)
-            jobs = inspect_runs([config for _, _, config in missing], execution, world)
+            world.together(lambda: [hold_inputs(config, execution) for _, _, config in missing])
+            with module_state.preserved():
+                beside = [config for i, (_, _, config) in enumerate(entries) if i not in todo]
+                jobs = inspect_runs([config for _, _, config in missing], execution, world, beside)
+            keep_patches(store, [config for _, _, config in missing] if world.rank == 0 else [])
             # The size of the user's own data is known only now.
             if (faster := with_faster_device(jobs, execution)) != execution and not has_unusable_gpu(faster):
                 execution, world.device = faster, faster.device
                 prepare_process(execution, world)
             placement = place(jobs, execution)
             forecast.revise(jobs, placement)
-            if (isolate or execution.gpus or placement.common.jobs > 1) and world.size == 1:
-                train_in_pool(missing, forecast, started=session.started)
+            if (isolate or unedited or execution.gpus or placement.common.jobs > 1) and world.size == 1:
+                with source.replaced(unedited or {}):
+                    train_in_pool(missing, forecast, started=session.started)
             else:
                 with stop_requests(execution):
                     shared = world.size == 1 and len(entries) > 1
@@ -154,7 +168,7 @@ def train_missing(
 def as_present(entries: list[Planned], execution: Execution) -> list[Planned]:
     """Return the entries for the code as it is now, so that edited code never trains under the key of the unedited."""
     try:
-        configs = present([config for _, _, config in entries], execution.results)
+        configs = present([config for _, _, config in entries], execution.results, execution)
     except ConfigError:
         if launched() == 1:
             raise
@@ -219,7 +233,7 @@ def digest(entries: list[Planned]) -> dict:
 
 
 def absent(store: RunStore, entries: list[Planned], execution: Execution) -> set[int]:
-    """Which entries the store lacks, each of which keeps its key; what is left of checkpoints of the others is dropped.
+    """Which entries the store lacks, each of which keeps its key.
 
     Raises ConfigError where a complete run was trained on other data than there is now, as far as both are known,
     or by a version that computed other models.
@@ -247,7 +261,6 @@ def absent(store: RunStore, entries: list[Planned], execution: Execution) -> set
                 "differently; name another folder with --results, or the data of that run with --data"
             )
         check_builder(run, config, execution)
-        checkpoints_of(store, config).remove()
     if todo:
         store.check_writable()
         for name, folder in (("save-models", execution.save_models), ("tensorboard", execution.tensorboard)):

@@ -20,7 +20,7 @@ from aldsgd.training.former_defaults import checkpoint_data_hash
 from aldsgd.workers.virtual_workers import drawing
 from experiments.running.configuration import RunConfig, from_record
 from experiments.running.options import Execution
-from experiments.running.users_code import version_of
+from experiments.running.users_code import code_of
 
 #: By which a module of the user's begins random numbers itself.
 SEEDS = re.compile(rb"seed\w*\(")
@@ -56,7 +56,7 @@ def dataset(
     none. Raises ConfigError where they are others by now."""
     if ":" in name and not own_data(name):
         make = imported(name)
-        seeded = any(map(SEEDS.search, version_of(name).beside.values()))
+        seeded = any(map(SEEDS.search, code_of(name).beside.values()))
         # Else the samples would be others in each process, and when a run goes on.
         drawn = nullcontext() if seeded else drawing("own data", FIXED_SEED)
         with of_the_user(f"--data {name} fails"), drawn:

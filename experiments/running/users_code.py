@@ -1,10 +1,4 @@
-"""Identify the version of a method, model or data function that the user names as ``module:NAME``.
-
-The key of a run has one hash for each such name. It starts as the hash of the syntax of the user's modules. The files
-that this code reads are known only after it has run, so the run's record lists them as its *inputs*. Before a later
-command looks up any run, ``match_stored`` compares those inputs with the files as they are now, and chooses the hash
-of the stored runs that still match, or a new one.
-"""
+"""The source of the user's code, which is an edit or a ``module:NAME``, and the files that it reads."""
 
 import ast
 import hashlib
@@ -14,74 +8,72 @@ import os
 import re
 import sys
 import sysconfig
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterator, Mapping
 from contextlib import suppress
-from dataclasses import dataclass, field
+from dataclasses import dataclass
 from functools import cache, lru_cache
+from importlib.machinery import PathFinder
 from importlib.metadata import PathDistribution
 from importlib.util import find_spec
 from pathlib import Path
 
 from aldsgd.records.provenance import PACKAGES
-from aldsgd.support import installation, opened_files, source
+from aldsgd.support import installation, module_state, opened_files, source
 from aldsgd.support.as_python import digest
 from aldsgd.support.cache import cache_dir
+from aldsgd.support.certified import edits
+from aldsgd.support.errors import ConfigError
 from aldsgd.support.opened_files import Read
 from aldsgd.support.syntax import syntax_hash
 from aldsgd.support.users_modules import OURS, imported, of_the_user
 from experiments.running.imports import imported_files, syntax_nodes
 
-#: What a version was made from: the name of a file -> its hash. ``MODULES`` stands for all imported modules.
-Inputs = Mapping[str, str]
-MODULES = "(modules)"
 _FILE_NAME = re.compile(r"[\w ./~+-]{0,250}\w\.[A-Za-z]\w{0,11}")
 #: The recorded runs that name these modules of ours have the hash of their bytes in their keys.
 HASHED_AS_BYTES = ("experiments.shared.four_texts", "experiments.shared.setups.language")
 
 
 @dataclass
-class Version:
-    """A user's module as this process has loaded it.
+class Code:
+    """A user's module, or the edited files that matter for a run, as this process has loaded them.
 
     Attributes:
-        spec: The specification of the module, which is a new object after a reload.
         root: The folder in which the name of the module begins.
-        modules: The contents of its file, and of the user's files that it imports.
+        modules: The contents of these files, and of the user's files that they import.
         modules_hash: The hash of their syntax.
-        beside: The contents of its file, and of those that it imports from below ``root``.
-        key_hash: The hash that this process puts into keys.
-        mentioned: Files that its string constants may name. Compiled libraries open files without an audit event.
-        expected: The inputs of the runs that already have ``key_hash``.
+        beside: The contents of a module's file, and of those that it imports from below ``root``.
+        mentioned: Files that its string constants may name. Compiled libraries open files without an audit event, and
+            no beginning shows a file that acts only later in a run.
+        earlier_hashes: The hashes that versions up to 0.9 put into keys, if those knew all of this code.
     """
 
-    spec: object
     root: Path
     modules: dict[Path, bytes]
     modules_hash: str
     beside: dict[Path, bytes]
-    key_hash: str
     mentioned: list[Read]
-    expected: dict[str, str] = field(default_factory=dict)
+    earlier_hashes: Collection[str] = ()
 
     @property
     def bytes_hash(self) -> str:
         """The hash that versions up to 0.8 put into keys."""
         return digest(b"".join(self.beside.values()))
 
-    def inputs(self) -> dict[str, str]:
-        """Return the inputs of the code so far. Later runs with this hash must find them unchanged."""
-        reads = {read.path: read for read in self.mentioned if read.stamp == opened_files.stamp(read.path)}
-        for file in self.modules:
-            reads |= {read.path: read for read in opened_files.reads_of(str(file))}
-        inputs = {MODULES: self.modules_hash}
-        for read in reads.values():
-            if self._is_input(read):
-                is_same = (
-                    read.stamp == opened_files.stamp(read.path) or read.path.endswith(".py") and source.is_frozen()
-                )
-                inputs[self._name_of(read)] = _hash_of(read.path) if is_same else "changed during the run"
-        self.expected |= inputs
-        return inputs
+    def _reads(self) -> list[Read]:
+        return [read for file in self.modules for read in opened_files.reads_of(str(file)) if self._is_input(read)]
+
+    def files(self) -> dict[str, str]:
+        """Return the hash of each file that the code has read so far."""
+        unchanged = (read for read in self.mentioned if read.stamp == opened_files.stamp(read.path))
+        files = {}
+        for read in {read.path: read for read in (*filter(self._is_input, unchanged), *self._reads())}.values():
+            is_same = read.stamp == opened_files.stamp(read.path) or read.path.endswith(".py") and source.is_frozen()
+            files[self._name_of(read)] = _hash_of(read.path) if is_same else "changed during the run"
+        return files
+
+    def hashes_of_early_files(self, of_beginning: Collection[str]) -> set[str]:
+        """Return the hashes of the files that the code has read when it was imported, or for its beginning."""
+        return {_hash_of(read.path) for read in self._reads() if read.at_import or read.path in of_beginning}
 
     def _is_input(self, read: Read) -> bool:
         is_code = Path(read.path) in self.modules or read.path.endswith(".py") and not source.is_users_file(read.path)
@@ -98,47 +90,72 @@ class Version:
         return Path(os.path.relpath(path, self.root)).as_posix()
 
     def present_hash(self, name: str) -> str:
-        """Return the hash that an input has now."""
-        if name == MODULES:
-            return self.modules_hash
+        """Return the hash that a file of ``files`` has now."""
         return _hash_of(
             os.path.abspath(os.path.expanduser(name) if name.startswith(("./", "~/")) else self.root / name)
         )
 
-    def changed(self, inputs: Inputs) -> list[str]:
-        """Return the names of the inputs that are different now."""
-        return [name for name, recorded in inputs.items() if self.present_hash(name) != recorded]
 
-    def match_stored(self, stored: Mapping[str, Sequence[Inputs]]) -> None:
-        """Choose ``key_hash``, given the inputs of the stored runs with each hash. Runs up to version 0.8 have none."""
-        for key_hash, of_runs in sorted(stored.items()):
-            has_same_source = any(of_runs) or key_hash in (self.bytes_hash, self.modules_hash)
-            if has_same_source and not any(map(self.changed, of_runs)):
-                self.key_hash = key_hash
-                self.expected = {name: recorded for inputs in of_runs for name, recorded in inputs.items()}
-                return
-        self.key_hash, self.expected = self.modules_hash, {}
-        while self.key_hash in stored:
-            names = sorted({name for inputs in stored[self.key_hash] for name in inputs})
-            self.key_hash = digest(repr([self.key_hash, *map(self.present_hash, names)]))
+#: The name of a module -> its specification, which is a new object after a reload, and its code.
+_LOADED: dict[str, tuple[object, Code]] = {}
 
 
-_VERSIONS: dict[str, Version] = {}
-
-
-def version_of(name: str) -> Version:
-    """Return the version of "module:NAME" as this process first saw it. Raises ConfigError if it cannot be loaded."""
+def code_of(name: str) -> Code:
+    """Return the code of "module:NAME" as this process first saw it. Raises ConfigError if it cannot be loaded."""
     imported(name)
     module = sys.modules[name.partition(":")[0]]
-    known = _VERSIONS.get(module.__name__)
-    if known is None or known.spec is not module.__spec__:
+    if module.__name__ not in _LOADED or _LOADED[module.__name__][0] is not module.__spec__:
         with of_the_user(f"{name} has no source file, which would be part of the key of its runs"):
-            file = Path(os.path.abspath(inspect.getfile(module)))
-            known = _VERSIONS[module.__name__] = _read_version(file, module.__name__, module.__spec__)
-    return known
+            code = _read_module(Path(os.path.abspath(inspect.getfile(module))), module.__name__)
+        module_state.watch(file for file in code.modules if source.is_users_file(str(file)))
+        _LOADED[module.__name__] = module.__spec__, code
+    return _LOADED[module.__name__][1]
 
 
-def _read_version(file: Path, module: str, spec: object) -> Version:
+def code_on_disk(name: str) -> Code:
+    """Return the code of "module:NAME" without importing it. Raises ConfigError if there is no such module."""
+    module, places, spec = name.partition(":")[0], [os.getcwd(), *sys.path], None
+    for part in module.split("."):
+        spec = PathFinder.find_spec(part, places) if places and part.isidentifier() else None
+        places = list(spec.submodule_search_locations or ()) if spec else []
+    if spec is None or spec.origin is None:
+        raise ConfigError(f"there is no module {module}")
+    return _read_module(Path(os.path.abspath(spec.origin)), module)
+
+
+def code_of_edits(files: tuple[str, ...]) -> Code:
+    """Return the code of some edited files of this project, with the modules that they bring in."""
+    return _read_edits(tuple(edit for edit in edits() if edit.partition(":")[0] in files))
+
+
+@cache
+def _read_edits(entries: tuple[str, ...]) -> Code:
+    paths = source.project_files()
+    edited = {Path(paths[entry.partition(":")[0]]) for entry in entries}
+    scripts = {Path(path) for name, path in paths.items() if name.startswith(("experiments/", "figures/"))}
+    modules: dict[Path, bytes] = {}
+    for file in edited:
+        # The library never imports the scripts, so a module that an edit takes from among them is the user's.
+        helpers = set() if file in scripts else scripts
+        modules |= imported_files(file, _folders_with, lambda path: _is_users(path) or path in helpers)  # noqa: B023
+    opened_files.watch_files(modules.keys() - edited, edited=edited)
+    module_state.watch(file for file in modules if file in edited or not file.is_relative_to(Path(__file__).parent))
+    earlier = ["".join(entry.partition(":")[2] for entry in entries)] if modules.keys() == edited else []
+    mentioned = [read for read in _mentioned_files(modules) if read.stamp and not read.path.endswith(".py")]
+    return Code(
+        installation.PACKAGE.parent, modules, digest(repr([entries, _syntax_of(modules)])), {}, mentioned, earlier
+    )
+
+
+def _is_users(path: Path) -> bool:
+    return source.is_users_file(str(path)) or path in _locally_installed()
+
+
+def _syntax_of(modules: Mapping[Path, bytes]) -> str:
+    return digest(repr(sorted((path.name, syntax_hash(content)) for path, content in modules.items())))
+
+
+def _read_module(file: Path, module: str) -> Code:
     root = file.parents[module.count(".") + (file.name == "__init__.py")]
 
     def is_foreign(path: Path) -> bool:
@@ -146,17 +163,18 @@ def _read_version(file: Path, module: str, spec: object) -> Version:
 
     def is_users(path: Path) -> bool:
         is_beside = path.parent == file.parent and not source.is_installed(str(path))  # as in a user's experiments/
-        return is_beside or source.is_users_file(str(path)) or path in _locally_installed()
+        return is_beside or _is_users(path)
 
     beside = imported_files(file, lambda package: [root], lambda path: not is_foreign(path))
     if module in HASHED_AS_BYTES:
-        return Version(spec, root, {}, digest(beside[file]), beside, digest(beside[file]), [])
+        return Code(root, {}, digest(beside[file]), beside, [], [digest(beside[file])])
     modules = imported_files(file, lambda package: [root, *_folders_with(package)], is_users)
     # Importing a module also runs the __init__.py of each package around it.
     packages = {package for path in modules for package in _packages_around(path) if source.is_users_file(str(package))}
     modules |= {package: source.read(package) for package in packages}
-    modules_hash = digest(repr(sorted((path.name, syntax_hash(content)) for path, content in modules.items())))
-    return Version(spec, root, modules, modules_hash, beside, modules_hash, list(_mentioned_files(modules)))
+    code = Code(root, modules, _syntax_of(modules), beside, list(_mentioned_files(modules)))
+    code.earlier_hashes = code.bytes_hash, code.modules_hash
+    return code
 
 
 def _folders_with(package: str) -> list[Path]:

@@ -22,6 +22,7 @@ from aldsgd.workers.fused.trial import run_trial
 from aldsgd.workers.long_runs import OPERATIONS_PER_SECOND
 from aldsgd.workers.virtual_workers import forked, initial_model
 from experiments.running import estimate
+from experiments.running.arithmetic import Partners
 from experiments.running.configuration import RunConfig
 from experiments.running.estimate import Workload
 from experiments.running.options import Execution
@@ -34,8 +35,12 @@ TORCH_BYTES = 0.8e9
 PARAMETER_COPIES = 8
 
 
-def inspect_runs(configs: Sequence[RunConfig], execution: Execution, world: World) -> list[Job]:
+def inspect_runs(
+    configs: Sequence[RunConfig], execution: Execution, world: World, complete: Sequence[RunConfig] = ()
+) -> list[Job]:
     """Return the jobs for these runs, the same in every process.
+
+    A new run takes the engine of the stored run with which it will be compared. ``complete`` are those of the command.
 
     Raises:
         ConfigError: The user asked for the fused engine, and it cannot train one of the runs.
@@ -44,6 +49,8 @@ def inspect_runs(configs: Sequence[RunConfig], execution: Execution, world: Worl
     jobs = [Job.from_store(store, config) for config in configs]
     if execution.device != "cpu":
         return jobs
+    partners = Partners(store, complete)
+    jobs = [job if job.engine else job.like(partners.of(job.config)) for job in jobs]
     engines = world.everyone([job.engine for job in jobs])[0]  # only rank 0 needs to see the checkpoints
     jobs = [replace(job, engine=engine) for job, engine in zip(jobs, engines, strict=True)]
     needs_memory = execution.all_cores and place(jobs, execution).is_parallel

@@ -8,8 +8,8 @@ interrupted and repeated. Incomplete experiments, damaged logs, and runs that no
     python -m experiments.tools.pack --results my_results --archive my_seeds.zip
     python -m experiments.tools.pack --results results --add their_seeds.zip
 
---add first checks the other runs: their checksums must be right, and their settings and data must match those of the
-existing runs that they are merged with. If a check fails, nothing is changed.
+--add first checks the other runs: their checksums must be right, and their settings, data and code must match those
+of the existing runs that they are merged with. If a check fails, nothing is changed.
 """
 
 from collections.abc import Mapping
@@ -18,7 +18,7 @@ from pathlib import Path
 from aldsgd.records import packed
 from aldsgd.records.archive import as_folder, write_archive
 from aldsgd.records.listings import all_lists, listed_names, lists_locked, names, read_experiment, write_list
-from aldsgd.records.merging import check_other_seeds, joined
+from aldsgd.records.merging import check_other_seeds, check_same_code, joined
 from aldsgd.records.runs import Run, as_written, keep_copy, visible_files, write
 from aldsgd.records.store import RunStore, check_folder, open_log, read_run
 from aldsgd.support.cache import flush
@@ -68,6 +68,7 @@ def add(root: Path, other: Path) -> str:
         with lists_locked(store.root):
             listed, ours = joined(store.root, folder), store.runs()
             check_other_seeds(ours, theirs)
+            check_same_code(ours, theirs)
             store.check_writable()
             check_current([*theirs, *ours])
             known = {run.key for run in ours}

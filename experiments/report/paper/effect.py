@@ -5,10 +5,12 @@ from collections.abc import Iterable, Mapping, Sequence
 from typing import Any
 
 from aldsgd.records.keys import file_name_only
+from aldsgd.records.runs import Run
 from aldsgd.support.errors import amount
 from aldsgd.support.statistics import Interval
 from experiments.report.captions import describe_runs, listed, span
 from experiments.report.cells import Cell, Estimate, Label, Table, Unit
+from experiments.report.conditions import describe_split, rounding_note
 from experiments.report.paper import wording
 from experiments.running.configuration import RunConfig
 from experiments.study.measures import VALUES
@@ -73,13 +75,22 @@ def _borrowed_note(outcomes: Iterable[Outcome]) -> str:
     return f"The project's recorded runs are used for {listed(dict.fromkeys(names))}." if names else ""
 
 
+def paired_runs(series: Series) -> list[tuple[Run, Run]]:
+    """Return each changed run with the run that is subtracted from it."""
+    default = series.default.row.runs
+    changed = (pair for outcome in series.affected for pair in outcome.row.runs.items())
+    return [(run, default[seed]) for seed, run in changed if seed in default]
+
+
 def _setting(configs: Sequence[RunConfig]) -> str:
     """Return the sentence on what was trained. The graph and the learning rate are named if all runs share them."""
     graphs = {wording.level_of(config) for config in configs if config.uses_graph}
     on_graphs = f" on the {shareable({'graph': graphs.pop()})['graph']} graphs" if len(graphs) == 1 else ""
+    split = describe_split({"split": config.split, "dirichlet_alpha": config.dirichlet_alpha} for config in configs)
     rates = {config.lr for config in configs}
     rate = f", learning rate {value_text(rates.pop())}" if len(rates) == 1 else ""
-    return f"Setting: {describe_runs(configs)}, {span(config.workers for config in configs)} workers{on_graphs}{rate}."
+    workers = span(config.workers for config in configs)
+    return f"Setting: {describe_runs(configs)}, {workers} workers{on_graphs}, {split}{rate}."
 
 
 def describe_sweep(sweep: Sweep) -> str:
@@ -97,6 +108,7 @@ def describe_sweep(sweep: Sweep) -> str:
         f"Means over {span(counts)} seeds, with 95 % intervals." if max(counts) > 1 else "Each value was run once.",
         *wording.comparison_notes(sweep.default.results),
         _borrowed_note(outcomes),
+        rounding_note(pair for series in sweep.series for pair in paired_runs(series)),
     ]
     return " ".join(filter(None, sentences))
 

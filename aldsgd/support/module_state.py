@@ -1,0 +1,155 @@
+"""Keep the variables of a user's modules from passing from a rehearsal to a run, or from one run to the next."""
+
+import random
+import sys
+from collections import deque
+from collections.abc import Callable, Iterable, Iterator
+from contextlib import contextmanager, suppress
+from functools import partial
+from types import FunctionType, MethodType, ModuleType, SimpleNamespace
+from typing import Any
+
+import numpy as np
+
+from aldsgd.support import source
+
+#: A larger container or array is taken for data, and is not copied.
+MAX_ITEMS, MAX_NUMBERS = 100_000, 10_000_000
+_CONTAINERS = (dict, list, set, deque)
+
+#: The source files whose modules are watched.
+_watched: set[str] = set()
+
+
+def watch(files: Iterable[object]) -> None:
+    _watched.update(map(str, files))
+
+
+def _modules() -> dict[str, ModuleType]:
+    """Return the watched modules that are loaded. Their attributes are read directly, so lazy ones stay lazy."""
+    loaded = [module for module in list(sys.modules.values()) if type(module) is ModuleType] if _watched else []
+    return {module.__name__: module for module in loaded if vars(module).get("__file__") in _watched}
+
+
+def _named(owner: object) -> dict[str, Any]:
+    """Return the variables of a module, class or object, without those that Python keeps there."""
+    return {name: value for name, value in vars(owner).items() if not name.startswith(("__", "_abc_"))}
+
+
+def variables() -> dict[str, Any]:
+    """Return the variables of the watched modules and of their classes, by names such as "my_rule.SMOOTHED"."""
+    found = {}
+    for module_name, module in _modules().items():
+        for name, value in _named(module).items():
+            if isinstance(value, type) and value.__module__ == module_name:
+                found |= {f"{module_name}.{name}.{inner}": held for inner, held in _named(value).items()}
+            elif not isinstance(value, ModuleType) and not _is_large(value):
+                found[f"{module_name}.{name}"] = value
+    return found
+
+
+def _is_large(value: object) -> bool:
+    if isinstance(value, _CONTAINERS):
+        return len(value) > MAX_ITEMS
+    return (isinstance(value, np.ndarray) or _is_torch(value, "Tensor")) and np.prod(np.shape(value)) > MAX_NUMBERS
+
+
+def _is_torch(value: object, kind: str) -> bool:
+    return "torch" in sys.modules and isinstance(value, getattr(sys.modules["torch"], kind))
+
+
+def _refill(container: Any, contents: Any) -> None:
+    container.clear()
+    (container.extend if isinstance(container, list | deque) else container.update)(contents)
+
+
+def _rebind(owner: object, named: dict[str, Any]) -> None:
+    present = _named(owner)
+    for name in present.keys() - named.keys():
+        if not isinstance(present[name], ModuleType):  # a package keeps the modules that were imported since
+            delattr(owner, name)
+    for name, value in named.items():
+        if present.get(name, ...) is not value:
+            setattr(owner, name, value)
+
+
+def _restore_tensor(tensor: Any, version: int, contents: Any) -> None:
+    if tensor._version != version:
+        tensor.detach().copy_(contents)
+
+
+class _Snapshot:
+    """What is reachable from the variables of some modules, as the calls that put it back in place."""
+
+    def __init__(self, modules: dict[str, ModuleType]) -> None:
+        self.names, self.undo = modules.keys(), list[Callable[[], object]]()
+        waiting: list[Any] = []
+        for module in modules.values():
+            waiting += self._keep_variables(module)
+        seen: dict[int, Any] = {}
+        while waiting:
+            if id(value := waiting.pop()) not in seen and not _is_large(value):
+                seen[id(value)] = value
+                with suppress(RuntimeError, ValueError):  # a tensor of inference mode, or an empty cell
+                    waiting += self._keep(value)
+
+    def _keep_variables(self, owner: object) -> Iterable[Any]:
+        named = _named(owner)
+        self.undo.append(partial(_rebind, owner, named))
+        return named.values()
+
+    def _keep(self, value: Any) -> Iterable[Any]:
+        """Note how to restore one value, and return the values inside it."""
+        if isinstance(value, _CONTAINERS):
+            contents = dict(value) if isinstance(value, dict) else list(value)
+            self.undo.append(partial(_refill, value, contents))
+            return contents.values() if isinstance(contents, dict) else contents
+        if isinstance(value, tuple):
+            return value
+        if isinstance(value, staticmethod | classmethod | MethodType):
+            return [value.__func__]
+        if isinstance(value, FunctionType):
+            return self._keep_function(value) if value.__module__ in self.names else ()
+        if isinstance(value, type):
+            return self._keep_variables(value) if value.__module__ in self.names else ()
+        if hasattr(type(value), "cache_info") and value.__module__ in self.names and not value.cache_info().currsize:
+            self.undo.append(value.cache_clear)
+        elif isinstance(value, SimpleNamespace) or type(value).__module__ in self.names:
+            return [vars(value)] if hasattr(value, "__dict__") else ()
+        self._keep_numbers(value)
+        return ()
+
+    def _keep_function(self, function: FunctionType) -> Iterable[Any]:
+        inside = [vars(function), function.__defaults__, function.__kwdefaults__]
+        for cell in function.__closure__ or ():
+            self.undo.append(partial(setattr, cell, "cell_contents", cell.cell_contents))
+            inside.append(cell.cell_contents)
+        return inside
+
+    def _keep_numbers(self, value: Any) -> None:
+        if type(value) is np.ndarray and value.flags.writeable:
+            self.undo.append(partial(np.copyto, value, value.copy()))
+        elif _is_torch(value, "Tensor"):
+            self.undo.append(partial(_restore_tensor, value, value._version, value.detach().clone()))
+        elif type(value) is random.Random:
+            self.undo.append(partial(value.setstate, value.getstate()))
+        elif isinstance(value, np.random.Generator):
+            self.undo.append(partial(setattr, value.bit_generator, "state", value.bit_generator.state))
+        elif isinstance(value, np.random.RandomState) or _is_torch(value, "Generator"):
+            self.undo.append(partial(value.set_state, value.get_state()))
+
+
+@contextmanager
+def preserved() -> Iterator[None]:
+    """Undo what the block does to the variables of the watched modules."""
+    before = _modules()
+    snapshot = _Snapshot(before)
+    try:
+        yield
+    finally:
+        for undo in snapshot.undo:
+            undo()
+        for name, module in _modules().items():
+            if name not in before:  # first imported by the block, so only running it again gives its first state
+                file = str(module.__file__)
+                exec(compile(source.read(file), file, "exec", dont_inherit=True), vars(module))

@@ -1,0 +1,58 @@
+"""Keep the inputs of the user's code with a run, from its start through its checkpoints to its record."""
+
+import json
+from contextlib import suppress
+from pathlib import Path
+
+from aldsgd.records.inputs import Inputs, is_file
+from aldsgd.records.runs import write
+from aldsgd.support.errors import ConfigError, writing
+from aldsgd.support.opened_files import INPUTS_FILE
+from experiments.running.configuration import RunConfig, named_code
+from experiments.running.options import Execution
+from experiments.running.versions import kinds_of, version_of
+
+
+def hold_inputs(config: RunConfig, execution: Execution) -> None:
+    """Note on a configuration what its key stands for, so that the process which trains it can check that."""
+    versions = {kind: version_of(kind, config) for kind in kinds_of(config)}
+    vars(config)["held_inputs"] = {
+        kind: version.inputs(config, execution)
+        | {name: each for name, each in version.expected.items() if is_file(name)}
+        for kind, version in versions.items()
+    }
+
+
+def check_inputs(config: RunConfig, execution: Execution) -> None:
+    """Raise ConfigError if the run would begin otherwise, or read other files, than the runs with its hash."""
+    for kind in kinds_of(config):
+        version = version_of(kind, config)
+        probes = version.probes_of(config)
+        if kind != "data":  # which a process loads only once
+            version.produced = {name: each for name, each in version.produced.items() if name not in probes}
+        inputs = {name: each for name, each in version.expected.items() if is_file(name)}
+        inputs |= vars(config).get("held_inputs", {}).get(kind, {})
+        if changed := sorted(version.changed(inputs, execution), key=is_file):
+            code = named_code(vars(config)).get(kind, "the edited code")
+            what = f"{changed[-1]}, which {code} reads," if is_file(changed[-1]) else f"an input of {code}"
+            raise ConfigError(f"{what} was changed after the command began; start it again")
+
+
+def inputs_of(config: RunConfig, execution: Execution, checkpoints: Path) -> dict[str, Inputs]:
+    """Return what the user's code of a run has used so far, also before the run was resumed."""
+    earlier = {}
+    with suppress(OSError, ValueError, LookupError, TypeError, AttributeError):
+        earlier = {
+            kind: dict(each) for kind, each in json.loads((checkpoints / INPUTS_FILE).read_bytes())["inputs"].items()
+        }
+    return {
+        kind: earlier.get(kind, {}) | version_of(kind, config).inputs(config, execution) for kind in kinds_of(config)
+    }
+
+
+def note_inputs(config: RunConfig, execution: Execution, checkpoints: Path) -> None:
+    """Write the inputs beside the checkpoints. This precedes each of them, so that none is ever without its inputs."""
+    if inputs := inputs_of(config, execution, checkpoints):
+        with writing(checkpoints, "; make room, or choose another --results"):
+            checkpoints.mkdir(parents=True, exist_ok=True)
+        write({checkpoints / INPUTS_FILE: json.dumps({"config": config.record(), "inputs": inputs})})

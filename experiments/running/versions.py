@@ -1,0 +1,230 @@
+"""Decide which stored runs are runs of the user's code as it is now, be that an edit or a ``module:NAME``.
+
+A key has one hash for each piece of the user's code. It is made of the code's syntax, of its beginning in a fixed
+setting (``beginnings.py``), and of the files that it reads for that, so it is the same in every folder.
+
+A record also lists its *inputs*: the beginning in the run's own setting, and all files that the run has read. A stored
+run is reused only while those are unchanged. If they alone have changed, the new runs get a further hash.
+
+A command that only shows results runs none of the code, and so compares only its syntax and its files.
+"""
+
+from collections.abc import Iterable, Mapping, Sequence
+from contextlib import suppress
+from dataclasses import dataclass, field
+from typing import Any, NamedTuple
+
+from aldsgd.records.inputs import MODULES, Inputs, is_file, is_same, without_folder
+from aldsgd.records.keys import file_name_only
+from aldsgd.records.runs import Run
+from aldsgd.support import module_state, opened_files
+from aldsgd.support.as_python import digest
+from aldsgd.support.errors import ConfigError
+from experiments.running.configuration import RunConfig, named_code
+from experiments.running.garbage import importing_torch
+from experiments.running.options import Execution
+from experiments.running.users_code import Code, code_of, code_of_edits
+
+#: The fields of a configuration on which each part of a beginning depends.
+_OF_DATA = ("dataset", "task", "image_size", "decimal", "day_first", "sheet", "no_header")
+_FIELDS = {
+    "data": _OF_DATA,
+    "model": (*_OF_DATA, "model"),
+    "method": ("method", "options", "workers", "graph", "graphs", "graph_order", "disconnected", "start"),
+}
+
+
+class Probe(NamedTuple):
+    """One part of a beginning, "data", "model" or "method", in a configuration that has only the fields for it."""
+
+    part: str
+    config: RunConfig
+
+    @classmethod
+    def of(cls, part: str, config: RunConfig) -> "Probe":
+        return cls(part, RunConfig(**{name: getattr(config, name) for name in _FIELDS[part]}))
+
+    @property
+    def name(self) -> str:
+        """Its name among the inputs of a record."""
+        config = self.config
+        fields = {name: file_name_only(str(getattr(config, name))) for name in _FIELDS[self.part]}
+        if self.part == "method":
+            fields["options"] = repr([sorted(chosen.used().items()) for _, chosen in config.parts])
+        return f"({self.part} {digest(repr(fields))[:8]})"
+
+    def run(self, execution: Execution) -> list[Any] | None:
+        """Return what the code produces, or None if it fails. A run that is trained reports the cause."""
+        with importing_torch():
+            from experiments.running import beginnings
+        with suppress(Exception):
+            return list(getattr(beginnings, f"of_{self.part}")(self.config, execution))
+        return None
+
+
+class Stored(NamedTuple):
+    """What a finished or an interrupted run says about its code."""
+
+    inputs: Inputs
+    run: Run | None = None
+
+
+@dataclass
+class Version:
+    """One piece of the user's code during one command.
+
+    Attributes:
+        kind: "method", "model", "data" or "edits".
+        fixed: The parts of its beginning that go into the key.
+        key_hash: The hash that this process puts into keys.
+        expected: The inputs of the runs that already have ``key_hash``.
+        probes: The parts of the beginnings of the command's runs, by their names.
+        produced: The results of those that were run.
+    """
+
+    kind: str
+    code: Code
+    fixed: Sequence[Probe]
+    key_hash: str
+    expected: dict[str, Any] = field(default_factory=dict)
+    probes: dict[str, Probe] = field(default_factory=dict)
+    produced: dict[str, list[Any] | None] = field(default_factory=dict)
+    _first_hash: str | None = None
+
+    def probes_of(self, config: RunConfig) -> dict[str, Probe]:
+        """Return the parts of a run's beginning that this code decides, and note them for ``match``."""
+        parts = ("model", "method") if self.kind == "edits" else (self.kind,)
+        own = (Probe.of(part, config) for part in parts)
+        probes = {probe.name: probe for probe in (*self.fixed, *own)} if self.code.modules else {}
+        self.probes |= probes
+        return probes
+
+    def present_value(self, name: str, execution: Execution | None) -> Any:
+        """Return an input as it is now, or None if this command cannot know. Without an execution, no code runs."""
+        if name == MODULES:
+            return self.code.modules_hash
+        if is_file(name):
+            return self.code.present_hash(name)
+        if self.produced.get(name) is None and name in self.probes and execution is not None:
+            self.produced[name] = self.probes[name].run(execution)
+        return self.produced.get(name)
+
+    def changed(self, inputs: Inputs, execution: Execution | None) -> list[str]:
+        """Return the names of the inputs that are different now."""
+        now = {name: self.present_value(name, execution) for name in inputs}
+        return [name for name, value in now.items() if value is not None and not is_same(value, inputs[name])]
+
+    def first_hash(self, execution: Execution | None) -> str:
+        """Return the hash that the code gets in an empty folder."""
+        if self._first_hash is None and execution is not None and self.code.modules:
+            with opened_files.recording() as paths:
+                self.produced |= {probe.name: probe.run(execution) for probe in self.fixed}
+            beginning = [self.produced[probe.name] for probe in self.fixed]
+            if None not in beginning:
+                files = sorted(self.code.hashes_of_early_files(paths))
+                self._first_hash = digest(repr([self.code.modules_hash, _rounded(beginning), files]))
+        return self._first_hash or self.code.modules_hash
+
+    def candidates(self, stored: Mapping[str, Sequence[Stored]], execution: Execution | None) -> list[str]:
+        """Return the hashes of the stored runs that the code may have made as it is now."""
+        known_names = {without_folder(name): name for name in self._file_names(stored)}
+
+        def fits(key_hash: str, each: Stored) -> bool:
+            inputs = {known_names.get(name, name): value for name, value in each.inputs.items()}
+            has_same_source = inputs.get(MODULES) == self.code.modules_hash or key_hash in self.code.earlier_hashes
+            return has_same_source and not self.changed(inputs, execution)
+
+        return [
+            key_hash
+            for key_hash, runs in stored.items()
+            if all(fits(key_hash, each) for each in runs) and self._fits_earlier_records(runs, execution)
+        ]
+
+    def _file_names(self, stored: Mapping[str, Sequence[Stored]]) -> set[str]:
+        """Return the files that may be meant by a record from an archive, which names no folders."""
+        names = {name for runs in stored.values() for each in runs for name in each.inputs} | self.code.files().keys()
+        return {name for name in names if without_folder(name) != name}
+
+    def _fits_earlier_records(self, runs: Sequence[Stored], execution: Execution | None) -> bool:
+        earlier = (each.run for each in runs if each.run and not any(name in self.probes for name in each.inputs))
+        run = next((run for run in earlier if self._may_run(run)), None)
+        if execution is None or run is None or self.kind == "data":  # the runner compares the hash of the samples
+            return True
+        if run.key not in self.produced:
+            from experiments.running.beginnings import fits_earlier_record
+
+            self.produced[run.key] = [
+                fits_earlier_record(run, "model" if self.kind == "model" else "method", execution)
+            ]
+        return self.produced[run.key] == [True]
+
+    def _may_run(self, run: Run) -> bool:
+        """Return whether checking a record imports only what the command has named, since it may come from anybody."""
+        named = {name for probe in self.probes.values() for name in named_code(vars(probe.config)).values()}
+        return named.issuperset(named_code(run.config).values())
+
+    def match(self, stored: Mapping[str, Sequence[Stored]], execution: Execution | None, preferred: str = "") -> None:
+        """Choose ``key_hash``, given the stored runs with each hash."""
+        self.key_hash, self.expected = self.first_hash(execution), {}
+        if fitting := self.candidates(stored, execution):
+            self.key_hash = next((each for each in (self.key_hash, preferred) if each in fitting), min(fitting))
+            self.expected = {name: value for each in stored[self.key_hash] for name, value in each.inputs.items()}
+            self.expected = {
+                name: self.expected[name] for name in self.expected.keys() - self.changed(self.expected, None)
+            }
+            return
+        while self.key_hash in stored:
+            names = sorted({name for each in stored[self.key_hash] for name in self.changed(each.inputs, execution)})
+            values = [_rounded(self.present_value(name, execution), 6) for name in names]
+            self.key_hash = digest(repr([self.key_hash, *values]))
+
+    def inputs(self, config: RunConfig, execution: Execution) -> dict[str, Any]:
+        """Return the inputs of a run so far."""
+        beginning = {name: self.present_value(name, execution) for name in self.probes_of(config)}
+        files = self.code.files()
+        self.expected |= files
+        return {MODULES: self.code.modules_hash} | files | {name: each for name, each in beginning.items() if each}
+
+
+def _rounded(value: Any, digits: int = 3) -> Any:
+    if isinstance(value, list):
+        return [_rounded(each, digits) for each in value]
+    return round(value, digits) + 0.0 if isinstance(value, float) else value
+
+
+#: (kind, name, dataset of a model) -> the version, and the command in which it was made.
+_VERSIONS: dict[tuple, tuple[int, Version]] = {}
+
+
+def version_of(kind: str, config: RunConfig) -> Version:
+    """Return the version of a run's custom "method", "model" or "data", or of its "edits".
+
+    Raises:
+        ConfigError: The code cannot be loaded.
+    """
+    name: Any = tuple(config.edited_files) if kind == "edits" else named_code(vars(config))[kind]
+    code = code_of_edits(name) if kind == "edits" else code_of(name)
+    subject = kind, name, Probe.of("data", config).name if kind == "model" else None
+    command, version = _VERSIONS.get(subject, (None, None))
+    if version is None or version.code is not code or command != opened_files.command_number():
+        version = Version(kind, code, _fixed_probes(kind, config), code.modules_hash)
+        _VERSIONS[subject] = opened_files.command_number(), version
+    return version
+
+
+def _fixed_probes(kind: str, config: RunConfig) -> list[Probe]:
+    """Return what goes into the key. A method has its default options, so that a sweep over them has one hash."""
+    if kind == "edits":
+        return [Probe.of(part, RunConfig()) for part in ("model", "method")]
+    if kind != "method":
+        return [Probe.of(kind, config)]
+    default = RunConfig(method=config.method)
+    with suppress(ConfigError), module_state.preserved():
+        default.algorithm(steps_per_epoch=1)
+        return [Probe.of(kind, default)]
+    return []  # it needs an option, or another graph
+
+
+def kinds_of(config: RunConfig) -> Iterable[str]:
+    """Return the kinds of the user's code in a run."""
+    return [*named_code(vars(config)), *(["edits"] if config.edited_files else [])]
