@@ -5,7 +5,7 @@ import sys
 from collections import deque
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import contextmanager, suppress
-from functools import partial
+from functools import lru_cache, partial
 from types import FunctionType, MethodType, ModuleType, SimpleNamespace
 from typing import Any
 
@@ -23,12 +23,20 @@ _watched: set[str] = set()
 
 def watch(files: Iterable[object]) -> None:
     _watched.update(map(str, files))
+    _names_of_watched.cache_clear()
 
 
 def _modules() -> dict[str, ModuleType]:
-    """Return the watched modules that are loaded. Their attributes are read directly, so lazy ones stay lazy."""
-    loaded = [module for module in list(sys.modules.values()) if type(module) is ModuleType] if _watched else []
-    return {module.__name__: module for module in loaded if vars(module).get("__file__") in _watched}
+    """Return the watched modules that are loaded."""
+    names = _names_of_watched(len(sys.modules)) if _watched else []
+    return {name: sys.modules[name] for name in names if name in sys.modules}
+
+
+@lru_cache(maxsize=1)
+def _names_of_watched(_count: int) -> list[str]:
+    """Search the loaded modules, again whenever their count changes. Lazy modules stay lazy."""
+    loaded = [module for module in list(sys.modules.values()) if type(module) is ModuleType]
+    return [module.__name__ for module in loaded if vars(module).get("__file__") in _watched]
 
 
 def _named(owner: object) -> dict[str, Any]:

@@ -52,9 +52,6 @@ def freeze_if_command() -> None:
         return
     if not is_frozen():
         sys.meta_path.insert(sys.meta_path.index(PathFinder), _CopyFinder)
-    from aldsgd.support.certified import watch_edits  # which imports this module
-
-    watch_edits()
 
 
 def _inherit(path: str) -> None:

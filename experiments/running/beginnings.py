@@ -16,11 +16,11 @@ from torch import Tensor
 
 from aldsgd.data.datasets import Data, content_hash
 from aldsgd.data.tasks import task_of
+from aldsgd.method.defaults import set_run_seed
 from aldsgd.records.inputs import is_same
 from aldsgd.records.runs import Run
 from aldsgd.support import module_state
 from aldsgd.support.as_python import digest, plain
-from aldsgd.support.errors import ConfigError
 from aldsgd.training.checkpoint import close
 from aldsgd.training.gradients import batch_of
 from aldsgd.training.identity import FIRST, first_steps
@@ -36,9 +36,9 @@ _ADDRESS = re.compile(" at 0x[0-9a-fA-F]+")
 
 
 @contextmanager
-def _rehearsal() -> Iterator[None]:
+def _rehearsal(seed: int = 0) -> Iterator[None]:
     """Leave no trace in the user's modules or in the random numbers. The run itself gives any warnings."""
-    with warnings.catch_warnings(action="ignore"), drawing("own method", 0), module_state.preserved():
+    with warnings.catch_warnings(action="ignore"), drawing("own method", seed), module_state.preserved():
         yield
 
 
@@ -59,8 +59,7 @@ def _summary(tensors: Iterable[Tensor]) -> list[Any]:
 
 
 def of_data(config: RunConfig, execution: Execution) -> list[Any]:
-    with warnings.catch_warnings(action="ignore"):
-        return [content_hash(_samples(config, execution))]
+    return [content_hash(_samples(config, execution))]
 
 
 def of_model(config: RunConfig, execution: Execution) -> list[Any]:
@@ -93,13 +92,16 @@ def of_method(config: RunConfig, _execution: Execution) -> list[Any]:
 def fits_earlier_record(run: Run, part: str, execution: Execution) -> bool:
     """Check the little that a record of version 0.9 or earlier says about the beginning of its "model" or "method"."""
     extra = run.meta.get("extra", {})
-    with suppress(ConfigError, KeyError), _rehearsal():  # it names a file that is elsewhere, or says nothing
+    with suppress(Exception):  # it names a file that is elsewhere, or says nothing; or the run reports a failure
         config = from_record(run.config)
-        if part == "method":
-            steps = extra["steps_per_epoch"]
-            exchanges = extra["content"]["exchanges"]
-            now = first_steps(config.algorithm(steps), config.settings(), steps)
-            return not isinstance(exchanges, list) or close(exchanges, now)
-        model = initial_model(config.build(_samples(config, execution)), config.seed, 0)
-        return bool(extra["parameters"] == sum(parameter.numel() for parameter in trainable(model)))
+        if part == "model":
+            build = config.build(_samples(config, execution))
+            with _rehearsal():
+                return bool(extra["parameters"] == sum(map(torch.numel, trainable(initial_model(build, 0, 0)))))
+        steps, exchanges = extra["steps_per_epoch"], extra["content"]["exchanges"]
+        with _rehearsal(config.seed):
+            method = config.algorithm(steps)
+            set_run_seed(method, config.seed)
+            now = first_steps(method, config.settings(), steps)
+        return not isinstance(exchanges, list) or close(exchanges, now)
     return True

@@ -306,10 +306,10 @@ class RunConfig(TrainingOptions):
             found["times_content"] = file_hash(self.times.removeprefix("trace:"))
         if self.init is not None:
             found["init_content"] = file_hash(self.init)
-        for kind in named_code(vars(self)):
-            from experiments.running.versions import version_of
+        for kind, name in named_code(vars(self)).items():
+            from experiments.running.users_code import code_of, use_of
 
-            found[f"{kind}_source"] = version_of(kind, self).key_hash
+            found[f"{kind}_source"] = code_of(name).key_hash(use_of(kind, vars(self)))
         return found
 
     @property

@@ -137,7 +137,7 @@ def train_run(
     deadline = None if execution.time_limit is None or started is None else started + execution.time_limit
     checkpoints = checkpoints_of(store, config)
     with contextlib.ExitStack() as stack:
-        world.together(lambda: stack.enter_context(without_trace(config)))
+        world.together(lambda: stack.enter_context(without_trace(config, execution)))
         trainer = world.together(lambda: prepare(config, execution, world))
         if execution.engine_reason:
             trainer.workers.engine_reason, trainer.may_fall_back = execution.engine_reason, True
@@ -193,10 +193,11 @@ def train_run(
         return run
 
 
-def without_trace(config: RunConfig) -> contextlib.AbstractContextManager[None]:
+def without_trace(config: RunConfig, execution: Execution) -> contextlib.AbstractContextManager[None]:
     """Return a context that undoes what a run does to the variables of the user's modules."""
     for kind in kinds_of(config):
         version_of(kind, config)  # a new process learns only now which modules these are
+    samples_of(config, execution)  # later runs reuse them, and so need what a data function has left in its module
     return module_state.preserved()
 
 

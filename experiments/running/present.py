@@ -92,7 +92,8 @@ def _match_users_code(configs: Sequence[RunConfig], store: RunStore, execution: 
     if not versions:
         return
     started = [*_started_runs(store), *_interrupted_by_earlier_version(configs, store)]
-    for version, config in versions.values():
+    # A data function comes first, since it may set variables that the rest of its module needs.
+    for version, config in sorted(versions.values(), key=lambda pair: pair[0].kind != "data"):
         subject = _subject(version.kind, config.record())
         stored, note = _by_hash(version.kind, subject, started), _note_of(store, subject)
         version.match(stored, execution, _read_note(note))
@@ -173,7 +174,7 @@ def is_of_code_on_disk(run: Run, store: RunStore) -> bool:
     codes |= {"edits": code_of_edits(tuple(map(file_of, edited)))} if edited else {}
     started = [*_started_runs(store)] if codes else []
     for kind, code in codes.items():
-        version, subject = Version(kind, code, (), code.modules_hash), _subject(kind, record)
+        version, subject = Version((kind, "on disk"), code, ()), _subject(kind, record)
         version.match(_by_hash(kind, subject, started), None, _read_note(_note_of(store, subject)))
         if version.key_hash != _hash_in(kind, record):
             return False

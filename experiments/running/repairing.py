@@ -29,7 +29,7 @@ def repair_state(store: RunStore, config: RunConfig, execution: Execution) -> No
     print(f"{run.stem} has no whole final state, so it is trained again to make one", flush=True)
     torch.set_num_threads(recorded.layout.threads)
     try:
-        with without_trace(config):
+        with without_trace(config, execution):
             trainer = prepare(config, replace(execution, engine=recorded.engine or "auto"))
             checkpoints = checkpoints_of(store, config).folder
             result = trainer.run(checkpoints=checkpoints, checkpoint_every=execution.checkpoint_every)

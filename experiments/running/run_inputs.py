@@ -17,9 +17,7 @@ def hold_inputs(config: RunConfig, execution: Execution) -> None:
     """Note on a configuration what its key stands for, so that the process which trains it can check that."""
     versions = {kind: version_of(kind, config) for kind in kinds_of(config)}
     vars(config)["held_inputs"] = {
-        kind: version.inputs(config, execution)
-        | {name: each for name, each in version.expected.items() if is_file(name)}
-        for kind, version in versions.items()
+        kind: version.inputs(config, execution) | version.expected for kind, version in versions.items()
     }
 
 
@@ -30,8 +28,7 @@ def check_inputs(config: RunConfig, execution: Execution) -> None:
         probes = version.probes_of(config)
         if kind != "data":  # which a process loads only once
             version.produced = {name: each for name, each in version.produced.items() if name not in probes}
-        inputs = {name: each for name, each in version.expected.items() if is_file(name)}
-        inputs |= vars(config).get("held_inputs", {}).get(kind, {})
+        inputs = version.expected | vars(config).get("held_inputs", {}).get(kind, {})
         if changed := sorted(version.changed(inputs, execution), key=is_file):
             code = named_code(vars(config)).get(kind, "the edited code")
             what = f"{changed[-1]}, which {code} reads," if is_file(changed[-1]) else f"an input of {code}"

@@ -10,12 +10,13 @@ import sys
 import sysconfig
 from collections.abc import Collection, Iterator, Mapping
 from contextlib import suppress
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from functools import cache, lru_cache
 from importlib.machinery import PathFinder
 from importlib.metadata import PathDistribution
 from importlib.util import find_spec
 from pathlib import Path
+from typing import Any
 
 from aldsgd.records.provenance import PACKAGES
 from aldsgd.support import installation, module_state, opened_files, source
@@ -28,6 +29,8 @@ from aldsgd.support.syntax import syntax_hash
 from aldsgd.support.users_modules import OURS, imported, of_the_user
 from experiments.running.imports import imported_files, syntax_nodes
 
+#: The fields of a configuration that decide how its data is read.
+DATA_FIELDS = ("dataset", "task", "image_size", "decimal", "day_first", "sheet", "no_header")
 _FILE_NAME = re.compile(r"[\w ./~+-]{0,250}\w\.[A-Za-z]\w{0,11}")
 #: The recorded runs that name these modules of ours have the hash of their bytes in their keys.
 HASHED_AS_BYTES = ("experiments.shared.four_texts", "experiments.shared.setups.language")
@@ -45,6 +48,7 @@ class Code:
         mentioned: Files that its string constants may name. Compiled libraries open files without an audit event, and
             no beginning shows a file that acts only later in a run.
         earlier_hashes: The hashes that versions up to 0.9 put into keys, if those knew all of this code.
+        key_hashes: The hash that ``versions.py`` has chosen for each ``use_of`` this code.
     """
 
     root: Path
@@ -53,6 +57,11 @@ class Code:
     beside: dict[Path, bytes]
     mentioned: list[Read]
     earlier_hashes: Collection[str] = ()
+    key_hashes: dict[tuple, str] = field(default_factory=dict)
+
+    def key_hash(self, use: tuple) -> str:
+        """Return the hash for a key. Until the code has been checked, that is the hash of its syntax."""
+        return self.key_hashes.get(use, self.modules_hash)
 
     @property
     def bytes_hash(self) -> str:
@@ -62,13 +71,14 @@ class Code:
     def _reads(self) -> list[Read]:
         return [read for file in self.modules for read in opened_files.reads_of(str(file)) if self._is_input(read)]
 
-    def files(self) -> dict[str, str]:
-        """Return the hash of each file that the code has read so far."""
+    def files(self, without: Collection[str] = ()) -> dict[str, str]:
+        """Return the hash of each file that the code has read so far, ``without`` those at some paths."""
         unchanged = (read for read in self.mentioned if read.stamp == opened_files.stamp(read.path))
         files = {}
         for read in {read.path: read for read in (*filter(self._is_input, unchanged), *self._reads())}.values():
             is_same = read.stamp == opened_files.stamp(read.path) or read.path.endswith(".py") and source.is_frozen()
-            files[self._name_of(read)] = _hash_of(read.path) if is_same else "changed during the run"
+            if read.path not in without:
+                files[self._name_of(read)] = _hash_of(read.path) if is_same else "changed during the run"
         return files
 
     def hashes_of_early_files(self, of_beginning: Collection[str]) -> set[str]:
@@ -94,6 +104,12 @@ class Code:
         return _hash_of(
             os.path.abspath(os.path.expanduser(name) if name.startswith(("./", "~/")) else self.root / name)
         )
+
+
+def use_of(kind: str, fields: Mapping[str, Any]) -> tuple:
+    """Return what shares one hash: a method, a data function, an edit, or a model on the data that it is built for."""
+    names = {"method": ("method",), "data": ("dataset",), "model": ("model", *DATA_FIELDS), "edits": ()}[kind]
+    return kind, *(fields[name] for name in names)
 
 
 #: The name of a module -> its specification, which is a new object after a reload, and its code.

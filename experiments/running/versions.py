@@ -17,19 +17,17 @@ from typing import Any, NamedTuple
 from aldsgd.records.inputs import MODULES, Inputs, is_file, is_same, without_folder
 from aldsgd.records.keys import file_name_only
 from aldsgd.records.runs import Run
-from aldsgd.support import module_state, opened_files
+from aldsgd.support import opened_files
 from aldsgd.support.as_python import digest
-from aldsgd.support.errors import ConfigError
 from experiments.running.configuration import RunConfig, named_code
 from experiments.running.garbage import importing_torch
 from experiments.running.options import Execution
-from experiments.running.users_code import Code, code_of, code_of_edits
+from experiments.running.users_code import DATA_FIELDS, Code, code_of, code_of_edits, use_of
 
 #: The fields of a configuration on which each part of a beginning depends.
-_OF_DATA = ("dataset", "task", "image_size", "decimal", "day_first", "sheet", "no_header")
 _FIELDS = {
-    "data": _OF_DATA,
-    "model": (*_OF_DATA, "model"),
+    "data": DATA_FIELDS,
+    "model": (*DATA_FIELDS, "model"),
     "method": ("method", "options", "workers", "graph", "graphs", "graph_order", "disconnected", "start"),
 }
 
@@ -74,22 +72,35 @@ class Version:
     """One piece of the user's code during one command.
 
     Attributes:
-        kind: "method", "model", "data" or "edits".
+        use: Its ``use_of``, which begins with its kind: "method", "model", "data" or "edits".
         fixed: The parts of its beginning that go into the key.
-        key_hash: The hash that this process puts into keys.
-        expected: The inputs of the runs that already have ``key_hash``.
+        expected: The files of the runs that already have ``key_hash``.
         probes: The parts of the beginnings of the command's runs, by their names.
         produced: The results of those that were run.
+        early_paths: The files that they have read.
     """
 
-    kind: str
+    use: tuple
     code: Code
     fixed: Sequence[Probe]
-    key_hash: str
     expected: dict[str, Any] = field(default_factory=dict)
     probes: dict[str, Probe] = field(default_factory=dict)
     produced: dict[str, list[Any] | None] = field(default_factory=dict)
+    early_paths: set[str] = field(default_factory=set)
     _first_hash: str | None = None
+
+    @property
+    def kind(self) -> str:
+        return str(self.use[0])
+
+    @property
+    def key_hash(self) -> str:
+        """The hash that this process puts into keys."""
+        return self.code.key_hash(self.use)
+
+    @key_hash.setter
+    def key_hash(self, value: str) -> None:
+        self.code.key_hashes[self.use] = value
 
     def probes_of(self, config: RunConfig) -> dict[str, Probe]:
         """Return the parts of a run's beginning that this code decides, and note them for ``match``."""
@@ -106,7 +117,9 @@ class Version:
         if is_file(name):
             return self.code.present_hash(name)
         if self.produced.get(name) is None and name in self.probes and execution is not None:
-            self.produced[name] = self.probes[name].run(execution)
+            with opened_files.recording() as paths:
+                self.produced[name] = self.probes[name].run(execution)
+            self.early_paths |= paths
         return self.produced.get(name)
 
     def changed(self, inputs: Inputs, execution: Execution | None) -> list[str]:
@@ -118,9 +131,8 @@ class Version:
         """Return the hash that the code gets in an empty folder."""
         if self._first_hash is None and execution is not None and self.code.modules:
             with opened_files.recording() as paths:
-                self.produced |= {probe.name: probe.run(execution) for probe in self.fixed}
-            beginning = [self.produced[probe.name] for probe in self.fixed]
-            if None not in beginning:
+                beginning = [self.present_value(probe.name, execution) for probe in self.fixed]
+            if None not in beginning or self.kind == "method":  # which may need an option, or another graph
                 files = sorted(self.code.hashes_of_early_files(paths))
                 self._first_hash = digest(repr([self.code.modules_hash, _rounded(beginning), files]))
         return self._first_hash or self.code.modules_hash
@@ -160,18 +172,16 @@ class Version:
 
     def _may_run(self, run: Run) -> bool:
         """Return whether checking a record imports only what the command has named, since it may come from anybody."""
-        named = {name for probe in self.probes.values() for name in named_code(vars(probe.config)).values()}
-        return named.issuperset(named_code(run.config).values())
+        return self.kind != "edits" or "method" not in named_code(run.config)
 
     def match(self, stored: Mapping[str, Sequence[Stored]], execution: Execution | None, preferred: str = "") -> None:
         """Choose ``key_hash``, given the stored runs with each hash."""
         self.key_hash, self.expected = self.first_hash(execution), {}
         if fitting := self.candidates(stored, execution):
             self.key_hash = next((each for each in (self.key_hash, preferred) if each in fitting), min(fitting))
-            self.expected = {name: value for each in stored[self.key_hash] for name, value in each.inputs.items()}
-            self.expected = {
-                name: self.expected[name] for name in self.expected.keys() - self.changed(self.expected, None)
-            }
+            recorded = {name: value for each in stored[self.key_hash] for name, value in each.inputs.items()}
+            hidden = self.changed(recorded, None)  # the names from an archive, which lead to no file
+            self.expected = {name: value for name, value in recorded.items() if is_file(name) and name not in hidden}
             return
         while self.key_hash in stored:
             names = sorted({name for each in stored[self.key_hash] for name in self.changed(each.inputs, execution)})
@@ -181,7 +191,9 @@ class Version:
     def inputs(self, config: RunConfig, execution: Execution) -> dict[str, Any]:
         """Return the inputs of a run so far."""
         beginning = {name: self.present_value(name, execution) for name in self.probes_of(config)}
-        files = self.code.files()
+        # One module may hold a model and a method. What the model reads for its beginning is in the model's hash.
+        of_others = {path for kind in kinds_of(config) for path in version_of(kind, config).early_paths}
+        files = self.code.files(without=of_others - self.early_paths)
         self.expected |= files
         return {MODULES: self.code.modules_hash} | files | {name: each for name, each in beginning.items() if each}
 
@@ -192,7 +204,7 @@ def _rounded(value: Any, digits: int = 3) -> Any:
     return round(value, digits) + 0.0 if isinstance(value, float) else value
 
 
-#: (kind, name, dataset of a model) -> the version, and the command in which it was made.
+#: The code's name and its use -> the version, and the command in which it was made.
 _VERSIONS: dict[tuple, tuple[int, Version]] = {}
 
 
@@ -204,10 +216,10 @@ def version_of(kind: str, config: RunConfig) -> Version:
     """
     name: Any = tuple(config.edited_files) if kind == "edits" else named_code(vars(config))[kind]
     code = code_of_edits(name) if kind == "edits" else code_of(name)
-    subject = kind, name, Probe.of("data", config).name if kind == "model" else None
+    subject = name, use_of(kind, vars(config))
     command, version = _VERSIONS.get(subject, (None, None))
     if version is None or version.code is not code or command != opened_files.command_number():
-        version = Version(kind, code, _fixed_probes(kind, config), code.modules_hash)
+        version = Version(subject[1], code, _fixed_probes(kind, config))
         _VERSIONS[subject] = opened_files.command_number(), version
     return version
 
@@ -216,13 +228,7 @@ def _fixed_probes(kind: str, config: RunConfig) -> list[Probe]:
     """Return what goes into the key. A method has its default options, so that a sweep over them has one hash."""
     if kind == "edits":
         return [Probe.of(part, RunConfig()) for part in ("model", "method")]
-    if kind != "method":
-        return [Probe.of(kind, config)]
-    default = RunConfig(method=config.method)
-    with suppress(ConfigError), module_state.preserved():
-        default.algorithm(steps_per_epoch=1)
-        return [Probe.of(kind, default)]
-    return []  # it needs an option, or another graph
+    return [Probe.of(kind, RunConfig(method=config.method) if kind == "method" else config)]
 
 
 def kinds_of(config: RunConfig) -> Iterable[str]:

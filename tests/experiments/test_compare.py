@@ -341,7 +341,7 @@ def test_a_name_of_ones_own_hides_no_field(tmp_path):
         write(tmp_path, "dpsgd", range(2), lr=lr, model="mlp")
     table = compared([select(tmp_path, "my lr small@lr=0.05"), select(tmp_path, "large@lr=0.2")])
     assert list(table.rows["runs"]) == ["my lr small (lr 0.05)", "large (lr 0.2)"]
-    assert "digits, MLP, 4 workers, 3 epochs, 2 seeds." in table.caption
+    assert "digits, MLP, 4 workers, 3 epochs, 2 seeds, IID split, graph ring." in table.caption
 
 
 def test_what_changes_no_number_of_a_model_names_no_run_that_another_field_tells_apart(tmp_path):

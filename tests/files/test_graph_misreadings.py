@@ -129,7 +129,7 @@ def test_an_error_cell_in_a_workbook_is_rejected(row, tmp_path):
     for cells in (["source", "target"], *rows):
         book.active.append(cells)
     book.save(tmp_path / "graph.xlsx")
-    with pytest.raises(ConfigError, match=f"line {row + 2} of"):
+    with pytest.raises(ConfigError, match=f"cell A{row + 2} in"):
         Topology.from_file(tmp_path / "graph.xlsx")
 
 

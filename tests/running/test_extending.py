@@ -1,6 +1,7 @@
 """An extended run equals an uninterrupted run with the same schedule, bit for bit."""
 
 import pickle
+import shutil
 import subprocess
 
 import pytest
@@ -107,7 +108,6 @@ def test_without_a_state_the_command_says_how_to_keep_it(tmp_path):
     before = files(tmp_path)
     for asked, advice in (
         ("--extend=1", "--keep-state"),
-        ("--keep-state", "--results"),
         ("--save-models=m", "--results"),
     ):
         ended = call(run, *options, asked)
@@ -121,6 +121,35 @@ def test_a_damaged_state_is_named(tmp_path):
     next(tmp_path.glob("states/*/*/worker-*")).write_bytes(b"damaged")
     ended = call(run, *SHORT, "--results", tmp_path, "--extend", 1)
     assert ended.refused and "is damaged" in ended.err
+
+
+@pytest.mark.parametrize("damage", ["missing", "empty", "altered"])
+def test_repeating_the_command_repairs_the_final_state(tmp_path, damage):
+    options = *SHORT, "--results", tmp_path / "repaired"
+    assert call(run, *options, "--no-keep-state" if damage == "missing" else "--keep-state").code == 0
+    before = files(tmp_path / "repaired" / "runs")
+    for path in tmp_path.glob("repaired/states/*/epoch-*"):
+        shutil.rmtree(path) if damage == "empty" else next(path.glob("worker-*")).write_bytes(b"damaged")
+    assert call(run, *options, *["--keep-state"] * (damage == "missing")).code == 0
+    assert files(tmp_path / "repaired" / "runs") == before
+    extended, whole = (
+        call(run, *options, "--extend", 1),
+        call(run, *SHORT, "--epochs", 2, "--results", tmp_path / "new"),
+    )
+    assert "resuming" in extended.out and extended.out.splitlines()[-6:-1] == whole.out.splitlines()[-6:-1]
+
+
+def test_a_run_is_not_complete_without_its_final_state(tmp_path):
+    (tmp_path / "states").write_text("a file in place of the folder")
+    assert call(run, *SHORT, "--results", tmp_path, "--keep-state").refused and not RunStore(tmp_path).runs()
+
+
+def test_extending_leaves_a_run_alone_that_another_command_holds(tmp_path):
+    assert call(run, *SHORT, "--results", tmp_path, "--keep-state").code == 0
+    store = RunStore(tmp_path)
+    with store.writer(store.runs()[0].config | {"epochs": 2}, {}):
+        assert "another process" in call(run, *SHORT, "--results", tmp_path, "--extend", 1).err
+        assert not list(tmp_path.glob("checkpoints/*/*"))
 
 
 METHODS = {

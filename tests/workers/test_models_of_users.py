@@ -301,8 +301,8 @@ def test_a_loss_that_crosses_outputs_with_targets_is_refused(recwarn):
 def test_a_loss_may_want_others_than_the_metrics():
     labels = (X[:, :3] > 0).float()
     data = Data.from_arrays(X, labels, X, labels)
-    with pytest.warns(UserWarning, match="r2 and rmse compare the raw outputs with the targets"):
-        train(Single(1), lambda: nn.Linear(4, 3), data, loss=nn.BCEWithLogitsLoss(), epochs=1)
+    final = train(Single(1), lambda: nn.Linear(4, 3), data, loss=nn.BCEWithLogitsLoss(), epochs=1).final
+    assert "averaged_r2" not in final and final["averaged_objective"] == pytest.approx(final["averaged_loss"])
     share = nn.Parameter(torch.zeros(()))
     with pytest.raises(ConfigError, match="the loss has parameters of its own"):
         train(Single(1), lambda: nn.Linear(4, 2), DATA, loss=lambda o, t: F.cross_entropy(o, t) + share, epochs=1)
@@ -315,7 +315,6 @@ def test_weights_of_classes_and_other_constants_are_floats_of_32_bits():
             train(Single(1), lambda: nn.Linear(4, 2), DATA, loss=loss, epochs=1)
 
 
-@pytest.mark.filterwarnings("ignore:.*and rmse compare the raw outputs")
 def test_a_loss_may_change_its_targets_in_place():
     def loss(outputs, targets):
         return F.mse_loss(outputs, targets.sub_(2).div_(3))
