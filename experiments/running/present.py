@@ -97,14 +97,14 @@ def _match_users_code(configs: Sequence[RunConfig], store: RunStore, execution: 
         subject = _subject(version.kind, config.record())
         stored, note = _by_hash(version.kind, subject, started), _note_of(store, subject)
         version.match(stored, execution, _read_note(note))
-        if execution is not None and {version.key_hash, *version.candidates(stored, None)} != {version.key_hash}:
+        if execution is not None and stored.keys() - {version.key_hash}:
             with suppress(OSError):
                 note.parent.mkdir(parents=True, exist_ok=True)
                 note.write_text(version.key_hash, encoding="utf-8")
 
 
 def _note_of(store: RunStore, subject: object) -> Path:
-    """Return the file that names the version that was checked last, where syntax and files fit several."""
+    """Return the file that names the version that was checked last, for when syntax and files fit several."""
     return cache_dir() / "versions" / digest(repr([str(store.root.resolve()), subject]))
 
 

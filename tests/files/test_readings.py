@@ -43,7 +43,7 @@ TABLES = {
         "column 2: numbers from 0 to 4.143 no heading target column 3: 3 classes",
     ),
     "a comment above words": (
-        "# Paths in May, by us\npath,kind\n" + rows(lambda i: f"p{i % 4}"), {},
+        "# Paths in May, by us\npath,kind\n" + rows(lambda i: f"p{i % 4}"), {"no_header": False},
         "24 training and 6 test .* path: text of 4 values .* target kind: 3 classes",
     ),
     "names of words in a comment": (
@@ -107,12 +107,12 @@ TABLES = {
         ("route,kind\n" + rows(lambda i: "Rome–Oslo")).encode("cp1252"), {}, r"\(Rome–Oslo\) .* read as Windows-1252"
     ),
     "a heading as NumPy saves it": (
-        "# measured in May\n# day rain kind\n" + "".join(f"{i} {i / 7:.3e} {i % 3}\n" for i in range(30)), {},
-        "day: numbers from 0 to 29, .* rain: numbers from 0 to 4.143 target kind: 3 classes",
+        "# measured in May\n# day rain kind\n" + "".join(f"{i} {i / 7:.3e} {i % 3}\n" for i in range(30)),
+        {"no_header": False}, "day: numbers from 0 to 29, .* rain: numbers from 0 to 4.143 target kind: 3 classes",
     ),
     "units in a comment below the names": (
         "#day wind gust wave\n#no m/s m/s m\n" + "".join(f"{i} {i / 7:.2f} {i / 3:.2f} {i % 9}\n" for i in range(30)),
-        {}, "day: numbers .* wind: numbers .* gust: numbers .* target wave: 9 classes",
+        {"no_header": False}, "day: numbers .* wind: numbers .* gust: numbers .* target wave: 9 classes",
     ),
     "cells below each other": (BLANKS, {}, "line 3 .* has 3 cells.* write a separator for each empty cell"),
     "a price or thousands": (PRICES, {}, r"1,600, which is 1600 \(--decimal .\) or 1.6 \(--decimal ,\)"),

@@ -125,7 +125,8 @@ def test_a_table_written_in_another_way_reads_the_same(content, plain, tmp_path)
     if content == WRITTEN["the heading again"]:
         assert len(load(f"table:{tmp_path / 'flats.csv'}").test_targets) == 4  # two rows and their copies
     else:
-        same(load(f"table:{tmp_path / 'flats.csv'}"), plain)
+        if content != WRITTEN["a heading in a comment"]:  # which counts only if the target is named
+            same(load(f"table:{tmp_path / 'flats.csv'}"), plain)
         same(load(f"table:{tmp_path / 'flats.csv'},price"), plain)
 
 

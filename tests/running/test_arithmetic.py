@@ -59,7 +59,7 @@ def test_an_edit_without_effect_is_compared_with_a_retrained_reference_and_kept_
         assert done.returncode == 0, done.stderr
         return done.stdout
 
-    command("--results", "results", "--engine", "vmap")
+    command("--results", "results", "--threads", "2")
     with open(checkout / "aldsgd" / "al_dsgd.py", "a") as file:
         file.write("UNUSED = 1\n")
     effect = command().partition("Effect of the edit")[2]

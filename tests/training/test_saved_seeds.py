@@ -38,7 +38,7 @@ def test_seeds_are_one_configuration_and_a_name_allows_a_split_for_each(tmp_path
         ("optimizer", [lambda p, lr: optim.RMSprop(p, lr), lambda p, lr: optim.RMSprop(p, lr, alpha=0.5)]),
         (
             "schedule",
-            [lambda o: optim.lr_scheduler.ConstantLR(o, 0.5, 1), lambda o: optim.lr_scheduler.ConstantLR(o, 1, 1)],
+            [lambda o: optim.lr_scheduler.StepLR(o, 1, 0.5), lambda o: optim.lr_scheduler.StepLR(o, 1, 0.1)],
         ),
     ],
 )
