@@ -12,6 +12,8 @@ from aldsgd.support.as_python import digest
 Inputs = Mapping[str, Any]
 #: Stands for the syntax of all modules of the code.
 MODULES = "(modules)"
+#: In place of the hash of a file that the code has written itself.
+OUTPUT = "output"
 #: Processors and versions of torch differ by less than this in the numbers of a beginning.
 TOLERANCE = 1e-4
 
@@ -54,6 +56,7 @@ def first_conflict(ours: Iterable[Run], theirs: Iterable[Run]) -> tuple[Run, Run
             for run in runs
             for kind, inputs in recorded_inputs(run).items()
             for name, value in inputs.items()
+            if value != OUTPUT
         }
 
     here, there = entries(ours), entries(theirs)
@@ -75,7 +78,7 @@ def first_split(ours: Iterable[Run], theirs: Iterable[Run]) -> tuple[Run, Run] |
     def listed(run: Run) -> list[Any]:
         inputs = recorded_inputs(run).items()
         named = {f"{kind} {without_folder(name)}": value for kind, each in inputs for name, value in each.items()}
-        return [[name, named[name]] for name in sorted(named)]
+        return [[name, named[name]] for name in sorted(named) if named[name] != OUTPUT]
 
     here, there = by_settings(ours), by_settings(theirs)
     for settings in sorted(here.keys() & there.keys()):

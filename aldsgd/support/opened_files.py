@@ -81,7 +81,7 @@ def command_number() -> int:
 
 @contextmanager
 def recording() -> Iterator[set[str]]:
-    """Collect the paths that the user's code reads within the block."""
+    """Collect the paths that the user's code opens within the block."""
     _recordings.append(set())
     try:
         yield _recordings[-1]
@@ -98,7 +98,7 @@ def stamp(path: str) -> tuple[int, int] | None:
 
 
 def reads_of(source_file: str) -> list[Read]:
-    """Return what the code of a source file has read or tried to read."""
+    """Return what the code of a source file has opened or tried to open."""
     return list(_reads.get(source_file, {}).values())
 
 
@@ -118,7 +118,6 @@ def _on_event(event: str, arguments: tuple[Any, ...]) -> None:
         for reader, at_import in _readers(is_module=path.endswith(".py")).items():
             if flags & (os.O_WRONLY | os.O_TRUNC | os.O_APPEND | os.O_CREAT):
                 _written.add(path)
-                continue
             reads = _reads.setdefault(reader, {})
             if path not in reads or reads[path].command != _command_number:
                 reads[path] = Read(path, not os.path.isabs(given), stamp(path), at_import, _command_number)

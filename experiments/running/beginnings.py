@@ -21,6 +21,7 @@ from aldsgd.records.inputs import is_same
 from aldsgd.records.runs import Run
 from aldsgd.support import module_state
 from aldsgd.support.as_python import digest, plain
+from aldsgd.support.errors import ConfigError
 from aldsgd.training.checkpoint import close
 from aldsgd.training.gradients import batch_of
 from aldsgd.training.identity import FIRST, first_steps
@@ -44,6 +45,12 @@ def _rehearsal(seed: int = 0) -> Iterator[None]:
 
 def _samples(config: RunConfig, execution: Execution) -> Data:
     return dataset(*samples_key(config, execution)[0])
+
+
+def has_samples(config: RunConfig, execution: Execution) -> bool:
+    with suppress(ConfigError):
+        return _samples(config, execution) is not None
+    return False
 
 
 def _summary(tensors: Iterable[Tensor]) -> list[Any]:

@@ -81,9 +81,18 @@ class Code:
                 files[self._name_of(read)] = _hash_of(read.path) if is_same else "changed during the run"
         return files
 
-    def hashes_of_early_files(self, of_beginning: Collection[str]) -> set[str]:
-        """Return the hashes of the files that the code has read when it was imported, or for its beginning."""
-        return {_hash_of(read.path) for read in self._reads() if read.at_import or read.path in of_beginning}
+    def _early(self, of_beginning: Collection[str]) -> list[Read]:
+        """Return what the code has opened when it was imported, or for its beginning."""
+        reads = (read for file in self.modules for read in opened_files.reads_of(str(file)))
+        return [read for read in reads if read.at_import or read.path in of_beginning]
+
+    def early_files(self, of_beginning: Collection[str]) -> dict[str, str]:
+        """Return the hashes of those of the early files that it has only read."""
+        return {self._name_of(read): _hash_of(read.path) for read in self._early(of_beginning) if self._is_input(read)}
+
+    def early_outputs(self, of_beginning: Collection[str]) -> list[str]:
+        """Return the names of those that it has written, such as a cache that the next command will read."""
+        return [self._name_of(read) for read in self._early(of_beginning) if opened_files.is_output(read.path)]
 
     def _is_input(self, read: Read) -> bool:
         is_code = Path(read.path) in self.modules or read.path.endswith(".py") and not source.is_users_file(read.path)

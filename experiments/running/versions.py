@@ -14,7 +14,7 @@ from contextlib import suppress
 from dataclasses import dataclass, field
 from typing import Any, NamedTuple
 
-from aldsgd.records.inputs import MODULES, Inputs, is_file, is_same, without_folder
+from aldsgd.records.inputs import MODULES, OUTPUT, Inputs, is_file, is_same, without_folder
 from aldsgd.records.keys import file_name_only
 from aldsgd.records.runs import Run
 from aldsgd.support import opened_files
@@ -52,12 +52,14 @@ class Probe(NamedTuple):
         return f"({self.part} {digest(repr(fields))[:8]})"
 
     def run(self, execution: Execution) -> list[Any] | None:
-        """Return what the code produces, or None if it fails. A run that is trained reports the cause."""
+        """Return what the code produces, or None if the data for it is not here."""
         with importing_torch():
             from experiments.running import beginnings
+        if self.part == "model" and not beginnings.has_samples(self.config, execution):
+            return None
         with suppress(Exception):
             return list(getattr(beginnings, f"of_{self.part}")(self.config, execution))
-        return None
+        return ["fails"]  # no stored run began like this, and the run that is then trained reports the cause
 
 
 class Stored(NamedTuple):
@@ -87,6 +89,7 @@ class Version:
     probes: dict[str, Probe] = field(default_factory=dict)
     produced: dict[str, list[Any] | None] = field(default_factory=dict)
     early_paths: set[str] = field(default_factory=set)
+    _first_files: dict[str, str] = field(default_factory=dict)
     _first_hash: str | None = None
 
     @property
@@ -124,7 +127,7 @@ class Version:
 
     def changed(self, inputs: Inputs, execution: Execution | None) -> list[str]:
         """Return the names of the inputs that are different now."""
-        now = {name: self.present_value(name, execution) for name in inputs}
+        now = {name: self.present_value(name, execution) for name in inputs if inputs[name] != OUTPUT}
         return [name for name, value in now.items() if value is not None and not is_same(value, inputs[name])]
 
     def first_hash(self, execution: Execution | None) -> str:
@@ -132,8 +135,9 @@ class Version:
         if self._first_hash is None and execution is not None and self.code.modules:
             with opened_files.recording() as paths:
                 beginning = [self.present_value(probe.name, execution) for probe in self.fixed]
-            if None not in beginning or self.kind == "method":  # which may need an option, or another graph
-                files = sorted(self.code.hashes_of_early_files(paths))
+            if None not in beginning:
+                self._first_files = self.code.early_files(paths)
+                files = sorted(self._first_files.values())
                 self._first_hash = digest(repr([self.code.modules_hash, _rounded(beginning), files]))
         return self._first_hash or self.code.modules_hash
 
@@ -144,7 +148,9 @@ class Version:
         def fits(key_hash: str, each: Stored) -> bool:
             inputs = {known_names.get(name, name): value for name, value in each.inputs.items()}
             has_same_source = inputs.get(MODULES) == self.code.modules_hash or key_hash in self.code.earlier_hashes
-            return has_same_source and not self.changed(inputs, execution)
+            # The code may now choose another file. Records of version 0.9 have no beginning, and list fewer files.
+            has_new_file = inputs.keys() & self.probes.keys() and self._first_files.keys() - inputs.keys()
+            return has_same_source and not has_new_file and not self.changed(inputs, execution)
 
         return [
             key_hash
@@ -195,6 +201,7 @@ class Version:
         of_others = {path for kind in kinds_of(config) for path in version_of(kind, config).early_paths}
         files = self.code.files(without=of_others - self.early_paths)
         self.expected |= files
+        files |= dict.fromkeys(self.code.early_outputs(self.early_paths), OUTPUT)
         return {MODULES: self.code.modules_hash} | files | {name: each for name, each in beginning.items() if each}
 
 

@@ -211,3 +211,22 @@ def test_a_variable_of_a_module_does_not_pass_to_the_next_seed(project, kind):
     project.numbers("alone", "--seeds", 1)
     [alone] = RunStore("alone").runs()
     assert RunStore("both").find(alone.key).final["consensus_distance"] == alone.final["consensus_distance"]
+
+
+def test_a_new_settings_file_counts_and_a_cache_does_not(project):
+    head = """
+SETTING = max(Path("private").iterdir()).read_text()
+CACHE = Path("cache" + ".txt")
+CACHE.read_text() if CACHE.exists() else CACHE.write_text("slow to compute")
+"""
+    Path("my_code.py").write_text(CODE.replace('Path("private", "late").read_text()', "SETTING") + head)
+    first = project.numbers("a")
+    assert "nothing is trained" in project.command("a").out
+    Path("private/later").write_text("stop")
+    assert first != project.numbers("a") == project.numbers("empty")
+
+
+def test_code_that_fails_now_is_not_answered_with_its_old_run(project):
+    project.numbers("a")
+    project.monkeypatch.delenv("MY_BIAS")
+    assert "MY_BIAS" in project.command("a").err
