@@ -46,7 +46,7 @@ def _named(owner: object) -> dict[str, Any]:
 
 def variables() -> dict[str, Any]:
     """Return the variables of the watched modules and of their classes, by names such as "my_rule.SMOOTHED"."""
-    found = {}
+    found: dict[str, Any] = {}
     for module_name, module in _modules().items():
         for name, value in _named(module).items():
             if isinstance(value, type) and value.__module__ == module_name:
@@ -56,10 +56,11 @@ def variables() -> dict[str, Any]:
     return found
 
 
-def _is_large(value: object) -> bool:
+def _is_large(value: Any) -> bool:
     if isinstance(value, _CONTAINERS):
         return len(value) > MAX_ITEMS
-    return (isinstance(value, np.ndarray) or _is_torch(value, "Tensor")) and np.prod(np.shape(value)) > MAX_NUMBERS
+    is_array = isinstance(value, np.ndarray) or _is_torch(value, "Tensor")
+    return is_array and bool(np.prod(value.shape) > MAX_NUMBERS)
 
 
 def _is_torch(value: object, kind: str) -> bool:

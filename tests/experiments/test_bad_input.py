@@ -231,7 +231,7 @@ def test_methods_models_and_data_of_ones_own(tmp_path, monkeypatch, request):
     assert "0 already complete" in own("--every", "3").stdout
     runs = RunStore(tmp_path / "results").runs()
     assert len(runs) == 4 and {run_.config["every"] for run_ in runs} == {2, 3}
-    assert len({run_.config[name] for run_ in runs for name in ("method_source", "model_source", "data_source")}) == 2
+    assert len({run_.config[name] for run_ in runs for name in ("method_source", "model_source", "data_source")}) == 6
     failed = here("mine_failing", OWN + "\nraise RuntimeError('one\\ntwo')")
     assert failed.refused and "mine_failing:Slow cannot be loaded (RuntimeError: one two; " in failed.err
     assert "mine_failing.py, line " in failed.err

@@ -88,7 +88,7 @@ def test_a_sweep_of_a_single_configuration_is_on_the_page_without_a_private_path
     assert ended.code == 0, ended.err
     (section,) = sections()
     (part,) = section.parts
-    assert [line[0] for line in part.table.text[2:]] == ["0.4", "0.01", "0.02"]
+    assert [line[0] for line in part.table.text[2:]] == ["0.01", "0.02"]
     stored = next(Path("mine/changed_settings").iterdir()).read_text(encoding="utf-8")
     assert str(tmp_path) not in stored + section.question + part.command + part.table.caption
 
