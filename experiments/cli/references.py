@@ -4,6 +4,7 @@ from collections import defaultdict
 from collections.abc import Iterable
 from dataclasses import replace
 from pathlib import Path
+from typing import Any
 
 from aldsgd.records.runs import Run
 from aldsgd.support.certified import edits
@@ -54,13 +55,20 @@ def _train(entries: list[Planned], arithmetic: Arithmetic, execution: Execution)
     unedited = unedited_sources(files) if files else None
     if arithmetic.layout is None or files and (unedited is None or not may_start_processes()):
         return False
-    message = f"The project's {amount(len(entries), 'run')} for comparison would round differently, so are retrained."
+    message = f"Retraining {amount(len(entries), 'recorded run')} of the project here, so that paired runs round alike."
     print(wrapped(message), flush=True)
     processes, threads = arithmetic.layout
-    same = replace(execution, engine=arithmetic.engine or "auto", engine_reason="the engine of the changed run")
-    same = replace(same, processes=processes, threads=threads, device="cpu", gpus=None, extend=None)
-    train_missing(
-        Session(), "reference", entries, replace(same, all_cores=False, may_choose_gpu=False), unedited=unedited
-    )
+    as_changed_run: dict[str, Any] = {
+        "engine": arithmetic.engine or "auto",
+        "engine_reason": "the engine of the changed run",
+        "processes": processes,
+        "threads": threads,
+        "all_cores": False,
+        "device": "cpu",
+        "may_choose_gpu": False,
+        "gpus": None,
+        "extend": None,
+    }
+    train_missing(Session(), "reference", entries, replace(execution, **as_changed_run), unedited=unedited)
     forget()
     return True

@@ -175,9 +175,7 @@ def train_run(
         faults = distrust.report(trainer.stepper.distrust, result.rows, next(iter(trainer.task.metrics)))
         seconds = trainer.spent + time.perf_counter() - began
         extra = {"processes": world.size, "wire_bytes": wire_bytes, "seconds_total": seconds}
-        extra |= describe_custom_files(config)
-        if inputs := inputs_of(config, execution, checkpoints.folder):
-            extra["inputs"] = inputs
+        extra |= describe_custom_files(config, inputs_of(config, execution, checkpoints.folder))
         if writer is not None and provenance["clean"] and set(trainer.earlier_sources) - {project_digest()}:
             writer.environment["clean"] = False  # other code has trained a part of this run
         keeps_state = seconds > KEEP_AFTER_SECONDS if execution.keep_state is None else execution.keep_state
@@ -222,9 +220,11 @@ def describe_training(trainer: Trainer, execution: Execution, faults: dict | Non
     }
 
 
-def describe_custom_files(config: RunConfig) -> dict:
+def describe_custom_files(config: RunConfig, inputs: dict) -> dict:
     """Return what a record keeps of the user's code and graph, so that readers need neither."""
     found = registry.appearance(config.method)
+    if inputs:
+        found["inputs"] = inputs
     if config.uses_graph and config.graph.startswith("file:"):
         graph = parse(config.graph, config.workers)
         found |= {"matchings": graph.matchings} if len(graph.edges) <= MAX_RECORDED_EDGES else {}

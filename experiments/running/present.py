@@ -158,7 +158,7 @@ def _interrupted_by_earlier_version(configs: Sequence[RunConfig], store: RunStor
 def is_of_code_on_disk(run: Run, store: RunStore) -> bool:
     """Return whether ``--show`` would take a run for one of the present code. This imports none of that code."""
     record, method = run.config, str(run.config.get("method"))
-    wrapped = [name for name in map(record.get, ("core", "inner")) if name in discovery.METHODS]
+    wrapped = [name for name in (str(record.get("core")), str(record.get("inner"))) if name in discovery.METHODS]
     edited = relevant_edits(
         edits(),
         (method, *wrapped),

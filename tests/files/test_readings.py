@@ -43,11 +43,11 @@ TABLES = {
         "column 2: numbers from 0 to 4.143 no heading target column 3: 3 classes",
     ),
     "a comment above words": (
-        "# Paths in May, by us\npath,kind\n" + rows(lambda i: f"p{i % 4}"), {"no_header": False},
+        "# Paths in May, by us\npath,kind\n" + rows(lambda i: f"p{i % 4}"), {},
         "24 training and 6 test .* path: text of 4 values .* target kind: 3 classes",
     ),
     "names of words in a comment": (
-        "# Paths in May\n#path,kind\n" + rows(lambda i: f"p{i % 4}"), {},
+        "# Paths in May\n#path,kind\n" + rows(lambda i: f"p{i % 4}"), {"no_header": False},
         "24 training and 6 test .* path: text of 4 values .* target kind: 3 classes",
     ),
     "letters that are no unit": (
