@@ -12,7 +12,7 @@ import sys
 import sysconfig
 import tempfile
 import time
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
 from functools import cache
 from importlib.machinery import ModuleSpec, PathFinder, SourceFileLoader
@@ -80,6 +80,17 @@ def passed_on() -> Iterator[Path | None]:
         yield path
     finally:
         os.environ.pop(_INHERITED, None)
+
+
+@contextmanager
+def replaced(contents: Mapping[str, bytes]) -> Iterator[None]:
+    """Let the processes that start within the block inherit other contents of some files, given by their paths."""
+    own = {path: kept(path) for path in contents}
+    _copies.update(contents)
+    try:
+        yield
+    finally:
+        _copies.update(own)
 
 
 @cache

@@ -307,9 +307,9 @@ class RunConfig(TrainingOptions):
         if self.init is not None:
             found["init_content"] = file_hash(self.init)
         for kind, name in named_code(vars(self)).items():
-            from experiments.running.users_code import version_of
+            from experiments.running.users_code import code_of, use_of
 
-            found[f"{kind}_source"] = version_of(name).key_hash
+            found[f"{kind}_source"] = code_of(name).key_hash(use_of(kind, vars(self)))
         return found
 
     @property
