@@ -13,6 +13,7 @@ from pathlib import Path
 from typing import Any, NamedTuple
 
 from aldsgd.records.keys import file_name_only
+from aldsgd.records.labels import edit_hash
 from aldsgd.records.runs import write
 from aldsgd.support.errors import ConfigError, checked_format, one_line
 from experiments.shared.trials import Trial
@@ -21,7 +22,7 @@ from experiments.study.lookup import load_rows
 from experiments.study.migrations import migrate_changed_settings
 from experiments.study.results import Results
 from experiments.study.stored_trials import StoredTrial, read_trial, store_trials
-from experiments.study.sweep import Point, Sweep, edits_digest, store_sweep
+from experiments.study.sweep import Point, Sweep, store_sweep
 
 _FOLDER = "changed_settings"
 _FORMAT = 2
@@ -61,7 +62,7 @@ class ChangedExperiment:
     @property
     def title(self) -> str:
         edits = [edit for trial in self.points[0] for edit in trial.config.edits]
-        changes = [shlex.join(self.changes), f"edited code ({edits_digest(edits)})" if edits else ""]
+        changes = [shlex.join(self.changes), f"edited code ({edit_hash(edits)})" if edits else ""]
         return f"{self.script} with {' and '.join(filter(None, changes))}"
 
     def arguments(self) -> list[str]:

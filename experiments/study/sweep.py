@@ -1,11 +1,10 @@
 """A sweep: the same rows at several values of one or two settings, each paired by seed with the default."""
 
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from functools import cached_property
 from typing import Any, NamedTuple
 
-from aldsgd.support.as_python import digest
 from aldsgd.support.statistics import Interval
 from experiments.running.configuration import NAMES, RunConfig
 from experiments.study.changing import options_of
@@ -145,8 +144,3 @@ def store_sweep(sweep: Sweep) -> dict[str, Any]:
         "values": [point.values for point in sweep.points],
         "reference": sweep.reference,
     }
-
-
-def edits_digest(edits: Iterable[str]) -> str:
-    """Return a short name for a state of the code."""
-    return digest(repr(sorted(set(edits))))[:8]

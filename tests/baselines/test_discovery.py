@@ -16,7 +16,7 @@ from baselines.discovery import from_class
 from experiments.report.inventory import in_python
 from experiments.running.configuration import ALWAYS, NAMES, RunConfig, from_record, option_names
 from experiments.running.run_options import configuration, run_parser
-from experiments.running.users_code import version_of
+from experiments.running.users_code import code_of
 from experiments.shared.scales import EVERY
 
 
@@ -98,7 +98,7 @@ def test_a_class_is_a_method_with_its_arguments_as_options(mine):
     config = configuration(run_parser("", words).parse_args(words))
     record = config.record()
     assert (record["rate"], record["kind"], record["slow"], record["graph"]) == (0.25, "other", True, None)
-    assert record["method_source"] == version_of(name).key_hash and len(record["method_source"]) == 16
+    assert record["method_source"] == code_of(name).modules_hash and len(record["method_source"]) == 16
     assert config.algorithm(1).n == 8 and from_record(record).record() == record
     assert registry.variant_of(record) == "Slow" and {"rate", "kind"} <= registry.method_fields(record)
     assert registry.look("Slow").color in registry.SPARE

@@ -232,8 +232,10 @@ def test_a_sweep_of_experiments_run_equals_separate_commands_and_is_trained_once
 @pytest.mark.parametrize(
     ("options", "num_points", "has_default"),
     [
-        ("--lr 0.1 0.2", 2, True),
-        ("--lr 0.1 0.2 --workers 2 --graph line", 1, False),
+        ("--lr 0.1 0.2", 2, False),
+        ("--lr 0.1 0.4", 2, True),
+        ("--lr 0.1 0.2 --workers 2 --graph line", 2, False),
+        ("--worker-lr 0.1 0.2 --workers 2 --graph line", 1, False),
         ("--dirichlet-alpha 1 10 --batch 4 8 16", 6, True),
         ("--method matcha --budget 0.25 0.250 1", 2, True),
         ("--workers 4 12 --graph ring", 2, True),
