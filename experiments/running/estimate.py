@@ -53,9 +53,8 @@ SIZES = {
     "cifar100": (50000, 10000),
     "tinyshakespeare": (15680, 1740),
 }
-#: How many times faster than plain PyTorch on one core a GPU is assumed to be, and the seconds that it needs to set a
-#: run up. These decide whether a command takes a GPU by default. They have not been measured.
-GPU_SPEEDUP, GPU_SETUP_SECONDS = 100.0, 5.0
+#: How many times faster than one core a GPU is assumed to be. This has not been measured.
+GPU_SPEEDUP = 100.0
 #: What even the smallest model needs for a step, and for setting up a run.
 STEP_SECONDS, SETUP_SECONDS = 0.001, 0.3
 #: The cost of a forward pass relative to a forward and backward pass.
@@ -133,10 +132,6 @@ def fused_threads(config: RunConfig, execution: Execution, workload: Workload) -
     return max(1, config.workers // max(launched(), execution.processes)) if workload.deterministic else 1
 
 
-def setup_seconds(execution: Execution) -> float:
-    return GPU_SETUP_SECONDS if on_gpu(execution) else SETUP_SECONDS
-
-
 def run_seconds(config: RunConfig, execution: Execution, workload: Workload | None = None) -> float:
     """Return the seconds that one run is expected to take, with ``execution.jobs`` runs going on at once."""
     workload = workload or tabulated_workload(config)
@@ -156,7 +151,7 @@ def run_seconds(config: RunConfig, execution: Execution, workload: Workload | No
     samples = max(config.epochs * workload.samples, 0)
     overhead = STEP_SECONDS + (EXCHANGE_SECONDS if processes > 1 else 0.0)
     training = samples * sample_ms / 1000 / speed + overhead * samples / max(config.workers * config.batch, 1)
-    return setup_seconds(execution) + training * (1 + max(evaluation_share(config), 0.0))
+    return SETUP_SECONDS + training * (1 + max(evaluation_share(config), 0.0))
 
 
 def total_seconds(seconds: Sequence[float], jobs: int) -> float:

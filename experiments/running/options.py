@@ -43,9 +43,7 @@ class Execution:
     """How runs are executed, which does not change their numbers beyond rounding."""
 
     device: str = option(
-        "cpu",
-        "device to train on: cpu, cuda, cuda:1, ...; with several processes, cuda gives each its own GPU (default: an "
-        "idle GPU if the CPU would need over a minute and the GPU is faster, else cpu)",
+        "cpu", "device to train on: cpu, cuda, cuda:1, ...; with several processes, cuda gives each its own GPU"
     )
     data: str | None = option(
         None,
@@ -107,8 +105,6 @@ class Execution:
     )
     #: Whether ``experiments.running.placement`` may choose the jobs, the processes and the threads.
     all_cores: bool = False
-    #: Whether ``experiments.running.default_device`` may choose the device, because the user has not.
-    may_choose_gpu: bool = False
     #: The number of local processes over which the workers of a run are spread.
     processes: int = 1
     #: Why the command chose the engine; empty if the user did.
@@ -159,7 +155,7 @@ class Execution:
         if self.gpus != "all" and not (isinstance(self.gpus, int) and 1 <= self.gpus <= 4096):
             raise ConfigError(
                 f"--gpus {plain(str(self.gpus))} must be all or a number of GPUs from 1 to 4096; to choose particular "
-                "GPUs, name them in CUDA_VISIBLE_DEVICES and use --gpus all; for the CPU, use --device cpu instead"
+                "GPUs, name them in CUDA_VISIBLE_DEVICES and use --gpus all; for the CPU, leave out --gpus"
             )
         if launched() > 1 or under_torchrun():
             raise ConfigError(
@@ -272,8 +268,7 @@ def execution(options: argparse.Namespace, folder: str | None = None) -> Executi
     """How the command line says to run, with results in ``folder`` where it names none; None: where its preset has
     them. Raises ConfigError for what is wrong, seeds included."""
     given = read_fields(options, Execution)
-    names_device = "device" in given or "gpus" in given or launched() > 1 or under_torchrun()
-    found = Execution(**given, all_cores=may_use_all_cores(given), may_choose_gpu=not names_device)
+    found = Execution(**given, all_cores=may_use_all_cores(given))
     found.check()
     if found.gpus is not None and given.get("device", "cuda") != "cuda":
         raise ConfigError(
