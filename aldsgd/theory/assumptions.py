@@ -185,6 +185,9 @@ def _judge_method(setting: Setting, results: dict[str, _Result]) -> dict[str, _R
     bound = _undefined("it is not proved for weights that the losses choose", False if columns.holds is False else None)
     if columns.holds and setting.leading == CORE and setting.has_closed_form:
         bound = results["bound"]
+    # Real losses are not independent between steps, so training may follow the sequences under which workers diverge.
+    if rate.holds and results["worst_rate"].low > AT_MOST_ONE:
+        rate = rate._replace(holds=None)
     return {"mean_preserved": columns, "consensus": rate, "method_bound": bound}
 
 

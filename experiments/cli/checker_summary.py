@@ -80,6 +80,8 @@ def _yes_or_no(check: Check, reason: str) -> str:
 
 def _consensus_with_leaders(checks: Mapping[str, Check]) -> str:
     rate = checks["consensus"]
+    if rate.holds is None and checks["random_rate"].holds:
+        return f"unknown, because it depends on the losses: random ones give {rate.value}, but others diverge"
     if rate.holds is None:
         return _unknown(rate)
     if not rate.holds:

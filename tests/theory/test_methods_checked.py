@@ -232,3 +232,10 @@ def test_a_script_with_the_closed_form_rejects_an_edited_method(monkeypatch):
     monkeypatch.setattr(theory_common, "edits", lambda: ("aldsgd/data/shards.py:0", "aldsgd/al_dsgd.py:0"))
     with pytest.raises(ConfigError, match=r"but aldsgd/al_dsgd\.py has been edited"):
         theory_common.main(vars(floor))
+
+
+def test_consensus_is_not_promised_where_only_random_losses_contract():
+    """With these pulls, the workers drift apart on the digits, whose losses are not independent between steps."""
+    checks = check_assumptions(method="aldsgd", lambda_n=1.2, lambda_tau=0.9)
+    assert checks["random_rate"].holds and checks["worst_rate"].low > 1
+    assert checks["consensus"].holds is None
