@@ -22,9 +22,6 @@ import zipfile
 from importlib.util import find_spec
 from pathlib import Path
 
-if not __package__:  # started by its path instead of with python -m
-    sys.path.insert(0, "")
-
 from aldsgd.support import attempt
 from aldsgd.support.errors import ConfigError
 from experiments.cli.offline_machines import LOADS, prepare, unpack

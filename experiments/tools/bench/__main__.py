@@ -12,11 +12,7 @@ Run it on an idle machine. It takes about five minutes, and writes bench/speed.c
 Except for whole commands, each time is a median, and the two sides take turns.
 """
 
-import sys
 from importlib import import_module
-
-if not __package__:  # started by its path instead of with python -m
-    sys.path.insert(0, "")
 
 from aldsgd.support.errors import ConfigError
 from experiments.running.command import command

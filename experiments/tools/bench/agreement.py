@@ -22,14 +22,10 @@ Cost: 10 minutes on one CPU core, mostly for WRN-28-10, and 5 GB of memory. Writ
 bench/engines.csv.
 """
 
-import sys
 from collections.abc import Iterator
 
 import torch
 from torch import Tensor
-
-if not __package__:  # started by its path instead of with python -m
-    sys.path.insert(0, "")
 
 from aldsgd.al_dsgd import ALDSGD, best_worker, maximum_degree_worker
 from aldsgd.graphs import line
