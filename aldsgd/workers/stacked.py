@@ -27,11 +27,8 @@ LAYERS = (nn.Linear, nn.Conv2d, nn.GroupNorm, nn.Flatten, *NORMS, *POOLS)
 CONTAINERS = (nn.Sequential, Bottleneck, WideBlock, BasicBlock)
 
 
-def obstacle(model: nn.Module, also: tuple[type, ...] = ()) -> str | None:
-    """Why ``model`` cannot be stacked, or None where it can: every module must be known by its exact class.
-
-    ``also`` lists further classes to accept.
-    """
+def obstacle(model: nn.Module) -> str | None:
+    """Why ``model`` cannot be stacked, or None where it can: every module must be known by its exact class."""
     for module in model.modules():
         kind, name = type(module), type(module).__name__
         if kind in CONTAINERS or kind.__dict__.get("elementwise"):
@@ -46,7 +43,7 @@ def obstacle(model: nn.Module, also: tuple[type, ...] = ()) -> str | None:
         elif kind is nn.Flatten:
             if (module.start_dim, module.end_dim) != (1, -1):
                 return f"a {name} of some dimensions only"
-        elif kind not in (*LAYERS, *ELEMENTWISE, *also):
+        elif kind not in (*LAYERS, *ELEMENTWISE):
             return f"a {name}"
         if hooked(module):
             return f"a {name} with hooks"
