@@ -217,7 +217,9 @@ def check_smoke_run(line, output, clone):
 
 
 def check_sweep(line, output, clone):
-    assert "MLP on digits" in output.splitlines()[0] and "minus default" in output and "Not recorded" not in output
+    assert "MLP on digits" in output.splitlines()[0] and "Not recorded" not in output
+    # A sweep of the learning rate trains only the given values, and these do not include the default.
+    assert ("minus default" in output) == ("--lr" not in line) and table_rows(output)
     script = re.search(r"experiments\.(\w+)", line)[1]
     assert list((clone / "my_figures").glob(f"*{script}*_effect.pdf"))
 

@@ -15,7 +15,6 @@ from experiments.report.cells import Table
 from experiments.report.latex_tables import width_beside
 from experiments.report.layouts import print_table, to_latex
 from experiments.report.paper.wording import SETTING, setting
-from experiments.report.rerun import rerun_table
 from experiments.running.configuration import Planned
 from experiments.running.wrapping import wrapped
 from experiments.shared.forked import reporting, run_all
@@ -54,6 +53,8 @@ def print_paragraphs(paragraphs: Iterable[str]) -> None:
 
 def print_rerun(planned: Iterable[Planned], folder: str) -> None:
     """Print the runs in a user's folder beside the project's, if the project has recorded any of them."""
+    from experiments.report.rerun import rerun_table  # which showing our own runs does not need
+
     if Path(folder).resolve() != BUNDLED.resolve() and (table := rerun_table(planned, folder, BUNDLED)):
         print()
         print_table(table)

@@ -306,8 +306,9 @@ def test_the_rule_at_equal_time_meets_others_with_twice_the_epochs():
 def test_gains_pair_seeds_weigh_conditions_alike_and_meet_the_best():
     def row(variant, condition, worst_by_seed):
         config = VARIANTS[variant].changes | {"graphs": 1}
+        about = {"metrics": ("accuracy",), "higher_is_better": lambda metric: True, "meta": {}}
         runs = {
-            seed: SimpleNamespace(final={"worst_accuracy": worst}, metrics=("accuracy",), config=config, meta={})
+            seed: SimpleNamespace(final={"worst_accuracy": worst}, config=config, **about)
             for seed, worst in enumerate(worst_by_seed)
         }
         return Row(ListedTrial(f"{variant}, {condition}", f"place {condition}", config), [*runs], runs)

@@ -123,7 +123,7 @@ class TestWithoutTheOptionalParts:
 
     def test_the_command_for_all_six(self, reduced):
         done = run_in(reduced, "-m", "experiments.all", "--paper", "--preset", "smoke", "--list")
-        assert done.returncode == 0 and all(name in done.stdout for name in PAPER_OUTPUTS)
+        assert done.returncode == 0 and all(study.output in done.stdout for study in paper_studies())
 
     def test_the_claims(self, reduced):
         assert run_in(reduced, "paper_tables.py", "--claims", "--out", "renewed.md").returncode == 0

@@ -23,13 +23,12 @@ from figures.all import draw
 from figures.common import script
 from tests.helpers.awkward import AWKWARD_NAMES
 from tests.helpers.made_up_runs import write_run
-from tests.helpers.studies import PAPER_OUTPUTS, run_study
+from tests.helpers.studies import PAGE_TABLES, PAPER_OUTPUTS, run_study
 
 pytestmark = pytest.mark.long
 ROOT = Path(__file__).parents[2]
 LAPTOP, PHONE = 1280, 360
 #: The tables that decide answers 3 and 5 come before those of their experiments.
-TABLES = [*PAPER_OUTPUTS[:3], "full_size_speed", *PAPER_OUTPUTS[3:7], "full_size_bytes", *PAPER_OUTPUTS[7:]]
 CELLS = "rows => rows.map(row => [...row.cells].map(cell => cell.textContent.trim()))"
 
 
@@ -132,16 +131,16 @@ def test_the_controls_and_the_folded_results_work_with_the_keyboard(ours, open_p
 
 def test_every_table_is_numbered_and_equals_that_of_paper_tables(ours, open_page):
     page = open_page(ours)
-    assert page.locator("table[data-name]").evaluate_all("all => all.map(table => table.dataset.name)") == TABLES
+    assert page.locator("table[data-name]").evaluate_all("all => all.map(table => table.dataset.name)") == PAGE_TABLES
     assert len(page.locator(".answer").all_inner_texts()) == 6 and "disconnects" in page.inner_text("h1")
     assert (
         page.locator("table[data-name]").count()
         == page.locator("pre").count()
         == page.locator("a:text('CSV')").count() - len(PAPER_OUTPUTS)
     )
-    assert (ours / "tables.md").read_text(encoding="utf-8").count("**Table ") == len(TABLES)
+    assert (ours / "tables.md").read_text(encoding="utf-8").count("**Table ") == len(PAGE_TABLES)
     for name in PAPER_OUTPUTS:
-        number = TABLES.index(name) + 1
+        number = PAGE_TABLES.index(name) + 1
         table = paper_tables.table(name, ROOT / "results")
         expected = [[line[0].strip("*")] if line[0].startswith("**") else line for line in table.text]
         assert page.locator(f'table[data-name="{name}"] tr').evaluate_all(CELLS) == expected

@@ -7,6 +7,7 @@ import numpy as np
 from aldsgd.records.runs import Run
 from aldsgd.records.store import RunStore
 from aldsgd.records.writer import lines_of
+from experiments.running.run_inputs import inputs_of
 
 
 def run_of(rows: list[dict], config: dict | None = None, **extra) -> Run:
@@ -16,7 +17,7 @@ def run_of(rows: list[dict], config: dict | None = None, **extra) -> Run:
     return Run(config or {}, {"extra": extra}, Path("run.csv"), "run", text)
 
 
-def record(root: Path, config: dict, level: float, draws: np.random.Generator) -> None:
+def record(root: Path, config: dict, level: float, draws: np.random.Generator, **extra) -> None:
     """A run as if it had been trained, to about this accuracy."""
     with RunStore(root).writer(config, {}) as writer:
         for epoch in (1, 2):
@@ -26,7 +27,7 @@ def record(root: Path, config: dict, level: float, draws: np.random.Generator) -
                 "averaged_accuracy": averaged, "consensus_distance": 1.0, "logical_bytes": epoch * 10**6,
                 "rounds": 1, "modelled_compute_s": epoch, "modelled_communication_s": 1.0, "train_loss": 1.0,
             }])  # fmt: skip
-        writer.finish()
+        writer.finish(extra)
 
 
 def as_if_trained(draws: np.random.Generator):
@@ -37,6 +38,8 @@ def as_if_trained(draws: np.random.Generator):
         known = RunStore(root).found([config.key for *_, config in entries])
         for place, (_, seed, config) in enumerate(entries):
             if config.key not in known:
-                record(root, config.record(), 0.7 + 0.01 * (place % 3) * (seed < 100), draws)
+                inputs = inputs_of(config, how, root / "checkpoints")
+                extra = {"inputs": inputs} if inputs else {}
+                record(root, config.record(), 0.7 + 0.01 * (place % 3) * (seed < 100), draws, **extra)
 
     return train_missing

@@ -19,6 +19,7 @@ PAPER_OUTPUTS = [
     "paper_communication",
     "paper_ablation",
 ]
+PAGE_TABLES = [*PAPER_OUTPUTS[:3], "full_size_speed", *PAPER_OUTPUTS[3:7], "full_size_bytes", *PAPER_OUTPUTS[7:]]
 
 
 def run_study(script, *arguments) -> Ended:
