@@ -1,4 +1,4 @@
-"""Move a run on a CPU to the fastest engine for its model and its length, if the user has named none."""
+"""Move a run to the fastest engine for its model and its length, if the user has named none."""
 
 import warnings
 from contextlib import ExitStack, suppress
@@ -14,12 +14,15 @@ from aldsgd.workers.engine_names import engine_class, obstacle_to
 from aldsgd.workers.engines import Loop, known
 from aldsgd.workers.faster_layers import LARGE_PRODUCT, onednn_is_faster
 from aldsgd.workers.flat_models import lent
+from aldsgd.workers.gpu.requirements import unmet_requirement
 from aldsgd.workers.virtual_workers import Workers, forked
 
 #: A convolution with fewer output channels leaves a part of every vector empty, unless workers lie side by side.
 VECTOR_CHANNELS = 16
 #: With more output channels than this, the activations of stacked workers no longer fit the cache.
 STACKED_CHANNELS = 32
+#: From this many steps on, a run on a GPU repays compiling the Triton kernels.
+TRITON_STEPS = 1000
 #: The largest relative difference between an engine's outputs and those of the plain loop. Rounding gives about 1e-6.
 TOLERANCE = 5e-3
 
@@ -73,6 +76,15 @@ def fastest_engine(workers: Workers, inputs: Tensor, seconds: float, *, threads:
     return ("vmap", "every layer can be stacked") if can_stack("vmap") else default
 
 
+def fastest_gpu_engine(workers: Workers, steps: int) -> tuple[str, str]:
+    """Return the name of the fastest engine and the reason, for a run of so many steps on a GPU."""
+    if steps < TRITON_STEPS or obstacle_to("triton", workers.modules[0]):
+        return workers.engine, workers.engine_reason
+    if problem := unmet_requirement(workers):
+        return workers.engine, f"the triton engine {problem}"
+    return "triton", "a long run on a GPU"
+
+
 def switch_engine(
     workers: Workers, network: LocalNetwork, choice: tuple[str, str], batch: tuple[Tensor, Tensor]
 ) -> None:
@@ -97,7 +109,8 @@ def switch_engine(
         if obstacle := obstacle_to(name, workers.modules[0]):
             raise ConfigError(f"the {name} engine cannot run {obstacle}")
         workers.use_engine(name, reason)
-        _check(workers, *batch)
+        if workers.device.type == "cpu":  # on a GPU, the self-check follows
+            _check(workers, *batch)
     except ConfigError as error:
         problem = without_advice(error)
     if network.gather(torch.full((len(workers.hosted),), float(bool(problem)))).any():

@@ -237,6 +237,8 @@ class Stepper(Steps):
         """Begin an epoch, of whose mini-batches so many have been taken before."""
         set_same_start(self.algorithm, self.settings.start != "different")  # another run may share the method
         self.passes.begin(epoch, position)
+        if not self.workers.path.replayable:  # the engine has been replaced
+            self.graphs = None
         self.check_engine()
         if self.timer is not None:
             self.timer.start(self.network.seconds)

@@ -28,7 +28,7 @@ from aldsgd.support.errors import ConfigError, checked_numbers, whole
 from aldsgd.support.source_digests import project_digest, source_digests
 from aldsgd.training.checkpoint import Checkpoints, Snapshot
 from aldsgd.training.checkpointer import Abandoned, Checkpointer
-from aldsgd.training.engine_choice import estimate_seconds, fastest_engine, switch_engine
+from aldsgd.training.engine_choice import estimate_seconds, fastest_engine, fastest_gpu_engine, switch_engine
 from aldsgd.training.former_defaults import accept_unused_settings, adopt_former_defaults, data_for_checkpoint
 from aldsgd.training.gradients import Passes, batch_of
 from aldsgd.training.identity import beginning, common_of, identity_of
@@ -162,15 +162,19 @@ class Trainer:
         return beginning(self.workers, inputs[0], targets[0])
 
     def choose_engine(self) -> None:
-        """Take the fastest engine on a CPU, unless one was named. Every process must call this; the first epoch does.
+        """Take the fastest engine, unless one was named. Every process must call this; the first epoch does.
 
-        A resumed run keeps the engine of its checkpoint, and so its rounding.
+        A resumed run on a CPU keeps the engine of its checkpoint, and so its rounding.
         """
         workers, settings = self.workers, self.settings
-        if self._engine_is_chosen or workers.device.type != "cpu":
+        if self._engine_is_chosen:
             return
         self._engine_is_chosen = True
         batch = inputs, _ = self._first_batch()
+        if workers.device.type == "cuda":
+            if settings.engine == "auto" and self.stepper.captured:
+                switch_engine(workers, self.network, fastest_gpu_engine(workers, settings.epochs * self.steps), batch)
+            return
         seconds = estimate_seconds(workers, inputs[0], settings.epochs * self.steps * self.algorithm.n)
         if seconds >= long_runs.SHORT_SECONDS:
             keep_freed_memory()

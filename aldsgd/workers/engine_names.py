@@ -10,6 +10,7 @@ from aldsgd.data.tasks import Loss
 from aldsgd.support.choices import ENGINES
 from aldsgd.support.errors import ConfigError, checked_choice
 from aldsgd.workers.engines import Loop, OneDNN, Vmap, known
+from aldsgd.workers.gpu.requirements import unmet_requirement
 from aldsgd.workers.tracing import as_sequential
 
 
@@ -21,6 +22,10 @@ def engine_class(name: str) -> Any:
         from aldsgd.workers.fused.engine import Fused
 
         return Fused
+    if name == "triton":
+        from aldsgd.workers.gpu.engine import Triton
+
+        return Triton
     from aldsgd.workers.stacked_engines import CompiledStack, Stacked, Streams
 
     return {"stacked": Stacked, "compiled": CompiledStack, "streams": Streams}[name]
@@ -28,6 +33,10 @@ def engine_class(name: str) -> Any:
 
 def obstacle_to(name: str, model: nn.Module) -> str | None:
     """Return what in ``model`` the named engine cannot run, or None."""
+    if name == "triton":  # without importing Triton, which may be missing
+        from aldsgd.workers.gpu.layout import obstacle
+
+        return obstacle(model)
     engine = engine_class(name)
     found = engine.obstacle(model)
     if found and name in ("vmap", "stacked") and not engine.obstacle(as_sequential(model)):
@@ -47,6 +56,8 @@ def path_of(workers: Any) -> Loop:
         from aldsgd.workers.stacked_engines import CompiledVmap
 
         return CompiledVmap(workers)
+    if workers.engine == "triton" and (problem := unmet_requirement(workers)):
+        raise ConfigError(f"the triton engine {problem}; use engine='auto'")
     return engine_class(workers.engine)(workers)
 
 
@@ -67,11 +78,13 @@ def choose(engine: str, model: nn.Module, device: torch.device, loss: Loss = F.c
     if engine != "auto":
         found = obstacle_to(engine, model)
         if found is not None:
-            verb = "run" if engine == "fused" else "stack"
+            verb = "run" if engine in ("fused", "triton") else "stack"
             raise ConfigError(f"the {engine} engine cannot {verb} {found}; use engine='loop'")
         return engine, "asked for"
     names = ("stacked", "vmap") if device.type == "cuda" else ("vmap",)
     for name in names:
         if engine_class(name).obstacle(model) is None:
             return name, "every layer can be stacked"
+    if device.type == "cuda" and obstacle_to("streams", model) is None:
+        return "streams", "a CUDA graph can replay every layer"
     return "loop", f"the model holds {engine_class(names[0]).obstacle(model)}"

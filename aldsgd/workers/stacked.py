@@ -27,8 +27,11 @@ LAYERS = (nn.Linear, nn.Conv2d, nn.GroupNorm, nn.Flatten, *NORMS, *POOLS)
 CONTAINERS = (nn.Sequential, Bottleneck, WideBlock, BasicBlock)
 
 
-def obstacle(model: nn.Module) -> str | None:
-    """Why ``model`` cannot be stacked, or None where it can: every module must be known by its exact class."""
+def obstacle(model: nn.Module, also: tuple[type, ...] = ()) -> str | None:
+    """Why ``model`` cannot be stacked, or None where it can: every module must be known by its exact class.
+
+    ``also`` lists further classes to accept.
+    """
     for module in model.modules():
         kind, name = type(module), type(module).__name__
         if kind in CONTAINERS or kind.__dict__.get("elementwise"):
@@ -43,7 +46,7 @@ def obstacle(model: nn.Module) -> str | None:
         elif kind is nn.Flatten:
             if (module.start_dim, module.end_dim) != (1, -1):
                 return f"a {name} of some dimensions only"
-        elif kind not in (*LAYERS, *ELEMENTWISE):
+        elif kind not in (*LAYERS, *ELEMENTWISE, *also):
             return f"a {name}"
         if hooked(module):
             return f"a {name} with hooks"

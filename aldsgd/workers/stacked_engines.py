@@ -12,7 +12,10 @@ from torch import Tensor, nn
 from aldsgd.data.tasks import Loss
 from aldsgd.workers.engines import Layered, Loop, Vmap, beside
 from aldsgd.workers.faster_layers import FasterLayers
+from aldsgd.workers.models import GPT, GRU, Attending
 from aldsgd.workers.stacked import ChannelsLast, Stack, obstacle
+
+TOKEN_LAYERS = (GPT, GRU, Attending, nn.Embedding, nn.GRU, nn.LayerNorm)
 
 
 class Stacked(Layered):
@@ -22,7 +25,10 @@ class Stacked(Layered):
     GROUP = 16
     CPU_GROUP = 8
     replayable = True
-    obstacle = staticmethod(obstacle)
+
+    @staticmethod
+    def obstacle(model: nn.Module) -> str | None:
+        return obstacle(model)
 
     def __init__(self, workers: Any):
         super().__init__(workers)
@@ -100,7 +106,11 @@ class Streams(Loop):
     """Worker after worker, each on a CUDA stream of its own; on a CPU one after another."""
 
     replayable = True
-    obstacle = staticmethod(obstacle)
+
+    @staticmethod
+    def obstacle(model: nn.Module) -> str | None:
+        """Accept what can be stacked, and the built-in token models. These neither draw nor depend on the host."""
+        return obstacle(model, also=TOKEN_LAYERS if type(model) in (GPT, GRU) else ())
 
     def __init__(self, workers: Any):
         super().__init__(workers)
@@ -113,7 +123,7 @@ class Streams(Loop):
         for i, module in enumerate(workers.modules):
             with beside(self.streams[i]) if self.streams else nullcontext():
                 with workers.arithmetic.forward():
-                    scores = module(inputs[i])
+                    scores = module(inputs[i].to(memory_format=workers.layout))
                 loss = workers.loss(scores.to(workers.dtype), targets[i])
                 gradients = torch.autograd.grad(loss, workers.tensors[i], allow_unused=True, materialize_grads=True)
                 torch.cat([g.reshape(-1) for g in gradients], out=workers.gradients[i])

@@ -29,8 +29,14 @@ from experiments.cli.paper_plan import cifar10_stages
 from experiments.running.command import Session, command
 from experiments.running.options import Parser
 
-TESTS = ("tests/workers/test_stacked.py", "tests/training/test_replayed.py", "tests/experiments/test_paper_grid.py")
+TESTS = (
+    "tests/workers/test_stacked.py",
+    "tests/workers/test_triton.py",
+    "tests/training/test_replayed.py",
+    "tests/experiments/test_paper_grid.py",
+)
 CASE = ("experiments.tools.bench.gpu", "--models", "resnet50_narrow", "--workers", "8", "--batches", "16")
+PATHS = ("--paths", "plain", "stacked, captured", "streams, captured", "triton, captured", "peer")
 SMALL = ("experiments.tools.bench.gpu", "--quick", "--models", "mlp", "--workers", "2", "--precisions", "float32")
 #: Seconds that a step needs to be worth its start.
 LEAST = 30
@@ -46,7 +52,7 @@ def steps(folder: Path, data: Path | None, pretend: bool) -> dict[str, list[str]
     grid += ["--preset", "smoke", "--stages", "1"] if pretend else ["--stages", *map(str, there)]
     return {
         "checks": ["pytest", "-q", *TESTS, *chosen],
-        "bench": [*(SMALL if pretend else CASE), "--results", str(folder)],
+        "bench": [*(SMALL if pretend else CASE + PATHS), "--results", str(folder)],
         "grid": grid + (["--data", str(data)] if data else []),
     }
 

@@ -204,10 +204,10 @@ def test_comparison_of_precisions_needs_three_pairs(tmp_path):
     assert "3 are needed" in paper_grid.comparison(lines[:2], "bf16", tmp_path)
 
 
-def test_the_gpu_bench_has_every_model_for_images():
+def test_the_gpu_bench_has_every_model():
     from experiments.tools.bench import gpu as bench_gpu
 
-    assert set(bench_gpu.MODELS) == set(models.NAMES) - set(models.TOKEN_MODELS)
+    assert set(bench_gpu.MODELS) == set(models.NAMES)
 
 
 def test_bench_tries_itself_on_a_cpu_and_refuses_to_measure_without_a_gpu(tmp_path):
@@ -255,6 +255,6 @@ def test_gpu_bench_goes_on_after_a_case_that_fails_and_frees_the_memory_of_each(
     assert call(bench_gpu, *words, tmp_path).code == 0
     with open(tmp_path / "bench" / "gpu_quick.csv", newline="") as file:
         rows = [row for row in csv.DictReader(file) if row["what"] == "step"]
-    assert [row["path"] for row in rows] == list(bench_gpu.PATHS)
+    assert [row["path"] for row in rows] == [*bench_gpu.PATHS][:7] + ["peer"]  # the others are for larger models
     assert [row["path"] for row in rows if row["note"]] == ["vmap"]
     assert len(kept) > 3 and set(alive) == {0}

@@ -295,7 +295,7 @@ IN_PLACE = {
     "device_count": lambda: 1,
     "current_device": lambda: 0,
     "get_device_name": lambda device=None: NAME,
-    "get_device_properties": lambda device=None: SimpleNamespace(name=NAME, total_memory=12 * 2**30),
+    "get_device_properties": lambda device=None: SimpleNamespace(name=NAME, total_memory=12 * 2**30, major=7, minor=5),
     "set_device": lambda device: None,
     "Stream": Stream,
     "stream": lambda stream: during(stream=stream or NOW.stream),

@@ -11,8 +11,8 @@ from typing import Any
 
 import torch
 from torch import Tensor, nn
-from torch.nn.functional import cross_entropy
 
+from aldsgd.data.tasks import token_loss
 from aldsgd.method.algorithm import Algorithm
 from aldsgd.network.one_process import LocalNetwork
 from aldsgd.records.provenance import environment
@@ -27,10 +27,14 @@ from aldsgd.workers.precision import Arithmetic
 from aldsgd.workers.virtual_workers import Workers, initial_model
 
 BATCH, SHAPE = 16, (3, 32, 32)
+#: The token models get sequences of this length from a vocabulary of this size.
+LENGTH, VOCABULARY = 64, 65
 
 
 def model_of(name: str) -> nn.Module:
-    """A model for images of ``SHAPE``, with the classes that it has in the paper."""
+    """A model for images of ``SHAPE``, with the classes that it has in the paper, or one that predicts tokens."""
+    if name in models.TOKEN_MODELS:
+        return models.build(name, VOCABULARY, (LENGTH,), "tokens", VOCABULARY)
     return models.build(name, 100 if name == "wrn28_10" else 10, SHAPE)
 
 
@@ -96,7 +100,7 @@ def plain_steps(build, images: Tensor, labels: Tensor, optimizer: Callable, prec
                 own.zero_grad()
                 with arithmetic.forward():
                     scores = module(x)
-                cross_entropy(scores.float(), y).backward()
+                token_loss(scores.float(), y).backward()
                 own.step()
 
     return run

@@ -5,12 +5,12 @@
     python -m experiments.tools.bench.gpu --models resnet50_narrow --workers 8
 
 For each engine, this times a whole AL-DSGD step of n workers on a ring: loading and augmenting the
-batch, forward and backward pass, choice of leaders, SGD and mixing. The reference is n sequential
-steps of plain PyTorch on prepared batches. Evaluating all workers is also timed. The table shows
-milliseconds, images per second, the speedup, and peak memory. Cases that would take seconds for a
-step are skipped.
-
-This benchmark needs one CUDA device, and has not been run on one yet.
+batch, forward and backward pass, choice of leaders, SGD and mixing. The reference, "plain", is n
+sequential steps of plain PyTorch on prepared batches. The "peer" is the fastest way that we know
+without this project (gpu_peer.py). Compiling it takes a minute, so "peer, compiled" runs only in the
+paper's setting unless --paths names it. Evaluating all workers is also timed. The table shows
+milliseconds, images per second, the speedup over "plain", and peak memory. Cases that would take
+seconds for a step are skipped.
 """
 
 import argparse
@@ -25,7 +25,7 @@ import torch
 
 from aldsgd.al_dsgd import ALDSGD
 from aldsgd.data.datasets import Data
-from aldsgd.data.shards import Batches, split
+from aldsgd.data.shards import Batches, normalise, split
 from aldsgd.data.tasks import task_of
 from aldsgd.graphs import line, ring
 from aldsgd.network.one_process import LocalNetwork
@@ -38,16 +38,28 @@ from aldsgd.training.stepper import Stepper
 from aldsgd.workers.engine_names import obstacle_to
 from aldsgd.workers.engines import WARM_UP
 from aldsgd.workers.evaluation import Evaluator, mean_statistics
+from aldsgd.workers.models import TOKEN_MODELS
 from aldsgd.workers.precision import prepare_device
 from aldsgd.workers.virtual_workers import Workers
 from baselines.dpsgd import DPSGD
 from baselines.single import Single
 from experiments.running.command import command
 from experiments.running.options import Parser, positive
-from experiments.tools.bench.common import SHAPE, machine, medians, model_of, place, plain_steps, write
+from experiments.tools.bench.common import (
+    LENGTH,
+    SHAPE,
+    VOCABULARY,
+    machine,
+    medians,
+    model_of,
+    place,
+    plain_steps,
+    write,
+)
+from experiments.tools.bench.gpu_peer import Peer
 
 LR, DECAY = 0.01, 5e-4
-#: name of a path: engine, whether the step is recorded as CUDA graphs. "plain" is what the others are compared with.
+#: name of a path: engine, whether the step is recorded as CUDA graphs. The baselines have no engine.
 PATHS = {
     "plain": (None, False),
     "loop": ("loop", False),
@@ -56,11 +68,16 @@ PATHS = {
     "stacked, captured": ("stacked", True),
     "streams": ("streams", False),
     "streams, captured": ("streams", True),
+    "triton, captured": ("triton", True),
+    "peer": (None, True),
+    "peer, compiled": (None, True),
 }
 MODELS = (
     "resnet50_narrow", "mlp", "mlp_narrow", "logistic", "cnn", "resnet_small", "resnet_small_gn", "vgg16_bn",
-    "wrn28_10", "wrn28_10_authors",
+    "wrn28_10", "wrn28_10_authors", "gru", "gpt",
 )  # fmt: skip
+#: The model, the number of workers and the batch size of the paper.
+PAPER = "resnet50_narrow", 8, 16
 #: What a GPU does in about a second. It only decides how many steps are timed, and which cases are skipped.
 OPERATIONS_PER_SECOND = 2e13
 
@@ -79,14 +96,21 @@ def random_data(samples: int, tests: int, device: str) -> Data:
     ).to(device)  # fmt: skip
 
 
+def random_tokens(samples: int, tests: int, device: str) -> Data:
+    """Random sequences on the device, with a target at every place."""
+    tokens = torch.randint(VOCABULARY, (samples + tests, LENGTH), generator=torch.Generator().manual_seed(0))
+    return Data.from_arrays(tokens[tests:], tokens[tests:], tokens[:tests], tokens[:tests]).to(device)
+
+
 def our_steps(path: str, name: str, n: int, b: int, precision: str, device: str, steps: int, data: Data):
     """(a function that takes ``steps`` whole steps, the workers) on one of ``PATHS``."""
     engine, capture = PATHS[path]
-    workers = Workers(lambda: model_of(name), range(n), n, device=device, precision=precision, engine=engine)
+    options = {"loss": task_of(data).loss, "device": device, "precision": precision, "engine": engine}
+    workers, augment = Workers(lambda: model_of(name), range(n), n, **options), name not in TOKEN_MODELS
     algorithm = Single(1) if n == 1 else ALDSGD(DPSGD(ring(n) if n > 2 else line(n)))
-    settings = Settings(lr=LR, weight_decay=DECAY, batch=b, augment=True, device=device)
+    settings = Settings(lr=LR, weight_decay=DECAY, batch=b, augment=augment, device=device)
     samples = Samples(algorithm, data, settings)
-    samples.batches = Batches(split(data.train_targets, n), b, steps, seed=0, augment=True)
+    samples.batches = Batches(split(data.train_targets, n), b, steps, seed=0, augment=augment)
     stepper = Stepper(algorithm, settings, LocalNetwork(n, device), Passes(workers, samples), capture)
 
     def run():
@@ -117,10 +141,13 @@ def attempt(measurement: Callable[..., dict], *arguments) -> dict:
 def measure(case: tuple, data: Data, device: str, steps: int, repeats: int) -> dict:
     """Milliseconds of a step and peak bytes of one case."""
     name, n, b, precision, path = case
-    if path == "plain":
-        images, labels = torch.randn(n, b, *SHAPE, device=device), torch.randint(10, (n, b), device=device)
-        optimizer = partial(torch.optim.SGD, lr=LR, weight_decay=DECAY)
-        step = plain_steps(partial(model_of, name), images, labels, optimizer, precision)
+    if PATHS[path][0] is None:
+        build, index = partial(model_of, name), torch.randint(len(data.train_inputs), (n, b), device=device)
+        inputs, targets = normalise(data.train_inputs[index], data.mean, data.std), data.train_targets[index]
+        if path == "plain":
+            step = plain_steps(build, inputs, targets, partial(torch.optim.SGD, lr=LR, weight_decay=DECAY), precision)
+        else:
+            step = Peer(build, inputs, targets, precision, LR, compiled=path == "peer, compiled")
         seconds = seconds_of(step, device, repeats, steps)
     else:
         run, _ = our_steps(path, name, n, b, precision, device, steps, data)
@@ -146,13 +173,19 @@ def rows(options: argparse.Namespace, device: str) -> Iterator[dict]:
     """Every case that was asked for, printed as it is measured."""
     quick = options.quick
     plain: dict[tuple, float | None] = {}
-    data = random_data(256 if quick else 16384, 64 if quick else 10000, device)
-    order = itertools.product(options.models, options.workers, options.batches, options.precisions, options.paths)
+    sizes = (256, 64) if quick else (16384, 10000)
+    images, tokens = random_data(*sizes, device), random_tokens(*sizes, device)
+    paths = options.paths or PATHS
+    order = itertools.product(options.models, options.workers, options.batches, options.precisions, paths)
     for case in order:
         name, n, b, precision, path = case
+        if path == "peer, compiled" and not options.paths and (name, n, b) != PAPER:
+            continue
+        data = tokens if name in TOKEN_MODELS else images
         with torch.device("meta"):
             model = model_of(name)
-            seconds_per_image = count_operations(model, torch.empty(2, *SHAPE)) / OPERATIONS_PER_SECOND
+            sample = torch.empty(2, LENGTH, dtype=torch.int64) if data is tokens else torch.empty(2, *SHAPE)
+            seconds_per_image = count_operations(model, sample) / OPERATIONS_PER_SECOND
         engine, captured = PATHS[path]
         if engine and obstacle_to(engine, model) or captured and device != "cuda":
             continue
@@ -169,7 +202,7 @@ def rows(options: argparse.Namespace, device: str) -> Iterator[dict]:
             measured["times_plain"] = reference / measured["ms"]
         yield show("step", case, measured)
         is_short = n * len(data.test_targets) * seconds_per_image < 15  # an evaluation takes a third of that
-        if b == options.batches[0] and path in ("loop", "stacked") and is_short:
+        if b == options.batches[0] and path in ("loop", "stacked", "triton, captured") and is_short:
             yield show("test", case, attempt(measure_test, case, data, device, options.repeats))
 
 
@@ -197,11 +230,11 @@ def save(row: dict, context: dict, path: Path) -> None:
 #: What is measured unless the options say otherwise: in full, and with ``--quick``.
 FULL = {
     "models": MODELS, "workers": (1, 8, 16, 64), "batches": (16, 128),
-    "precisions": ("float32", "tf32", "bf16"), "paths": tuple(PATHS),
+    "precisions": ("float32", "tf32", "bf16"),
 }  # fmt: skip
 QUICK = {
     "models": ("mlp", "resnet_small"), "workers": (1, 2), "batches": (4,),
-    "precisions": ("float32", "bf16"), "paths": tuple(PATHS),
+    "precisions": ("float32", "bf16"),
 }  # fmt: skip
 
 
@@ -213,7 +246,7 @@ def run(options: argparse.Namespace) -> None:
     available = torch.cuda.is_available()
     if not available and not options.quick:
         raise ConfigError("--gpu needs a CUDA device and torch finds none; --gpu --quick tries the script on the CPU")
-    for name, default in (QUICK if options.quick else FULL).items():
+    for name, default in ((QUICK if options.quick else FULL) | {"paths": None}).items():
         if getattr(options, name, None) is None:
             setattr(options, name, default)
     path = place(options.results, "gpu_quick.csv" if options.quick else "gpu.csv")
