@@ -201,6 +201,7 @@ def test_a_model_that_travels_ahead_is_the_one_of_its_step(tmp_path):
 
 
 @pytest.mark.parametrize("algorithm", [ALDSGD(DPSGD(line(2))), DPSGD(line(2)), AllReduce(2)])
+@pytest.mark.filterwarnings("ignore:Synchronization debug mode is a prototype")
 def test_no_step_waits_for_the_device(algorithm, gpu, monkeypatch):
     """A process whose neighbour echoes what it says, and at last sends what is no number, which nobody takes."""
     factor = 1.0

@@ -319,6 +319,7 @@ def test_gpu_recorded_steps_of_variants(variant):
 
 
 @GPU
+@pytest.mark.filterwarnings("ignore:Synchronization debug mode is a prototype")
 def test_gpu_steps_never_wait_for_the_host():
     trainer = trained(ALGORITHMS["al-dsgd"], "cuda", lr_drops=())  # every graph has been checked by now
     trainer.stepper.begin(2)
