@@ -144,14 +144,6 @@ def input_gradient(
     tl.store(Out + first + place, total, mask=inside)
 
 
-@triton.jit
-def thirds(x: tl.tensor) -> tuple:
-    high = x.to(tl.bfloat16)
-    rest = x - high.to(tl.float32)
-    middle = rest.to(tl.bfloat16)
-    return high, middle, (rest - middle.to(tl.float32)).to(tl.bfloat16)
-
-
 @triton.jit(do_not_specialize=["images", "steps"])
 def weight_gradient(
     G: tl.tensor,
@@ -172,7 +164,6 @@ def weight_gradient(
     BN: tl.constexpr,
     BK: tl.constexpr,
     steps: tl.tensor,
-    THIRDS: tl.constexpr = False,
 ) -> None:
     """Add the gradient of the weights to Out, (taps x inputs, outputs). A program sums over steps x BK pixels."""
     worker = tl.program_id(1).to(tl.int64)
@@ -209,16 +200,7 @@ def weight_gradient(
         x = tl.load(X + pixel * S.inputs + channel[None, :], mask=reads, other=0.0)
         if READ_X == RECTIFIED:
             x = tl.where(reads, relu(scale * x.to(tl.float32) + shift), 0.0).to(X.dtype.element_ty)
-        if NET.split and THIRDS:
-            x1, x2, x3 = thirds(x)
-            d1, d2, d3 = thirds(dy)
-            part = tl.dot(tl.trans(x3), d1)
-            part = tl.dot(tl.trans(x2), d2, part)
-            part = tl.dot(tl.trans(x1), d3, part)
-            part = tl.dot(tl.trans(x2), d1, part)
-            part = tl.dot(tl.trans(x1), d2, part)
-            total += tl.dot(tl.trans(x1), d1, part)
-        elif NET.split:
+        if NET.split:
             x_high, x_low = halves(x)
             dy_high, dy_low = halves(dy)
             total = add_split_product(total, tl.trans(x_high), tl.trans(x_low), dy_high, dy_low)

@@ -19,11 +19,8 @@ from aldsgd.workers.gpu.trunk import Pass
 from aldsgd.workers.stacked_engines import Stacked, worker_losses
 from aldsgd.workers.tracing import is_standard
 
-#: The workers are divided among this many streams, so that one's kernel fills the GPU while another's ends.
-LANES = 1
-#: Further streams of each lane, for the gradients of the weights.
+#: The streams on which the gradients of the weights are computed, beside the backward pass.
 SIDE_STREAMS = 2
-PRIORITY = 1
 
 
 class Triton(Loop):
@@ -39,12 +36,13 @@ class Triton(Loop):
         self.mean, self.variance, self.counts = map(self._join, ("running_mean", "running_var", "num_batches_tracked"))
         self.layouts: dict[tuple[int, int], Layout] = {}
         self.compiled: set[tuple[Layout, str]] = set()
-        size = min(-(-len(workers.modules) // LANES), Stacked.GROUP)
-        self.groups = [slice(start, start + size) for start in range(0, len(workers.modules), size)]
-        self.lanes: list[list[Any]] = [[]]
+        self.groups = [slice(start, start + Stacked.GROUP) for start in range(0, len(workers.modules), Stacked.GROUP)]
+        self.main: Any = None
+        self.sides: list[Any] = []
         if workers.device.type == "cuda":
-            priorities = -PRIORITY, *[0] * SIDE_STREAMS
-            self.lanes = [[torch.cuda.Stream(workers.device, each) for each in priorities] for _ in range(LANES)]
+            # Each layer waits for the one before, so the main stream goes first and the side streams fill its gaps.
+            self.main = torch.cuda.Stream(workers.device, priority=-1)
+            self.sides = [torch.cuda.Stream(workers.device) for _ in range(SIDE_STREAMS)]
 
     def _norm_settings(self) -> set[tuple]:
         return {(norm.training, norm.eps, norm.momentum) for own in self.norms for norm in own}
@@ -79,11 +77,11 @@ class Triton(Loop):
             self.compile(layout, inputs)
             self.compiled.add(key)
         losses = self.workers.parameters.new_empty(len(inputs))
-        for group, streams in zip(self.groups, cycle(self.lanes)):
-            with beside(streams[0]) if streams else nullcontext():
-                losses[group] = self._group_gradients(layout, group, inputs[group], targets[group], streams[1:])
-        for streams in filter(None, self.lanes[: len(self.groups)]):
-            torch.cuda.current_stream(self.workers.device).wait_stream(streams[0])
+        with beside(self.main) if self.main else nullcontext():
+            for group in self.groups:
+                losses[group] = self._group_gradients(layout, group, inputs[group], targets[group])
+        if self.main:
+            torch.cuda.current_stream(self.workers.device).wait_stream(self.main)
         return losses
 
     def compile(self, layout: Layout, inputs: Tensor) -> None:
@@ -93,8 +91,8 @@ class Triton(Loop):
             trunk = Pass(layout, parameters, inputs[:1], precision, compile_only=True)
             trunk.backward(trunk.forward(), _packed_zeros(layout, parameters), nullcontext)
 
-    def _group_gradients(self, layout: Layout, group: slice, inputs: Tensor, targets: Tensor, sides: list) -> Tensor:
-        workers = self.workers
+    def _group_gradients(self, layout: Layout, group: slice, inputs: Tensor, targets: Tensor) -> Tensor:
+        workers, sides = self.workers, self.sides
         parameters, turns = workers.parameters[group], cycle(sides)
 
         def aside() -> AbstractContextManager:

@@ -36,7 +36,6 @@ def convolve(
     BM: tl.constexpr,
     BN: tl.constexpr,
     BK: tl.constexpr,
-    RELOAD: tl.constexpr = False,
 ) -> None:
     """Set Y = conv(X) and, in training, add the sums of Y to YTable. The weights are (taps, outputs, inputs).
 
@@ -87,9 +86,9 @@ def convolve(
         total = add_product(total, x, Weights + (tap * S.outputs + n[None, :]) * S.inputs + k[:, None], NET)
 
     Y += m[:, None] * S.outputs + n[None, :]
-    if RELOAD:
+    if X.dtype.element_ty == tl.float32:
         # This loads nothing. It makes Triton take the sums in the layout of the store, with far fewer shuffles.
-        total = tl.load(Y, mask=(m < -pixels)[:, None], other=total.to(X.dtype.element_ty)).to(tl.float32)
+        total = tl.load(Y, mask=(m < -pixels)[:, None], other=total)
     tl.store(Y, total, mask=(m < pixels)[:, None])
     if training:
         tl.atomic_add(YTable + SUM * NET.channels + n, tl.sum(total, 0), sem="relaxed")

@@ -15,7 +15,6 @@ from aldsgd.workers.fused.structure import CHANNEL_MULTIPLE, INPUT, Unit, find_s
 from aldsgd.workers.tracing import Unsupported, trace
 
 HEAD = (nn.AdaptiveAvgPool2d, nn.Flatten, nn.Linear)
-STORE_ALL = True
 
 
 @dataclass(frozen=True)
@@ -126,7 +125,8 @@ def _layers(model: nn.Module, units: tuple[Unit, ...], size: tuple[int, int]) ->
             raise Unsupported("a sum that broadcasts")
         readers = [later for later in units if position in (later.x, later.skip)]
         is_read_once = unit.skip is None and len(readers) == 1 and readers[0].x == position
-        is_read_once = is_read_once and not (STORE_ALL and convolutions[readers[0]].kernel_size[0] > 1)
+        # A larger kernel reads each value many times, so it is faster to normalise it once beforehand.
+        is_read_once = is_read_once and convolutions[readers[0]].kernel_size[0] == 1
         layers.append(Layer(unit, shape, channel, weight, stored=unit.relu and not is_read_once))
         channel, weight = channel + shape.outputs, weight + shape.taps * shape.inputs * shape.outputs
     return layers

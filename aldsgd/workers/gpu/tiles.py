@@ -40,7 +40,7 @@ def _divisor(channels: int, most: int) -> int:
 
 def _default(kernel: str, s: Shape) -> Tile:
     if kernel == "convolve":
-        return {"BM": 64, "BN": _divisor(s.outputs, 64), "BK": _divisor(s.inputs, 32), "num_stages": 2, "RELOAD": True}
+        return {"BM": 64, "BN": _divisor(s.outputs, 64), "BK": _divisor(s.inputs, 32), "num_stages": 2}
     if kernel == "input_gradient":
         return {"BM": 64, "BN": _divisor(s.inputs, 32), "BK": _divisor(s.outputs, 32), "num_stages": 2}
     if kernel == "weight_gradient":

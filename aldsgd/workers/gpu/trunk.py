@@ -16,7 +16,6 @@ from aldsgd.workers.gpu.layout import Layer, Layout, Shape
 
 #: The type of the stored activations and packed weights in each precision.
 DTYPES = {"float32": torch.float32, "tf32": torch.float32, "bf16": torch.bfloat16}
-STORE_GRADIENTS = JOIN = True
 GATHER_BLOCK = 1024
 
 #: A tensor, and the constant of ``kernels`` that says how to read it.
@@ -108,11 +107,7 @@ class Pass:
             if unit.skip is not None:
                 (incomplete if layers[unit.skip].stored else self.g)[unit.skip] = g
             # A larger kernel reads each value many times, so BatchNorm's backward pass is computed once before it.
-            dy = (
-                (self._norm_gradient(position, layer), PLAIN)
-                if layer.shape.size > 1 and STORE_GRADIENTS
-                else (g, NORMED)
-            )
+            dy = (self._norm_gradient(position, layer), PLAIN) if layer.shape.size > 1 else (g, NORMED)
             with aside():
                 self._weight_gradient(position, layer, dy, out)
             if unit.x != INPUT:
@@ -155,7 +150,7 @@ class Pass:
 
     def _joins(self, position: int) -> bool:
         """Return whether this layer's kernel also adds the skip connection of the layer before, and stores the sum."""
-        if not 0 < position < len(self.layers) or not JOIN:
+        if not 0 < position < len(self.layers):
             return False
         before, layer = self.layers[position - 1 : position + 1]
         return layer.shape.pointwise and layer.unit.x == position - 1 and before.unit.skip is not None
