@@ -64,8 +64,8 @@ def path_of(workers: Any) -> Loop:
 def choose(engine: str, model: nn.Module, device: torch.device, loss: Loss = F.cross_entropy) -> tuple[str, str]:
     """(name, why) of the engine that runs ``model`` with ``loss``.
 
-    "auto" on a CPU is vmap where it can be, else loop. On a GPU it is stacked where every module is known, then vmap,
-    then loop.
+    "auto" on a CPU is vmap where it can be, else loop. On a GPU it is the first that can run the model among stacked,
+    vmap, streams and loop. Convolutions prefer streams, because their grouped form is slower.
 
     Raises:
         ConfigError: an unknown name, or a model or a loss that the named engine cannot run.
@@ -82,9 +82,11 @@ def choose(engine: str, model: nn.Module, device: torch.device, loss: Loss = F.c
             raise ConfigError(f"the {engine} engine cannot {verb} {found}; use engine='loop'")
         return engine, "asked for"
     names = ("stacked", "vmap") if device.type == "cuda" else ("vmap",)
-    for name in names:
-        if engine_class(name).obstacle(model) is None:
-            return name, "every layer can be stacked"
-    if device.type == "cuda" and obstacle_to("streams", model) is None:
+    can_stream = device.type == "cuda" and obstacle_to("streams", model) is None
+    if not (can_stream and any(isinstance(module, nn.Conv2d) for module in model.modules())):
+        for name in names:
+            if engine_class(name).obstacle(model) is None:
+                return name, "every layer can be stacked"
+    if can_stream:
         return "streams", "a CUDA graph can replay every layer"
     return "loop", f"the model holds {engine_class(names[0]).obstacle(model)}"

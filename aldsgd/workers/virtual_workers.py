@@ -112,6 +112,9 @@ class Workers:
                 stacklevel=5,
             )
         self.modules = [module.to(device=self.device, dtype=self.dtype) for module in self.modules]
+        if self.device.type == "cuda" and any(isinstance(part, nn.RNNBase) for part in first.modules()):
+            # torch advises flatten_parameters(), but the weights must stay in ``rows``, where they are mixed.
+            warnings.filterwarnings("ignore", "RNN module weights are not part of single contiguous chunk")
         self.engine, self.engine_reason = choose(engine, self.modules[0], self.device, loss)
         self.rows = flat(first).to(self.device, self.dtype).repeat(len(self.hosted) + centres, 1)
         self.parameters = self.rows[: len(self.hosted)]

@@ -65,6 +65,7 @@ def _train(entries: list[Planned], arithmetic: Arithmetic, execution: Execution)
         "threads": threads,
         "all_cores": False,
         "device": "cpu",
+        "may_choose_gpu": False,
         "gpus": None,
         "extend": None,
     }

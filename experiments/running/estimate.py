@@ -53,8 +53,20 @@ SIZES = {
     "cifar100": (50000, 10000),
     "tinyshakespeare": (15680, 1740),
 }
-#: How many times faster than one core a GPU is assumed to be. This has not been measured.
-GPU_SPEEDUP = 100.0
+#: The milliseconds per sample on a GPU, from the float32 steps of an H200 in results/bench/gpu.csv, after subtracting
+#: ``GPU_STEP_SECONDS``. Any other model is assumed to be ``GPU_SPEEDUP`` times as fast as on one core.
+GPU_SAMPLE_MS = {
+    "resnet50_narrow": 0.018,
+    "wrn28_10": 0.93,
+    "wrn28_10_authors": 0.93,
+    "vgg16_bn": 0.12,
+    "resnet_small": 0.002,
+    "resnet_small_gn": 0.006,
+    "cnn": 0.001,
+    "gru": 0.006,
+    "gpt": 0.023,
+}
+GPU_SPEEDUP, GPU_STEP_SECONDS, GPU_SETUP_SECONDS = 100.0, 0.0003, 5.0
 #: What even the smallest model needs for a step, and for setting up a run.
 STEP_SECONDS, SETUP_SECONDS = 0.001, 0.3
 #: The cost of a forward pass relative to a forward and backward pass.
@@ -132,12 +144,17 @@ def fused_threads(config: RunConfig, execution: Execution, workload: Workload) -
     return max(1, config.workers // max(launched(), execution.processes)) if workload.deterministic else 1
 
 
+def setup_seconds(execution: Execution) -> float:
+    return GPU_SETUP_SECONDS if on_gpu(execution) else SETUP_SECONDS
+
+
 def run_seconds(config: RunConfig, execution: Execution, workload: Workload | None = None) -> float:
     """Return the seconds that one run is expected to take, with ``execution.jobs`` runs going on at once."""
     workload = workload or tabulated_workload(config)
     sample_ms, processes = workload.sample_ms, max(launched(), execution.processes)
     if on_gpu(execution):
-        speed = GPU_SPEEDUP * processes / (1 if execution.gpus else execution.jobs)
+        sample_ms = GPU_SAMPLE_MS.get(config.model, sample_ms / GPU_SPEEDUP)
+        speed = processes / (1 if execution.gpus else execution.jobs)
     else:
         threads = threads_of(execution)
         # Batches are small, so threads that share each operation help much less than processes do.
@@ -149,9 +166,10 @@ def run_seconds(config: RunConfig, execution: Execution, workload: Workload | No
         speed *= min(1.0, cores() / execution.jobs)
         speed /= SERIAL_SHARE + (1 - SERIAL_SHARE) / processes
     samples = max(config.epochs * workload.samples, 0)
-    overhead = STEP_SECONDS + (EXCHANGE_SECONDS if processes > 1 else 0.0)
+    overhead = GPU_STEP_SECONDS if on_gpu(execution) else STEP_SECONDS
+    overhead += EXCHANGE_SECONDS if processes > 1 else 0.0
     training = samples * sample_ms / 1000 / speed + overhead * samples / max(config.workers * config.batch, 1)
-    return SETUP_SECONDS + training * (1 + max(evaluation_share(config), 0.0))
+    return setup_seconds(execution) + training * (1 + max(evaluation_share(config), 0.0))
 
 
 def total_seconds(seconds: Sequence[float], jobs: int) -> float:

@@ -17,13 +17,12 @@ from aldsgd.support.errors import ConfigError, amount
 from aldsgd.training.watching import WIDTH
 from experiments.running import estimate
 from experiments.running.configuration import Planned, RunConfig
+from experiments.running.default_device import PATIENCE_SECONDS, has_unusable_gpu, with_faster_device
 from experiments.running.estimate import DAY, on_gpu, roughly, run_seconds, total_seconds
 from experiments.running.gpus import idle_gpus_note
 from experiments.running.options import Execution, launched
 from experiments.running.placement import Job, Placement, place
 
-#: From this estimated time on, a command says which GPUs it leaves idle.
-PATIENCE_SECONDS = 60.0
 #: A run reports its speed after so many seconds and steps, again at this interval, and after its last step.
 MEASURE_SECONDS, MEASURE_STEPS = 10.0, 3
 #: The total is announced again if it is off by this factor, but at most once in so many seconds.
@@ -83,6 +82,8 @@ class Forecast:
         self.configs = {config.key: config for *_, config in missing}
         store = RunStore(execution.results)
         jobs = [Job.from_store(store, config) for config in self.configs.values()]
+        if all(map(estimate.is_predictable, self.configs.values())):  # else the runner chooses, once it has the data
+            execution = with_faster_device(jobs, execution)
         self._adopt(jobs, place(jobs, execution))
         # Measured time divided by expected time: for each kind of run, and for the kinds not measured yet.
         self._factors: dict[tuple, float] = {}
@@ -163,6 +164,8 @@ class Forecast:
             self._advise()
         else:
             self.say(f"{line}; the time will be estimated once some steps have been timed")
+        if self.execution.may_choose_gpu and on_gpu(self.execution):
+            self.say(f"device: {self.execution.device}, which is idle and faster (--device cpu keeps the CPU)")
         if engine := self._engine():
             self.say(engine)
 
@@ -194,7 +197,8 @@ class Forecast:
         """Correct the estimate with the speed of a run that is under way."""
         if (key := config.key) not in self._left:
             return
-        seconds = estimate.SETUP_SECONDS + pace.step_seconds * pace.steps * (1 + estimate.evaluation_share(config))
+        training = pace.step_seconds * pace.steps * (1 + estimate.evaluation_share(config))
+        seconds = estimate.setup_seconds(self.execution) + training
         self._factors[kind_of(config)] = factor = seconds / self._expected[key]
         if estimate.is_predictable(config):
             self._machine_factor = factor
@@ -221,7 +225,7 @@ class Forecast:
 
 
 def announce(name: str, entries: Sequence[Planned], execution: Execution) -> Forecast:
-    """Print how many runs of an experiment are missing and how long they will take.
+    """Print how many runs of an experiment are missing and how long they will take, and on which device.
 
     Prints nothing if a configuration cannot be read. The caller's own checks report that, in all processes together.
     """
@@ -234,6 +238,8 @@ def announce(name: str, entries: Sequence[Planned], execution: Execution) -> For
         forecast = Forecast(missing, execution)
     except ConfigError:
         return Forecast([], execution)
+    if has_unusable_gpu(forecast.execution):
+        forecast = Forecast(missing, replace(execution, may_choose_gpu=False))
     complete = len(entries) - len(missing)
     print(f"{name}: {amount(len(entries), 'run')}, {complete} already complete in {execution.results}", flush=True)
     if missing:

@@ -43,7 +43,9 @@ class Execution:
     """How runs are executed, which does not change their numbers beyond rounding."""
 
     device: str = option(
-        "cpu", "device to train on: cpu, cuda, cuda:1, ...; with several processes, cuda gives each its own GPU"
+        "cpu",
+        "device to train on: cpu, cuda, cuda:1, ...; with several processes, cuda gives each its own GPU (default: an "
+        "idle GPU if a run needs over a minute on one core and the GPU is faster, else cpu)",
     )
     data: str | None = option(
         None,
@@ -105,6 +107,8 @@ class Execution:
     )
     #: Whether ``experiments.running.placement`` may choose the jobs, the processes and the threads.
     all_cores: bool = False
+    #: Whether ``experiments.running.default_device`` may choose the device, because the user has not.
+    may_choose_gpu: bool = False
     #: The number of local processes over which the workers of a run are spread.
     processes: int = 1
     #: Why the command chose the engine; empty if the user did.
@@ -155,7 +159,7 @@ class Execution:
         if self.gpus != "all" and not (isinstance(self.gpus, int) and 1 <= self.gpus <= 4096):
             raise ConfigError(
                 f"--gpus {plain(str(self.gpus))} must be all or a number of GPUs from 1 to 4096; to choose particular "
-                "GPUs, name them in CUDA_VISIBLE_DEVICES and use --gpus all; for the CPU, leave out --gpus"
+                "GPUs, name them in CUDA_VISIBLE_DEVICES and use --gpus all; for the CPU, use --device cpu instead"
             )
         if launched() > 1 or under_torchrun():
             raise ConfigError(
@@ -268,7 +272,8 @@ def execution(options: argparse.Namespace, folder: str | None = None) -> Executi
     """How the command line says to run, with results in ``folder`` where it names none; None: where its preset has
     them. Raises ConfigError for what is wrong, seeds included."""
     given = read_fields(options, Execution)
-    found = Execution(**given, all_cores=may_use_all_cores(given))
+    names_device = "device" in given or "gpus" in given or launched() > 1 or under_torchrun()
+    found = Execution(**given, all_cores=may_use_all_cores(given), may_choose_gpu=not names_device)
     found.check()
     if found.gpus is not None and given.get("device", "cuda") != "cuda":
         raise ConfigError(

@@ -75,11 +75,14 @@ class Job:
         return self.is_long and self.allows_processes
 
     @property
+    def has_custom_method(self) -> bool:
+        return ":" in self.config.method or ":" in str(self.config.options.get("core", ""))
+
+    @property
     def allows_processes(self) -> bool:
         """A custom method may assume that it sees all workers, and asynchronous runs fix their number of processes."""
         config = self.config
-        custom = ":" in config.method or ":" in str(config.options.get("core", ""))
-        return not (custom or config.in_virtual_time or config.real or _has_custom_data(config))
+        return not (self.has_custom_method or config.in_virtual_time or config.real or _has_custom_data(config))
 
     def as_begun(self, execution: Execution) -> Execution | None:
         """Return the execution with the layout of this run's checkpoint, or None if there is none to keep."""

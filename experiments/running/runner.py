@@ -29,6 +29,7 @@ from aldsgd.support.pool import avoid_tqdm_semaphore
 from aldsgd.training.signals import signals_as_exceptions
 from experiments.running.command import Session
 from experiments.running.configuration import Planned
+from experiments.running.default_device import has_unusable_gpu, with_faster_device
 from experiments.running.dispatch import (
     SKIPPED,
     named,
@@ -89,6 +90,7 @@ def train_missing(
         entries = selected
         attempt.record_exit_code(2)  # a job that leaves runs out has not succeeded
         forecast = announce(name, entries, execution)
+    execution = replace(execution, device=forecast.execution.device, may_choose_gpu=forecast.execution.may_choose_gpu)
 
     def lacking() -> str:
         for each in listed:
@@ -145,6 +147,10 @@ def train_missing(
                 beside = [config for i, (_, _, config) in enumerate(entries) if i not in todo]
                 jobs = inspect_runs([config for _, _, config in missing], execution, world, beside)
             keep_patches(store, [config for _, _, config in missing] if world.rank == 0 else [])
+            # The size of the user's own data is known only now.
+            if (faster := with_faster_device(jobs, execution)) != execution and not has_unusable_gpu(faster):
+                execution, world.device = faster, faster.device
+                prepare_process(execution, world)
             placement = place(jobs, execution)
             forecast.revise(jobs, placement)
             if (isolate or unedited or execution.gpus or placement.common.jobs > 1) and world.size == 1:

@@ -1,0 +1,49 @@
+"""Choose the device of a command that names none: a GPU, if a run needs over a minute on one core and the GPU is faster.
+
+Shorter runs stay on the CPU, where they repeat exactly, so that the effect of an edit is free of rounding.
+Importing this loads no torch, and a short command does not even look for a GPU.
+"""
+
+from collections.abc import Sequence
+from dataclasses import replace
+
+from aldsgd.support.errors import ConfigError
+from aldsgd.support.visible_gpus import idle_gpus
+from experiments.running.estimate import on_gpu
+from experiments.running.gpus import with_working_gpus
+from experiments.running.options import Execution
+from experiments.running.placement import Job, place
+
+#: From this estimated time on the CPU, a command takes a GPU, or else says that one is idle.
+PATIENCE_SECONDS = 60.0
+#: Any other engine that is named, or taken from the run to compare with, keeps a command on the CPU.
+GPU_CHOICES = ("auto", "streams", "triton")
+
+
+def _can_use_gpu(job: Job) -> bool:
+    """A user's model or method may assume the CPU, and asynchronous steps are too small to keep a GPU busy."""
+    config = job.config
+    return not (job.has_custom_method or ":" in config.model or config.in_virtual_time or config.real)
+
+
+def with_faster_device(jobs: Sequence[Job], execution: Execution) -> Execution:
+    """Return the execution on an idle GPU if the rule above applies, and otherwise as it is."""
+    is_open = execution.may_choose_gpu and not on_gpu(execution)
+    if not is_open or execution.jobs > 1 or execution.engine not in GPU_CHOICES or not all(map(_can_use_gpu, jobs)):
+        return execution
+    if all(job.plain_seconds <= PATIENCE_SECONDS for job in jobs) or not (idle := idle_gpus()):
+        return execution
+    chosen = replace(execution, device=f"cuda:{idle[0]}")
+    whole = [replace(job, left=1.0) for job in jobs]  # so that a run does not leave its GPU when it is resumed late
+    return chosen if place(whole, chosen).seconds < place(whole, execution).seconds else execution
+
+
+def has_unusable_gpu(execution: Execution) -> bool:
+    """Return whether a GPU was chosen that torch cannot use. Only a chosen GPU makes this import torch."""
+    if not (execution.may_choose_gpu and on_gpu(execution)):
+        return False
+    try:
+        with_working_gpus(execution)
+    except ConfigError:
+        return True
+    return False
