@@ -123,7 +123,8 @@ class Workers:
         self.join()
         self.unused: dict[int, list[nn.Parameter]] = {}
         self.draws, self.forgotten = False, list[str]()
-        self.layout = torch.preserve_format
+        # On channels-last activations, cuDNN needs aligned parameters, which most places in ``rows`` are not.
+        self.layout = torch.contiguous_format if self.device.type == "cuda" else torch.preserve_format
         if start == "mean":
             self.parameters.copy_(sum(self.initial(worker).double() for worker in range(n)) / n)
         self.path = path_of(self)

@@ -18,9 +18,9 @@ import torch
 from torch import nn
 
 from aldsgd.al_dsgd import ALDSGD
-from aldsgd.data.datasets import load
+from aldsgd.data.datasets import Data, load
 from aldsgd.data.tasks import CLASSIFICATION
-from aldsgd.graphs import line
+from aldsgd.graphs import line, ring
 from aldsgd.network.one_process import LocalNetwork
 from aldsgd.support.choices import POLICIES
 from aldsgd.support.errors import ConfigError
@@ -365,3 +365,25 @@ def test_gpu_precisions_are_what_they_say():
     assert exact["float32"] < 1e-3
     has_tf32 = torch.version.hip is None and torch.cuda.get_device_capability() >= (8, 0)  # a T4 or a V100 has none
     assert exact["tf32"] > 1e-3 or not has_tf32
+
+
+@REAL_GPU
+@pytest.mark.parametrize("engine", ["loop", "streams", "stacked"])
+def test_gpu_images_that_lie_channels_last_train_like_any_other(engine):
+    images = torch.randn(320, 32, 32, 3, generator=torch.Generator().manual_seed(0)).permute(0, 3, 1, 2)
+    labels = torch.arange(320) % 10
+
+    def loss_with(inputs):
+        data = Data.from_arrays(inputs[:256], labels[:256], inputs[256:], labels[256:])
+        options = {"device": "cuda", "engine": engine, "precision": "tf32", "epochs": 1, "lr": 0.001}
+        return train(DPSGD(ring(4)), "resnet_small", data, **options).final["averaged_loss"]
+
+    assert loss_with(images) == pytest.approx(loss_with(images.contiguous()), rel=0.01)
+
+
+@REAL_GPU
+def test_gpu_a_recurrent_model_trains_in_a_graph_without_a_warning():
+    tokens = torch.randint(30, (640, 16), generator=torch.Generator().manual_seed(0))
+    data = Data.from_arrays(tokens[:512], tokens[:512, 0] % 3, tokens[512:], tokens[512:, 0] % 3)
+    result = train(DPSGD(ring(4)), "gru", data, epochs=2, lr=0.1, device="cuda")
+    assert result.workers.engine == "streams" and result.trainer.stepper.captured
