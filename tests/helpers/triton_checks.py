@@ -42,6 +42,7 @@ def results(build, images, labels, engine, precision):
     found["counts"] = torch.stack([b for module in workers.modules for b in module.buffers() if not b.ndim])
     workers.train(False)
     found["outputs"] = workers.outputs(images[0])
+    found["outputs of another size"] = workers.outputs(images[0, :1, :, 1:])
     with torch.no_grad(), workers.arithmetic.flags():
         found["averaged"] = workers.path.averaged_output(images[0])
     return found

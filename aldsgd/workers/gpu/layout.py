@@ -10,7 +10,7 @@ import torch
 import torch.nn.functional as F
 from torch import Tensor, nn
 
-from aldsgd.workers.flat_models import lent, trainable
+from aldsgd.workers.flat_models import lent, same_modes, trainable
 from aldsgd.workers.fused.structure import CHANNEL_MULTIPLE, INPUT, Unit, find_stretches, padding_of
 from aldsgd.workers.tracing import Unsupported, trace
 
@@ -150,7 +150,8 @@ class Layout:
     """
 
     def __init__(self, model: nn.Module, size: tuple[int, int], device: torch.device):
-        units, linear = units_of(model)
+        with same_modes(model):  # an evaluation may be the first to see images of this size
+            units, linear = units_of(model.train())
         self.layers = _layers(model, units, size)
         sizes = [p.numel() for p in trainable(model)]
         parts = zip(trainable(model), torch.arange(sum(sizes)).split(sizes), strict=True)
