@@ -3,15 +3,18 @@
 import random
 import sys
 from collections import deque
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from contextlib import contextmanager, suppress
-from functools import lru_cache, partial
+from copy import copy
+from functools import cache, lru_cache, partial
+from itertools import tee
 from types import FunctionType, MethodType, ModuleType, SimpleNamespace
 from typing import Any
 
 import numpy as np
 
 from aldsgd.support import source
+from aldsgd.support.used_variables import Used, used_by
 
 #: A larger container or array is taken for data, and is not copied.
 MAX_ITEMS, MAX_NUMBERS = 100_000, 10_000_000
@@ -51,12 +54,12 @@ def variables() -> dict[str, Any]:
         for name, value in _named(module).items():
             if isinstance(value, type) and value.__module__ == module_name:
                 found |= {f"{module_name}.{name}.{inner}": held for inner, held in _named(value).items()}
-            elif not isinstance(value, ModuleType) and not _is_large(value):
+            elif not isinstance(value, ModuleType) and not is_large(value):
                 found[f"{module_name}.{name}"] = value
     return found
 
 
-def _is_large(value: Any) -> bool:
+def is_large(value: Any) -> bool:
     if isinstance(value, _CONTAINERS):
         return len(value) > MAX_ITEMS
     is_array = isinstance(value, np.ndarray) or _is_torch(value, "Tensor")
@@ -82,27 +85,72 @@ def _rebind(owner: object, named: dict[str, Any]) -> None:
             setattr(owner, name, value)
 
 
+def _rebind_used(module: ModuleType, names: Iterable[str], values: dict[str, Any]) -> None:
+    for name in names:
+        vars(module).pop(name, None)
+    vars(module).update(values)
+
+
 def _restore_tensor(tensor: Any, version: int, contents: Any) -> None:
-    if tensor._version != version:
+    if tensor._version != version and not tensor.equal(contents):
         tensor.detach().copy_(contents)
 
 
-class _Snapshot:
-    """What is reachable from the variables of some modules, as the calls that put it back in place."""
+class _Rewindable(Iterator[Any]):
+    """Takes the place of an iterator such as ``itertools.count()``, whose position cannot be set."""
 
-    def __init__(self, modules: dict[str, ModuleType]) -> None:
-        self.names, self.undo = modules.keys(), list[Callable[[], object]]()
-        waiting: list[Any] = []
+    def __init__(self, iterator: Iterator[Any]) -> None:
+        self.original, self.rest = iterator, tee(iterator, 1)[0]
+
+    def __next__(self) -> Any:
+        return next(self.rest)
+
+    def __getattr__(self, name: str) -> Any:
+        return getattr(vars(self).get("original"), name)
+
+    def rewind(self, rest: Iterator[Any]) -> None:
+        self.rest = copy(rest)
+
+
+#: Variables that share an iterator keep sharing it.
+_rewindable = cache(_Rewindable)
+
+
+def _make_rewindable(owner: object, names: Iterable[str]) -> None:
+    for name in names:
+        kind = type(value := vars(owner).get(name))
+        if kind.__module__ in ("itertools", "builtins") and issubclass(kind, Iterator):
+            setattr(owner, name, _rewindable(value))
+
+
+class Snapshot:
+    """What is reachable from all variables of some modules, and from the ``used`` ones of others."""
+
+    def __init__(self, modules: Mapping[str, ModuleType], used: Used) -> None:
+        self.names = {*modules, *(module.__name__ for module in used.names)}
+        self.whole = modules.keys()
+        self.undo: list[Callable[[], object]] = []
+        waiting: list[Any] = [*used.code]
         for module in modules.values():
             waiting += self._keep_variables(module)
+        for module, names in used.names.items():
+            _make_rewindable(module, names)
+            values = {name: vars(module)[name] for name in names if name in vars(module)}
+            self.undo.append(partial(_rebind_used, module, names - values.keys(), values))
+            waiting += values.values()
         seen: dict[int, Any] = {}
         while waiting:
-            if id(value := waiting.pop()) not in seen and not _is_large(value):
+            if id(value := waiting.pop()) not in seen and not is_large(value):
                 seen[id(value)] = value
                 with suppress(RuntimeError, ValueError):  # a tensor of inference mode, or an empty cell
                     waiting += self._keep(value)
 
+    def restore(self) -> None:
+        for undo in self.undo:
+            undo()
+
     def _keep_variables(self, owner: object) -> Iterable[Any]:
+        _make_rewindable(owner, _named(owner))
         named = _named(owner)
         self.undo.append(partial(_rebind, owner, named))
         return named.values()
@@ -121,8 +169,10 @@ class _Snapshot:
             return self._keep_function(value) if value.__module__ in self.names else ()
         if isinstance(value, type):
             return self._keep_variables(value) if value.__module__ in self.names else ()
-        if hasattr(type(value), "cache_info") and value.__module__ in self.names and not value.cache_info().currsize:
+        if hasattr(type(value), "cache_info") and value.__module__ in self.whole and not value.cache_info().currsize:
             self.undo.append(value.cache_clear)
+        elif isinstance(value, _Rewindable):
+            self.undo.append(partial(value.rewind, copy(value.rest)))
         elif isinstance(value, SimpleNamespace) or type(value).__module__ in self.names:
             return [vars(value)] if hasattr(value, "__dict__") else ()
         self._keep_numbers(value)
@@ -149,15 +199,14 @@ class _Snapshot:
 
 
 @contextmanager
-def preserved() -> Iterator[None]:
-    """Undo what the block does to the variables of the watched modules."""
+def preserved(method: object = None) -> Iterator[None]:
+    """Undo what the block does to the variables of the watched modules, and to those that a method uses."""
     before = _modules()
-    snapshot = _Snapshot(before)
+    snapshot = Snapshot(before, used_by(method))
     try:
         yield
     finally:
-        for undo in snapshot.undo:
-            undo()
+        snapshot.restore()
         for name, module in _modules().items():
             if name not in before:  # first imported by the block, so only running it again gives its first state
                 file = str(module.__file__)

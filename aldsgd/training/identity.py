@@ -9,7 +9,7 @@ import json
 import math
 import re
 import warnings
-from collections.abc import Collection, Iterator
+from collections.abc import Collection, Iterable, Iterator
 from contextlib import suppress
 from copy import deepcopy
 from dataclasses import MISSING, fields, is_dataclass
@@ -80,13 +80,20 @@ def options_of(name: str, value: Any, usual: Any = ..., own: bool = False, commo
         yield from options_of(f"{name}.{key}", part, default, own, common and key not in private)
 
 
-@module_state.preserved()
 def first_steps(algorithm: Algorithm, settings: Settings, steps: int) -> list[float]:
-    """What the first steps of a method make of a few numbers for each worker, by the optimizer of a run: a number for
-    each step, as long as they can be taken: a method may be written for the tensors of one model alone."""
-    many = min(FIRST, settings.epochs * steps)
-    for t in range(many):
-        check_step(algorithm, algorithm.step(t))
+    """Check the first steps of a method, and ``rehearse`` them."""
+    times = range(min(FIRST, settings.epochs * steps))
+    with module_state.preserved(algorithm):
+        for t in times:
+            check_step(algorithm, algorithm.step(t))
+        return rehearse(algorithm, settings, steps, times)
+
+
+def rehearse(algorithm: Algorithm, settings: Settings, steps: int, times: Iterable[int]) -> list[float]:
+    """Let a copy of a method take some steps on a small quadratic problem, and return a number for each.
+
+    The list ends at a step that fails, since a method may be written for the tensors of one model alone.
+    """
     found: list[float] = []
     n, shapes = algorithm.n, [torch.Size((2, 2)), torch.Size((3,))]
     x = torch.arange(7.0 * (n + algorithm.centres), dtype=torch.float64).view(-1, 7).sin()
@@ -102,7 +109,7 @@ def first_steps(algorithm: Algorithm, settings: Settings, steps: int) -> list[fl
         algorithm, network = deepcopy(algorithm), LocalNetwork(n, centres=algorithm.centres)
         state = started(algorithm, x, shapes, State(x=x, second=losses(x[:n]), receiver=lambda who, x: losses(x, who)))
         local = LocalRule(x[:n], range(n), settings, steps, shapes, again=gradients)
-        for t in range(many):
+        for t in times:
             step = algorithm.step(t)
             local.acting = None if step.acting is None else [*step.acting]
             advance(algorithm, step, network, state, gradients(), local, losses(x[:n]))
@@ -166,11 +173,11 @@ def common_options(algorithm: Algorithm) -> dict[str, Any]:
     return {each.name: each.value for each in options_of("method", algorithm) if each.common and "." in each.name}
 
 
-@module_state.preserved()
 def method_of(algorithm: Algorithm) -> dict[str, Any]:
     """What every process must hold alike of its method (JSON-able), by the names of a message. How a method of the
     user's weighs what it hears is up to each."""
-    steps = [algorithm.step(t) for t in range(FIRST)]
+    with module_state.preserved(algorithm):
+        steps = [algorithm.step(t) for t in range(FIRST)]
     sent = [(step.losses, [(each.links, each.payload, each.codec) for each in step.exchanges]) for step in steps]
     exchanges = digest(ADDRESS.sub("", repr(sent)))
     return {"method": type(algorithm).__name__, **common_options(algorithm), "exchanges": exchanges}

@@ -5,7 +5,7 @@ import random
 import warnings
 from collections import deque
 from types import SimpleNamespace
-from typing import Any
+from typing import Any, Self
 
 import numpy as np
 import torch
@@ -15,6 +15,9 @@ from aldsgd.method.checks import GIVEN
 from aldsgd.method.step import Step
 from aldsgd.support import module_state
 from aldsgd.support.as_python import ours, plain
+from aldsgd.support.used_variables import used_by
+from aldsgd.training.identity import FIRST, rehearse
+from aldsgd.training.settings import Settings
 
 #: What a state holds for itself, in a loop of one's own.
 ITS_OWN = {"placed", "_model", "_look", "_losses"}
@@ -57,11 +60,7 @@ def warn_of_changed(
         if (value is not known or held != then) and not is_imported_since:
             (of_modules if "." in name else changed).append(name)
     if of_modules:
-        warnings.warn(
-            f"{', '.join(of_modules)} changes during training. Each run starts from its first value, but checkpoints "
-            "do not carry it, so this run cannot be resumed; declare it in the method's state",
-            stacklevel=3,
-        )
+        _warn_of_variables(of_modules)
     if further := sorted(vars(state).keys() - {*ITS_OWN, *GIVEN, *method.state}):
         warnings.warn(
             f"{type(method).__name__} keeps {', '.join(further)} in its state without declaring it, so this run "
@@ -76,6 +75,62 @@ def warn_of_changed(
             stacklevel=3,
         )
     return bool(changed or of_modules or further)
+
+
+def _warn_of_variables(names: list[str]) -> None:
+    warnings.warn(
+        f"{', '.join(names)} changes during training. Each run starts from its first value, but checkpoints do not "
+        "carry it, so this run cannot be resumed; declare it in the method's state",
+        stacklevel=4,
+    )
+
+
+class ModuleVariables:
+    """The variables of the user's modules that a method names, as they are before a run.
+
+    Leaving the block restores them if they would change the next run. A list that only logs stays for the program.
+    """
+
+    def __init__(self, method: Algorithm) -> None:
+        self.method, self.used = method, used_by(method)
+        self.first, self.first_values = module_state.Snapshot({}, self.used), self._values()
+
+    def __enter__(self) -> Self:
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        if self._change_next_run():
+            self.first.restore()
+
+    def _values(self) -> dict[str, tuple[int, Any]]:
+        return {
+            f"{module.__name__}.{name}": (id(value := vars(module).get(name)), inside(value))
+            for module, names in self.used.names.items()
+            for name in sorted(names)
+            if not module_state.is_large(vars(module).get(name))
+        }
+
+    def _change_next_run(self) -> bool:
+        if not self.used.code:
+            return False
+        present = module_state.Snapshot({}, self.used)
+
+        def steps_from(snapshot: module_state.Snapshot) -> list[float]:
+            snapshot.restore()
+            return rehearse(self.method, Settings(), FIRST, range(FIRST))
+
+        try:
+            # The last comparison rules out a method that never repeats its steps.
+            return steps_from(present) != (first := steps_from(self.first)) and first == steps_from(self.first)
+        finally:
+            present.restore()
+
+    def warn_of_changed(self) -> bool:
+        """Warn if the run has changed them in a way that the method depends on, and return whether it has."""
+        if matters := self._change_next_run():
+            changed = [name for name, value in self._values().items() if value != self.first_values.get(name)]
+            _warn_of_variables(changed or [f"a variable beside {type(self.method).__name__}"])
+        return matters
 
 
 def warn_of_draws(method: Algorithm, step: Step, t: int) -> None:

@@ -21,9 +21,11 @@ from aldsgd.method.checks import checked
 from aldsgd.network.clocks import Clock
 from aldsgd.network.cluster import launched
 from aldsgd.network.one_process import LocalNetwork
+from aldsgd.support import module_state
 from aldsgd.support.errors import ConfigError, whole
 from aldsgd.training.checkpoint import Checkpoints
 from aldsgd.training.engine_choice import describe_engine
+from aldsgd.training.repeatable import ModuleVariables
 from aldsgd.training.result import Result
 from aldsgd.training.settings import Settings, several
 from aldsgd.training.stepper import Stepper, Steps
@@ -139,16 +141,18 @@ def train(
     if not isinstance(data, Data):
         raise ConfigError(f"data is a {type(data).__name__}; make it by load, Data.from_arrays or Data.from_dataset")
     check_task(data, loss)
-    chosen, algorithm = Settings(**settings), checked(algorithm)
+    chosen = Settings(**settings)
+    with TURN, module_state.preserved(algorithm):
+        algorithm = checked(algorithm)
     if isinstance(build, str):
         result = train(algorithm, models.for_data(build, data), data, progress, loss, on_record, **settings)
         result.about["model"] = build  # from which ``load_model`` builds it again
         return result
     if (dist.get_world_size() if dist.is_available() and dist.is_initialized() else launched()[1]) == 1:
-        with TURN, on_device(chosen.device):
+        with TURN, on_device(chosen.device), ModuleVariables(algorithm):
             trainer = trainer_for(algorithm, build, data, chosen, loss)
             return watched(trainer, everyone(on_record), progress)
-    with _joined(algorithm, chosen.device) as (world, network):
+    with _joined(algorithm, chosen.device) as (world, network), ModuleVariables(algorithm):
         chosen = replace(chosen, device=world.device)
         trainer = world.together(lambda: trainer_for(algorithm, build, data, chosen, loss, network))
         result = watched(trainer, everyone(on_record), progress and world.rank == 0)

@@ -1,0 +1,74 @@
+"""In the library, the variables beside a method pass neither from a rehearsal to a run nor to the next run."""
+
+import itertools
+import sys
+
+import numpy as np
+import pytest
+
+from aldsgd import DPSGD, Settings, Step, Trainer, extend, load, train
+from aldsgd.graphs import ring
+from aldsgd.support.errors import ConfigError
+from aldsgd.workers import models
+
+DATA = load("digits").subset(64, 16)
+STATE = None
+LOG, RESULTS = [], []
+
+
+def count_in_dictionary():
+    STATE["n"] = STATE.get("n", 0) + 1
+    return STATE["n"]
+
+
+def count_in_number():
+    global STATE
+    STATE += 1
+    return STATE
+
+
+KINDS = {
+    "dictionary": (dict, count_in_dictionary),
+    "number": (int, count_in_number),
+    "iterator": (itertools.count, lambda: next(STATE)),
+    "generator": (lambda: np.random.default_rng(0), lambda: int(STATE.integers(100))),
+}
+
+
+class Counting(DPSGD):
+    def __init__(self, count):
+        super().__init__(ring(4))
+        self.count = count
+
+    def update(self, step, state, gradients, local):
+        yield from super().update(step, state, gradients / (1 + self.count()), local)
+
+
+class Logging(DPSGD):
+    def step(self, t):
+        return super().step(t) if t % 2 else Step()
+
+    def update(self, step, state, gradients, local):
+        LOG.append(len(step.exchanges))
+        yield from super().update(step, state, gradients, local)
+
+
+@pytest.mark.parametrize("kind", KINDS)
+def test_a_second_run_equals_the_first_and_the_program_keeps_its_results(monkeypatch, kind):
+    first_value, count = KINDS[kind]
+    monkeypatch.setattr(sys.modules[__name__], "STATE", first_value())
+    RESULTS.clear()
+    for _ in range(2):
+        with pytest.warns(UserWarning, match="changes during training"):
+            result = train(Counting(count), "logistic", DATA, epochs=1, lr=0.1, batch=4, on_record=RESULTS.append)
+    assert RESULTS[0][-1]["averaged_loss"] == RESULTS[1][-1]["averaged_loss"]
+    with pytest.raises(ConfigError):
+        extend(result, 1)
+
+
+def test_a_log_of_the_method_stays_and_holds_no_rehearsal(tmp_path):
+    LOG.clear()
+    for _ in range(2):
+        trainer = Trainer(Logging(ring(4)), models.for_data("logistic", DATA), DATA, Settings(epochs=1, batch=4))
+        trainer.run(checkpoints=tmp_path)
+    assert LOG == [0, 1, 0, 1] * 2
