@@ -3,7 +3,7 @@
 from collections.abc import Sequence
 from pathlib import Path
 
-from aldsgd.records.inputs import first_conflict, first_split, is_same
+from aldsgd.records.inputs import first_conflict, first_split
 from aldsgd.records.keys import key
 from aldsgd.records.listings import (
     all_lists,
@@ -69,28 +69,26 @@ def check_same_code(ours: Sequence[Run], theirs: Sequence[Run]) -> None:
             f"{split[0].file} and {split[1].file} are runs of the same code under two hashes, so they would not count "
             "as seeds of one configuration: keep the folders apart, or train the missing seeds in one of them"
         )
-    check_same_fingerprints(ours, theirs, "keep the folders apart")
-
-
-def check_same_fingerprints(ours: Sequence[Run], theirs: Sequence[Run], advice: str) -> None:
-    """Raise ConfigError if two runs from Python would count as seeds, although their model or the like differs."""
-
-    def fingerprint(run: Run) -> dict:
-        extra = run.meta.get("extra", {})
-        return {"number of parameters": extra.get("parameters"), **extra.get("fingerprint", {})}
-
     saved: dict[str, list[Run]] = {}
     for run in ours:
         if str(run.config.get("method")).startswith("python:"):
             saved.setdefault(key(run.config | {"seed": None}), []).append(run)
-    for run in theirs:
-        for other in saved.get(key(run.config | {"seed": None}), ()):
-            here, there = fingerprint(other), fingerprint(run)
-            if names := [name for name in here if name in there and not is_same(here[name], there[name])]:
+    for other in theirs:
+        for one in saved.get(key(other.config | {"seed": None}), ()):
+            if name := fingerprint_difference(one, other):
                 raise ConfigError(
-                    f"{other.file} has the same name and settings as the run of seed {run.config.get('seed')}, but "
-                    f"another {names[-1]}: {advice}"
+                    f"{one.file} and {other.file} have the same name and settings, but another {name}: keep the "
+                    "folders apart"
                 )
+
+
+def fingerprint_difference(one: Run, other: Run) -> str | None:
+    """Return what is known to differ between two runs from Python. Those of version 0.9 have no fingerprint."""
+    extras = [run.meta.get("extra", {}) for run in (one, other)]
+    if extras[0].get("parameters") != extras[1].get("parameters"):
+        return "number of parameters"
+    here, there = (extra.get("fingerprint") for extra in extras)
+    return None if None in (here, there) else min((part for part, _ in here.items() ^ there.items()), default=None)
 
 
 def _check_fit(root: Path, other: Path, name: str, preset: str, *, known_keys: set[str]) -> None:

@@ -1,37 +1,102 @@
-"""What distinguishes the model, loss, optimizer and split of a run from Python, since no field can name them."""
+"""Hashes of the model, loss, method and other code of a run from Python, which no field can name.
 
-import re
+They are part of the run's key, so none may depend on the seed or on the machine.
+"""
+
+import inspect
+import math
+import textwrap
+import warnings
 from contextlib import suppress
 from copy import deepcopy
+from types import FunctionType
 from typing import Any
 
 import torch
+from torch import Tensor, nn
 
+from aldsgd.data.tasks import Loss, task_of
+from aldsgd.method.algorithm import Algorithm, nested
+from aldsgd.support import source
 from aldsgd.support.as_python import digest, plain
+from aldsgd.support.certified import edits
+from aldsgd.support.syntax import syntax_hash
+from aldsgd.support.used_variables import used_by
+from aldsgd.training.gradients import batch_of
 from aldsgd.training.identity import ADDRESS
 from aldsgd.workers.virtual_workers import drawing
 
+#: The files that matter only for the methods that they define.
+_METHOD_FILES = ("baselines/", "aldsgd/al_dsgd")
 
-def fingerprint_of(trainer: Any, *, with_split: bool) -> dict[str, Any]:
-    """Return a hash or a number for each of these. The seeds of one configuration have the same."""
-    model, settings = trainer.workers.modules[0], trainer.settings
-    shapes = [(tuple(tensor.shape), tensor.requires_grad) for tensor in model.parameters()]
-    found = {"model": digest(re.sub(ADDRESS, "", f"{model!r} {shapes}")), "loss": _loss_of_pattern(trainer)}
+
+def fingerprint_of(trainer: Any, *, with_model: bool, with_split: bool) -> dict[str, str]:
+    """Return a hash for each part of a run that is not built in, such as "model" or "loss"."""
+    settings, found = trainer.settings, dict[str, Any]()
+    if with_model:
+        model = trainer.workers.modules[0]
+        shapes = [(tuple(tensor.shape), tensor.requires_grad) for tensor in model.parameters()]
+        found["model"] = ADDRESS.sub("", repr(model)), shapes, _outputs_of_fixed_weights(model, trainer)
+    if (loss := _loss_of_pattern(trainer.task.loss, trainer)) != _loss_of_pattern(task_of(trainer.data).loss, trainer):
+        found["loss"] = loss
+    if code := _code_of(trainer.algorithm):
+        found["method"] = code
     if callable(settings.optimizer):
         optimizer = trainer.local.own[0].optimizer
-        found["optimizer"] = digest(repr([type(optimizer).__name__, [*map(plain, optimizer.defaults.values())]]))
+        groups = [{**group, "params": None, "foreach": None, "fused": None} for group in optimizer.param_groups]
+        # Options that are switched off are left out, since each version of torch adds some.
+        options = [sorted((name, known) for name in group if (known := plain(group[name]))) for group in groups]
+        found["optimizer"] = type(optimizer).__name__, options
     if callable(settings.schedule):
-        found["schedule"] = plain(sum(trainer.local.rehearse(settings.epochs * trainer.steps)))
+        found["schedule"] = plain(trainer.local.rehearse(settings.epochs * trainer.steps))
     if with_split and not isinstance(settings.split, str):
-        found["split"] = digest(repr([shard.tolist() for shard in trainer.batches.shards]))
+        found["split"] = [shard.tolist() for shard in trainer.batches.shards]
+    return {part: digest(repr(value)) for part, value in found.items()}
+
+
+def _rounded(value: Tensor) -> float:
+    return round(value.double().asinh().item(), 4) + 0.0
+
+
+def _outputs_of_fixed_weights(trained: nn.Module, trainer: Any) -> list[float]:
+    """Return a number for each mode of the model. They show what ``forward`` does between the layers."""
+    found: list[float] = []
+    if trainer.workers.forgotten:  # the model holds values of this seed that are no weights
+        return found
+    with suppress(Exception), warnings.catch_warnings(action="ignore"), torch.no_grad(), drawing("test", 0):
+        model = deepcopy(trained).cpu().double()
+        for tensor in model.parameters():
+            tensor.uniform_(-1, 1).div_(math.sqrt(math.prod(tensor.shape[1:])))
+        for tensor in model.buffers():
+            tensor.uniform_(0.5, 1) if tensor.is_floating_point() else tensor.zero_()
+        index = torch.arange(min(4, len(trainer.data.train_inputs)), device=trainer.data.train_inputs.device)
+        inputs = batch_of(trainer.data, torch.float64, index[None])[0][0].cpu()
+        for is_training in (False, True):
+            outputs = model.train(is_training)(inputs.clone())
+            found.append(_rounded((outputs * torch.rand_like(outputs)).sum()))
     return found
 
 
-def _loss_of_pattern(trainer: Any) -> Any:
-    """Return the loss of fixed outputs, on a scale on which all processors agree, or its name if it rejects them."""
-    task, targets = trainer.task, trainer.data.train_targets[:32].clone()
-    shape = (*targets.shape, trainer.data.outputs) if task.classes else targets.shape
-    outputs = torch.arange(float(torch.Size(shape).numel()), device=targets.device).sin().view(shape) * 0.45 + 0.5
+def _loss_of_pattern(loss: Loss, trainer: Any) -> Any:
+    """Return the loss of fixed outputs, or its name if it rejects them."""
+    targets = trainer.data.train_targets[:32].clone()
+    shape = (*targets.shape, trainer.data.outputs) if trainer.task.classes else targets.shape
+    outputs = torch.arange(float(math.prod(shape)), device=targets.device).sin().view(shape) * 0.45 + 0.5
     with suppress(Exception), torch.no_grad(), drawing("test", 0):
-        return plain(deepcopy(task.loss)(outputs, targets).double().asinh().item())
-    return getattr(task.loss, "__qualname__", type(task.loss).__qualname__)
+        return _rounded(deepcopy(loss)(outputs, targets))
+    return getattr(loss, "__qualname__", type(loss).__qualname__)
+
+
+def _code_of(algorithm: Algorithm) -> list[str]:
+    """Return the hashes of the syntax of the user's functions in a method, and of the edits that matter for it."""
+    found, files = set(), set()
+    for function in used_by(algorithm, with_edits=False).code:
+        with suppress(OSError):  # it was typed at a prompt
+            if isinstance(function, FunctionType):
+                found.add(syntax_hash(textwrap.dedent(inspect.getsource(function)).encode()))
+    for method in nested(algorithm):
+        files |= {getattr(inspect.getmodule(kind), "__file__", None) for kind in type(method).__mro__}
+    for edit in edits():
+        if not edit.startswith(_METHOD_FILES) or source.project_files()[edit.partition(":")[0]] in files:
+            found.add(edit)
+    return sorted(found)

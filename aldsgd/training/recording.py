@@ -1,15 +1,15 @@
 """Turn a run that was trained in Python into a record like those that the commands store."""
 
 from collections.abc import Iterator, Sequence
-from dataclasses import asdict, fields
+from dataclasses import asdict, fields, replace
 from pathlib import Path
 from typing import Any
 
 import torch
 
 from aldsgd.data.datasets import content_hash
-from aldsgd.records.keys import stem, without_folders
-from aldsgd.records.merging import check_same_fingerprints
+from aldsgd.records.keys import key, stem, without_folders
+from aldsgd.records.merging import fingerprint_difference
 from aldsgd.records.provenance import environment
 from aldsgd.records.runs import Run
 from aldsgd.records.store import RunStore
@@ -49,7 +49,9 @@ def as_run(trainer: Any, rows: Sequence[dict], *, name: str | None, model: str |
         **_method_fields(trainer),
         **_setting_fields(trainer),
     }
-    config = without_folders(config)
+    # Runs with a name of the user's may draw their own split for each seed.
+    fingerprint = fingerprint_of(trainer, with_model=model is None, with_split=not is_named)
+    config = without_folders(config) | {f"{part}_source": value for part, value in fingerprint.items()}
     extra = {
         "label": name,
         "engine": workers.engine,
@@ -58,8 +60,7 @@ def as_run(trainer: Any, rows: Sequence[dict], *, name: str | None, model: str |
         "steps_per_epoch": trainer.steps,
         "content": {"data": data},
         "diverged": trainer.diverged,
-        # Runs with a name of the user's may draw their own split for each seed.
-        "fingerprint": fingerprint_of(trainer, with_split=not is_named),
+        "fingerprint": fingerprint,
     }
     names = columns(tuple(trainer.task.metrics), trainer.settings.also, virtual="virtual_s" in rows[-1])
     text = "\n".join([",".join(names), *lines_of(rows, names), ""])
@@ -71,7 +72,7 @@ def store_run(run: Run, rows: list[dict], folder: str | Path, *, trainer: Any) -
     store, device = RunStore(folder), trainer.workers.device
     if trainer.network.rank > 0:  # every rank runs the user's script, and rank 0 writes
         return store.folder / run.file
-    check_same_fingerprints(store.runs(), [run], "give this one another name")
+    run = _with_earlier_key(run, store)
     gpu = torch.cuda.get_device_name(device) if device.type == "cuda" else None
     made_with = environment(gpu, torch.get_num_threads())
     layout = run.metrics, run.config.get("also", ()), "virtual_s" in run.final
@@ -87,6 +88,16 @@ def store_run(run: Run, rows: list[dict], folder: str | Path, *, trainer: Any) -
             "another name"
         )
     return stored.file
+
+
+def _with_earlier_key(run: Run, store: RunStore) -> Run:
+    """Let a run join the seeds that version 0.9 has saved without a fingerprint, unless it is known to differ."""
+    config = {name: value for name, value in run.config.items() if not name.endswith("_source")}
+    settings = key(config | {"seed": None})
+    seeds = [each for each in store.runs() if key(each.config | {"seed": None}) == settings]
+    is_earlier = any("fingerprint" not in each.meta.get("extra", {}) for each in seeds)
+    joins = is_earlier and not any(fingerprint_difference(each, run) for each in seeds)
+    return replace(run, config=config) if joins else run
 
 
 def _without_clocks(run: Run) -> list[str]:

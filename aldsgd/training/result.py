@@ -88,7 +88,7 @@ class Result:
     def save_run(self, folder: str | Path = "my_results", *, name: str | None = None) -> Path:
         """Store the log in a results folder, where ``compare`` and the page treat it like any run. Return its CSV.
 
-        Runs with the same name and settings count as seeds of one configuration. A stored run is never replaced.
+        Runs with the same name, settings and code count as seeds of one configuration. A stored run is never replaced.
 
         Args:
             folder: The results folder.

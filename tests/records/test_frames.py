@@ -41,8 +41,10 @@ def test_a_stored_run_is_not_replaced_by_other_numbers(tmp_path, digits):
 
     before = trained(4).save_run(tmp_path).read_bytes()
     assert trained(4).save_run(tmp_path).read_bytes() == before
+    other = trained(4)
+    other.rows[-1]["train_loss"] += 1
     with pytest.raises(ConfigError, match="another name"):
-        trained(5).save_run(tmp_path)
+        other.save_run(tmp_path)
     trained(5).save_run(tmp_path, name="wider")
     assert set(read_results(tmp_path)["label"]) == {"DPSGD", "wider"}
 

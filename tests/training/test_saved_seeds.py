@@ -1,21 +1,49 @@
 """``save_run`` joins the seeds of one configuration, and nothing else."""
 
+from functools import partial
+
 import numpy as np
 import pytest
+import torch
 from torch import nn, optim
 
-from aldsgd import ALDSGD, DPSGD, load, read_results, train
+from aldsgd import ALDSGD, DPSGD, Step, load, read_results, train
 from aldsgd.graphs import ring
-from aldsgd.support.errors import ConfigError
+from aldsgd.records.store import RunStore
 
 
-def trained(seed, build="logistic", **settings):
+def trained(seed, build="logistic", method=DPSGD, **settings):
     data = load("digits").subset(64, 16)
-    return train(ALDSGD(DPSGD(ring(4))), build, data, epochs=1, lr=0.1, seed=seed, **settings)
+    return train(ALDSGD(method(ring(4))), build, data, epochs=1, lr=0.1, seed=seed, **settings)
 
 
 def network(activation):
     return lambda: nn.Sequential(nn.Flatten(), nn.Linear(64, 10), activation())
+
+
+class Net(nn.Linear):
+    def __init__(self, activation):
+        super().__init__(64, 10)
+        self.activation = activation
+
+    def forward(self, x):
+        return self.activation(super().forward(x.flatten(1)))
+
+
+def every_step(graph):
+    class Mine(DPSGD):
+        def step(self, t):
+            return super().step(t)
+
+    return Mine(graph)
+
+
+def even_steps(graph):
+    class Mine(DPSGD):
+        def step(self, t):
+            return Step() if t % 2 else super().step(t)
+
+    return Mine(graph)
 
 
 def shards(seed):
@@ -33,6 +61,8 @@ def test_seeds_are_one_configuration_and_a_name_allows_a_split_for_each(tmp_path
     ("name", "values"),
     [
         ("build", [network(nn.ReLU), network(nn.Tanh)]),
+        ("build", [partial(Net, torch.relu), partial(Net, torch.tanh)]),
+        ("method", [every_step, even_steps]),
         ("loss", [nn.CrossEntropyLoss(), nn.CrossEntropyLoss(label_smoothing=0.1)]),
         ("split", [shards(0), shards(1)]),
         ("optimizer", [lambda p, lr: optim.RMSprop(p, lr), lambda p, lr: optim.RMSprop(p, lr, alpha=0.5)]),
@@ -42,8 +72,30 @@ def test_seeds_are_one_configuration_and_a_name_allows_a_split_for_each(tmp_path
         ),
     ],
 )
-def test_what_no_field_names_is_not_averaged(tmp_path, name, values):
-    trained(0, **{name: values[0]}).save_run(tmp_path)
-    trained(1, **{name: values[0]}).save_run(tmp_path)
-    with pytest.raises(ConfigError, match=f"another {name.replace('build', 'model')}"):
-        trained(2, **{name: values[1]}).save_run(tmp_path)
+def test_what_no_field_names_gets_its_own_key_in_every_folder(tmp_path, name, values):
+    results = [trained(seed, **{name: values[seed // 2]}) for seed in range(3)]
+    together = [result.save_run(tmp_path / "all").name for result in results]
+    assert results[2].save_run(tmp_path / "alone").name == together[2]
+    assert sorted(read_results(tmp_path / "all").groupby("label")["seed"].unique().map(list)) == [[0, 1], [2]]
+
+
+def test_a_builder_may_seed_itself(tmp_path):
+    def build(seed):
+        torch.manual_seed(seed)
+        return nn.Sequential(nn.Flatten(), nn.Linear(64, 8), nn.BatchNorm1d(8), nn.Dropout(), nn.Linear(8, 10))
+
+    for seed in range(2):
+        trained(seed, partial(build, seed)).save_run(tmp_path)
+    assert read_results(tmp_path)["label"].nunique() == 1
+
+
+def test_new_seeds_join_those_of_version_0_9_unless_they_differ(tmp_path):
+    trained(0, network(nn.ReLU)).save_run(tmp_path / "new")
+    [run] = RunStore(tmp_path / "new").runs()
+    del run.config["model_source"], run.meta["extra"]["fingerprint"]
+    with RunStore(tmp_path).writer(run.config, {}) as writer:
+        writer.append(trained(0, network(nn.ReLU)).rows)
+        writer.finish(run.meta["extra"])
+    for seed, activation in ((1, nn.ReLU), (2, nn.Tanh)):
+        trained(seed, network(activation)).save_run(tmp_path)
+    assert sorted(read_results(tmp_path).groupby("label")["seed"].unique().map(list)) == [[0, 1], [2]]
