@@ -5,14 +5,14 @@ numbers that count up to rounding. It does not depend on the seed, so that the s
 """
 
 import math
-import re
 import warnings
-from collections.abc import Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from contextlib import contextmanager, suppress
+from dataclasses import replace
 from typing import Any
 
 import torch
-from torch import Tensor
+from torch import Tensor, nn
 
 from aldsgd.data.datasets import Data, content_hash
 from aldsgd.data.tasks import task_of
@@ -24,7 +24,8 @@ from aldsgd.support.as_python import digest, plain
 from aldsgd.support.errors import ConfigError
 from aldsgd.training.checkpoint import close
 from aldsgd.training.gradients import batch_of
-from aldsgd.training.identity import FIRST, first_steps
+from aldsgd.training.identity import ADDRESS, FIRST, first_steps, rehearse
+from aldsgd.training.start_run import trainer_for
 from aldsgd.workers.flat_models import trainable
 from aldsgd.workers.virtual_workers import drawing, initial_model
 from experiments.running.configuration import RunConfig, from_record
@@ -33,7 +34,8 @@ from experiments.running.samples import dataset, samples_key
 
 #: The samples of the first loss, and the most numbers of one tensor that are compared with a pattern.
 SAMPLES, MAX_NUMBERS = 4, 2**20
-_ADDRESS = re.compile(" at 0x[0-9a-fA-F]+")
+#: The later steps that a method rehearses, so that its key knows what it reads only then.
+LATER = (*(step * scale for scale in (1, 10, 100) for step in (10, 12, 15, 20, 25, 30, 40, 50, 60, 80)), 10_000)
 
 
 @contextmanager
@@ -69,31 +71,76 @@ def of_data(config: RunConfig, execution: Execution) -> list[Any]:
     return [content_hash(_samples(config, execution))]
 
 
+def _repeatable(produce: Callable[[], list[Any]]) -> list[Any]:
+    """Return the parts of a result that are the same twice. Code with unseeded random numbers never repeats some."""
+    first = produce()
+    return [one if is_same(one, other) else "random" for one, other in zip(first, produce(), strict=False)]
+
+
 def of_model(config: RunConfig, execution: Execution) -> list[Any]:
-    """Return the structure of the initial model, and summaries of its weights, outputs and loss."""
+    """Return the structure of the initial model, and summaries of its weights, outputs, loss and gradient."""
     data = _samples(config, execution)
-    inputs, targets = batch_of(data, torch.float32, torch.arange(min(SAMPLES, len(data.train_inputs)))[None])
+    build, index = config.build(data), torch.arange(min(SAMPLES, len(data.train_inputs)))[None]
+
+    def apply(model: nn.Module, dtype: torch.dtype) -> list[Any]:
+        (inputs,), (targets,) = batch_of(data, dtype, index)
+        with torch.no_grad():
+            evaluated = model.to(dtype).eval()(inputs.clone())
+        outputs = model.train()(inputs.clone())
+        loss = task_of(data).loss(outputs, targets)
+        gradients = torch.autograd.grad(loss, trainable(model), materialize_grads=True)
+        # As one vector, since the gradient of a single tensor may be nothing but rounding.
+        return _summary([evaluated, outputs, loss, torch.cat([each.to_dense().flatten() for each in gradients])])
 
     def build_and_apply() -> list[Any]:
-        with _rehearsal(), torch.no_grad():
-            model = initial_model(config.build(data), 0, 0).float()
+        with _rehearsal():
+            model = initial_model(build, 0, 0)
             tensors = [*model.parameters(), *model.buffers()]
             shapes = [(tuple(tensor.shape), tensor.requires_grad) for tensor in tensors]
-            found = [digest(_ADDRESS.sub("", f"{model!r} {shapes}")), _summary(tensors)]
-            for is_training in (False, True):
+            found = [digest(ADDRESS.sub("", f"{model!r} {shapes}")), _summary(tensors)]
+            # In float64, all processors agree on the digits in a key. Some models work only in float32.
+            for dtype in (torch.float64, torch.float32):
                 with suppress(Exception):  # the run reports a model that cannot take the samples
-                    outputs = model.train(is_training)(inputs[0].clone())
-                    found.append(_summary([outputs, task_of(data).loss(outputs, targets[0])]))
+                    return [*found, apply(model, dtype)]
             return found
 
-    # A builder with random numbers of its own never repeats its weights, so only its structure can be checked.
-    first = build_and_apply()
-    return first if is_same(first, build_and_apply()) else first[:1]
+    return _repeatable(build_and_apply)
 
 
-def of_method(config: RunConfig, _execution: Execution) -> list[Any]:
-    with _rehearsal():
-        return first_steps(config.algorithm(FIRST), config.settings(), FIRST)
+def of_method(config: RunConfig, execution: Execution) -> list[Any]:
+    """Return what the method's first steps do. An asynchronous method has no steps, and takes a tiny run."""
+    if config.parts[0][0].asynchronous:
+        return of_training(config, execution)
+
+    def take_steps() -> list[Any]:
+        with _rehearsal():
+            return [first_steps(config.algorithm(FIRST), config.settings(), FIRST)]
+
+    return _repeatable(take_steps)
+
+
+def of_later_steps(config: RunConfig, _execution: Execution) -> list[Any]:
+    def take_steps() -> list[Any]:
+        with _rehearsal():
+            numbers = rehearse(config.algorithm(FIRST), config.settings(), FIRST, LATER)
+        return [plain(sum(math.asinh(number) for number in numbers if isinstance(number, float)))]
+
+    return _repeatable(take_steps)
+
+
+def of_training(config: RunConfig, _execution: Execution) -> list[Any]:
+    """Return the losses of a tiny run of the method, which passes through the whole training loop."""
+    inputs = torch.arange(3.0 * FIRST * config.workers).view(-1, 3).sin()
+    labels = (inputs[:, 0] > 0).long()
+    settings = replace(config.settings(engine="loop"), epochs=2, batch=2, lr=0.1, precision="float64")
+
+    def train() -> list[Any]:
+        with _rehearsal():
+            data = Data.from_arrays(inputs, labels, inputs[:FIRST], labels[:FIRST])
+            final = trainer_for(config.algorithm(FIRST // 2), lambda: nn.Linear(3, 2), data, settings).run().final
+        return [plain(final[name]) for name in ("train_loss", "averaged_loss", "consensus_distance")]
+
+    return _repeatable(train)
 
 
 def fits_earlier_record(run: Run, part: str, execution: Execution) -> bool:

@@ -1,7 +1,7 @@
 """Decide which edits of the built-in code matter for a run, so that editing AL-DSGD does not retrain its baselines."""
 
 import re
-from collections.abc import Sequence
+from collections.abc import Collection, Sequence
 from functools import cache
 from pathlib import Path
 
@@ -36,6 +36,13 @@ def relevant_edits(
         return is_asynchronous or not file.startswith("aldsgd/asynchronous/")
 
     return tuple(edit for edit in edits if matters(file_of(edit)))
+
+
+def methods_in(files: Collection[str]) -> list[str]:
+    """Return the built-in methods that some of these files define."""
+    paths = {Path(source.project_files()[file]).resolve() for file in files if file.startswith("baselines/")}
+    of_baselines = [name for name in discovery.METHODS if discovery.file_of(name) in paths] if paths else []
+    return list(dict.fromkeys(["aldsgd"] * any(file.startswith(_METHOD_FILES[1:]) for file in files) + of_baselines))
 
 
 @cache

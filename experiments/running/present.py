@@ -20,10 +20,10 @@ from aldsgd.support.certified import edits
 from aldsgd.support.errors import ConfigError
 from aldsgd.support.opened_files import INPUTS_FILE
 from baselines import discovery
-from experiments.running.configuration import RunConfig, named_code
+from experiments.running.configuration import NAMES, RunConfig, named_code
 from experiments.running.edits import file_of, relevant_edits
 from experiments.running.options import Execution
-from experiments.running.users_code import code_of_edits, code_on_disk
+from experiments.running.users_code import code_of_edits, code_on_disk, file_options
 from experiments.running.versions import Stored, Version, kinds_of, version_of
 
 #: The configuration of a finished or an interrupted run, the inputs of each kind of its code, and the run if finished.
@@ -118,6 +118,9 @@ def _subject(kind: str, record: Mapping) -> tuple:
     """Return what the runs have in common that use the same piece of the user's code, in any version."""
     if kind == "edits":
         return kind, *(file_of(str(edit)) for edit in record.get("edits") or ())
+    if kind == "method":
+        options = {name: value for name, value in record.items() if name not in NAMES}
+        return kind, named_code(record).get(kind), *file_options(options)
     return kind, named_code(record).get(kind), file_name_only(str(record.get("dataset"))) if kind == "model" else None
 
 

@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING
 
 from aldsgd.support.source_digests import source_digests
 from experiments.running.configuration import RunConfig, named_code
-from experiments.running.users_code import code_of
+from experiments.running.users_code import code_of, use_of
 from experiments.running.versions import version_of
 
 if TYPE_CHECKING:
@@ -30,9 +30,9 @@ def agree_on_source(configs: Sequence[RunConfig], world: "World") -> None:
     }
     world.compare_source(lambda: source_digests(modules, files))
     versions = {
-        f"{kind} {name} {config.dataset}": version_of(kind, config)
+        repr(use_of(kind, vars(config))): version_of(kind, config)
         for config in configs
-        for kind, name in named_code(vars(config)).items()
+        for kind in named_code(vars(config))
     }
     of_rank_0 = world.everyone({name: version.key_hash for name, version in versions.items()})[0]
     for name in of_rank_0.keys() & versions.keys():

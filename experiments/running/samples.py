@@ -14,11 +14,12 @@ from aldsgd.records.listings import listed_runs
 from aldsgd.records.same_data import data_hash
 from aldsgd.records.store import RunStore
 from aldsgd.support.errors import ConfigError
+from aldsgd.support.opened_files import command_number
 from aldsgd.support.streams import FIXED_SEED
 from aldsgd.support.users_modules import imported, of_the_user
 from aldsgd.training.former_defaults import checkpoint_data_hash
 from aldsgd.workers.virtual_workers import drawing
-from experiments.running.configuration import RunConfig, from_record
+from experiments.running.configuration import RunConfig, from_record, named_code
 from experiments.running.options import Execution
 from experiments.running.users_code import code_of
 
@@ -34,7 +35,9 @@ def samples_of(config: RunConfig, execution: Execution) -> Data:
 def samples_key(config: RunConfig, execution: Execution) -> tuple:
     """What, of a run, fixes its samples: the arguments of ``chosen``."""
     limits = config.train_images, config.test_images
-    read = config.task, config.image_size, config.asked, config.data_content, execution.file_order
+    # A notebook runs several commands in one process, and a data function may give other samples in each.
+    version = str(command_number()) if "data" in named_code(vars(config)) else config.data_content
+    read = config.task, config.image_size, config.asked, version, execution.file_order
     drawn = config.seed if config.resample and any(limits) else None
     return (config.dataset, execution.data, execution.download, *read), config.validation, (*limits, drawn)
 

@@ -32,6 +32,8 @@ from experiments.running.imports import imported_files, syntax_nodes
 #: The fields of a configuration that decide how its data is read.
 DATA_FIELDS = ("dataset", "task", "image_size", "decimal", "day_first", "sheet", "no_header")
 _FILE_NAME = re.compile(r"[\w ./~+-]{0,250}\w\.[A-Za-z]\w{0,11}")
+#: How a record ends an option that holds an absolute path.
+_RECORDED_PATH = re.compile(r" \([0-9a-f]{8}\)$")
 #: The recorded runs that name these modules of ours have the hash of their bytes in their keys.
 HASHED_AS_BYTES = ("experiments.shared.four_texts", "experiments.shared.setups.language")
 
@@ -45,8 +47,8 @@ class Code:
         modules: The contents of these files, and of the user's files that they import.
         modules_hash: The hash of their syntax.
         beside: The contents of a module's file, and of those that it imports from below ``root``.
-        mentioned: Files that its string constants may name. Compiled libraries open files without an audit event, and
-            no beginning shows a file that acts only later in a run.
+        mentioned: The files that its string constants name. Compiled libraries open files without an audit event. No
+            beginning shows such a file to ``--show``, or if a model reads it only later in a run.
         earlier_hashes: The hashes that versions up to 0.9 put into keys, if those knew all of this code.
         key_hashes: The hash that ``versions.py`` has chosen for each ``use_of`` this code.
     """
@@ -118,7 +120,13 @@ class Code:
 def use_of(kind: str, fields: Mapping[str, Any]) -> tuple:
     """Return what shares one hash: a method, a data function, an edit, or a model on the data that it is built for."""
     names = {"method": ("method",), "data": ("dataset",), "model": ("model", *DATA_FIELDS), "edits": ()}[kind]
-    return kind, *(fields[name] for name in names)
+    return kind, *(fields[name] for name in names), *(file_options(fields["options"]) if kind == "method" else ())
+
+
+def file_options(options: Mapping[str, Any]) -> list[tuple[str, str]]:
+    """Return the options of a method that name a file or a folder, in a configuration or in a record."""
+    texts = ((name, value) for name, value in options.items() if isinstance(value, str))
+    return sorted((name, value) for name, value in texts if os.path.exists(value) or _RECORDED_PATH.search(value))
 
 
 #: The name of a module -> its specification, which is a new object after a reload, and its code.
@@ -166,7 +174,7 @@ def _read_edits(entries: tuple[str, ...]) -> Code:
     opened_files.watch_files(modules.keys() - edited, edited=edited)
     module_state.watch(file for file in modules if file in edited or not file.is_relative_to(Path(__file__).parent))
     earlier = ["".join(entry.partition(":")[2] for entry in entries)] if modules.keys() == edited else []
-    mentioned = [read for read in _mentioned_files(modules) if read.stamp and not read.path.endswith(".py")]
+    mentioned = [read for read in _mentioned_files(modules) if not read.path.endswith(".py")]
     return Code(
         installation.PACKAGE.parent, modules, digest(repr([entries, _syntax_of(modules)])), {}, mentioned, earlier
     )
@@ -230,12 +238,12 @@ def _locally_installed() -> frozenset[Path]:
 
 
 def _mentioned_files(modules: Mapping[Path, bytes]) -> Iterator[Read]:
-    """Yield the files that string constants may name. An absent one counts too, since the code may look for it."""
+    """Yield the files that string constants name, in the working directory or beside the module."""
     for file, content in modules.items():
         constants = (node.value for node in syntax_nodes(content) if isinstance(node, ast.Constant))
         for name in (value for value in constants if isinstance(value, str) and _FILE_NAME.fullmatch(value)):
             places = [os.path.expanduser(name), os.path.join(file.parent, name)]
-            for place in [*filter(os.path.isfile, places)][:1] or places:
+            for place in [*filter(os.path.isfile, places)][:1]:
                 yield Read(os.path.abspath(place), not os.path.isabs(place), opened_files.stamp(place))
 
 

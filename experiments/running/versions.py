@@ -20,20 +20,20 @@ from aldsgd.records.runs import Run
 from aldsgd.support import opened_files
 from aldsgd.support.as_python import digest
 from experiments.running.configuration import RunConfig, named_code
+from experiments.running.edits import methods_in
 from experiments.running.garbage import importing_torch
 from experiments.running.options import Execution
-from experiments.running.users_code import DATA_FIELDS, Code, code_of, code_of_edits, use_of
+from experiments.running.users_code import DATA_FIELDS, Code, code_of, code_of_edits, file_options, use_of
 
 #: The fields of a configuration on which each part of a beginning depends.
-_FIELDS = {
-    "data": DATA_FIELDS,
-    "model": (*DATA_FIELDS, "model"),
-    "method": ("method", "options", "workers", "graph", "graphs", "graph_order", "disconnected", "start"),
-}
+_FIELDS = {"data": DATA_FIELDS, "model": (*DATA_FIELDS, "model")} | dict.fromkeys(
+    ("method", "later_steps", "training"),
+    ("method", "options", "workers", "graph", "graphs", "graph_order", "disconnected", "start"),
+)
 
 
 class Probe(NamedTuple):
-    """One part of a beginning, "data", "model" or "method", in a configuration that has only the fields for it."""
+    """One part of a beginning, such as "model" for ``of_model``, in a configuration that has only the fields for it."""
 
     part: str
     config: RunConfig
@@ -47,7 +47,7 @@ class Probe(NamedTuple):
         """Its name among the inputs of a record."""
         config = self.config
         fields = {name: file_name_only(str(getattr(config, name))) for name in _FIELDS[self.part]}
-        if self.part == "method":
+        if "options" in fields:
             fields["options"] = repr([sorted(chosen.used().items()) for _, chosen in config.parts])
         return f"({self.part} {digest(repr(fields))[:8]})"
 
@@ -232,10 +232,15 @@ def version_of(kind: str, config: RunConfig) -> Version:
 
 
 def _fixed_probes(kind: str, config: RunConfig) -> list[Probe]:
-    """Return what goes into the key. A method has its default options, so that a sweep over them has one hash."""
+    """Return what goes into the key. Only options that name files count, so that a sweep of others has one hash."""
     if kind == "edits":
-        return [Probe.of(part, RunConfig()) for part in ("model", "method")]
-    return [Probe.of(kind, RunConfig(method=config.method) if kind == "method" else config)]
+        methods = [RunConfig(method=name) for name in methods_in(config.edited_files) or ["dpsgd"]]
+        of_methods = (Probe.of(part, each) for each in methods for part in ("method", "later_steps"))
+        return [Probe.of("model", RunConfig()), Probe.of("training", methods[0]), *of_methods]
+    if kind == "method":
+        plain = RunConfig(method=config.method, options=dict(file_options(config.options)))
+        return [Probe.of(part, plain) for part in ("method", "later_steps")]
+    return [Probe.of(kind, config)]
 
 
 def kinds_of(config: RunConfig) -> Iterable[str]:

@@ -1,7 +1,6 @@
 """A run of the user's own code is reused exactly as long as that code and the files that it reads are unchanged."""
 
 import hashlib
-import importlib
 import json
 import shutil
 import sys
@@ -12,12 +11,13 @@ import torch
 from safetensors.torch import save_file
 
 from aldsgd.records.store import RunStore
-from aldsgd.support import opened_files
 from baselines import discovery
 from experiments import run
-from experiments.running import one_run, users_code
+from experiments.report.selections import select
+from experiments.running import one_run
 from experiments.running.configuration import RunConfig, from_record
 from tests.helpers.calling import SHORT, call
+from tests.helpers.users_project import enter, forget
 
 NET = '''
 import importlib
@@ -70,16 +70,8 @@ class Project:
         assert old in text
         (self.root / name).write_text(text.replace(old, new, 1))
 
-    def forget(self):
-        """Make the next command start like a new process."""
-        for name in [name for name in sys.modules if name.startswith("my_")]:
-            del sys.modules[name]
-        for state in (users_code._LOADED, opened_files._reads, opened_files._written):
-            state.clear()
-        importlib.invalidate_caches()
-
     def command(self, *options):
-        self.forget()
+        forget()
         return call(run, *SHORT, "--method", "dpsgd", "--model", "my_net:Net", "--results", self.store.root, *options)
 
     def trains(self, *options) -> int:
@@ -95,11 +87,9 @@ def project(tmp_path, monkeypatch):
         (tmp_path / name).parent.mkdir(parents=True, exist_ok=True)
         (tmp_path / name).write_text(text)
     save_file({"bias": torch.zeros(10)}, tmp_path / "project" / "bias.safetensors")
-    monkeypatch.chdir(tmp_path / "project")
-    monkeypatch.setattr(sys, "path", [str(tmp_path / "project"), str(tmp_path / "shared"), *sys.path])
-    monkeypatch.setattr(sys, "dont_write_bytecode", True)  # it misses an edit of the same size within a second
-    yield (made := Project(tmp_path))
-    made.forget()
+    enter(monkeypatch, tmp_path / "project", tmp_path / "shared")
+    yield Project(tmp_path)
+    forget()
 
 
 @pytest.mark.parametrize(
@@ -128,6 +118,15 @@ def test_a_file_that_a_compiled_library_reads_counts(project):
     project.trains()
     save_file({"bias": torch.arange(10.0)}, "bias.safetensors")
     assert project.trains() == 1
+
+
+def test_without_running_the_code_a_restored_file_of_a_compiled_library_selects_its_run(project):
+    project.trains()
+    [first] = project.store.runs()
+    save_file({"bias": torch.arange(10.0)}, "bias.safetensors")
+    project.trains()
+    save_file({"bias": torch.zeros(10)}, "bias.safetensors")
+    assert select(project.store.root, "method=dpsgd").runs[0].key == first.key
 
 
 def test_a_file_that_the_code_only_looked_for_counts(project):
@@ -240,7 +239,7 @@ def test_reading_a_record_imports_nothing_and_keeps_the_label_and_look(project):
         "METHOD = Method.of('my_method:METHOD', 'their label', DPSGD, look=Look('#123456', 'o', '-'))\n"
     )
     project.trains("--method", "my_method:METHOD")
-    project.forget()
+    forget()
     del discovery._OWN["my_method:METHOD"], discovery.VARIANTS["their label"]
     [received] = project.store.runs()
     try:
