@@ -108,24 +108,27 @@ def of_model(config: RunConfig, execution: Execution) -> list[Any]:
 
 
 def of_method(config: RunConfig, execution: Execution) -> list[Any]:
-    """Return what the method's first steps do. An asynchronous method has no steps, and takes a tiny run."""
+    """Return what the method's first steps and a few later ones do. An asynchronous method takes a tiny run."""
     if config.parts[0][0].asynchronous:
         return of_training(config, execution)
 
     def take_steps() -> list[Any]:
         with _rehearsal():
-            return [first_steps(config.algorithm(FIRST), config.settings(), FIRST)]
+            first = first_steps(config.algorithm(FIRST), config.settings(), FIRST)
+        return [first, _later_steps(config, LATER[::10])]
 
     return _repeatable(take_steps)
 
 
 def of_later_steps(config: RunConfig, _execution: Execution) -> list[Any]:
-    def take_steps() -> list[Any]:
-        with _rehearsal():
-            numbers = rehearse(config.algorithm(FIRST), config.settings(), FIRST, LATER)
-        return [plain(sum(math.asinh(number) for number in numbers if isinstance(number, float)))]
+    """Return what the method does at all ``LATER`` steps. That would be too slow for each value of a sweep."""
+    return _repeatable(lambda: [_later_steps(config, LATER)])
 
-    return _repeatable(take_steps)
+
+def _later_steps(config: RunConfig, times: Iterable[int]) -> Any:
+    with _rehearsal():
+        numbers = rehearse(config.algorithm(FIRST), config.settings(), FIRST, times)
+    return plain(sum(math.asinh(number) for number in numbers if isinstance(number, float)))
 
 
 def of_training(config: RunConfig, _execution: Execution) -> list[Any]:

@@ -38,6 +38,12 @@ def relevant_edits(
     return tuple(edit for edit in edits if matters(file_of(edit)))
 
 
+def parts_decided_by(files: Collection[str]) -> list[str]:
+    """Return the parts of a beginning that an edit of these files may change. Only "method" needs no samples."""
+    is_of_data = any(file.startswith(("aldsgd/data/", "aldsgd/files/")) for file in files)
+    return ["data"] * is_of_data + ["model"] * any(not file.startswith(_METHOD_FILES) for file in files) + ["method"]
+
+
 def methods_in(files: Collection[str]) -> list[str]:
     """Return the built-in methods that some of these files define."""
     paths = {Path(source.project_files()[file]).resolve() for file in files if file.startswith("baselines/")}

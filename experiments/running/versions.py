@@ -20,7 +20,7 @@ from aldsgd.records.runs import Run
 from aldsgd.support import opened_files
 from aldsgd.support.as_python import digest
 from experiments.running.configuration import RunConfig, named_code
-from experiments.running.edits import methods_in
+from experiments.running.edits import methods_in, parts_decided_by
 from experiments.running.garbage import importing_torch
 from experiments.running.options import Execution
 from experiments.running.users_code import DATA_FIELDS, Code, code_of, code_of_edits, file_options, use_of
@@ -55,7 +55,8 @@ class Probe(NamedTuple):
         """Return what the code produces, or None if the data for it is not here."""
         with importing_torch():
             from experiments.running import beginnings
-        if self.part == "model" and not beginnings.has_samples(self.config, execution):
+        reads_data = self.part == "model" or self.part == "data" and not named_code(vars(self.config))
+        if reads_data and not beginnings.has_samples(self.config, execution):
             return None
         with suppress(Exception):
             return list(getattr(beginnings, f"of_{self.part}")(self.config, execution))
@@ -107,7 +108,7 @@ class Version:
 
     def probes_of(self, config: RunConfig) -> dict[str, Probe]:
         """Return the parts of a run's beginning that this code decides, and note them for ``match``."""
-        parts = ("model", "method") if self.kind == "edits" else (self.kind,)
+        parts = parts_decided_by(config.edited_files) if self.kind == "edits" else [self.kind]
         own = (Probe.of(part, config) for part in parts)
         probes = {probe.name: probe for probe in (*self.fixed, *own)} if self.code.modules else {}
         self.probes |= probes
@@ -236,7 +237,8 @@ def _fixed_probes(kind: str, config: RunConfig) -> list[Probe]:
     if kind == "edits":
         methods = [RunConfig(method=name) for name in methods_in(config.edited_files) or ["dpsgd"]]
         of_methods = (Probe.of(part, each) for each in methods for part in ("method", "later_steps"))
-        return [Probe.of("model", RunConfig()), Probe.of("training", methods[0]), *of_methods]
+        on_digits = (Probe.of(part, RunConfig()) for part in parts_decided_by(config.edited_files) if part != "method")
+        return [*on_digits, Probe.of("training", methods[0]), *of_methods]
     if kind == "method":
         plain = RunConfig(method=config.method, options=dict(file_options(config.options)))
         return [Probe.of(part, plain) for part in ("method", "later_steps")]
