@@ -78,7 +78,7 @@ def has_link_function(loss: Loss, targets: Tensor) -> bool:
     """Return whether a loss is lower beside the targets than at them, as when it applies a sigmoid to the outputs."""
     with suppress(Exception), torch.no_grad(), torch.random.fork_rng(devices=[]):  # it may take no such outputs
         here = targets.cpu()  # outside their range, an assertion on a GPU would end all work there
-        least, *beside = (deepcopy(loss)(share * here, here.clone()) for share in (1, 0.9, 1.1))
+        least, *beside = (deepcopy(loss)(share * here, here.clone()) for share in (1, 0.9, 0.97, 1.03, 1.1))
         return bool(min(beside) < least - 1e-5 * (1 + least.abs()))
     return False
 

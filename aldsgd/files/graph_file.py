@@ -32,6 +32,8 @@ MOST_BYTES = 32 * MOST_EDGES
 MOST_WEIGHT_BYTES = 2**28
 #: The most lines of metadata above the edges, and the words before a number that is a count there, and no worker.
 MOST_METADATA, COUNTED = 20, ("nodes", "vertices", "workers", "edges", "links")
+#: A line of metadata such as "version: 2", with its name.
+PROPERTY = re.compile(r"\s*([^\W\d][\w ]*?)\s*[:=]\s*\S")
 
 
 def read_graph(path: str | Path) -> Reading:
@@ -110,14 +112,23 @@ def _read_format(text: str) -> Reading | None:
 
 
 def _read_rows(text: str, shown: str) -> Reading:
-    """Read rows in any layout. If they fit none, lines of metadata may stand above a list of numbered edges."""
+    """Read rows in any layout. If they fit none, lines of metadata may stand above a list of edges."""
     try:
         return read_table(table_of(text, shown))
     except ConfigError:
-        if not (count := _count_metadata(text)):
+        if not (count := _count_properties(text) or _count_metadata(text)):
             raise
     reading = read_table(table_of("\n" * count + text.split("\n", count)[-1], shown))
     return reading._replace(notes=(f"its first {count} lines are no edges, and are left out", *reading.notes))
+
+
+def _count_properties(text: str) -> int:
+    """Count the first lines if they are several of the form "name: value", and no line below has that form or name."""
+    lines = text.split("\n")
+    count = next((i for i, line in enumerate(lines[:MOST_METADATA]) if line.strip() and not PROPERTY.match(line)), 0)
+    names, below = {match[1] for match in map(PROPERTY.match, lines[:count]) if match}, "\n".join(lines[count:])
+    is_apart = not re.search("[:=]", below) and names.isdisjoint(re.findall(r"\w+", below))
+    return count if len(names) > 1 and is_apart else 0
 
 
 def _count_metadata(text: str) -> int:

@@ -39,6 +39,13 @@ def test_edges_below_metadata_are_read(tmp_path, metadata, separator):
     assert {*Topology.from_file(path).edges} == RING
 
 
+@pytest.mark.filterwarnings("ignore:the graph's file")
+@pytest.mark.parametrize("edges", ["0 1\n1 2\n2 3\n3 0\n", "a b\nb c\nc d\nd a\n"])
+def test_a_property_may_have_a_value_that_is_also_a_worker(tmp_path, edges):
+    (path := tmp_path / "ring.txt").write_text(f"name: a ring\nversion = 2\n{edges}")
+    assert {*Topology.from_file(path).edges} == RING
+
+
 def test_edges_of_named_workers_are_no_metadata(tmp_path):
     (path := tmp_path / "mixed.txt").write_text("gate 0\nroof 1\n0 1\n1 2\n")
     with pytest.raises(ConfigError):
