@@ -1,4 +1,4 @@
-"""Retrain the project's recorded runs that a change is compared with, if they round differently and are cheap."""
+"""Deal with the project's recorded runs that round otherwise than a change: retrain a cheap reference, or say so."""
 
 from collections import defaultdict
 from collections.abc import Iterable
@@ -9,7 +9,8 @@ from typing import Any
 from aldsgd.records.runs import Run
 from aldsgd.support.certified import edits
 from aldsgd.support.errors import amount
-from experiments.report.paper.effect import paired_runs
+from experiments.report.conditions import rounding_note
+from experiments.report.paper.effect import paired_runs, pairs_by_seed
 from experiments.running.arithmetic import Arithmetic, differences
 from experiments.running.command import Session
 from experiments.running.configuration import Planned
@@ -20,10 +21,18 @@ from experiments.running.placement import Job
 from experiments.running.unedited import unedited_sources
 from experiments.running.wrapping import wrapped
 from experiments.study.lookup import forget
+from experiments.study.results import Results
 from experiments.study.sweep import Sweep
 
 #: A run is cheap if plain PyTorch needs at most this many seconds for it on one core, as at preset cpu.
 CHEAP_SECONDS = 900.0
+
+
+def note_on_gains(results: Results) -> str:
+    """Return the sentences for gains of the user's runs over recorded ones. Baselines are never retrained for this."""
+    pairs = ((row, other) for row in results.rows for other in (results.baseline_of(row), results.original_of(row)))
+    mixed = [(row, other) for row, other in pairs if other is not None and row.borrowed != other.borrowed]
+    return rounding_note((pair for row, other in mixed for pair in pairs_by_seed(row, other)), "gains")
 
 
 def retrain_references(sweeps: Iterable[Sweep | None], execution: Execution) -> bool:

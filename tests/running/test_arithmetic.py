@@ -62,9 +62,10 @@ def test_an_edit_without_effect_is_compared_with_a_retrained_reference_and_kept_
     command("--results", "results", "--threads", "2")
     with open(checkout / "aldsgd" / "al_dsgd.py", "a") as file:
         file.write("UNUSED = 1\n")
-    effect = command().partition("Effect of the edit")[2]
+    table, _, effect = command().partition("Effect of the edit")
+    assert "The gains include rounding" in " ".join(table.split())
     assert {*re.findall(r"(?m)^\W*edited\b.*?([+-]\d+\.\d+).*?([+-]\d+\.\d+)", effect)} == {("+0.00", "+0.00")}
-    assert "rounding" not in effect
+    assert "differences include rounding" not in " ".join(effect.split())
     assert {bool(each.config.get("edits")) for each in RunStore(checkout / "my_results").runs()} == {True, False}
     [patch] = Path(checkout, "my_results", "edits").iterdir()
     assert any(patch.stem in path.name for path in (checkout / "my_figures").iterdir())

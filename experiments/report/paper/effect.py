@@ -75,11 +75,22 @@ def _borrowed_note(outcomes: Iterable[Outcome]) -> str:
     return f"The project's recorded runs are used for {listed(dict.fromkeys(names))}." if names else ""
 
 
+def pairs_by_seed(row: Row, other: Row) -> list[tuple[Run, Run]]:
+    return [(run, other.runs[seed]) for seed, run in row.runs.items() if seed in other.runs]
+
+
 def paired_runs(series: Series) -> list[tuple[Run, Run]]:
     """Return each changed run with the run that is subtracted from it."""
-    default = series.default.row.runs
-    changed = (pair for outcome in series.affected for pair in outcome.row.runs.items())
-    return [(run, default[seed]) for seed, run in changed if seed in default]
+    return [pair for outcome in series.affected for pair in pairs_by_seed(outcome.row, series.default.row)]
+
+
+def _rounding_note(sweep: Sweep, outcomes: Sequence[Outcome]) -> str:
+    """Return the note on the effects, or else that on the gains unless the note on the changes has it already."""
+    if note := rounding_note(pair for series in sweep.series for pair in paired_runs(series)):
+        return note
+    gains = (pair for each in outcomes if each.baseline for pair in pairs_by_seed(each.row, each.baseline))
+    note = rounding_note(gains, "gains")
+    return "" if note in sweep.points[0].results.change_note else note
 
 
 def _setting(configs: Sequence[RunConfig]) -> str:
@@ -108,7 +119,7 @@ def describe_sweep(sweep: Sweep) -> str:
         f"Means over {span(counts)} seeds, with 95 % intervals." if max(counts) > 1 else "Each value was run once.",
         *wording.comparison_notes(sweep.default.results),
         _borrowed_note(outcomes),
-        rounding_note(pair for series in sweep.series for pair in paired_runs(series)),
+        _rounding_note(sweep, outcomes),
     ]
     return " ".join(filter(None, sentences))
 
