@@ -75,9 +75,9 @@ def check_same_code(ours: Sequence[Run], theirs: Sequence[Run]) -> None:
             saved.setdefault(key(run.config | {"seed": None}), []).append(run)
     for other in theirs:
         for one in saved.get(key(other.config | {"seed": None}), ()):
-            if name := fingerprint_difference(one, other):
+            if part := fingerprint_difference(one, other):
                 raise ConfigError(
-                    f"{one.file} and {other.file} have the same name and settings, but another {name}: keep the "
+                    f"{one.file} and {other.file} have the same name and settings, but another {part}: keep the "
                     "folders apart"
                 )
 

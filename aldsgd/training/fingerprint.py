@@ -67,8 +67,8 @@ def _outputs_of_fixed_weights(trained: nn.Module, trainer: Any) -> list[float]:
         model = deepcopy(trained).cpu().double()
         for tensor in model.parameters():
             tensor.uniform_(-1, 1).div_(math.sqrt(math.prod(tensor.shape[1:])))
-        for tensor in model.buffers():
-            tensor.uniform_(0.5, 1) if tensor.is_floating_point() else tensor.zero_()
+        for buffer in model.buffers():
+            buffer.uniform_(0.5, 1) if buffer.is_floating_point() else buffer.zero_()
         index = torch.arange(min(4, len(trainer.data.train_inputs)), device=trainer.data.train_inputs.device)
         inputs = batch_of(trainer.data, torch.float64, index[None])[0][0].cpu()
         for is_training in (False, True):
