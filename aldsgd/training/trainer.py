@@ -33,7 +33,7 @@ from aldsgd.training.former_defaults import accept_unused_settings, adopt_former
 from aldsgd.training.gradients import Passes, batch_of
 from aldsgd.training.identity import beginning, common_of, identity_of
 from aldsgd.training.mid_epoch import MidEpoch
-from aldsgd.training.repeatable import attributes, warn_of_changed
+from aldsgd.training.repeatable import ModuleVariables, attributes, warn_of_changed
 from aldsgd.training.result import Result
 from aldsgd.training.samples import Samples
 from aldsgd.training.settings import Settings
@@ -362,13 +362,18 @@ class Trainer:
         self.choose_engine()
         if rows:
             on_record(rows)
-        self._initial_attributes = attributes(self.algorithm)
+        self._initial_attributes, self._variables = attributes(self.algorithm), ModuleVariables(self.algorithm)
         watching: AbstractContextManager = nullcontext()
         if store is not None:
             checkpointer = Checkpointer(self, store, rows, every=every, seconds=checkpoint_seconds, deadline=deadline)
             watching = checkpointer.watching()
         epochs = self.settings.epochs
-        with watching, forked(), bar(epochs * self.steps, "step", progress, place, self.begun_steps) as progress_bar:
+        with (
+            self._variables,
+            watching,
+            forked(),
+            bar(epochs * self.steps, "step", progress, place, self.begun_steps) as progress_bar,
+        ):
 
             def after_step(step: int, losses: Tensor | None) -> None:
                 progress_bar.update()
@@ -439,7 +444,8 @@ class Trainer:
     def warn_of_unsaved_state(self) -> None:
         """Warn once if the method has changed its own attributes, which a checkpoint does not hold."""
         if self.network.rank == 0 and not self.has_unsaved_state:
-            self.has_unsaved_state = warn_of_changed(self.algorithm, self._initial_attributes, self.state)
+            has_changed = warn_of_changed(self.algorithm, self._initial_attributes, self.state)
+            self.has_unsaved_state = has_changed or self._variables.warn_of_changed()
 
     def _evaluate_if_due(self, epoch: int, train_loss: Tensor) -> list[dict]:
         """Return the log rows of an epoch (counted from 0), or none if it is not evaluated."""

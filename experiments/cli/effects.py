@@ -10,7 +10,7 @@ from aldsgd.records.labels import edit_hash
 from aldsgd.support.errors import amount
 from baselines.discovery import variant_of
 from experiments.cli import output
-from experiments.cli.references import retrain_references
+from experiments.cli.references import note_on_gains, retrain_references
 from experiments.cli.request import Action, Request
 from experiments.cli.run_lists import reuses_recorded_runs
 from experiments.cli.run_sweep import RunSweep
@@ -62,7 +62,8 @@ def _load_changed(request: Request, overrides: Overrides, seeds: Sequence[int]) 
     notes = [request.changes.note()]
     if epochs := request.execution.extend:
         notes.append(f"The runs were extended by {amount(epochs, 'epoch')} at their last learning rate.")
-    return _described(request.load(overrides, seeds), [*request.changes.flags(), *request.other_flags()], notes)
+    results = request.load(overrides, seeds)
+    return _described(results, [*request.changes.flags(), *request.other_flags()], [*notes, note_on_gains(results)])
 
 
 def _compare_settings(request: Request, points: Sequence[Results], seeds: Sequence[int]) -> tuple[Sweep | None, str]:

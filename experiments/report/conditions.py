@@ -34,8 +34,8 @@ def describe_conditions(records: Iterable[Mapping[str, Any]]) -> str:
     return ", ".join(filter(None, [describe_split(records), *(one.pop() for one in (graphs, rates) if len(one) == 1)]))
 
 
-def rounding_note(pairs: Iterable[tuple[Run, Run]]) -> str:
+def rounding_note(pairs: Iterable[tuple[Run, Run]], subject: str = "differences") -> str:
     """Return the sentences for paired differences that are not due to their cause alone, or nothing if they are."""
     if not (causes := differences(pairs)):
         return ""
-    return f"The differences include rounding, since the paired runs differ in the {listed(causes)}. {KNOWN_ROUNDING}"
+    return f"The {subject} include rounding, since the paired runs differ in the {listed(causes)}. {KNOWN_ROUNDING}"
