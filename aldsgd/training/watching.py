@@ -158,6 +158,7 @@ def divergence(step: int, total: int, bound: float, lr, algorithm) -> str:
         if value > 1 or name == "gamma"
     ]
     return (
-        f"the run diverged: a loss was {bound:g} or more, or no number, at step {step} of {total}; the largest "
-        f"learning rate is {rates[largest]:g}{of}{''.join(suspects)}; try a smaller one"
+        f"the run diverged: a loss was {bound:g} or more, or no number, at step {step} of {total}; the method "
+        f"is {type(algorithm).__name__}, and the largest learning rate is {rates[largest]:g}{of}"
+        f"{''.join(suspects)}; try a smaller one"
     )

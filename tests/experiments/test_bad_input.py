@@ -370,7 +370,8 @@ def test_a_run_that_diverged_says_so_once(tmp_path):
     assert ended.code == 0 and ended.err.count("warning: the run diverged: ") == 1 == ended.err.count("\n")
     (trained,) = RunStore(tmp_path).runs()
     step = trained.meta["extra"]["diverged"]
-    assert 0 < step < 10 and f"at step {step} of 10; the largest learning rate is 50; try" in ended.err
+    assert 0 < step < 10
+    assert f"at step {step} of 10; the method is ALDSGD, and the largest learning rate is 50; try" in ended.err
     assert call(run, *options, "--lr", "0.1", "--results", tmp_path / "tame").err == ""
     (tame,) = RunStore(tmp_path / "tame").runs()
     assert tame.meta["extra"]["diverged"] is None
