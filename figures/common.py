@@ -114,7 +114,7 @@ def script(name: str, draw: Callable[[Path, Path, float], list[Path]], arguments
         for path in written[-1:] if is_page else written:
             print(f"Open {path} in a browser." if is_page else path, flush=True)
         if not is_page and any(path.with_suffix(".caption.txt").exists() for path in written):
-            print("The caption of each figure is in the .caption.txt file beside it.", file=sys.stderr)
+            print("Each caption is in the .caption.txt and .caption.tex files beside its figure.", file=sys.stderr)
     except ConfigError as error:
         print(f"figures.{name}: {error}", file=sys.stderr)
         return 2

@@ -13,6 +13,7 @@ from aldsgd.records.runs import Run
 from aldsgd.support.errors import amount
 from aldsgd.support.statistics import mean_interval
 from experiments.report.comparison import graph_letters, runs_of, setting
+from experiments.report.conditions import describe_conditions
 from experiments.report.curves import EVALUATED, UNITS, Quantity, curve
 from experiments.report.headings import MODELS
 from experiments.report.selections import distinct
@@ -38,7 +39,9 @@ def draw_comparison(
 ) -> list[Path]:
     """Draw ``compare.pdf`` and ``compare.png`` into ``out``, and return the files written."""
     with style.sheet(width):
-        return style.save(plot_comparison(rows, axis, metric, target), out / "compare")
+        figure = plot_comparison(rows, axis, metric, target)
+        style.caption(figure, style.verbatim(describe_conditions(row.record for row in rows)))
+        return style.save(figure, out / "compare")
 
 
 def plot_comparison(
@@ -48,8 +51,12 @@ def plot_comparison(
     target: float | None = None,
     *,
     most_looks: int = MOST_LOOKS,
+    subject: str = "",
 ) -> Figure:
-    """Return a figure with one curve per row. A metric of the task gets a panel for each of ``MODELS``."""
+    """Return a figure with one curve per row. A metric of the task gets a panel for each of ``MODELS``.
+
+    The caption begins with ``subject``, which is by default the setting of the runs.
+    """
     rows, runs = distinct(rows), runs_of(rows)
     quantity, is_crowded = Quantity.of(runs, metric), len(rows) > most_looks
     looks, legend = curve_looks([row.label for row in rows], {row.label: row.record for row in rows}, most_looks)
@@ -90,7 +97,7 @@ def plot_comparison(
         diverged(last_values),
         "the dotted line is the target" * (target is not None),
     ]
-    style.heading(fig, f"{style.verbatim(setting(rows))}: {drawn}")
+    style.heading(fig, f"{style.verbatim(subject or setting(rows))}: {drawn}")
     style.legend(fig, list(legend), note="; ".join(filter(None, notes)), shown=legend.__getitem__)
     source_data.letter_panels(fig)
     return fig

@@ -23,8 +23,8 @@ UNSTYLED = (
     "LSGD (released code)", "WASGD", "K-GT", "DeMuon", "SGP", "RelaySGD", "DFedSAM", "Epidemic Learning",
     "Teleportation", "DOWNPOUR", "asynchronous EASGD", "asynchronous EAMSGD", "LSGD, unequal steps",
 )  # fmt: skip
-#: Colours that are closer than this, as RGB values from 0 to 1, are hard to distinguish.
-LEAST_DISTANCE = 0.3
+#: Colours that are closer than this, as RGB values from 0 to 1, are hard to distinguish, as two greens are.
+LEAST_DISTANCE = 0.55
 #: Matplotlib dash patterns that no catalogue entry uses. Each is combined with every marker.
 DASHES: tuple[Any, ...] = ((0, (5, 1, 1, 1)), (0, (3, 1, 1, 1, 1, 1)), (0, (7, 2)), (0, (2, 1)))
 

@@ -16,8 +16,8 @@ OWN_FIGURES = Path("my_figures")
 DESCRIPTION_OF_ALL = """Draw the figures of all experiments and theory scripts from their recorded results.
 
 Nothing is trained, and no data set is needed. Each figure is written as NAME.pdf for print and NAME.png for the screen.
-Its caption is written to NAME.caption.txt, and the values of the paper's figures to NAME.source.csv. Runs that belong
-to no experiment, have changed settings or are unfinished are drawn worker by worker into runs.pdf.
+Its caption is written to NAME.caption.txt and .tex, and the values of the paper's figures to NAME.source.csv. Runs that
+belong to no experiment, have changed settings or are unfinished are drawn worker by worker into runs.pdf.
 
 examples:
   python -m figures.all                                         every figure, the paper's first

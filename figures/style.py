@@ -26,6 +26,7 @@ from aldsgd.support.cache import replace_file
 from aldsgd.support.errors import ConfigError
 from aldsgd.support.statistics import Interval
 from experiments.report.escaping import escape_formula, printable
+from experiments.report.latex_tables import figure_caption
 from experiments.shared.forked import run_all
 from figures import source_data
 from figures.looks import Look, look, looks  # noqa: F401
@@ -289,6 +290,7 @@ def save(fig: Figure, stem: Path) -> list[Path]:
     written = [write_file(Path(f"{stem}{suffix}"), content) for suffix, content in contents.items()]
     if text := caption_of(fig):
         write_file(Path(f"{stem}.caption.txt"), f"{text}\n".encode())
+        write_file(Path(f"{stem}.caption.tex"), figure_caption(text, Path(stem).name).encode())
     if len(values := source_data.source_table(fig)):
         text_columns = {name: values[name].map(escape_formula) for name in values.select_dtypes(exclude="number")}
         table = values.assign(**text_columns).to_csv(index=False, float_format="%.10g", lineterminator="\n")

@@ -2,6 +2,7 @@
 
 import base64
 import io
+import re
 from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import NamedTuple
@@ -25,6 +26,9 @@ from figures import style
 from figures.paper.graph import plot_groups
 from figures.paper.theory_check import ROUNDING, plot_against_prediction
 from figures.sheets import restyled
+
+#: A list of options in parentheses, or a sentence that names an option.
+_ADVICE = re.compile(r" \(--[^)]*\)|(?<=\.) (?:[^.]* )?--[a-z][^.]*\.")
 
 
 class Picture(NamedTuple):
@@ -79,8 +83,14 @@ def _as_latex(table: Mapping[str, Sequence[Row]], caption: str) -> str:
     lines = []
     for title, rows in table.items():
         lines.append({"Assumption": f"**{title}**", "Holds": "", "Value": ""})
-        lines += [{"Assumption": row.assumption, "Holds": row.verdict, "Value": row.value} for row in rows]
-    return to_latex(Table.of(caption, lines, title="Assumptions of the convergence theory"), "assumptions") + "\n"
+        lines += [{"Assumption": row.assumption, "Holds": row.verdict, "Value": _for_print(row.value)} for row in rows]
+    title = "Assumptions of the convergence theory"
+    return to_latex(Table.of(_for_print(caption), lines, title=title), "assumptions") + "\n"
+
+
+def _for_print(text: str) -> str:
+    """Remove the advice on options, which the readers of a paper cannot give, and the mark of a missing value."""
+    return _ADVICE.sub("", text.removeprefix("none: "))
 
 
 def _as_data_url(figure: Figure) -> str:

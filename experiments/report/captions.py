@@ -48,6 +48,7 @@ FOR_PRINT = {
     r"This preset is": "This is",
     r" \d+ of \d+ runs are complete; the rest is not measured\.": "",
     r"(?<= seeds) \([\d, ]+\)|(?<= seed) \(\d+\)": "",
+    r"; docs/\w+\.md has the measurement": "",
     r" \(`experiments\.\w+`\)": "",
     r": ([\w/]+\.(py|md|toml)|equal_time)(?=\.( |$))": ": see the repository",
 }

@@ -68,8 +68,10 @@ LATEX = {
     "<": r"\textless{}", ">": r"\textgreater{}", '"': r"\texttt{\char34}", "[": "{[}",  # an option of the \\ before it
     "*": "{*}", "`": r"\`{}",
 }  # fmt: skip
-#: The same, the sign of a number, a hyphen or quote before another, which would join, and any character outside ASCII.
-_IN_TEXT = re.compile("|".join([*map(re.escape, LATEX), r"(?P<sign>(?<!\w)-(?=\d))", "-(?=-)|'(?=')", r"[^\x00-\x7f]"]))
+#: A coefficient of AL-DSGD, such as w_N or lambda_tau, and the sign of a number.
+_MATH = r"\b(?P<coefficient>w|λ|lambda)_(?P<leader>N|τ|tau)\b|(?P<sign>(?<!\w)-(?=\d))"
+#: Both, a hyphen or quote before another, which would join, and any character outside ASCII.
+_IN_TEXT = re.compile("|".join([_MATH, *map(re.escape, LATEX), "-(?=-)|'(?=')", r"[^\x00-\x7f]"]))
 #: What cells have of Markdown, and the same.
 IN_LATEX = re.compile(rf"`(?P<code>[^`]+)`|\[(?P<link>[^]]+)\]\([^)\s]+\)|\*\*(?P<bold>[^*]+)\*\*|{_IN_TEXT.pattern}")
 
@@ -77,6 +79,8 @@ IN_LATEX = re.compile(rf"`(?P<code>[^`]+)`|\[(?P<link>[^]]+)\]\([^)\s]+\)|\*\*(?
 def _replace_special(found: re.Match) -> str:
     if found[0] in LATEX:
         return LATEX[found[0]]
+    if found["coefficient"]:
+        return ("$w_" if found["coefficient"] == "w" else r"$\lambda_") + ("N$" if found["leader"] == "N" else r"\tau$")
     if found["sign"]:
         return "$-$"
     return f"{found[0]}{{}}" if found[0].isascii() else latex_character(found[0])
@@ -252,6 +256,15 @@ def split_caption(text: str, escape: Callable[[str], str]) -> tuple[str, str]:
     return " ".join(words[:count]), " ".join(words[count:])
 
 
+def figure_caption(text: str, name: str) -> str:
+    r"""Return the lines that ``\input`` puts into a ``figure`` environment: the caption, and the label fig:NAME."""
+    return f"\\caption{{{_escape_latex(for_print(text))}}}\n\\label{{{_label('fig', name)}}}\n"
+
+
+def _label(kind: str, name: str) -> str:
+    return f"{kind}:{re.sub(r'[^A-Za-z0-9_.-]', '-', name)}"
+
+
 def width_beside(figure_width: float) -> float:
     """Return the width in inches of the table that goes with a figure of this width."""
     return min(max(figure_width, 3.0), PAGE_WIDTH)
@@ -279,7 +292,7 @@ def to_latex(table: Table, label: str = "", page_width: float = PAGE_WIDTH) -> s
             panels, rows = stacked, stacked_rows
     caption, notes = split_caption(for_print(table.caption), escape)
     caption_height = 12.0 * math.ceil(1.25 * text_width(f"Table 1: {table.title} {caption}") / width) + 24
-    reference = "tab:" + re.sub(r"[^A-Za-z0-9_.-]", "-", label)
+    reference = _label("tab", label)
     font = rf"\fontsize{{{FONT_SIZE}}}{{{LINE_HEIGHT}}}\selectfont"
     title = rf"\textbf{{{escape(table.title)}.}} " if table.title else ""
     floats = []

@@ -234,6 +234,7 @@ def test_the_command_prints_a_table_and_draws(store, tmp_path):
     assert {path.name for path in tmp_path.iterdir()} == {
         "compare.pdf",
         "compare.png",
+        "compare.caption.tex",
         "compare.caption.txt",
         "compare.source.csv",
     }

@@ -11,7 +11,7 @@ import paper_tables
 from aldsgd.records.listings import names
 from experiments.report.captions import for_print
 from experiments.report.cells import Table
-from experiments.report.latex_tables import to_latex
+from experiments.report.latex_tables import figure_caption, to_latex
 from experiments.report.named import others
 from tests.helpers.awkward import AWKWARD_NAMES, awkward_table
 from tests.helpers.studies import PAPER_OUTPUTS
@@ -41,6 +41,12 @@ def test_a_large_table_is_split_and_not_scaled(rows, columns, panels, floats):
 def test_a_group_heading_spans_the_table():
     rows = [{"method": "**On equal terms**", "mean": ""}, {"method": "D-PSGD", "mean": "1.0"}]
     assert r"\multicolumn{2}{@{}l@{}}{\textbf{On equal terms}} \\" in to_latex(Table.of("", rows))
+
+
+def test_coefficients_are_set_as_symbols_and_other_names_as_text():
+    caption = figure_caption("With lambda_tau, w_N and λ_N, new_Net gains 5 %.", "my figure")
+    expected = r"\caption{With $\lambda_\tau$, $w_N$ and $\lambda_N$, new\_Net gains 5 \%.}", r"\label{fig:my-figure}"
+    assert (*caption.splitlines(),) == expected
 
 
 def test_a_printed_caption_has_no_internal_names():

@@ -68,7 +68,7 @@ def test_a_table_has_one_precision_and_its_captions_name_it(mixed):
     assert "(2 seeds)" in table and "80.0" in table and "90.0" not in table and "in bf16" in table
     assert "-10.00" in effect and "in float32 and bf16" in " ".join(effect.split())
     names = [path for path in mixed.glob("*precision_bf16*") if path.suffix in (".txt", ".tex")]
-    assert len(names) == 4 and all("bf16" in path.read_text(encoding="utf-8").partition("Setting")[2] for path in names)
+    assert len(names) == 6 and all("bf16" in path.read_text(encoding="utf-8").partition("Setting")[2] for path in names)
 
 
 def test_the_captions_of_other_tables_name_it_too(mixed):

@@ -50,7 +50,8 @@ def test_the_page_and_the_latex_table_have_the_rows_of_the_terminal(tmp_path, ca
     assert [image["src"][:18] for image in page.select("img")] == ["data:image/svg+xml"] * 3
     assert "<b>_%&.txt" in page.get_text() and not page.select("script, link, a")
 
-    assert (tmp_path / "check.tex").read_text(encoding="utf-8").count(r" \\") == len(rows) + 3
+    latex = (tmp_path / "check.tex").read_text(encoding="utf-8")
+    assert latex.count(r" \\") == len(rows) + 3 and "-{}-" not in latex and r"w\_N" not in latex
     if shutil.which("pdflatex"):
         document = r"\documentclass{article}\usepackage{booktabs}\begin{document}\input{check}\end{document}"
         (tmp_path / "paper.tex").write_text(document)
