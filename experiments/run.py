@@ -22,15 +22,16 @@ if not __package__:  # started by its path instead of with python -m
 from aldsgd.records.store import Run
 from aldsgd.support.commands import call
 from aldsgd.support.statistics import mean_interval
+from experiments.cli.graph_option import complete_graph_options
 from experiments.cli.heading import print_edits
-from experiments.cli.output import print_rerun
+from experiments.cli.reruns import print_reruns
 from experiments.cli.run_lists import distinct
 from experiments.cli.run_sweep import read_sweep
 from experiments.cli.sweep_options import accept_several
 from experiments.cli.tuning_options import add_tuning_options, check_without_methods, named_methods
 from experiments.report.captions import describe_runs
 from experiments.running.command import Session, command
-from experiments.running.configuration import linked
+from experiments.running.configuration import linked, named_code
 from experiments.running.extending import extended
 from experiments.running.gpus import with_working_gpus
 from experiments.running.options import OWN, execution
@@ -46,6 +47,8 @@ def main(session: Session) -> None:
     if methods:
         parser.set_defaults(seeds=FINAL_SEEDS)
     options = parser.parse_args()
+    if options.graph:
+        complete_graph_options(options)
     if methods:
         from experiments.cli.tuned_comparison import compare_methods  # only here, since it loads matplotlib
 
@@ -65,22 +68,27 @@ def main(session: Session) -> None:
     store = train_missing(session, "run", distinct(entries) if sweep.names else entries, how)
     if not sweep.names:
         print_final_metrics([store.load(config.record()) for _, _, config in entries], how.results)
-    if sweep.names or sweep.points[0].edited_files:
+    if sweep.names or sweep.points[0].edited_files or named_code(vars(sweep.points[0])):
         from experiments.cli.effects import show_run_effect
 
         show_run_effect(sweep, options.seeds, how.results, figures=options.results)
-    print_rerun(entries, how.results)
+    print_reruns(entries, how.results)
 
 
 def print_final_metrics(runs: list[Run], folder: str) -> None:
+    """Print each column's final value as it is logged, and an accuracy also in percent."""
     for run in runs:
         print(run.csv)
     shown = [f"{which}_{metric}" for metric in runs[0].metrics for which in ("worst", "mean", "best", "averaged")]
     shown.append("consensus_distance")
     for column in shown:
         interval = mean_interval([run.final[column] for run in runs])
-        spread = f" ± {interval.half_width:.4g} (95 %, {len(runs)} seeds)" if len(runs) > 1 else " (one seed)"
-        print(f"{column:{max(map(len, shown))}s} {interval.mean:.4g}{spread}")
+        value, spread = f"{interval.mean:.4g}", f"{interval.half_width:.4g}"
+        if column.endswith("_accuracy"):
+            value = f"{interval.mean:.4f} = {100 * interval.mean:5.2f} %"
+            spread = f"{100 * interval.half_width:.2f} points"
+        seeds = f" ± {spread} (95 % interval, {len(runs)} seeds)" if len(runs) > 1 else " (one seed)"
+        print(f"{column:{max(map(len, shown))}s} {value}{seeds}")
     print(f"to compare it with your other runs: {call('compare', *(('--results', folder) if folder != OWN else ()))}")
 
 

@@ -33,7 +33,7 @@ MAX_EPOCHS = 100_000
 #: The learning rate of the MLP on the digits, as in quickstart.
 DIGITS_LR = 0.1
 #: The options that say what is trained, in the order in which commands and file names have them.
-TASK = ("methods", "dataset", "model", "epochs", "lr")
+TASK = ("methods", "dataset", "model", "workers", "epochs", "lr")
 #: The fields of a run that are set as in ``experiments.run``.
 SETTINGS = (
     "graph",
@@ -227,6 +227,10 @@ def _read_overrides(options: argparse.Namespace) -> Overrides:
 
 def read_changes(options: argparse.Namespace) -> Changes:
     """Return what a command line changes. Raises ConfigError for a value that no run can have."""
+    if options.graph:
+        from experiments.cli.graph_option import complete_graph_options  # which recorded tables do not need
+
+        complete_graph_options(options)
     axes = take_axes(options)
     points = {repr(point): point for point in map(_read_overrides, at_each_point(options, axes))}  # 0.1 is 0.10
     return Changes(_read_overrides(at_default(options, axes)), list(axes), list(points.values()))

@@ -25,6 +25,7 @@ from experiments.running.wrapping import wrapped
 from experiments.shared.trials import Trial
 from experiments.study.catalogue import default_folder
 from experiments.study.changed import changed_experiments, remember
+from experiments.study.earlier_version import against_earlier_version
 from experiments.study.lookup import load_rows
 from experiments.study.overrides import Overrides, as_flags
 from experiments.study.results import Results
@@ -92,10 +93,12 @@ def _original(request: Request, overrides: Overrides, seeds: Sequence[int]) -> R
     )
 
 
-def _compare_code(request: Request, seeds: Sequence[int]) -> Sweep:
-    """Return the edited code beside the unedited code. Of a sweep, that is at the default of its settings."""
+def _compare_code(request: Request, seeds: Sequence[int]) -> Sweep | None:
+    """Return the edited code beside the unedited code, if there is an edit. A sweep has its default settings here."""
     overrides = (request.defaults if request.changes.swept and request.defaults else request.changes.points)[0]
     edited = _load_changed(request, overrides, seeds)
+    if (of_custom_code := against_earlier_version(edited, request.own_folder)) or not request.edited_files:
+        return of_custom_code
     return make_sweep(_original(replace(request, with_edits=False), overrides, seeds), [edited], [CODE])
 
 
@@ -108,7 +111,7 @@ def show_changes(request: Request, destination: output.Destination) -> None:
         shorter = replace(request, execution=replace(request.execution, extend=0))
         of_settings = make_sweep(_original(shorter, changes.points[0], seeds), points, reference="shorter run")
     sweeps = [of_settings] if of_settings else []
-    of_edit = _compare_code(request, seeds) if request.edited_files else None
+    of_edit = _compare_code(request, seeds)
     if request.action is Action.TRAIN and retrain_references([of_settings, of_edit], request.execution):
         show_changes(replace(request), destination)  # a copy has not yet looked for the runs
         return
@@ -139,9 +142,13 @@ def show_run_effect(runs: RunSweep, seeds: Sequence[int], folder: str, *, figure
     points, sweeps = [_described(load(config), runs.flags) for config in runs.points], []
     if runs.names:
         sweeps.append(make_sweep(load(runs.default) if runs.default else None, points, runs.names))
-    if reference.edited_files:
-        edited = _described(load(reference), runs.flags)
+    edited = _described(load(reference), runs.flags)
+    if of_custom_code := against_earlier_version(edited, folder):
+        sweeps.append(of_custom_code)
+    elif reference.edited_files:
         sweeps.append(make_sweep(load(replace(reference, edits=())), [edited], [CODE]))
+    if not sweeps:
+        return
     if not sweeps[0].series:
         print(wrapped("These values all give the same run." if runs.names else NO_UNEDITED_RUNS))
         return
@@ -154,6 +161,7 @@ def show_run_effect(runs: RunSweep, seeds: Sequence[int], folder: str, *, figure
 def _write_effect(sweep: Sweep, table: Table, stem: Path, width: float) -> list[Path]:
     from figures.paper.effect import save_effect  # only here, since it loads matplotlib
 
+    table = table._replace(secondary=[title for title in table.rows if title == "gain, mean"])
     texts = {".tex": to_latex(table, stem.name, width_beside(width)), ".csv": to_csv(table)}
     return output.write_beside(stem, save_effect(sweep, stem, width), texts)
 

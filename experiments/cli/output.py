@@ -15,10 +15,8 @@ from experiments.report.cells import Table
 from experiments.report.latex_tables import width_beside
 from experiments.report.layouts import print_table, to_latex
 from experiments.report.paper.wording import SETTING, setting
-from experiments.running.configuration import Planned
 from experiments.running.wrapping import wrapped
 from experiments.shared.forked import reporting, run_all
-from experiments.study.catalogue import BUNDLED
 from experiments.study.definition import Study
 from experiments.study.listed_study import ListedStudy
 from experiments.study.results import Results
@@ -51,15 +49,6 @@ def print_paragraphs(paragraphs: Iterable[str]) -> None:
         print(f"{wrapped(paragraph)}\n")
 
 
-def print_rerun(planned: Iterable[Planned], folder: str) -> None:
-    """Print the runs in a user's folder beside the project's, if the project has recorded any of them."""
-    from experiments.report.rerun import rerun_table  # which showing our own runs does not need
-
-    if Path(folder).resolve() != BUNDLED.resolve() and (table := rerun_table(planned, folder, BUNDLED)):
-        print()
-        print_table(table)
-
-
 def file_stem(name: str, results: Results) -> str:
     """Return the name of the output files. It holds the preset, changes and seeds, so that none replaces another."""
     seeds = ["--seeds", *map(str, results.chosen_seeds)] if results.chosen_seeds else []
@@ -83,7 +72,7 @@ def write_beside(stem: Path, figures: Sequence[Path], texts: Mapping[str, str]) 
     """Write a table, given as suffix -> text, beside a figure. Return the files of both."""
     tables = {Path(f"{stem}{suffix}"): f"{text}\n" for suffix, text in texts.items()}
     write(tables)
-    beside = [Path(f"{stem}{suffix}") for suffix in (".caption.txt", ".source.csv")]
+    beside = [Path(f"{stem}{suffix}") for suffix in (".caption.txt", ".caption.tex", ".source.csv")]
     return [*figures, *filter(Path.exists, beside), *tables]
 
 

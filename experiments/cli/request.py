@@ -28,7 +28,7 @@ from experiments.cli.run_lists import (
 )
 from experiments.running.configuration import Planned, RunConfig, named_code
 from experiments.running.options import OWN, Execution, execution
-from experiments.study.catalogue import default_folder, listed_study, with_extended
+from experiments.study.catalogue import default_folder, has_extended, listed_study, with_extended
 from experiments.study.definition import Study
 from experiments.study.listed_study import ListedStudy
 from experiments.study.overrides import Overrides, as_flags
@@ -240,9 +240,6 @@ def check_options(study: Study, options: Namespace, changes: Changes) -> None:
     if not (options.workers or options.details):
         return
     purpose = f"{'--workers' if options.workers else '--details'} is for the extended study"
-    if options.workers and "methods" in changes.typed:
-        command = call("run", "--workers", options.workers, "--methods", *options.methods)
-        raise ConfigError(f"{purpose}, whose methods are fixed; to compare yours, use {command}")
     if changes or options.extend:
         raise ConfigError(f"{purpose}, whose settings are fixed; omit {changes.flags()[0] if changes else '--extend'}")
     if options.preset and options.preset not in with_extended(study)[-1].seeds:
@@ -265,6 +262,10 @@ def read_request(study: Study, options: Namespace) -> Request:
     if options.data:
         _take_dataset_from_data_option(study, options)
     changes = Changes() if isinstance(study, ListedStudy) else read_changes(options)
+    if changes.typed.keys() == {"workers"} and not changes.swept and has_extended(study):
+        changes = Changes()  # by itself, --workers resizes the extended study
+    elif changes:
+        options.workers = None
     check_options(study, options, changes)
     if options.workers:
         study = (study if isinstance(study, ListedStudy) else listed_study(study.name)).with_workers(options.workers)

@@ -66,7 +66,9 @@ def show_request(request: Request, *, only_tables: bool = False) -> None:
         if not only_tables:
             _print_missing_runs(each, study)
     if request.action is Action.TRAIN and request.preset != "smoke":
-        output.print_rerun(request.run_lists[0].runs, request.own_folder)
+        from experiments.cli.reruns import print_reruns_of_study  # which showing our own runs does not need
+
+        print_reruns_of_study(request)
     output.write_pending(destination)
 
 

@@ -23,16 +23,13 @@ def make_parser(study: Study, description: str, given: Sequence[str] = ()) -> Pa
     """Return the parser of a study's script, with the options of the methods that the ``given`` arguments name."""
     extended, is_listed = has_extended(study), isinstance(study, ListedStudy)
     arguments = parser(description, None, preset=RECORDED, jobs=True, extend=not is_listed, presets=study.seeds)
-    arguments.set_defaults(details=False, workers=None, extend=None)
+    arguments.set_defaults(details=False, extend=None)
     if not is_listed:
         add_override_options(arguments)
-    if is_listed or extended:
-        arguments.add_argument(
-            "--workers",
-            type=positive,
-            help=f"train {'the extended study ' if extended else ''}with this many workers; a ring replaces the "
-            f"paper's 8-worker graphs, and the runs are stored in {OWN}/workers_N",
-        )
+    resized = "number of workers; a ring replaces the paper's 8-worker graphs"
+    alone = "; without --methods or another changed setting, this trains the extended study" * extended
+    stored = f"; the runs are then stored in {OWN}/workers_N" * (is_listed or extended)
+    arguments.add_argument("--workers", type=positive, help=resized + alone + stored)
 
     output = arguments.add_argument_group("output")
     output.add_argument("--show", action="store_true", help="show the recorded results; train nothing")

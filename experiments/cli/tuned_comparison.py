@@ -12,9 +12,10 @@ from experiments.cli.heading import print_edits
 from experiments.cli.run_lists import lacking_runs
 from experiments.cli.tuning_options import read_methods, read_tuning
 from experiments.report.captions import describe_runs, listed
-from experiments.report.cells import Table
+from experiments.report.cells import Table, Unit
 from experiments.report.latex_tables import width_beside
 from experiments.report.layouts import print_table, to_csv, to_latex
+from experiments.report.paper.effect import effect_table
 from experiments.report.tuned import describe_tuning, search_table, tuned_table
 from experiments.running.command import Session
 from experiments.running.configuration import Planned
@@ -23,6 +24,7 @@ from experiments.running.gpus import with_working_gpus
 from experiments.running.options import OWN, Execution, execution
 from experiments.running.runner import as_present
 from experiments.running.wrapping import wrapped
+from experiments.study.earlier_version import against_earlier_version
 from experiments.study.results import Results
 from experiments.study.tuning import Tuning
 from figures import sheets, style
@@ -55,6 +57,9 @@ def compare_methods(session: Session, options: Namespace) -> None:
         print()
         print_table(table)
         _print_edges(tuning, chosen)
+        if of_edit := against_earlier_version(results, str(how.results)):
+            print()
+            print_table(effect_table(of_edit))
         destination = output.Destination(folder=folder, strict=True)
         destination.pending.append(partial(_write_files, tuning, results, table, folder, width))
         output.write_pending(destination)
@@ -98,8 +103,9 @@ def _write_files(tuning: Tuning, results: Results, table: Table, folder: Path, w
     """Write the figure and the table. Their name follows from the runs, so no other comparison replaces them."""
     stem = folder / f"tuned_{digest(repr([run.key for *_, run in results]))[:8]}"
     with style.sheet(width):
-        figure = plot_comparison(results.rows)
-        style.caption(figure, describe_tuning(tuning))
+        subject = f"{Unit.of(results).label} during training, with {amount(len(tuning.seeds), 'seed')}"
+        figure = plot_comparison(results.rows, subject=subject)
+        style.caption(figure, style.verbatim(describe_tuning(tuning)))
         figures = style.save(figure, stem)
     texts = {".tex": to_latex(table, stem.name, width_beside(width)), ".csv": to_csv(table)}
     return output.write_beside(stem, figures, texts)

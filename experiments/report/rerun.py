@@ -5,7 +5,6 @@ from collections.abc import Iterable, Mapping
 from pathlib import Path
 
 from aldsgd.records.runs import Run
-from aldsgd.records.store import RunStore
 from aldsgd.support.statistics import Interval, mean_interval
 from experiments.report.cells import Cell, Table, Unit
 from experiments.report.paper import wording
@@ -16,9 +15,9 @@ from experiments.study.measures import VALUES
 #: The project's runs of a configuration are looked for among these seeds, and those of the user.
 _RECORDED_SEEDS = range(10)
 _CAPTION = (
-    "The worst worker's final {metric}, averaged over the seeds that you and we both have. Other rounding changes the "
-    "course of a run, usually by less than another seed does. The scatter is the 95 % range of this difference if each "
-    "of your runs had another seed, estimated from all our seeds of the configuration."
+    "The worst worker's final {metric}, averaged over the seeds that you and we both have. Another machine or engine "
+    "rounds differently, which changes the course of a run. The scatter is the 95 % range of the difference if each of "
+    "your runs had another seed. It is estimated from all our seeds of the configuration, and needs at least two."
 )
 
 
@@ -48,17 +47,18 @@ def _line(label: str, config: RunConfig, yours: Mapping[int, Run], recorded: Pat
 
 def rerun_table(planned: Iterable[Planned], folder: Path | str, recorded: Path) -> Table | None:
     """Return a line for each configuration of which both folders have a run, or None if there is none."""
-    entries = {config.key: (label, seed, config) for label, seed, config in planned}
-    own = RunStore(folder).found(set(entries))
-    entries = {key: entry for key, entry in entries.items() if key in own}
-    theirs = find_runs([config for *_, config in entries.values()], [recorded])
+    entries: dict[str, Planned] = {}
+    for label, seed, config in planned:
+        entries.setdefault(config.key, (label, seed, config))  # a run that several rows share is shown once
+    configs = [config for *_, config in entries.values()]
+    pairs = zip(find_runs(configs, [folder]), find_runs(configs, [recorded]), strict=True)
     rows: dict[str, tuple[RunConfig, dict[int, Run]]] = {}
-    for (key, (label, seed, config)), run in zip(entries.items(), theirs, strict=True):
-        if run is not None:
-            rows.setdefault(label, (config, {}))[1][seed] = own[key]
+    for (label, seed, config), (yours, ours) in zip(entries.values(), pairs, strict=True):
+        if yours is not None and ours is not None:
+            rows.setdefault(label, (config, {}))[1][seed] = yours
     if not rows:
         return None
-    first = next(run for run in theirs if run is not None)
+    first = next(run for _, runs in rows.values() for run in runs.values())
     unit = Unit(first.metrics[0], on="validation" if first.config.get("validation") else "test")
-    lines = [_line(label, config, yours, recorded, unit) for label, (config, yours) in rows.items()]
+    lines = [_line(label, config, runs, recorded, unit) for label, (config, runs) in rows.items()]
     return wording.make_table(_CAPTION.format(metric=unit.label), lines, title="Your rerun beside our record")

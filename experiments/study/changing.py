@@ -26,8 +26,9 @@ from experiments.study.overrides import (
 def apply_overrides(overrides: Overrides, trials: Iterable[Trial]) -> list[Trial]:
     """Return the trials with the changed settings. Raises ConfigError for a change that affects none of them."""
     selected, methods, options = list(trials), overrides.get("methods", ()), method_options(overrides)
-    if "graph" in overrides and len({trial.config.graph for trial in selected}) > 1:
-        raise ConfigError("this experiment compares graphs, so it takes no --graph; use final_accuracy instead")
+    for name in ("graph", "workers"):
+        if name in overrides and len({trial.config.graph for trial in selected}) > 1:
+            raise ConfigError(f"this experiment compares graphs, so it takes no --{name}; use final_accuracy instead")
     if "dataset" in overrides:
         selected = trials_for_dataset(selected, overrides["dataset"])
     # An option of an added method goes to that method alone, unless it is a coefficient of AL-DSGD.
@@ -166,6 +167,8 @@ def with_fields(config: RunConfig, dataset: str = "", epochs: int = 0, **setting
     """Return the run with other fields. Raises ConfigError for one that is invalid or has no effect."""
     config = with_dataset(config, dataset) if dataset else config
     config = with_epochs(config, epochs) if epochs else config
+    if settings.get("workers", config.workers) != config.workers and config.graph.startswith("paper:"):
+        settings.setdefault("graph", "ring" if settings["workers"] > 2 else "line")
     config = config.but(**settings)
     if settings.keys() <= {"model", "lr", "precision"}:  # the parser has checked these, so torch need not be loaded
         return config
@@ -179,11 +182,7 @@ def with_fields(config: RunConfig, dataset: str = "", epochs: int = 0, **setting
         return config
     if config.graph.partition(":")[0] in SCHEDULES:
         raise ConfigError(f"--graph {config.graph} is a schedule, and this table needs a graph; use experiments.run")
-    try:
-        parse(config.graph, config.workers)
-    except ConfigError as error:
-        reason = str(error).partition(", or give --workers")[0]
-        raise ConfigError(f"--graph must be a graph of {config.workers} workers in this experiment: {reason}") from None
+    parse(config.graph, config.workers)
     return on_graphs(config, config.graphs)
 
 

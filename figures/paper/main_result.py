@@ -191,11 +191,12 @@ def describe_graphs(rows: Sequence[Row], marked: Sequence[int]) -> str:
 def plot(results: Results) -> Figure:
     results = pooled(results)
     rows = [row for row in rows_to_draw(results) if row.runs] or [row for row in results.rows if row.runs]
-    with_graphs = rows[0].trial.comparison == AUTHORS and has_known_edges(rows[0].config)
-    marked = disconnected_workers(rows[0].config.graph) if with_graphs else []
+    config = rows[0].config
+    with_graphs = rows[0].trial.comparison == AUTHORS and has_known_edges(config) and config.workers == len(POSITIONS)
+    marked = disconnected_workers(config.graph) if with_graphs else []
     figure, (*graph_panels, final, curves) = make_panels(with_graphs=with_graphs)
     for index, axes in enumerate(graph_panels):
-        plot_graph(axes, rows[0].config.graph, index)
+        plot_graph(axes, config.graph, index)
     plot_final(final, results, rows, marked)
     for row in rows:
         plot_worst_worker(curves, row)

@@ -3,7 +3,7 @@
 from experiments.report.cells import Cell, Label, Table
 from experiments.report.paper import wording
 from experiments.report.paper.workers import gain_cells, result_cells
-from experiments.shared.trials import AUTHORS, EQUAL_TERMS, EQUAL_TERMS_ONE_GRAPH
+from experiments.shared.trials import AUTHORS, EQUAL_TERMS, EQUAL_TERMS_ONE_GRAPH, is_variant
 from experiments.study.results import Results, Row
 
 #: Column title -> the coefficients for the lowest-loss leader and for the highest-degree leader.
@@ -16,9 +16,9 @@ def name_block(name: str) -> str:
 
 
 def coefficient_cells(row: Row) -> dict[str, Cell | str]:
-    has_leaders = row.config.method == "aldsgd"
+    has_leaders, record = row.config.method == "aldsgd" or is_variant(row.config), row.config.record()
     return {
-        title: ", ".join(f"{getattr(row.config, name):g}" for name in names) if has_leaders else ""
+        title: ", ".join(f"{record[name]:g}" for name in names if record[name] is not None) if has_leaders else ""
         for title, names in COEFFICIENT_COLUMNS.items()
     }
 

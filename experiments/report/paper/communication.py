@@ -78,6 +78,7 @@ def communication_table(results: Results) -> Table:
     unit, unit_size = byte_unit(results)
     reference = reference_row(results)
     target = math.nan if reference is None else target_accuracy(reference)
+    has_variant = any(is_variant(row.config) for row in results.rows)
 
     def line_of(row: Row) -> wording.Line:
         line = wording.row_head(row)
@@ -85,11 +86,11 @@ def communication_table(results: Results) -> Table:
         line[f"{unit} to target"] = target_cell(row, target, unit_size)
         for name in ACCURACIES:
             line[f"{name} worker"] = wording.estimate(row.interval(name), spread=True)
-        return line | gain_cells(row, results.baseline_of(row)) if is_variant(row.config) else line
+        return line | gain_cells(row, results.baseline_of(row)) if has_variant else line
 
     lines = wording.blocks(results, line_of)
     subject = "Bytes sent by all workers together, and test accuracy (%) after the last epoch."
     note = "" if reference is None else target_note(reference) + lost_target_note(results, target)
     shown = {f"{unit} to target": f"{unit} to first reach the target"}
-    gains = wording.GAINS if any(is_variant(row.config) for row in results.rows) else ""
+    gains = wording.GAINS if has_variant else ""
     return wording.study_table("Communication", results, lines, subject, note, gains, shown=shown)

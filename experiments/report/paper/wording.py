@@ -188,6 +188,8 @@ def comparison_notes(results: Results) -> list[str]:
     """Return the definition of each comparison that the results have."""
     notes = list(dict.fromkeys(COMPARISONS.get(row.trial.comparison, "") for row in results.rows))
     configs = [row.config for row in results.rows]
+    if not any(config.graph.startswith("paper:") for config in configs):  # two matchings may be all, as on a ring
+        notes = [note.replace("only some of the edges", "only the first two matchings of a graph") for note in notes]
     has_added_method = any(method_name(config) not in PAPER_METHODS and not is_variant(config) for config in configs)
     return [*notes, ADDED_METHOD] if has_added_method and EQUAL_TERMS_MEANS in notes else notes
 

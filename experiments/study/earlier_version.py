@@ -1,0 +1,63 @@
+"""Find the runs of the version of a user's module that was trained before the present one."""
+
+from collections.abc import Mapping
+from dataclasses import replace
+from pathlib import Path
+from typing import Any
+
+from aldsgd.records.keys import key
+from aldsgd.records.store import RunStore
+from experiments.running.configuration import named_code
+from experiments.study.lookup import load_rows
+from experiments.study.results import Results
+from experiments.study.stored_trials import RecordedConfig
+from experiments.study.sweep import CODE, Point, Sweep
+
+#: The fields of a record that have the hashes of the user's method, model and data function.
+_HASHES = ("method_source", "model_source", "data_source")
+Version = tuple[str | None, ...]
+
+
+def _version_of(record: Mapping[str, Any]) -> Version:
+    return tuple(record.get(name) for name in _HASHES)
+
+
+def _setting_of(record: Mapping[str, Any]) -> str:
+    return key({name: value for name, value in record.items() if name not in (*_HASHES, "seed")})
+
+
+def _earlier_record(record: Mapping[str, Any], store: RunStore) -> Mapping[str, Any]:
+    """Return the record of the version that was first trained in this setting just before, or else this record."""
+    setting = _setting_of(record)
+    runs = [run for run in store.runs() if _setting_of(run.config) == setting]
+    records: dict[Version, Mapping[str, Any]] = {}
+    for run in sorted(runs, key=lambda run: run.file.stat().st_mtime_ns):
+        records.setdefault(_version_of(run.config), run.config)
+    versions = list(records)
+    position = versions.index(_version_of(record)) if _version_of(record) in records else 0
+    return records[versions[position - 1]] if position else record
+
+
+def _describe_versions(record: Mapping[str, Any], earlier: Mapping[str, Any]) -> list[str]:
+    return [
+        f"The edited {name} is version {now[:6]}, and the unedited one is version {before[:6]}."
+        for kind, name in named_code(record).items()
+        if (now := record[f"{kind}_source"]) != (before := str(earlier.get(f"{kind}_source")))
+    ]
+
+
+def against_earlier_version(results: Results, folder: Path | str) -> Sweep | None:
+    """Return the runs of custom code beside those of its earlier version, or None if they have no seed in common."""
+    store, rows, notes = RunStore(folder), [], [results.change_note]
+    for row in results.rows:
+        record = row.config.record()
+        earlier = _earlier_record(record, store) if named_code(record) else record
+        if described := _describe_versions(record, earlier):
+            trial = replace(row.trial, config=RecordedConfig(earlier).but(seed=0))
+            rows += load_rows([(trial, row.seeds)], [folder], list(row.runs))
+            notes += described
+        else:
+            rows.append(row)
+    edited = replace(results, change_note=" ".join(filter(None, dict.fromkeys(notes))))
+    sweep = Sweep(Point({CODE: "unedited"}, results.with_rows(rows)), [Point({CODE: "edited"}, edited)])
+    return sweep if sweep.series else None
