@@ -28,7 +28,7 @@ from figures.paper.theory_check import ROUNDING, plot_against_prediction
 from figures.sheets import restyled
 
 #: A list of options in parentheses, or a sentence that names an option.
-_ADVICE = re.compile(r" \(--[^)]*\)|(?<=\.) (?:[^.]* )?--[a-z][^.]*\.")
+_ADVICE = re.compile(r" \(--[^)]*\)|(?<=\.) (?:[^.]* )?--[a-z][^.]*\.(?= |$)")
 
 
 class Picture(NamedTuple):

@@ -161,6 +161,7 @@ def show_run_effect(runs: RunSweep, seeds: Sequence[int], folder: str, *, figure
 def _write_effect(sweep: Sweep, table: Table, stem: Path, width: float) -> list[Path]:
     from figures.paper.effect import save_effect  # only here, since it loads matplotlib
 
+    # One column of a page has room for only one of the gains. The figure shows the worst worker's.
     table = table._replace(secondary=[title for title in table.rows if title == "gain, mean"])
     texts = {".tex": to_latex(table, stem.name, width_beside(width)), ".csv": to_csv(table)}
     return output.write_beside(stem, save_effect(sweep, stem, width), texts)

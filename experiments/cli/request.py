@@ -12,7 +12,6 @@ from functools import cached_property, partial
 from pathlib import Path
 from typing import Any
 
-from aldsgd.records.store import RunStore
 from aldsgd.support.certified import edits
 from aldsgd.support.commands import call
 from aldsgd.support.errors import ConfigError
@@ -198,21 +197,6 @@ def _adapt(
     return present(configs, folder, execution(options, folder), only_shows=only_shows, with_edits=with_edits)
 
 
-def _was_interrupted(studies: Sequence[Study], folder: str, seeds: Sequence[int] | None) -> bool:
-    """Return whether a run of preset cpu has left a checkpoint or an unfinished log in the folder."""
-    from experiments.running.interrupted import checkpointed_epochs
-
-    store = RunStore(folder)
-    configs = [
-        run.config for study in studies if "cpu" in study.seeds for run in study.planned_runs("cpu", seeds=seeds)
-    ]
-    return any(
-        checkpointed_epochs(store, config) is not None
-        or (store.folder / f"{store.stem(config.record())}.csv.part").exists()
-        for config in configs
-    )
-
-
 def _recorded_preset(study: Study, options: Namespace, changes: Changes) -> str | None:
     """Return the largest preset that has runs of the requested seeds, or None if there is something to train first."""
     studies = with_extended(study) if options.details else [study]
@@ -225,8 +209,10 @@ def _recorded_preset(study: Study, options: Namespace, changes: Changes) -> str 
         return None
     if isinstance(study, ListedStudy) and not study.declares(results, adapt=adapt):
         return None
-    if options.results and results.preset == "cpu" and _was_interrupted(studies, folder, options.seeds):
-        return None
+    if options.results and results.preset == "cpu":
+        from experiments.study.interruption import was_interrupted  # which showing our own runs does not need
+
+        return None if was_interrupted(studies, folder, options.seeds) else "cpu"
     return results.preset
 
 

@@ -258,7 +258,8 @@ def split_caption(text: str, escape: Callable[[str], str]) -> tuple[str, str]:
 
 def figure_caption(text: str, name: str) -> str:
     r"""Return the lines that ``\input`` puts into a ``figure`` environment: the caption, and the label fig:NAME."""
-    return f"\\caption{{{_escape_latex(for_print(text))}}}\n\\label{{{_label('fig', name)}}}\n"
+    size = r"\footnotesize " if len(text) > 700 else ""  # or it would not fit into a column with its figure
+    return f"\\caption{{{size}{_escape_latex(for_print(text))}}}\n\\label{{{_label('fig', name)}}}\n"
 
 
 def _label(kind: str, name: str) -> str:
