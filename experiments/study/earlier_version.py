@@ -8,6 +8,7 @@ from typing import Any
 from aldsgd.records.keys import key
 from aldsgd.records.store import RunStore
 from experiments.running.configuration import named_code
+from experiments.shared.trials import Trial
 from experiments.study.lookup import load_rows
 from experiments.study.results import Results
 from experiments.study.stored_trials import RecordedConfig
@@ -53,7 +54,7 @@ def against_earlier_version(results: Results, folder: Path | str) -> Sweep | Non
         record = row.config.record()
         earlier = _earlier_record(record, store) if named_code(record) else record
         if described := _describe_versions(record, earlier):
-            trial = replace(row.trial, config=RecordedConfig(earlier).but(seed=0))
+            trial = Trial(row.label, RecordedConfig(earlier).but(seed=0), row.comparison, baseline=row.trial.baseline)
             rows += load_rows([(trial, row.seeds)], [folder], list(row.runs))
             notes += described
         else:

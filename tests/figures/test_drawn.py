@@ -59,7 +59,7 @@ def test_same_runs_same_bytes_and_no_torch(store, drawn, tmp_path):
         "assert 'torch' not in sys.modules and 'matplotlib.pyplot' not in sys.modules"
     )
     run_python("-c", code, hash_seed="2")
-    assert contents(tmp_path) == contents(drawn) and len(contents(drawn)) == 5
+    assert contents(tmp_path) == contents(drawn) and len(contents(drawn)) == 6
 
 
 @pytest.mark.long

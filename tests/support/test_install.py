@@ -164,7 +164,8 @@ def test_every_way_to_train_and_to_report_gives_the_table_and_figure_of_a_checko
     options = ("--preset", "smoke", "--results", "checkout", "--out", "reports/checkout/script")
     done = called(ROOT, tmp_path, "-m", "experiments.main_result", *options)
     assert done.returncode == 0, done.stderr
-    tables = [path.read_text(encoding="utf-8") for path in tmp_path.glob("reports/*/*/*.tex")]
+    paths = [path for path in tmp_path.glob("reports/*/*/*.tex") if ".caption" not in path.suffixes]
+    tables = [path.read_text(encoding="utf-8") for path in paths]
     figures = [path.read_bytes() for path in tmp_path.glob("reports/*/*/*main_result*.png")]
     assert len(tables) == len(figures) == 3 + 1  # the ways to train, and the checkout
     assert len(set(tables)) == len(set(figures)) == 1
