@@ -23,8 +23,8 @@ UNSTYLED = (
     "LSGD (released code)", "WASGD", "K-GT", "DeMuon", "SGP", "RelaySGD", "DFedSAM", "Epidemic Learning",
     "Teleportation", "DOWNPOUR", "asynchronous EASGD", "asynchronous EAMSGD", "LSGD, unequal steps",
 )  # fmt: skip
-#: Colours that are closer than this, as RGB values from 0 to 1, are hard to distinguish, as two greens are.
-LEAST_DISTANCE = 0.55
+#: Colours that are closer than this, as RGB values from 0 to 1, may look related, as two greens do.
+_PREFERRED_DISTANCE = 0.55
 #: Matplotlib dash patterns that no catalogue entry uses. Each is combined with every marker.
 DASHES: tuple[Any, ...] = ((0, (5, 1, 1, 1)), (0, (3, 1, 1, 1, 1, 1)), (0, (7, 2)), (0, (2, 1)))
 
@@ -54,7 +54,7 @@ def _distinct_color(wanted: str, taken: Collection[str]) -> str:
     def distance(color: str) -> float:
         return min((math.dist(to_rgb(color), to_rgb(other)) for other in taken), default=math.inf)
 
-    return wanted if distance(wanted) >= LEAST_DISTANCE else max((wanted, *SPARE), key=distance)
+    return wanted if distance(wanted) >= _PREFERRED_DISTANCE else max((wanted, *SPARE), key=distance)
 
 
 def looks(names: Collection[str], configs: Mapping[str, Mapping[str, Any]] | None = None) -> dict[str, Look]:

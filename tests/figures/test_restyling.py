@@ -15,7 +15,6 @@ from experiments import communication, convergence
 from figures import sheets, style
 from figures.all import draw
 from figures.common import script
-from figures.looks import LEAST_DISTANCE
 from tests.helpers.studies import PAPER_OUTPUTS, run_study
 
 ROOT = Path(__file__).parents[2]
@@ -92,6 +91,10 @@ def test_a_missing_font_is_named_once(tmp_path):
     (tmp_path / "style").write_text("font.family: No Such Font, serif")
     with pytest.warns(UserWarning, match="No Such Font"):
         assert sheets.read_style(tmp_path / "style")["font.family"] == ["serif"]
+
+
+#: Colours that are closer than this are hard to distinguish.
+LEAST_DISTANCE = 0.3
 
 
 def distance(one, other):
