@@ -57,6 +57,8 @@ def snippets_of(page):
             continue
         elif token.type == "code_block" and not COMMAND.search(token.content) and "import" not in token.content:
             continue  # an indented formula
+        elif token.info == "latex" and page == Path("results/README.md"):
+            continue  # tests/experiments/test_follow_up.py compiles it
         elif token.info in ("bash", "sh"):
             found += commands_in(token.content)
         elif token.info == "python":
