@@ -12,7 +12,6 @@ from functools import cached_property, partial
 from pathlib import Path
 from typing import Any
 
-from aldsgd.records.store import RunStore
 from aldsgd.support.certified import edits
 from aldsgd.support.commands import call
 from aldsgd.support.errors import ConfigError
@@ -28,7 +27,7 @@ from experiments.cli.run_lists import (
 )
 from experiments.running.configuration import Planned, RunConfig, named_code
 from experiments.running.options import OWN, Execution, execution
-from experiments.study.catalogue import default_folder, listed_study, with_extended
+from experiments.study.catalogue import default_folder, has_extended, listed_study, with_extended
 from experiments.study.definition import Study
 from experiments.study.listed_study import ListedStudy
 from experiments.study.overrides import Overrides, as_flags
@@ -198,21 +197,6 @@ def _adapt(
     return present(configs, folder, execution(options, folder), only_shows=only_shows, with_edits=with_edits)
 
 
-def _was_interrupted(studies: Sequence[Study], folder: str, seeds: Sequence[int] | None) -> bool:
-    """Return whether a run of preset cpu has left a checkpoint or an unfinished log in the folder."""
-    from experiments.running.interrupted import checkpointed_epochs
-
-    store = RunStore(folder)
-    configs = [
-        run.config for study in studies if "cpu" in study.seeds for run in study.planned_runs("cpu", seeds=seeds)
-    ]
-    return any(
-        checkpointed_epochs(store, config) is not None
-        or (store.folder / f"{store.stem(config.record())}.csv.part").exists()
-        for config in configs
-    )
-
-
 def _recorded_preset(study: Study, options: Namespace, changes: Changes) -> str | None:
     """Return the largest preset that has runs of the requested seeds, or None if there is something to train first."""
     studies = with_extended(study) if options.details else [study]
@@ -225,8 +209,10 @@ def _recorded_preset(study: Study, options: Namespace, changes: Changes) -> str 
         return None
     if isinstance(study, ListedStudy) and not study.declares(results, adapt=adapt):
         return None
-    if options.results and results.preset == "cpu" and _was_interrupted(studies, folder, options.seeds):
-        return None
+    if options.results and results.preset == "cpu":
+        from experiments.study.interruption import was_interrupted  # which showing our own runs does not need
+
+        return None if was_interrupted(studies, folder, options.seeds) else "cpu"
     return results.preset
 
 
@@ -240,9 +226,6 @@ def check_options(study: Study, options: Namespace, changes: Changes) -> None:
     if not (options.workers or options.details):
         return
     purpose = f"{'--workers' if options.workers else '--details'} is for the extended study"
-    if options.workers and "methods" in changes.typed:
-        command = call("run", "--workers", options.workers, "--methods", *options.methods)
-        raise ConfigError(f"{purpose}, whose methods are fixed; to compare yours, use {command}")
     if changes or options.extend:
         raise ConfigError(f"{purpose}, whose settings are fixed; omit {changes.flags()[0] if changes else '--extend'}")
     if options.preset and options.preset not in with_extended(study)[-1].seeds:
@@ -265,6 +248,10 @@ def read_request(study: Study, options: Namespace) -> Request:
     if options.data:
         _take_dataset_from_data_option(study, options)
     changes = Changes() if isinstance(study, ListedStudy) else read_changes(options)
+    if changes.typed.keys() == {"workers"} and not changes.swept and has_extended(study):
+        changes = Changes()  # by itself, --workers resizes the extended study
+    elif changes:
+        options.workers = None
     check_options(study, options, changes)
     if options.workers:
         study = (study if isinstance(study, ListedStudy) else listed_study(study.name)).with_workers(options.workers)
