@@ -10,8 +10,8 @@ tables of main_result, final_accuracy, convergence, sparsity, communication and 
 several tables share is trained once. At preset paper, stages 1 to 9 follow with a few additional
 configurations.
 
-No run has been timed on a GPU yet. We expect 5 minutes or less per run of the narrow ResNet-50 on an
-H200. --precision tf32 or bf16 produces separate runs, which a script shows if it is given the same
+A run of the narrow ResNet-50 takes minutes on a GPU, and one of the WRN hours (docs/running.md).
+--precision tf32 or bf16 produces separate runs, which a script shows if it is given the same
 --precision. With three or more seeds, --compare tests whether their accuracies differ from float32's.
 
 Training needs torch and NumPy, and torchvision or Pillow to read the images. MATCHA also needs cvxpy,

@@ -1,4 +1,4 @@
-"""Choose the device of a command that names none: a GPU, if a run needs over a minute on one core and the GPU is faster.
+"""Choose the device of a command that names none: a faster GPU, if a run needs over a minute on one core.
 
 Shorter runs stay on the CPU, where they repeat exactly, so that the effect of an edit is free of rounding.
 Importing this loads no torch, and a short command does not even look for a GPU.
@@ -7,14 +7,17 @@ Importing this loads no torch, and a short command does not even look for a GPU.
 from collections.abc import Sequence
 from dataclasses import replace
 
+from aldsgd.records.store import RunStore
 from aldsgd.support.errors import ConfigError
 from aldsgd.support.visible_gpus import idle_gpus
+from experiments.running.arithmetic import Partners
+from experiments.running.configuration import Planned
 from experiments.running.estimate import on_gpu
 from experiments.running.gpus import with_working_gpus
 from experiments.running.options import Execution
 from experiments.running.placement import Job, place
 
-#: From this estimated time on the CPU, a command takes a GPU, or else says that one is idle.
+#: From this estimated time on the CPU, a run takes a GPU, and a command that does not says that one is idle.
 PATIENCE_SECONDS = 60.0
 #: Any other engine that is named, or taken from the run to compare with, keeps a command on the CPU.
 GPU_CHOICES = ("auto", "streams", "triton")
@@ -24,6 +27,13 @@ def _can_use_gpu(job: Job) -> bool:
     """A user's model or method may assume the CPU, and asynchronous steps are too small to keep a GPU busy."""
     config = job.config
     return not (job.has_custom_method or ":" in config.model or config.in_virtual_time or config.real)
+
+
+def is_compared_with_the_cpu(store: RunStore, entries: Sequence[Planned], missing: Sequence[Planned]) -> bool:
+    """Return whether a missing run will be paired with a stored run of a CPU, whose rounding it should share."""
+    keys = {config.key for *_, config in missing}
+    partners = Partners(store, [config for *_, config in entries if config.key not in keys])
+    return any(partner and not partner.gpu for partner in (partners.of(config) for *_, config in missing))
 
 
 def with_faster_device(jobs: Sequence[Job], execution: Execution) -> Execution:

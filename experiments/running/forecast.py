@@ -17,7 +17,12 @@ from aldsgd.support.errors import ConfigError, amount
 from aldsgd.training.watching import WIDTH
 from experiments.running import estimate
 from experiments.running.configuration import Planned, RunConfig
-from experiments.running.default_device import PATIENCE_SECONDS, has_unusable_gpu, with_faster_device
+from experiments.running.default_device import (
+    PATIENCE_SECONDS,
+    has_unusable_gpu,
+    is_compared_with_the_cpu,
+    with_faster_device,
+)
 from experiments.running.estimate import DAY, on_gpu, roughly, run_seconds, total_seconds
 from experiments.running.gpus import idle_gpus_note
 from experiments.running.options import Execution, launched
@@ -235,6 +240,8 @@ def announce(name: str, entries: Sequence[Planned], execution: Execution) -> For
         for *_, config in entries:
             config.hold()
         missing = missing_runs(RunStore(execution.results), entries)
+        if execution.may_choose_gpu and is_compared_with_the_cpu(RunStore(execution.results), entries, missing):
+            execution = replace(execution, may_choose_gpu=False)
         forecast = Forecast(missing, execution)
     except ConfigError:
         return Forecast([], execution)

@@ -10,7 +10,7 @@ Offline:  --prepare splits the data into the small folders loads/1, loads/2, ...
           at a time, and run this command without --data after each. Other commands then take
           --data loads/unpacked/data and ALDSGD_CACHE=loads/unpacked/cache.
 Exit:     0 when done, 3 when the time is up, 1 when a step failed (see its .failed.log).
-Hardware: one GPU. It has only been run on a simulated one.
+Hardware: one GPU. Its tests and its benchmark have run on an H200, but the whole command only on a simulated GPU.
 """
 
 import os

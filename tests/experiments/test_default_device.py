@@ -16,6 +16,7 @@ from aldsgd.training.checkpointer import Checkpointer
 from aldsgd.training.signals import TimeUp
 from experiments import run
 from experiments.running import default_device, estimate
+from experiments.running.configuration import from_record
 from experiments.running.forecast import announce
 from experiments.running.options import execution, parser
 from experiments.shared.scales import CIFAR10, MID, SMOKE
@@ -168,3 +169,13 @@ def test_a_short_command_announces_itself_without_torch_or_a_look_at_the_gpus(tm
     )
     done = subprocess.run([sys.executable, "-c", program, tmp_path], cwd=ROOT, capture_output=True, text=True)
     assert done.returncode == 0 and "1 run to train on the CPU" in done.stdout, done.stderr
+
+
+def test_a_swept_value_stays_on_the_cpu_that_trained_its_default(machine, monkeypatch, tmp_path):
+    words = [*"--model logistic --train-images 128 --test-images 16 --epochs 1 --results".split(), str(tmp_path)]
+    assert call(run, *words).code == 0
+    (default,) = [from_record(each.config) for each in RunStore(tmp_path).runs()]
+    monkeypatch.setattr(default_device, "PATIENCE_SECONDS", 0.0)
+    monkeypatch.setattr(estimate, "GPU_SETUP_SECONDS", 0.0)
+    assert device_of([default, default.but(lr=0.01)], tmp_path) == "cpu"
+    assert device_of([default, default.but(seed=1)], tmp_path) == "cuda:0"
