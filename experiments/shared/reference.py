@@ -1,6 +1,6 @@
 """What every synchronous method does on one small problem: the reference with which codes of others are compared.
 
-``results/reference`` holds it, and results/FORMAT.md describes the format. ``check`` compares.
+``results/reference`` holds it. ``experiments.tools.check`` describes the format, and compares.
 """
 
 import inspect

@@ -3,10 +3,25 @@
     python -m experiments.tools.check FILE
 
 FILE holds the models that your code computes on the small problem in results/reference.
-results/FORMAT.md describes the format. If the trajectories differ, the command names known causes
+results/FORMAT.md shows how to write it. If the trajectories differ, the command names known causes
 that would explain it: another form of the method, a wrong sign, another order of mixing, gradient
 step and momentum, a schedule or learning rate that is one step late, or a missing neighbour. It
 takes seconds, and exits with 1 if anything differs.
+
+problem.json has these entries:
+- start, shapes: the initial model x of all four workers (5 numbers), and the tensors in it.
+- A, b, noise: at step t, worker i has the loss d' A[i] d / 2, where d = x - b[i] - noise[t][i].
+  noise has a 21st step for looking ahead.
+- rates: each step's learning rate, for plain SGD.
+
+METHOD.json has these:
+- rule, options: the equation, whose state starts at 0, and its parameters. With momentum, a worker
+  steps along its own m <- momentum * m + g. An inner optimizer "single" is plain SGD.
+- matrices, links[t]: the mixing matrices without leaders, and those applied at step t, from 0. With
+  none, all workers are averaged if sent has an entry.
+- acting[t]: the workers that train; null for all.
+- models[t], sent[name][t]: the models after step t (a fifth row is central), and what was sent; x is
+  the models.
 
 Without FILE, it compares this library with all reference trajectories. After correcting a method in
 the library, regenerate them:

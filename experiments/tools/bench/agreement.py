@@ -5,6 +5,8 @@
 
 Both engines run AL-DSGD on a path graph with random images, for each network. The table shows the
 largest difference between their parameters and buffers, and whether they chose the same leaders.
+In bench/engines.csv, first_step and largest are that difference, moved is the largest change of a
+parameter, and same_leaders counts steps.
 There are two modes:
 - "free": each engine continues from its own state, for 20 steps in float64 and 10 in float32, with
   learning rate 0.05.

@@ -10,7 +10,8 @@ sequential steps of plain PyTorch on prepared batches. The "peer" is the fastest
 without this project (gpu_peer.py). Compiling it takes a minute, so "peer, compiled" runs only in the
 paper's setting unless --paths names it. Evaluating all workers is also timed. The table shows
 milliseconds, images per second, the speedup over "plain", and peak memory. Cases that would take
-seconds for a step are skipped.
+seconds for a step are skipped. The rows go to bench/gpu.csv, where peak_MB includes the workspaces
+that cuBLAS keeps from earlier cases.
 """
 
 import argparse
