@@ -20,6 +20,9 @@ from aldsgd.workers.virtual_workers import Workers, forked
 VECTOR_CHANNELS = 16
 #: With more output channels than this, the activations of stacked workers no longer fit the cache.
 STACKED_CHANNELS = 32
+#: The unfolded engine gains nothing with more output channels, with more outputs of the first layer in a batch, or
+#: with fewer samples in a batch.
+UNFOLDED_CHANNELS, UNFOLDED_ACTIVATIONS, UNFOLDED_BATCH = 64, 2**20, 8
 #: The largest relative difference between an engine's outputs and those of the plain loop. Rounding gives about 1e-6.
 TOLERANCE = 5e-3
 
@@ -48,6 +51,18 @@ def estimate_seconds(workers: Workers, inputs: Tensor, passes: int) -> float:
     return seconds()
 
 
+def has_avx2_only() -> bool:
+    """Tell whether this is the one kind of processor on which the engines "unfolded" and "products" were measured."""
+    return torch.backends.cpu.get_cpu_capability() == "AVX2"
+
+
+def suits_unfolding(widths: list[int], inputs: Tensor) -> bool:
+    """Tell whether the unfolded engine is the fastest for convolutions with these output channels on such a batch."""
+    leaves_vectors_empty = any(width % VECTOR_CHANNELS for width in widths)
+    is_small = max(widths) <= UNFOLDED_CHANNELS and widths[0] * inputs[:, 0].numel() <= UNFOLDED_ACTIVATIONS
+    return leaves_vectors_empty and is_small and len(inputs) >= UNFOLDED_BATCH
+
+
 def fastest_engine(workers: Workers, inputs: Tensor, seconds: float, *, threads: int) -> tuple[str, str]:
     """Return the name of the fastest engine and the reason, for a run of this length on batches like ``inputs``."""
     model, default = workers.modules[0], (workers.engine, workers.engine_reason)
@@ -58,6 +73,8 @@ def fastest_engine(workers: Workers, inputs: Tensor, seconds: float, *, threads:
         return len(workers.modules) > 1 and known(workers.loss) and obstacle_to(name, model) is None
 
     if widths := [layer.out_channels for layer in model.modules() if isinstance(layer, nn.Conv2d)]:
+        if has_avx2_only() and suits_unfolding(widths, inputs) and obstacle_to("unfolded", model) is None:
+            return "unfolded", "the convolutions are narrow"
         if min(widths) < VECTOR_CHANNELS and max(widths) <= STACKED_CHANNELS and can_stack("stacked"):
             return "stacked", "the convolutions are narrow"
         usable = engine_class("fused").most_threads(workers)
@@ -70,7 +87,11 @@ def fastest_engine(workers: Workers, inputs: Tensor, seconds: float, *, threads:
     largest = max((layer.weight.numel() for layer in model.modules() if isinstance(layer, nn.Linear)), default=0)
     if rows * largest >= LARGE_PRODUCT and onednn_is_faster():
         return "onednn", "the linear layers are large, and oneDNN multiplies faster on this processor"
-    return ("vmap", "every layer can be stacked") if can_stack("vmap") else default
+    if can_stack("vmap"):
+        return "vmap", "every layer can be stacked"
+    if has_avx2_only() and can_stack("products"):
+        return "products", "the model is a chain of linear layers"
+    return default
 
 
 def switch_engine(
