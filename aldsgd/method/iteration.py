@@ -62,6 +62,8 @@ def carry_out(exchange: Exchange, network: Any, state: SimpleNamespace, scores: 
     if not exchange.fixed:
         links = links.led_by(scores.of_all().tolist())
     hood = network.neighbourhood(links)
+    if scores.mode == "links" and exchange.codec is None and len(tensors) == 1:
+        network.post_with_losses(tensors[0], hood)
     # This calls ``exchange.rule.rows``, which for AL-DSGD is ``Averaging.rows`` in aldsgd/al_dsgd.py.
     C = network.coefficients(exchange, hood, scores.over(hood), lr, tensors)
     for tensor in tensors:

@@ -60,6 +60,8 @@ class FaultyNetwork:
     def post(self, models, hood) -> None:
         """Nothing is sent ahead, since what is sent is made when it is needed."""
 
+    post_with_losses = post
+
     def exchange_losses(self, losses: Tensor, hood) -> Tensor:
         return self.network.exchange_losses(self._told(losses), hood)
 

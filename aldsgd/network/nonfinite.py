@@ -35,7 +35,7 @@ def surely_finite(models: Tensor) -> bool:
 
 def all_finite(row: Tensor) -> bool:
     """Whether a row (P,) holds finite numbers alone. The host waits for the device."""
-    return bool(finite_rows(row[None])[0])
+    return surely_finite(row) or bool(finite_rows(row[None])[0])
 
 
 def to_itself(rows: Tensor, table, heard: Tensor) -> Tensor:

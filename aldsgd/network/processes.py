@@ -20,6 +20,11 @@ from aldsgd.network.one_process import LocalNetwork, column_blocks, mix_finite, 
 from aldsgd.network.world import World, complete
 from aldsgd.support.errors import ConfigError
 
+#: Between CPUs, losses have a tag of their own, so that each end may list them before or after the models.
+LOSS_TAG = 7
+#: Up to this many numbers, the rows of all rounds are received at once instead of taking turns in one buffer.
+SMALL_ROUNDS = 2**22
+
 
 class ProcessNetwork(LocalNetwork):
     """The workers that this process hosts, and the way to those of the other processes.
@@ -62,7 +67,8 @@ class ProcessNetwork(LocalNetwork):
         known[self.workers.start : self.workers.stop] = losses
         if hood.crossings:
             receives = [(losses.new_empty(len(workers)), peer) for peer, workers in hood.take.items()]
-            self._wait(self._fly([(known[workers], peer) for peer, workers in hood.give.items()], receives))
+            sends = [(known[workers], peer) for peer, workers in hood.give.items()]
+            self._wait(self._fly(sends, receives, 0 if losses.is_cuda else LOSS_TAG))
             for taken, peer in receives:
                 known[hood.take[peer]] = taken
         return known[hood.col]
@@ -76,6 +82,11 @@ class ProcessNetwork(LocalNetwork):
     def post(self, models, hood):
         if not isinstance(hood.links, Broadcast):  # those go along a tree, when they are mixed
             self._post(models, hood)
+
+    def post_with_losses(self, models, hood):
+        received = sum(len(crossing.receives) for crossing in hood.crossings) * models.shape[1]
+        if not models.is_cuda and self._posted is None and (len(hood.crossings) == 1 or received <= SMALL_ROUNDS):
+            self.post(models, hood)
 
     def _post(self, models, hood):
         slots = iter(self._buffer("receive", sum(len(crossing.receives) for crossing in hood.crossings), models))
@@ -258,13 +269,13 @@ class ProcessNetwork(LocalNetwork):
             [(slot, peer) for slot, (_, peer) in zip(slots, crossing.receives, strict=True)],
         )
 
-    def _fly(self, sends: list[tuple[Tensor, int]], receives: list[tuple[Tensor, int]]):
+    def _fly(self, sends: list[tuple[Tensor, int]], receives: list[tuple[Tensor, int]], tag: int = 0):
         """Start a batch of messages; what ``_wait`` needs to wait for them."""
         self.wire_bytes += sum(tensor.numel() * tensor.element_size() for tensor, _ in sends)
         group = self.world.messages
         # Receives first: gloo would else send both ways in turn, which on a slow link takes twice the time.
-        operations = [dist.P2POp(dist.irecv, tensor, peer, group) for tensor, peer in receives]
-        operations += [dist.P2POp(dist.isend, tensor, peer, group) for tensor, peer in sends]
+        operations = [dist.P2POp(dist.irecv, tensor, peer, group, tag) for tensor, peer in receives]
+        operations += [dist.P2POp(dist.isend, tensor, peer, group, tag) for tensor, peer in sends]
         peers = [operation.peer for operation in operations]
         with self.world.sending(lambda: self.world.called(sorted(set(peers))), self.step):
             works = dist.batch_isend_irecv(operations)
