@@ -50,7 +50,11 @@ def max_pool2d(
     """``F.max_pool2d``. Without a gradient, 2 x 2 windows are two maxima, which saves finding their positions."""
     halves = kernel_size in (2, (2, 2)) and stride in (None, 2, (2, 2)) and (padding, dilation) == (0, 1)
     if not halves or input.requires_grad or input.shape[-1] % 2 or input.shape[-2] % 2:
-        return F.max_pool2d(input, kernel_size, stride, padding, dilation, ceil_mode)
+        output = F.max_pool2d(input, kernel_size, stride, padding, dilation, ceil_mode)
+        if output.requires_grad and output.ndim == 4 and not output.is_contiguous():
+            # After a Flatten the gradient is channels first, and torch would convert the larger images twice instead.
+            output.register_hook(lambda gradient: gradient.contiguous(memory_format=torch.channels_last))
+        return output
     rows = torch.maximum(input[..., ::2, :], input[..., 1::2, :])
     return torch.maximum(rows[..., ::2], rows[..., 1::2])
 

@@ -1,7 +1,7 @@
 """A chain of linear layers on a CPU: batched matrix products, differentiated by hand. The engine "vmap" uses it.
 
-For such a small model, ``torch.func`` and autograd take longer than the arithmetic. Activations have torch's shapes, but
-lie in memory with the samples innermost, which is faster where a layer has few outputs.
+For such a small model, ``torch.func`` and autograd take longer than the arithmetic. Activations have torch's shapes,
+but lie in memory with the samples innermost, which is faster where a layer has few outputs.
 """
 
 from collections.abc import Callable, Sequence

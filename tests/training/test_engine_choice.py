@@ -11,7 +11,7 @@ from aldsgd import DPSGD, Data, Settings, train
 from aldsgd.graphs import ring
 from aldsgd.training import engine_choice
 from aldsgd.training.start_run import trainer_for
-from aldsgd.workers import faster_layers, long_runs, models
+from aldsgd.workers import faster_layers, long_runs, models, products
 from aldsgd.workers.faster_layers import onednn_is_faster
 from aldsgd.workers.fused import trial
 from aldsgd.workers.tracing import as_sequential
@@ -47,27 +47,36 @@ class Doubled(Perceptron):
         return 2 * super().forward(x)
 
 
+def regularised():
+    return nn.Sequential(nn.Flatten(), nn.Linear(192, 20), nn.BatchNorm1d(20), nn.Dropout(0.2), nn.Linear(20, 10))
+
+
 @pytest.fixture
 def every_run_is_long(monkeypatch):
     monkeypatch.setattr(long_runs, "SHORT_SECONDS", 0.0)
     monkeypatch.setattr(long_runs, "FUSED_SECONDS", 0.0)
     monkeypatch.setattr(trial, "run_trial", lambda: None)
-    for module in (engine_choice, faster_layers):
-        monkeypatch.setattr(module, "onednn_is_faster", lambda: True)
+    for module in (engine_choice, faster_layers, products):
+        monkeypatch.setattr(module, "onednn_is_faster", lambda: torch.backends.cpu.get_cpu_capability() == "AVX512")
 
 
 @pytest.mark.usefixtures("every_run_is_long")
 @pytest.mark.parametrize(
-    ("build", "engine"),
+    ("build", "processor", "engine"),
     [
-        (Narrow, "stacked"),
-        (Perceptron, "vmap"),
-        (Doubled, "loop"),
-        (partial(Perceptron, 6000), "onednn"),
-        pytest.param(Viewed, "fused", marks=needs_compiler),
+        (Narrow, "AVX512", "stacked"),
+        (Narrow, "AVX2", "unfolded"),
+        (Perceptron, "AVX2", "vmap"),
+        (Doubled, "AVX2", "loop"),
+        (regularised, "AVX512", "loop"),
+        (regularised, "AVX2", "products"),
+        (partial(Perceptron, 6000), "AVX512", "onednn"),
+        (partial(Perceptron, 6000), "AVX2", "vmap"),
+        pytest.param(Viewed, "AVX2", "fused", marks=needs_compiler),
     ],
 )
-def test_a_long_run_takes_a_faster_engine_and_follows_the_loop(build, engine, capsys):
+def test_a_long_run_takes_a_faster_engine_and_follows_the_loop(build, processor, engine, capsys, monkeypatch):
+    monkeypatch.setattr(torch.backends.cpu, "get_cpu_capability", lambda: processor)
     chosen, loop = (
         train(DPSGD(ring(10)), build, DATA, epochs=2, batch=8, lr=0.01, engine=name) for name in ("auto", "loop")
     )
@@ -98,6 +107,24 @@ def test_a_resumed_run_keeps_the_engine_of_its_checkpoint(tmp_path, monkeypatch)
         first.run(stop, checkpoints=tmp_path, checkpoint_every=1)
     monkeypatch.setattr(long_runs, "SHORT_SECONDS", 0.0)
     assert second.run(checkpoints=tmp_path).workers.engine == "loop" and second.begun == 1
+
+
+@pytest.mark.parametrize(("build", "engine"), [(Narrow, "unfolded"), (regularised, "products")])
+def test_a_resumed_run_equals_an_uninterrupted_one(build, engine, tmp_path):
+    def stop(rows):
+        if rows[-1]["epoch"] == 2:
+            raise InterruptedError
+
+    settings = Settings(epochs=3, lr=0.01, engine=engine)
+    first, second, whole = (trainer_for(DPSGD(ring(4)), build, DATA, settings) for _ in range(3))
+    with pytest.raises(InterruptedError):
+        first.run(stop, checkpoints=tmp_path, checkpoint_every=1)
+    states = [
+        [module.state_dict() for module in result.workers.modules]
+        for result in (second.run(checkpoints=tmp_path), whole.run())
+    ]
+    assert second.begun == 1
+    torch.testing.assert_close(*states, rtol=0, atol=0)
 
 
 @pytest.mark.usefixtures("every_run_is_long")
