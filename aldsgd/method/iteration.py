@@ -62,10 +62,9 @@ def carry_out(exchange: Exchange, network: Any, state: SimpleNamespace, scores: 
     if not exchange.fixed:
         links = links.led_by(scores.of_all().tolist())
     hood = network.neighbourhood(links)
-    if scores.mode == "links" and exchange.codec is None and len(tensors) == 1:
-        network.post_with_losses(tensors[0], hood)
+    is_one_row = exchange.codec is None and len(tensors) == 1
     # This calls ``exchange.rule.rows``, which for AL-DSGD is ``Averaging.rows`` in aldsgd/al_dsgd.py.
-    C = network.coefficients(exchange, hood, scores.over(hood), lr, tensors)
+    C = network.coefficients(exchange, hood, scores.over(hood, tensors[0] if is_one_row else None), lr, tensors)
     for tensor in tensors:
         network.mix(tensor, C, hood, exchange.codec)  # X <- C X: see ``mix_rows`` in aldsgd/network/one_process.py
 
@@ -142,8 +141,8 @@ class LeaderScores:
             return losses if self.judge == "batch" else self.state.second
         return getattr(self.state, self.judge)[: len(losses), 0]
 
-    def over(self, hood: "Neighbourhood") -> "Tensor | None":
-        """(E,) for a neighbourhood, None where the step sends none."""
+    def over(self, hood: "Neighbourhood", models: "Tensor | None" = None) -> "Tensor | None":
+        """(E,) for a neighbourhood, None where the step sends none. ``models`` are mixed next, and may travel along."""
         if self.mode is None:
             return None
         if self.mode == "all":
@@ -151,6 +150,8 @@ class LeaderScores:
         if id(hood) not in self._sent:
             if self.judge == "receiver":
                 self._sent[id(hood)] = self.state.receiver(hood.row.tolist(), self.network.heard(self.state.x, hood))
+            elif models is not None and self.network.size > 1 and self.network.packs_losses(models, hood):
+                self._sent[id(hood)] = self.network.exchange_packed(self.losses, models, hood)
             else:
                 self._sent[id(hood)] = self.network.exchange_losses(self.losses, hood)
         return self._sent[id(hood)]

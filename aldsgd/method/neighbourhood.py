@@ -54,6 +54,7 @@ class Neighbourhood:
         self._last_gossip: tuple[float | None, Tensor] = None, self.degree
         self._longest_row = int(degree.max()) + 1
         self.pointer = torch.as_tensor(np.searchsorted(row, np.arange(len(workers) + 1)), device=device)
+        self._starts = self.pointer[:-1]
 
     def kept(self, rule, entries: Callable[["Neighbourhood"], Sequence[float]]) -> Tensor:
         """``entries(self)`` as a tensor (E,), worked out once for each rule: later a GPU reads nothing of the host."""
@@ -113,7 +114,7 @@ class Neighbourhood:
 
     def first_smallest(self, score: Tensor) -> Tensor:
         """Position (w,) of the smallest ``score`` (E,) in each row; ties go to the earliest; no NaN."""
-        return score.take(self._by_row).argmin(dim=1).add_(self._by_row[:, 0])
+        return score.take(self._by_row).argmin(dim=1).add_(self._starts)
 
     @cached_property
     def _by_row(self) -> Tensor:

@@ -14,6 +14,7 @@ from aldsgd.graphs.links import AllReduce
 from aldsgd.network.defences import Defence, barred
 from aldsgd.network.faults import REMEMBERING, Fault, fault_of
 from aldsgd.network.nonfinite import all_finite
+from aldsgd.network.one_process import LocalNetwork
 from aldsgd.support.errors import ConfigError
 
 #: Steps of a method that are looked at before it starts: more than the period that any method has as published.
@@ -60,7 +61,7 @@ class FaultyNetwork:
     def post(self, models, hood) -> None:
         """Nothing is sent ahead, since what is sent is made when it is needed."""
 
-    post_with_losses = post
+    packs_losses = LocalNetwork.packs_losses
 
     def exchange_losses(self, losses: Tensor, hood) -> Tensor:
         return self.network.exchange_losses(self._told(losses), hood)

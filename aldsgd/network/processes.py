@@ -2,12 +2,15 @@
 
 Rank r hosts the workers r n/R .. (r + 1) n/R - 1, the last rank the centres too. Nothing is negotiated: every process
 derives from the links of a step what it sends and what it receives, and both ends list their messages in the same
-order, which is all that pairs messages up. One round is under way at a time, in one ``batch_isend_irecv``. Links
+order, which is all that pairs messages up. One round is under way at a time, unless the models are small. Links
 between workers of one process never touch the network; a broadcast or a reduction sends one message to or from each
 process that takes part. There is no barrier, and nothing is pickled.
 """
 
 from collections.abc import Sequence
+from concurrent.futures import ThreadPoolExecutor
+from functools import cached_property
+from typing import Any
 
 import torch
 import torch.distributed as dist
@@ -20,10 +23,8 @@ from aldsgd.network.one_process import LocalNetwork, column_blocks, mix_finite, 
 from aldsgd.network.world import World, complete
 from aldsgd.support.errors import ConfigError
 
-#: Between CPUs, losses have a tag of their own, so that each end may list them before or after the models.
-LOSS_TAG = 7
-#: Up to this many numbers, the rows of all rounds are received at once instead of taking turns in one buffer.
-SMALL_ROUNDS = 2**22
+#: Up to this many parameters, copying a model and its loss into one message is cheaper than a second round trip.
+PACKED = 2**20
 
 
 class ProcessNetwork(LocalNetwork):
@@ -67,11 +68,40 @@ class ProcessNetwork(LocalNetwork):
         known[self.workers.start : self.workers.stop] = losses
         if hood.crossings:
             receives = [(losses.new_empty(len(workers)), peer) for peer, workers in hood.take.items()]
-            sends = [(known[workers], peer) for peer, workers in hood.give.items()]
-            self._wait(self._fly(sends, receives, 0 if losses.is_cuda else LOSS_TAG))
+            self._wait(self._fly([(known[workers], peer) for peer, workers in hood.give.items()], receives))
             for taken, peer in receives:
                 known[hood.take[peer]] = taken
         return known[hood.col]
+
+    def packs_losses(self, models: Tensor, hood: Any) -> bool:
+        # Both ends of a message must decide alike, so this reads nothing that differs between processes.
+        has_one_row = self.n == self.size and not self.centres
+        is_small = not models.is_cuda and models.shape[1] <= PACKED
+        return has_one_row and is_small and not isinstance(hood.links, Broadcast)
+
+    @cached_property
+    def _courier(self) -> ThreadPoolExecutor:
+        """A thread that sends. Gloo's own thread spins while a sender holds a connection, and where all cores are busy
+        it displaces a sender that has just been computing, but hardly one that has slept."""
+        return ThreadPoolExecutor(1)
+
+    @timed
+    def exchange_packed(self, losses: Tensor, models: Tensor, hood: Any) -> Tensor:
+        """Return what ``exchange_losses`` does, and receive the models that ``mix`` needs in the same messages."""
+        receives = [receive for crossing in hood.crossings for receive in crossing.receives]
+        shape = 1 + len(receives), models.shape[1] + 1
+        packed = self._rows.get("packed")
+        if packed is None or len(packed) < shape[0] or (packed.shape[1], packed.dtype) != (shape[1], models.dtype):
+            packed = self._rows["packed"] = models.new_empty(shape)
+        own, *slots = packed[: shape[0]].unbind()
+        torch.cat([models[0], losses], out=own)
+        sends = [(own, peer) for crossing in hood.crossings for _, peer in crossing.sends]
+        places = [(slot, peer) for slot, (_, peer) in zip(slots, receives, strict=True)]
+        self._courier.submit(lambda: self._wait(self._fly(sends, places))).result()
+        rows = (slot[:-1] for slot in slots)
+        self._posted = [(crossing, [next(rows) for _ in crossing.receives], ()) for crossing in hood.crossings]
+        # A worker's entries are in the order of its messages: itself first, and then round after round.
+        return packed[: shape[0], -1].clone()
 
     @timed
     def all_losses(self, losses):
@@ -82,11 +112,6 @@ class ProcessNetwork(LocalNetwork):
     def post(self, models, hood):
         if not isinstance(hood.links, Broadcast):  # those go along a tree, when they are mixed
             self._post(models, hood)
-
-    def post_with_losses(self, models, hood):
-        received = sum(len(crossing.receives) for crossing in hood.crossings) * models.shape[1]
-        if not models.is_cuda and self._posted is None and (len(hood.crossings) == 1 or received <= SMALL_ROUNDS):
-            self.post(models, hood)
 
     def _post(self, models, hood):
         slots = iter(self._buffer("receive", sum(len(crossing.receives) for crossing in hood.crossings), models))
@@ -269,16 +294,18 @@ class ProcessNetwork(LocalNetwork):
             [(slot, peer) for slot, (_, peer) in zip(slots, crossing.receives, strict=True)],
         )
 
-    def _fly(self, sends: list[tuple[Tensor, int]], receives: list[tuple[Tensor, int]], tag: int = 0):
+    def _fly(self, sends: list[tuple[Tensor, int]], receives: list[tuple[Tensor, int]]):
         """Start a batch of messages; what ``_wait`` needs to wait for them."""
         self.wire_bytes += sum(tensor.numel() * tensor.element_size() for tensor, _ in sends)
         group = self.world.messages
         # Receives first: gloo would else send both ways in turn, which on a slow link takes twice the time.
-        operations = [dist.P2POp(dist.irecv, tensor, peer, group, tag) for tensor, peer in receives]
-        operations += [dist.P2POp(dist.isend, tensor, peer, group, tag) for tensor, peer in sends]
-        peers = [operation.peer for operation in operations]
+        messages = [(dist.irecv, *message) for message in receives] + [(dist.isend, *message) for message in sends]
+        peers = [peer for _, _, peer in messages]
         with self.world.sending(lambda: self.world.called(sorted(set(peers))), self.step):
-            works = dist.batch_isend_irecv(operations)
+            if self.device.type == "cpu":  # gloo gains nothing from a batch, whose checks take as long as a message
+                works = [start(tensor, peer, group) for start, tensor, peer in messages]
+            else:
+                works = dist.batch_isend_irecv([dist.P2POp(*message, group) for message in messages])
         if len(works) == len(peers):  # gloo has one work per message, NCCL one for the batch
             return [(work, [peer]) for work, peer in zip(works, peers, strict=True)]
         return [(work, sorted(set(peers))) for work in works]

@@ -87,7 +87,7 @@ class ElasticNetwork(OneWorkerNetwork):
     )
     mix, average, all_losses = alone("mix"), alone("average"), alone("all_losses", unheard)
     exchange_losses = alone("exchange_losses", lambda self, losses, hood: unheard(self, losses)[hood.col])
-    post_with_losses = LocalNetwork.post_with_losses
+    packs_losses = LocalNetwork.packs_losses
     of_first = alone("of_first", lambda self, tensor: tensor)
 
 

@@ -205,7 +205,7 @@ def test_no_step_waits_for_the_device(algorithm, gpu, monkeypatch):
     """A process whose neighbour echoes what it says, and at last sends what is no number, which nobody takes."""
     factor = 1.0
 
-    def echo(self, sends, receives, tag=0):
+    def echo(self, sends, receives):
         for (slot, _), (row, _) in zip(receives, sends, strict=True):
             torch.mul(row, factor, out=slot)
         return []
