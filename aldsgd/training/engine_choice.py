@@ -23,6 +23,8 @@ STACKED_CHANNELS = 32
 #: The unfolded engine gains nothing with more output channels, with more outputs of the first layer in a batch, or
 #: with fewer samples in a batch.
 UNFOLDED_CHANNELS, UNFOLDED_ACTIVATIONS, UNFOLDED_BATCH = 64, 2**20, 8
+#: Its threads share the GIL, and more than this many have not been measured.
+UNFOLDED_THREADS = 2
 #: The largest relative difference between an engine's outputs and those of the plain loop. Rounding gives about 1e-6.
 TOLERANCE = 5e-3
 
@@ -56,8 +58,10 @@ def has_avx2_only() -> bool:
     return torch.backends.cpu.get_cpu_capability() == "AVX2"
 
 
-def suits_unfolding(widths: list[int], inputs: Tensor) -> bool:
+def suits_unfolding(widths: list[int], inputs: Tensor, threads: int) -> bool:
     """Tell whether the unfolded engine is the fastest for convolutions with these output channels on such a batch."""
+    if inputs.ndim != 4 or threads > UNFOLDED_THREADS:
+        return False
     leaves_vectors_empty = any(width % VECTOR_CHANNELS for width in widths)
     is_small = max(widths) <= UNFOLDED_CHANNELS and widths[0] * inputs[:, 0].numel() <= UNFOLDED_ACTIVATIONS
     return leaves_vectors_empty and is_small and len(inputs) >= UNFOLDED_BATCH
@@ -73,7 +77,7 @@ def fastest_engine(workers: Workers, inputs: Tensor, seconds: float, *, threads:
         return len(workers.modules) > 1 and known(workers.loss) and obstacle_to(name, model) is None
 
     if widths := [layer.out_channels for layer in model.modules() if isinstance(layer, nn.Conv2d)]:
-        if has_avx2_only() and suits_unfolding(widths, inputs) and obstacle_to("unfolded", model) is None:
+        if has_avx2_only() and suits_unfolding(widths, inputs, threads) and not obstacle_to("unfolded", model):
             return "unfolded", "the convolutions are narrow"
         if min(widths) < VECTOR_CHANNELS and max(widths) <= STACKED_CHANNELS and can_stack("stacked"):
             return "stacked", "the convolutions are narrow"

@@ -77,6 +77,7 @@ def every_run_is_long(monkeypatch):
 )
 def test_a_long_run_takes_a_faster_engine_and_follows_the_loop(build, processor, engine, capsys, monkeypatch):
     monkeypatch.setattr(torch.backends.cpu, "get_cpu_capability", lambda: processor)
+    monkeypatch.setattr(engine_choice, "UNFOLDED_THREADS", torch.get_num_threads())
     chosen, loop = (
         train(DPSGD(ring(10)), build, DATA, epochs=2, batch=8, lr=0.01, engine=name) for name in ("auto", "loop")
     )

@@ -26,7 +26,7 @@ class Fused(Threaded):
         # batch converts the weights anew.
         program = self._models[workers.modules[0]].program()
         if program and len(program.stretches) > 1 and workers.parameters.shape[1] <= CACHED_WEIGHTS:
-            self.test_batch = 32
+            self.test_batch = 64
 
     @staticmethod
     def obstacle(model: nn.Module) -> str | None:

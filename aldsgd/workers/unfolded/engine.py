@@ -2,6 +2,7 @@
 
 from collections.abc import Iterable, Iterator
 from contextlib import contextmanager
+from functools import partial
 from typing import Any
 
 import torch
@@ -85,6 +86,14 @@ class Unfolded(Threaded, Layered):
             with self._program(chain, alike[0], training=False) as program:
                 outputs += [program.forward(part).clone() for part in alike]
         return torch.cat(outputs).contiguous()
+
+    def outputs(self, inputs: Tensor) -> Tensor:
+        chains = self._chains.values()
+        if not (self.workers.deterministic and all(chain.is_in_mode(training=False) for chain in chains)):
+            return super().outputs(inputs)
+        # A program changes no inputs, so all workers can share one copy, with the samples innermost.
+        shared = inputs.movedim(0, -1).contiguous().movedim(-1, 0)
+        return torch.stack(self.run_all([partial(self.forward, module, shared) for module in self._chains]))
 
     def track_statistics(self, model: nn.Module, layers: list[nn.Module], batches: Iterable[Tensor]) -> None:
         self._loop.track_statistics(model, layers, batches)

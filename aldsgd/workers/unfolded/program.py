@@ -48,7 +48,7 @@ class Program:
         self._setup, self._forward, self._backward = Tape(), Tape(), Tape()
         self._values = [tensor.clone() for tensor in self._tensors_of(chain)]
         values = dict(zip(self._tensors_of(chain), self._values, strict=True))
-        gradients = {}
+        gradients: dict[Tensor, Tensor] = {}
         if training:
             sizes = [parameter.numel() for parameter in chain.parameters]
             self.gradient = inputs.new_zeros(sum(sizes))
@@ -59,6 +59,8 @@ class Program:
         x, steps = inputs.new_zeros(inputs.permute(2, 1, 3, 0).shape), list[Any]()
         self._inputs = x.permute(3, 1, 0, 2)
         for step in chain.steps:
+            if isinstance(step, DROPOUTS) and not training:
+                continue
             if isinstance(step, Block):
                 steps.append(BlockStep(step, self._setup, values, gradients))
             elif type(step) is nn.Flatten:
