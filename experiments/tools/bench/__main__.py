@@ -6,10 +6,10 @@ Run it on an idle machine. It takes about five minutes, and writes bench/speed.c
 
 - train and Trainer with the same work in plain PyTorch, on random data;
 - Trainer and DecentralizedOptimizer on two processes with DistributedDataParallel;
-- a sweep with the same sweep in one job;
-- a script, compare and the checker with importing their libraries.
+- a sweep with the same sweep in one job.
 
-Except for whole commands, each time is a median, and the two sides take turns.
+A script, compare and the checker have no baseline. Except for whole commands, each time is a median, and the two
+sides take turns.
 """
 
 from importlib import import_module

@@ -152,7 +152,8 @@ def write(rows: list[dict], path: Path) -> None:
 def machine() -> dict:
     """What this process measures on, and with which code."""
     made = environment(None, torch.get_num_threads())
-    known = {"cpu": made["hardware"]["cpu"], "threads": made["hardware"]["threads"], "commit": made["commit"]}
+    cpu = f"{made['hardware']['cpu']} ({torch.backends.cpu.get_cpu_capability()})"
+    known = {"cpu": cpu, "threads": made["hardware"]["threads"], "commit": made["commit"]}
     return known | {"torch": made["versions"]["torch"]}
 
 

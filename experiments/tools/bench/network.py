@@ -1,5 +1,6 @@
 """A training step with one worker in each process, in the library and with DistributedDataParallel."""
 
+import math
 import warnings
 from collections.abc import Callable, Sequence
 from functools import partial
@@ -8,26 +9,35 @@ import torch
 from torch import nn
 from torch.nn.functional import cross_entropy
 
+from aldsgd.al_dsgd import ALDSGD
+from aldsgd.graphs import line
 from aldsgd.method.algorithm import Algorithm
 from aldsgd.network.processes import ProcessNetwork
 from aldsgd.network.world import World
 from aldsgd.own_loop import DecentralizedOptimizer
 from aldsgd.support.errors import ConfigError
+from aldsgd.training.engine_choice import fastest_engine, switch_engine
 from aldsgd.training.settings import Settings
 from aldsgd.workers.virtual_workers import initial_model
 from baselines.allreduce import AllReduce
+from baselines.dpsgd import DPSGD
 from experiments.tools.bench.common import Steps, batches, medians, model_of
 
 LR, DECAY = 0.01, 5e-4
 DDP = "DDP"
+#: The steps in one timing, for the models whose step is short.
+CALLS = {"mlp": 50}
 
 
 def ours(model: str, algorithm: Algorithm, world: World) -> Steps:
-    """Return the steps that a ``Trainer`` takes."""
+    """Return the steps that a ``Trainer`` takes, with the engine that it chooses for a long run."""
     network = ProcessNetwork(algorithm.n, world)
     images, labels = (part[list(network.workers)] for part in batches(algorithm.n))
     settings = Settings(lr=LR, weight_decay=DECAY)
-    return Steps(partial(model_of, model), algorithm, images, labels, settings, network, start="same", engine="loop")
+    steps = Steps(partial(model_of, model), algorithm, images, labels, settings, network, start="same")
+    choice = fastest_engine(steps.workers, images[0], math.inf, threads=1)
+    switch_engine(steps.workers, network, choice, (images, labels))
+    return steps
 
 
 def own_loop(model: str, algorithm: Algorithm | None, world: World) -> Callable[[], float]:
@@ -46,6 +56,8 @@ def own_loop(model: str, algorithm: Algorithm | None, world: World) -> Callable[
         optimizer.zero_grad()
         loss = cross_entropy(module(images), labels)
         loss.backward()
+        if isinstance(optimizer, DecentralizedOptimizer):
+            optimizer.observe(loss)
         optimizer.step()
         return loss.item()
 
@@ -53,15 +65,22 @@ def own_loop(model: str, algorithm: Algorithm | None, world: World) -> Callable[
 
 
 def time_steps(world: World, interfaces: Sequence[str], models: Sequence[str], repeats: int) -> list[dict[str, float]]:
-    """Return, for each model, the median seconds of an all-reduce step with each interface and with DDP."""
+    """Return, for each model, the median seconds of a step of AL-DSGD with each interface, and of a step of DDP."""
     makers: dict[str, Callable[..., Callable[[], float]]] = {"Trainer": ours, "own loop": own_loop}
     found = []
     for model in models:
-        steps = {name: makers[name](model, AllReduce(world.size), world) for name in interfaces}
+        _check_against_ddp(model, [makers[name] for name in interfaces], world)
+        steps = {name: makers[name](model, ALDSGD(DPSGD(line(world.size))), world) for name in interfaces}
         steps[DDP] = own_loop(model, None, world)
-        # Rounding grows fiftyfold a step in the paper's network, so the losses are compared early.
-        losses = {name: [step() for _ in range(2)][-1] for name, step in steps.items()}
-        if any(abs(loss - losses[DDP]) > 1e-3 * losses[DDP] for loss in losses.values()):
-            raise ConfigError(f"the losses of {model} differ ({losses}), so the times cannot be compared")
-        found.append(medians(steps, repeats, torch.distributed.barrier, calls=2))
+        # The times of single steps scatter widely, since each waits for the other process.
+        found.append(medians(steps, 4 * repeats, torch.distributed.barrier, calls=CALLS.get(model, 2)))
     return found
+
+
+def _check_against_ddp(model: str, makers: list[Callable[..., Callable[[], float]]], world: World) -> None:
+    """Raise ConfigError unless each interface, given an all-reduce as its method, trains what DDP does."""
+    steps = [own_loop(model, None, world), *(make(model, AllReduce(world.size), world) for make in makers)]
+    # Rounding grows fiftyfold a step in the paper's network, so the losses are compared early.
+    losses = [[step() for _ in range(2)][-1] for step in steps]
+    if any(abs(loss - losses[0]) > 1e-3 * losses[0] for loss in losses):
+        raise ConfigError(f"the losses of {model} differ ({losses}), so the times cannot be compared")

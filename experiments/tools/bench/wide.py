@@ -94,11 +94,14 @@ TRAINER = (Case("resnet_small", COLOUR, 8, 4), PAPER._replace(workers=4, steps=1
 ENGINES = ("loop", "stacked", "fused")
 
 
-def result(interface: str, case: object, seconds: float, baseline: str, baseline_seconds: float) -> dict:
-    """Print a comparison, and return it as a row of the record."""
-    speedup = baseline_seconds / seconds
-    print(f"{interface:10s} {case!s:48s} {seconds:8.3f} s {speedup:6.2f} x  {baseline}", flush=True)
-    times = {"seconds": seconds, "baseline": baseline, "baseline_seconds": baseline_seconds, "speedup": speedup}
+def result(interface: str, case: object, seconds: float, baseline: str = "", baseline_seconds: float = 0.0) -> dict:
+    """Print a time, with its comparison if it has a baseline, and return it as a row of the record."""
+    times: dict = {"seconds": seconds, "baseline": baseline, "baseline_seconds": None, "speedup": None}
+    comparison = ""
+    if baseline:
+        times |= {"baseline_seconds": baseline_seconds, "speedup": baseline_seconds / seconds}
+        comparison = f" {times['speedup']:6.2f} x  {baseline}"
+    print(f"{interface:10s} {case!s:48s} {seconds:8.4f} s{comparison}", flush=True)
     return {"interface": interface, "case": str(case), **times, "cores": available_cores()}
 
 
@@ -204,7 +207,7 @@ def measure_cores(repeats: int, data: str | None) -> Iterator[dict]:
 
 
 def measure_processes(repeats: int, interfaces: tuple[str, ...]) -> Iterator[dict]:
-    """A step of all-reduce on two processes."""
+    """A step of AL-DSGD on two processes."""
     names = ("mlp", PAPER.model)
     for model, seconds in zip(names, on_ranks(2, network.time_steps, interfaces, names, repeats), strict=True):
         for name in interfaces:
@@ -212,15 +215,14 @@ def measure_processes(repeats: int, interfaces: tuple[str, ...]) -> Iterator[dic
 
 
 def measure_commands() -> Iterator[dict]:
-    """Whole commands, once each. What only answers a question is compared with importing its libraries."""
+    """Whole commands, once each."""
     with tempfile.TemporaryDirectory() as folder:
 
         def python(arguments: str) -> float:
             return timed(partial(run_python, *(word.replace("FOLDER", folder) for word in arguments.split())))
 
         run = "-m experiments.run --dataset digits --model mlp --lr 0.1"
-        torch_alone, libraries = python("-c __import__('torch')"), python("-c __import__('pandas')")
-        yield result("script", "mlp, 10 epochs", python(f"{run} --results FOLDER/one"), "importing torch", torch_alone)
+        yield result("script", "mlp, 10 epochs", python(f"{run} --results FOLDER/one"))
         for runs, options in ((2, "--epochs 10"), (8, "--model cnn --epochs 12")):
             sweep = f"{run} {options} --seeds {' '.join(map(str, range(runs)))} --results FOLDER/{runs}"
             yield result(
@@ -233,7 +235,7 @@ def measure_commands() -> Iterator[dict]:
             ("checker", "256 workers"): "-m experiments.check_assumptions --graph ring --workers 256",
         }
         for (interface, case), arguments in questions.items():
-            yield result(interface, case, python(arguments), "importing pandas", libraries)
+            yield result(interface, case, python(arguments))
 
 
 def run(options: argparse.Namespace) -> None:
