@@ -21,6 +21,14 @@ def engine_class(name: str) -> Any:
         from aldsgd.workers.fused.engine import Fused
 
         return Fused
+    if name == "products":
+        from aldsgd.workers.regularised_products import RegularisedProducts
+
+        return RegularisedProducts
+    if name == "unfolded":
+        from aldsgd.workers.unfolded.engine import Unfolded
+
+        return Unfolded
     from aldsgd.workers.stacked_engines import CompiledStack, Stacked, Streams
 
     return {"stacked": Stacked, "compiled": CompiledStack, "streams": Streams}[name]
@@ -30,7 +38,7 @@ def obstacle_to(name: str, model: nn.Module) -> str | None:
     """Return what in ``model`` the named engine cannot run, or None."""
     engine = engine_class(name)
     found = engine.obstacle(model)
-    if found and name in ("vmap", "stacked") and not engine.obstacle(as_sequential(model)):
+    if found and name in ("vmap", "stacked", "unfolded", "products") and not engine.obstacle(as_sequential(model)):
         return None
     return found
 
@@ -60,14 +68,14 @@ def choose(engine: str, model: nn.Module, device: torch.device, loss: Loss = F.c
         ConfigError: an unknown name, or a model or a loss that the named engine cannot run.
     """
     checked_choice("engine", engine, ENGINES)
-    if engine not in ("loop", "onednn", "fused") and not known(loss):
+    if engine not in ("loop", "onednn", "fused", "unfolded") and not known(loss):
         if engine != "auto":
             raise ConfigError(f"the {engine} engine takes losses of torch.nn, not custom ones; use engine='loop'")
         return "loop", "the loss is one's own"
     if engine != "auto":
         found = obstacle_to(engine, model)
         if found is not None:
-            verb = "run" if engine == "fused" else "stack"
+            verb = "run" if engine in ("fused", "unfolded") else "stack"
             raise ConfigError(f"the {engine} engine cannot {verb} {found}; use engine='loop'")
         return engine, "asked for"
     names = ("stacked", "vmap") if device.type == "cuda" else ("vmap",)

@@ -12,7 +12,7 @@ from experiments.running.estimate import on_gpu
 from experiments.running.options import Execution, launched
 
 #: The engines that run only on a CPU.
-CPU_ENGINES = ("fused", "onednn")
+CPU_ENGINES = ("fused", "onednn", "unfolded", "products")
 
 
 def with_working_gpus(execution: Execution) -> Execution:

@@ -20,7 +20,7 @@ def speed_table(root: Path) -> Table:
             "case": row["case"],
             "seconds": Cell(float(row["seconds"]), "{:.3g}".format),
             "baseline": row["baseline"],
-            "speedup": Cell(float(row["speedup"]), "{:.2f}".format),
+            "speedup": Cell(float(row["speedup"]) if row["speedup"] else None, "{:.2f}".format),
         }
         for row in rows
     ]
