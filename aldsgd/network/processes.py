@@ -2,12 +2,15 @@
 
 Rank r hosts the workers r n/R .. (r + 1) n/R - 1, the last rank the centres too. Nothing is negotiated: every process
 derives from the links of a step what it sends and what it receives, and both ends list their messages in the same
-order, which is all that pairs messages up. One round is under way at a time, in one ``batch_isend_irecv``. Links
+order, which is all that pairs messages up. One round is under way at a time, unless the models are small. Links
 between workers of one process never touch the network; a broadcast or a reduction sends one message to or from each
 process that takes part. There is no barrier, and nothing is pickled.
 """
 
 from collections.abc import Sequence
+from concurrent.futures import ThreadPoolExecutor
+from functools import cached_property
+from typing import Any
 
 import torch
 import torch.distributed as dist
@@ -19,6 +22,9 @@ from aldsgd.network.nonfinite import all_finite, finite_rows, waits
 from aldsgd.network.one_process import LocalNetwork, column_blocks, mix_finite, square_distance, timed
 from aldsgd.network.world import World, complete
 from aldsgd.support.errors import ConfigError
+
+#: Up to this many parameters, copying a model and its loss into one message is cheaper than a second round trip.
+PACKED = 2**20
 
 
 class ProcessNetwork(LocalNetwork):
@@ -66,6 +72,36 @@ class ProcessNetwork(LocalNetwork):
             for taken, peer in receives:
                 known[hood.take[peer]] = taken
         return known[hood.col]
+
+    def packs_losses(self, models: Tensor, hood: Any) -> bool:
+        # Both ends of a message must decide alike, so this reads nothing that differs between processes.
+        has_one_row = self.n == self.size and not self.centres
+        is_small = not models.is_cuda and models.shape[1] <= PACKED
+        return has_one_row and is_small and not isinstance(hood.links, Broadcast)
+
+    @cached_property
+    def _courier(self) -> ThreadPoolExecutor:
+        """A thread that sends. Gloo's own thread spins while a sender holds a connection, and where all cores are busy
+        it displaces a sender that has just been computing, but hardly one that has slept."""
+        return ThreadPoolExecutor(1)
+
+    @timed
+    def exchange_packed(self, losses: Tensor, models: Tensor, hood: Any) -> Tensor:
+        """Return what ``exchange_losses`` does, and receive the models that ``mix`` needs in the same messages."""
+        receives = [receive for crossing in hood.crossings for receive in crossing.receives]
+        shape = 1 + len(receives), models.shape[1] + 1
+        packed = self._rows.get("packed")
+        if packed is None or len(packed) < shape[0] or (packed.shape[1], packed.dtype) != (shape[1], models.dtype):
+            packed = self._rows["packed"] = models.new_empty(shape)
+        own, *slots = packed[: shape[0]].unbind()
+        torch.cat([models[0], losses], out=own)
+        sends = [(own, peer) for crossing in hood.crossings for _, peer in crossing.sends]
+        places = [(slot, peer) for slot, (_, peer) in zip(slots, receives, strict=True)]
+        self._courier.submit(lambda: self._wait(self._fly(sends, places))).result()
+        rows = (slot[:-1] for slot in slots)
+        self._posted = [(crossing, [next(rows) for _ in crossing.receives], ()) for crossing in hood.crossings]
+        # A worker's entries are in the order of its messages: itself first, and then round after round.
+        return packed[: shape[0], -1].clone()
 
     @timed
     def all_losses(self, losses):
@@ -263,11 +299,13 @@ class ProcessNetwork(LocalNetwork):
         self.wire_bytes += sum(tensor.numel() * tensor.element_size() for tensor, _ in sends)
         group = self.world.messages
         # Receives first: gloo would else send both ways in turn, which on a slow link takes twice the time.
-        operations = [dist.P2POp(dist.irecv, tensor, peer, group) for tensor, peer in receives]
-        operations += [dist.P2POp(dist.isend, tensor, peer, group) for tensor, peer in sends]
-        peers = [operation.peer for operation in operations]
+        messages = [(dist.irecv, *message) for message in receives] + [(dist.isend, *message) for message in sends]
+        peers = [peer for _, _, peer in messages]
         with self.world.sending(lambda: self.world.called(sorted(set(peers))), self.step):
-            works = dist.batch_isend_irecv(operations)
+            if self.device.type == "cpu":  # gloo gains nothing from a batch, whose checks take as long as a message
+                works = [start(tensor, peer, group) for start, tensor, peer in messages]
+            else:
+                works = dist.batch_isend_irecv([dist.P2POp(*message, group) for message in messages])
         if len(works) == len(peers):  # gloo has one work per message, NCCL one for the batch
             return [(work, [peer]) for work, peer in zip(works, peers, strict=True)]
         return [(work, sorted(set(peers))) for work in works]

@@ -184,11 +184,13 @@ def plot_curves(
         record_curve(axes, row, curve, epochs, scale=scale, **columns)
 
 
-def plot_final_workers(axes: Axes, position: int, row: Row, workers: Sequence[int], **look: Any) -> None:
+def plot_final_workers(
+    axes: Axes, position: int, row: Row, workers: Sequence[int], *, bars: bool = True, **look: Any
+) -> None:
     """Draw some of a row's workers, each at its own place around a position."""
     mean, error = ends([row.interval(one_worker(worker)) for worker in workers])
     offsets = 0.84 * ((np.array(workers) + 0.5) / row.config.workers - 0.5)
-    axes.errorbar(position + offsets, mean, error, marker="o", linestyle="none", elinewidth=0.5, **look)
+    axes.errorbar(position + offsets, mean, bars * error, marker="o", linestyle="none", elinewidth=0.5, **look)
     for worker in workers:
         record_accuracy(axes, row, one_worker(worker), worker=worker)
 

@@ -87,9 +87,15 @@ def plot_graph(axes: Axes, graph: str, index: int) -> None:
     axes.set_title(f"Graph {'AB'[index]}")
 
 
+def _has_bars(row: Row) -> bool:
+    """With two seeds, an interval is 13 standard errors to each side, and the workers' bars would hide the gains."""
+    return len(row.runs) > 2
+
+
 def _worker_limits(row: Row) -> list[float]:
     """Return the ends of the bar of each worker's final accuracy, in percent."""
     means, errors = style.ends([row.interval(one_worker(worker)) for worker in range(row.config.workers)])
+    errors = _has_bars(row) * errors
     return [*np.nan_to_num(means - errors), *np.nan_to_num(means + errors)]
 
 
@@ -111,7 +117,7 @@ def plot_final(axes: Axes, results: Results, rows: Sequence[Row], marked: Sequen
     for position, row in enumerate(rows):
         others = [worker for worker in range(row.config.workers) if worker not in marked]
         for workers, look in ((marked, MARKED), (others, OTHERS)):
-            plot_final_workers(axes, position, row, workers, markersize=4.5, **look)
+            plot_final_workers(axes, position, row, workers, bars=_has_bars(row), markersize=4.5, **look)
         baseline, gain = results.baseline_of(row), results.gain(row, "worst")
         if baseline is None or gain is None or (level := baseline.interval("worst")) is None:
             continue
@@ -220,6 +226,8 @@ def plot(results: Results) -> Figure:
     if len({len(row.runs) for row in rows}) > 1:
         counts = listed(f"{len(row.runs)} for {wording.name_of(row)}" for row in rows)
         sentences.append(f"The numbers of seeds are {counts}. A gain uses the seeds that both runs have.")
+    if any(len(row.runs) == 2 for row in rows):
+        sentences.append("With two seeds, only the gains have intervals.")
     add_caption(figure, results, " ".join(filter(None, sentences)), curve_note(results), rows=rows)
     return finish_panels(figure)
 

@@ -38,6 +38,7 @@ def small():
 
 def trained(method=None, **options):
     options = dict(epochs=2, batch=4, lr=0.05, momentum=0.5, precision="float64", device="cuda") | options
+    options.setdefault("engine", "stacked" if options["device"] == "cuda" else "auto")
     trainer = trainer_for(method or ALDSGD(DPSGD(ring(3))), small, digits(), Settings(**options))
     return trainer, trainer.run()
 
@@ -113,13 +114,15 @@ def test_a_faulty_fast_path_falls_back_to_the_loop(fault, reason):
     torch.testing.assert_close(numbers(trainer, result), numbers_of_the_loop(), rtol=0, atol=1e-9)
 
 
-@pytest.mark.parametrize("precision", ["float32", "bf16"])
-def test_a_sound_path_passes_and_keeps_its_numbers_bit_for_bit(precision):
+@pytest.mark.parametrize(
+    ("precision", "asked", "engine"), [("float32", "auto", "streams"), ("bf16", "stacked", "stacked")]
+)
+def test_a_sound_path_passes_and_keeps_its_numbers_bit_for_bit(precision, asked, engine):
     with warnings.catch_warnings(action="error"):
-        trainer, result = trained(precision=precision)
-    assert (trainer.workers.engine, trainer.stepper.captured) == ("stacked", True)
+        trainer, result = trained(precision=precision, engine=asked)
+    assert (trainer.workers.engine, trainer.stepper.captured) == (engine, True)
     with patch.object(stepper.Steps, "checked", True), patch.object(cuda_graphs, "CHECKED_REPLAYS", 0):
-        assert torch.equal(numbers(trainer, result), numbers(*trained(precision=precision)))
+        assert torch.equal(numbers(trainer, result), numbers(*trained(precision=precision, engine=asked)))
 
 
 def test_groups_of_stacked_workers_give_the_numbers_of_the_loop():

@@ -1,4 +1,17 @@
-"""Extends ``final_accuracy`` with all-reduce, training without communication, and tuned learning rates."""
+"""Extends ``final_accuracy`` with all-reduce, training without communication, and tuned learning rates.
+
+The pre-registered rules, quoted from commit e85b3fcf ("A less B" means A minus B):
+
+    Claim (C1, C2): the averaged model gains 2.1 points of test accuracy, the worst worker 5.5 to 5.8, over D-PSGD.
+
+    Expect: where the paper is right, +2.1 and +5.5 to +5.8 points; the published D-PSGD may be the released schedule,
+    so both differences are shown.
+
+    long, written before its runs, on the worst worker's accuracy, 95 % interval paired by seed, AL-DSGD on three graphs
+    less D-PSGD on one: the whole interval above +1.5 points: *a gain is seen*, and beside it stands whether the
+    published 5.5 lies in the interval. The whole interval below +1.5: *no such gain* at this length, with this network.
+    Else undecided. Three seeds are enough for this rule alone; better and worse in tables still need five.
+"""
 
 from itertools import product
 from pathlib import Path

@@ -1,4 +1,24 @@
-"""Extends ``main_result`` with AL-DSGD on graph A alone. Its table is named ``published``."""
+"""Extends ``main_result`` with AL-DSGD on graph A alone. Its table is named ``published``.
+
+The pre-registered rules, quoted from commit e85b3fcf ("A less B" means A minus B):
+
+    Claim under test: the published gain of AL-DSGD over D-PSGD is a gain of leaders, not of rotating graphs.
+
+    Expect: written before the runs, on the worst worker's accuracy, 95 % intervals paired by seed. *Confirmed* (the
+    gain is that of connecting the workers again) where D-PSGD's gain from rotation lies wholly above +1.5 points and
+    what leaders add on the same rotating graphs has its upper end below +1.5. *Refuted* where what leaders add lies
+    wholly above +1.5. Undecided otherwise. Beside it: on one graph workers 0 and 4 lie below the other six.
+
+    long, on graph A alone: where leaders add more than +1.5 (the whole interval), the published gain can come from
+    leaders, and the explanation above is *refuted*. Where the interval ends below +1.5, code without rotation, all that
+    was public when the gain was first claimed, *cannot have produced it* at this scale. Else undecided. One seed: said
+    as one run, without a verdict.
+
+    long, D-PSGD on graphs A and B less D-PSGD on graph A, written before the run on A and B, seed 0: below 2.4 points
+    (half of 4.8, the smallest gain announced for the worst worker), a second graph does not give the published gain at
+    this length either, and every page that offers it as the reason says so. One run: a figure, no verdict. The runs
+    recorded by then, in which the workers that are cut off end 1.6 points behind, make this outcome likely.
+"""
 
 from aldsgd.support.commands import call
 from aldsgd.support.installation import folder
