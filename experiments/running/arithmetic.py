@@ -15,6 +15,7 @@ class Arithmetic(NamedTuple):
     engine: str | None
     layout: Layout | None
     torch: str | None
+    release: str | None
     processor: str | None
     gpu: str | None
 
@@ -24,14 +25,15 @@ class Arithmetic(NamedTuple):
         hardware = environment.get("hardware", {})
         counts = extra.get("processes", 1), hardware.get("threads")
         layout = Layout(*counts) if all(isinstance(count, int) and count > 0 for count in counts) else None
-        torch = environment.get("versions", {}).get("torch")
-        return cls(extra.get("engine"), layout, torch, hardware.get("cpu"), hardware.get("device"))
+        torch, release = map(environment.get("versions", {}).get, ("torch", "aldsgd"))
+        return cls(extra.get("engine"), layout, torch, release, hardware.get("cpu"), hardware.get("device"))
 
 
 _WORDS = {
     "engine": "engine",
     "layout": "number of processes or threads",
     "torch": "version of PyTorch",
+    "release": "version of this package",  # an engine may round differently in another one
     "processor": "processor",
     "gpu": "GPU",
 }

@@ -184,9 +184,7 @@ def plot_curves(
         record_curve(axes, row, curve, epochs, scale=scale, **columns)
 
 
-def plot_final_workers(
-    axes: Axes, position: int, row: Row, workers: Sequence[int], *, bars: bool = True, **look: Any
-) -> None:
+def plot_final_workers(axes: Axes, position: int, row: Row, workers: Sequence[int], *, bars: bool, **look: Any) -> None:
     """Draw some of a row's workers, each at its own place around a position."""
     mean, error = ends([row.interval(one_worker(worker)) for worker in workers])
     offsets = 0.84 * ((np.array(workers) + 0.5) / row.config.workers - 0.5)

@@ -32,7 +32,7 @@ from figures.paper.groups import can_show_groups, plot_workers_by_group
 def plot_group(axes: Axes, rows: Sequence[Row]) -> None:
     for position, row in enumerate(rows):
         look = {"color": look_of(row).color, "markersize": 3, "markeredgewidth": 0}
-        plot_final_workers(axes, position, row, range(row.config.workers), **look)
+        plot_final_workers(axes, position, row, range(row.config.workers), bars=True, **look)
         if position and not style.narrow():  # in one column, a gain is wider than its method's place
             axes.axvline(position - 0.5, color="0.9", linewidth=0.5, zorder=0)
     name_methods(axes, rows)

@@ -5,6 +5,7 @@ import pandas as pd
 from scipy import stats
 
 from figures.source_data import panel_letter
+from figures.style import caption_of
 
 HORIZONTAL = {"epoch": "epoch", "epochs": "epoch", "worker": "worker", "sent (GB)": "gigabytes_sent"}
 
@@ -12,6 +13,7 @@ HORIZONTAL = {"epoch": "epoch", "epochs": "epoch", "worker": "worker", "sent (GB
 def assert_shows(figure, path):
     """Every mean over seeds is a plotted point or a printed gain, with its interval, and no other point is plotted."""
     table = pd.read_csv(path, dtype={"worker": str})
+    fewest_with_bars = 3 if "With two seeds, only the gains have intervals." in caption_of(figure) else 2
     panels = {panel_letter(index): axes for index, axes in enumerate(figure.axes) if axes.axison and axes.lines}
     assert set(table["panel"]) <= set(panels) and len(table)
     keys = [name for name in table if name not in ("seed", "value", "gigabytes_sent")]
@@ -41,7 +43,7 @@ def assert_shows(figure, path):
                     found &= np.isclose(points[:, 0], rows[HORIZONTAL[label]].astype(float).mean())
                 assert found.any(), rows
                 unexplained &= ~found
-                if len(rows) > 1 and ends:
+                if len(rows) >= fewest_with_bars and ends:
                     upper = mean + stats.t.ppf(0.975, len(rows) - 1) * rows["value"].sem()
                     assert np.isclose(np.concatenate(ends), upper).any(), rows
         assert not unexplained.any(), (letter, points[unexplained])

@@ -3,11 +3,13 @@
 import re
 import subprocess
 from pathlib import Path
+from types import SimpleNamespace
 
 import pytest
 
 from aldsgd.records.store import RunStore
 from experiments import run
+from experiments.running.arithmetic import differences
 from experiments.tools import compare
 from tests.helpers import warm
 from tests.helpers.calling import SHORT, call
@@ -71,3 +73,11 @@ def test_an_edit_without_effect_is_compared_with_a_retrained_reference_and_kept_
     assert any(patch.stem in path.name for path in (checkout / "my_figures").iterdir())
     subprocess.run(["git", "apply", "--reverse", patch], cwd=checkout, check=True)
     assert "UNUSED" not in (checkout / "aldsgd" / "al_dsgd.py").read_text()
+
+
+def test_runs_of_two_releases_may_round_differently():
+    def run_of(release):
+        return SimpleNamespace(meta={"environment": {"versions": {"torch": "2.16.0", "aldsgd": release}}})
+
+    assert differences([(run_of("0.10.0"), run_of("0.10.0"))]) == []
+    assert differences([(run_of("0.9.0"), run_of("0.10.0"))]) == ["version of this package"]
