@@ -77,7 +77,8 @@ def test_lsgd_takes_steps_in_proportion_to_speed_and_its_leader_pulls_all():
     alone = trainer(method="single", epochs=2)
     alone.run()
     # The last worker makes the 32nd step at time 4, and waits for the others, which have all begun another.
-    assert free.stepper.events.count == [6] * 7 + [5] and torch.equal(free.state.x[:7], alone.state.x[:7])
+    assert free.stepper.events.count == [6] * 7 + [5]
+    torch.testing.assert_close(free.state.x[:7], alone.state.x[:7], rtol=0, atol=1e-6)  # their engines differ
 
 
 @pytest.mark.parametrize("method", ["downpour", "async_easgd", "async_lsgd"])
