@@ -86,8 +86,8 @@ def activation_bytes(config):
     one_batch = data.subset(test_limit=evaluation.GPU_IMAGES // n)
     with counting() as memory:
         data, one_batch = data.to("cuda"), one_batch.to("cuda")
-        workers = Workers(partial(build_on_meta, config), range(n), n, device="cuda", precision=config.precision)
-        assert workers.engine == "stacked"
+        options = {"device": "cuda", "precision": config.precision, "engine": "stacked"}  # the one that needs most
+        workers = Workers(partial(build_on_meta, config), range(n), n, **options)
         images = torch.zeros(n, config.batch, *shape, device="cuda")
         labels = torch.zeros(n, config.batch, dtype=torch.int64, device="cuda")
         memory.peak = resident = memory.live

@@ -250,14 +250,12 @@ def test_what_cannot_be_stacked_says_why_and_takes_the_plain_path(build, words):
     assert workers.engine_reason == "asked for"
 
 
-def test_every_model_of_images_is_stacked_on_a_gpu_and_stays_on_its_path_on_a_cpu():
+def test_every_model_of_images_is_replayed_on_a_gpu_and_stays_on_its_path_on_a_cpu():
     for name in set(models.NAMES) - set(models.TOKEN_MODELS):
         with torch.device("meta"):
             model = models.build(name, 10, (3, 32, 32))
-        assert choose("auto", model, torch.device("cuda"))[0] == "stacked"
-        assert choose("auto", model, torch.device("cpu"))[0] == (
-            "vmap" if name in ("mlp", "mlp_narrow", "logistic") else "loop"
-        )
+        chosen = [choose("auto", model, torch.device(device))[0] for device in ("cuda", "cpu")]
+        assert chosen == (["stacked", "vmap"] if name in ("mlp", "mlp_narrow", "logistic") else ["streams", "loop"])
 
 
 def test_evaluation_is_the_same_on_every_path():
