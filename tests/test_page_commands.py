@@ -47,7 +47,7 @@ NOT_RUN = {
     r"^make (api|tables|figures|clean)": "rewrites or deletes files of the checkout, which other tests compare",
     r"^make (experiments|theory)|experiments\.all ": "trains many studies; tests/experiments/test_experiment_tables.py",
     r"--certify|--write ": "rewrites the certificate or the reference; tests/baselines/test_reference.py",
-    r"run OPTIONS|theory\.constants": "trains the paper's network for hours",
+    r"run OPTIONS|theory\.constants|paper --data DIR --download": "trains the paper's network for hours",
     r"--dataset cifar10|tools\.verify_models": "needs CIFAR; tests/experiments/test_verify_models.py",
     r"other_methods\.referee": "takes minutes; tests/experiments/test_referee.py",
     r"tools\.bench": "takes minutes; tests/experiments/test_bench.py",
@@ -199,7 +199,7 @@ def recorded_rows(*names):
 
 def check_quickstart(line, output, clone):
     ending = output.partition("from our recorded runs")[2]
-    assert re.search(r"AL-DSGD .* \+2\.25[ |]+\+5\.80", ending)
+    assert re.search(r"AL-DSGD .* \+2\.17 ± 0\.96[ |]+\+5\.66 ± 1\.78", ending)
     assert re.search("Next: (.*)", ending)[1].strip() in commands_of(README)
     final = {label: run.network.iloc[-1] for label, _, run in load_experiment(clone / "my_results", "quickstart")}
     assert len(final) == 8 and final["all-reduce"]["consensus_distance"] == 0 < final["D-PSGD"]["consensus_distance"]

@@ -282,6 +282,7 @@ def test_an_installation_brings_what_its_modules_import():
     extras = [needed for more in project["optional-dependencies"].values() for needed in more]
     assert {*project["dependencies"], *project["optional-dependencies"]["files"]} <= {*asked}
     named = {re.match(r"[\w-]+", needed)[0] for needed in [*project["dependencies"], *extras]}
+    named.add("triton")  # torch's builds for GPUs bring it, and only the engine for GPUs imports it
     known = {"scikit-learn": "sklearn", "pillow": "PIL", "beautifulsoup4": "bs4", "markdown-it-py": "markdown_it"}
     rooms = {"aldsgd", "baselines", "experiments", "figures", "paper_tables", "theory_report"}
     for room in rooms:
