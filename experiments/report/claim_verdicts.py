@@ -79,13 +79,15 @@ def _announced_gain(root: Path, worker: str) -> Verdict:
     return Verdict(f"Seed 0: {outcome[0].lower()}{outcome[1:]}. {_describe_replication(runs.main)}", evidence)
 
 
-def _sparsity(root: Path) -> Verdict:
+def _sparsity(root: Path, *, all_seeds: bool = False) -> Verdict:
     """Apply the rule for three graphs of 7 edges. Gains are compared only at equal numbers of graphs."""
     runs = FullSizeRuns.load(root)
-    outcome = rules.judge_sparse_gain(runs).outcome
+    outcome, dense = rules.judge_sparse_gain(runs).outcome, f"{runs.gain('al_dsgd'):+z.2f}"
+    if all_seeds and not runs.main.devices_disagree and (gain := runs.main.gain("al_dsgd", "mean")) is not None:
+        dense = wording.signed(gain)
     return Verdict(
         _LARGER.get(outcome, outcome),
-        f"With two graphs, the mean worker gains {runs.gain('al_dsgd'):+z.2f} at 12 edges and "
+        f"With two graphs, the mean worker gains {dense} at 12 edges and "
         f"{runs.gain('medium_al_dsgd'):+z.2f} at 9. With three graphs of 7 edges, it gains "
         f"{runs.gain('sparse_al_dsgd'):+z.2f}.",
     )
@@ -220,7 +222,15 @@ def _answer_main_result(root: Path) -> str:
     control = runs.gain("control", "worst")
     first = f"{rules.judge_reproduction(runs)} Without leaders, the control's worst worker gains {control:+z.2f}."
     further = further_seeds.further_verdicts(runs.main)
-    return " ".join([first, "These numbers are from seed 0.", *further]) if further else first
+    gain, of_control = (runs.main.gain(name, "worst") for name in ("al_dsgd", "control"))
+    if gain is None or of_control is None or gain.n == 1 or runs.main.devices_disagree:
+        return " ".join([first, "These numbers are from seed 0.", *further]) if further else first
+    # The section's table pools the seeds, so the answer does too.
+    return (
+        f"{rules.judge_reproduction(runs).outcome} with seed 0. {_describe_replication(runs.main)}. Over {gain.n} "
+        f"seeds, AL-DSGD's worst worker gains {wording.signed(gain)} points. Without leaders, the control's worst "
+        f"worker gains {wording.signed(of_control)}."
+    )
 
 
 def _small_resnet_gains(root: Path, script: str, comparison: str) -> list[tuple[Row, Interval]]:
@@ -252,8 +262,8 @@ def _answer_sparsity(root: Path) -> str:
     )
     equal = [100 * gain.mean for _, gain in _small_resnet_gains(root, "sparsity", EQUAL_TERMS)]
     return (
-        f"{_sparsity(root)} With the small ResNet, the gain goes from {sparse} to {sparsest}, and on equal terms it "
-        f"is between {min(equal):+z.2f} and {max(equal):+z.2f}."
+        f"{_sparsity(root, all_seeds=True)} With the small ResNet, the gain goes from {sparse} to {sparsest}, and on "
+        f"equal terms it is between {min(equal):+z.2f} and {max(equal):+z.2f}."
     )
 
 
