@@ -7,8 +7,18 @@ STARTS = ("different", "same", "mean")
 POLICIES = ("own", "averaged", "augmented", "reestimated", "fresh")
 PRECISIONS = ("float32", "float64", "tf32", "bf16")
 ENGINES = (
-    "auto", "loop", "vmap", "stacked", "compiled", "streams", "fused", "onednn", "unfolded", "products", "triton",
-)  # fmt: skip
+    "auto",
+    "loop",
+    "vmap",
+    "stacked",
+    "compiled",
+    "streams",
+    "fused",
+    "onednn",
+    "unfolded",
+    "products",
+    "triton",
+)
 MODELS = (
     "resnet50_narrow", "wrn28_10", "wrn28_10_authors", "vgg16_bn", "resnet_small", "resnet_small_gn", "cnn", "mlp",
     "mlp_narrow", "logistic", "gru", "gpt",
