@@ -8,8 +8,6 @@ process that takes part. There is no barrier, and nothing is pickled.
 """
 
 from collections.abc import Sequence
-from concurrent.futures import ThreadPoolExecutor
-from functools import cached_property
 from typing import Any
 
 import torch
@@ -79,29 +77,22 @@ class ProcessNetwork(LocalNetwork):
         is_small = not models.is_cuda and models.shape[1] <= PACKED
         return has_one_row and is_small and not isinstance(hood.links, Broadcast)
 
-    @cached_property
-    def _courier(self) -> ThreadPoolExecutor:
-        """A thread that sends. Gloo's own thread spins while a sender holds a connection, and where all cores are busy
-        it displaces a sender that has just been computing, but hardly one that has slept."""
-        return ThreadPoolExecutor(1)
-
     @timed
     def exchange_packed(self, losses: Tensor, models: Tensor, hood: Any) -> Tensor:
         """Return what ``exchange_losses`` does, and receive the models that ``mix`` needs in the same messages."""
-        receives = [receive for crossing in hood.crossings for receive in crossing.receives]
-        shape = 1 + len(receives), models.shape[1] + 1
-        packed = self._rows.get("packed")
-        if packed is None or len(packed) < shape[0] or (packed.shape[1], packed.dtype) != (shape[1], models.dtype):
-            packed = self._rows["packed"] = models.new_empty(shape)
-        own, *slots = packed[: shape[0]].unbind()
-        torch.cat([models[0], losses], out=own)
+        own = self._pack(models, losses)
         sends = [(own, peer) for crossing in hood.crossings for _, peer in crossing.sends]
-        places = [(slot, peer) for slot, (_, peer) in zip(slots, receives, strict=True)]
-        self._courier.submit(lambda: self._wait(self._fly(sends, places))).result()
-        rows = (slot[:-1] for slot in slots)
+        peers = [peer for crossing in hood.crossings for _, peer in crossing.receives]
+        slots = self._buffer("packed", len(peers), own[None])
+        self._wait(self._fly(sends, list(zip(slots, peers, strict=True))))
+        rows = iter(slots[:, :-1])
         self._posted = [(crossing, [next(rows) for _ in crossing.receives], ()) for crossing in hood.crossings]
         # A worker's entries are in the order of its messages: itself first, and then round after round.
-        return packed[: shape[0], -1].clone()
+        return torch.cat([own[-1:], slots[:, -1]])
+
+    def _pack(self, models: Tensor, losses: Tensor) -> Tensor:
+        """Return the model (1, P) and its loss (1,) as one message (P + 1,)."""
+        return torch.cat([models[0], losses]).to(models.dtype)
 
     @timed
     def all_losses(self, losses):
@@ -297,7 +288,7 @@ class ProcessNetwork(LocalNetwork):
     def _fly(self, sends: list[tuple[Tensor, int]], receives: list[tuple[Tensor, int]]):
         """Start a batch of messages; what ``_wait`` needs to wait for them."""
         self.wire_bytes += sum(tensor.numel() * tensor.element_size() for tensor, _ in sends)
-        group = self.world.messages
+        group = self.world.messages()
         # Receives first: gloo would else send both ways in turn, which on a slow link takes twice the time.
         messages = [(dist.irecv, *message) for message in receives] + [(dist.isend, *message) for message in sends]
         peers = [peer for _, _, peer in messages]

@@ -25,6 +25,7 @@ from aldsgd.graphs.groups import join_first
 from aldsgd.network.cluster import launched
 from aldsgd.network.interfaces import INTERFACE, Route, choose, loopback_interface, outward, route
 from aldsgd.network.launcher import first_line, in_words, launchers_store, meet, nccl_cause, on_one_machine, own_device
+from aldsgd.network.message_group import message_group
 from aldsgd.network.patience import Patient, limit_of
 from aldsgd.support.errors import ConfigError, amount, difference
 from aldsgd.support.gpu_build import check_gpu_build, working_gpu_count
@@ -66,7 +67,7 @@ class World:
     Attributes:
         rank, size: number of this process, and of all. device: its own. timeout: seconds to wait for another process.
         steps: begun in a training loop of the user's own, which the others learn with the signs of life. ending: how a
-        lost job goes on. messages: the group for messages between two, None for that of all. hosts: the name of
+        lost job goes on. messages: gives the group for messages between two (``message_group``). hosts: the name of
         each rank's machine, where there are several. owner: whether the process group was made here, and ends here.
         still: called again and again while this rank waits for a text; it may raise PeerError. limit: the
         timeout, where it is no longer that with which the group was made, which gloo's messages would keep.
@@ -74,13 +75,13 @@ class World:
     """
 
     steps, ending, owner = 0, ENDING, False
-    messages: dist.ProcessGroup | None = None
     limit: timedelta | None = None
 
     def __init__(self, device: str = "cpu", rank: int = 0, size: int = 1, timeout: float = TIMEOUT, store=None):
         self.device, self.rank, self.size, self.timeout = device, rank, size, timeout
         self._store, self._texts, self._left = Patient(store, timeout), 0, threading.Event()
         self.hosts = list[str]()
+        self.messages: Callable[[], dist.ProcessGroup | None] = lambda: None
         self.still: Callable[[], None] = lambda: None
         self.give_up: Callable[[Exception], None] = _exit_with
         self._beats = threading.Thread(target=self._beat, daemon=True)
@@ -419,7 +420,7 @@ def in_group(device: str, timeout: float) -> World:
         take_gpu(world, unnumbered)
     with world.sending(world.silent):  # NCCL asks for all ranks in the first exchange
         complete(dist.all_reduce, torch.zeros(1, device=world.device))
-    world.messages = apart(timeout)
+        world.messages = message_group(world.device, timeout)
     return world
 
 
@@ -478,7 +479,7 @@ def connected(world: World, device: str) -> World:
         world.owner = True
         # The first collective, with all ranks in it: NCCL asks for one before any exchange between two.
         complete(dist.all_reduce, torch.zeros(1, device=world.device))
-        world.messages = apart(world.timeout)
+        world.messages = message_group(world.device, world.timeout)
     return world
 
 
@@ -503,10 +504,3 @@ def complete(collective: Callable[..., Any], *arguments: Any) -> None:
     With TORCH_NCCL_BLOCKING_WAIT only ``wait`` enforces the timeout, and NCCL's synchronous collectives never call it.
     """
     collective(*arguments, async_op=True).wait()
-
-
-def apart(timeout: float) -> dist.ProcessGroup | None:
-    """A group for messages between two where TORCH_DISTRIBUTED_DEBUG=DETAIL: torch then asks at each operation of all
-    whether each process has taken part in as many before, messages included, and on most graphs it has not."""
-    detailed = dist.get_debug_level() == dist.DebugLevel.DETAIL
-    return dist.new_group(timeout=limit_of(timeout)) if detailed else None

@@ -28,6 +28,7 @@ class Gathered:
     Attributes:
         buffer: the row (1, P). lent: whether somebody has it, and may have changed it, so that it is newer than the
         parameters. sent: whether it is under way to other processes, and so must stay as it is.
+        message: The memory (P + 1,) of the row and of a loss, so that both can be sent without a copy.
     """
 
     def __init__(self, parameters: Iterable[nn.Parameter]):
@@ -35,7 +36,8 @@ class Gathered:
         self.sizes, self.shapes = [p.numel() for p in self.parameters], [p.shape for p in self.parameters]
         dtype = reduce(torch.promote_types, (p.dtype for p in self.parameters), torch.float32)
         device = self.parameters[0].device if self.parameters else None
-        self.buffer = torch.empty(1, sum(self.sizes), dtype=dtype, device=device)
+        self.message = torch.empty(sum(self.sizes) + 1, dtype=dtype, device=device)
+        self.buffer = self.message.data[None, :-1]  # with a version of its own, which writing the loss leaves alone
         self.places = self.parts(self.buffer)
         self.direct = all(p.dtype == dtype for p in self.parameters)  # else they would round at each operation
         self.lent = self.sent = False

@@ -58,6 +58,12 @@ class OneWorkerNetwork(ProcessNetwork):
         super().__init__(world.size, world)
         self.model = model
 
+    def _pack(self, models: Tensor, losses: Tensor) -> Tensor:
+        if models is not self.model.buffer:
+            return super()._pack(models, losses)
+        self.model.message[-1:] = losses
+        return self.model.message
+
     @timed
     def mix(self, models: Tensor, rows: Tensor, hood: Any, codec: Codec | None = None) -> None:
         model = self.model
