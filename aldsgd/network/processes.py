@@ -336,8 +336,9 @@ class ProcessNetwork(LocalNetwork):
         total = torch.cat([block.double().sum(dim=0) for block in column_blocks(models)])
         return self._sum(total).div_(self.n)
 
-    def consensus_distance(self, models, mean):
-        return self._sum(square_distance(models, mean)).item() / self.n
+    def mean_and_distance(self, models: Tensor) -> tuple[Tensor, float]:
+        mean = self.mean_row(models)
+        return mean.to(models.dtype), self._sum(square_distance(models, mean)).item() / self.n
 
     def mean_of(self, groups):
         if not groups:

@@ -80,13 +80,12 @@ def in_place(owner: Any, calibration: Iterable | None) -> Iterator[nn.Module]:
         shaped, valued = apart(owner.world, others | buffers)
         model = Gathered([*owner.exchanged.parameters, *(others[name] for name in valued if name in others)])
         model.gather()
-        mean = network.mean_row(model.buffer)
+        mean, owner.distance = network.mean_and_distance(model.buffer)
         real = {name: buffers[name] for name in valued if name in buffers and buffers[name].is_floating_point()}
         kept = pooled(network, buffers, statistics := running(real))
         kept |= {name: network.of_first(buffers[name]) for name in valued if name in buffers and name not in kept}
         numbers = len(mean) + sum(value.numel() for value in kept.values())
-        owner.evaluating += 2 * (owner.world.size - 1) * numbers * mean.element_size()
-        owner.distance = network.consensus_distance(model.buffer, mean)
+        owner.evaluating += 2 * (owner.world.size - 1) * numbers * torch.float64.itemsize
         if owner.members is None or not owner.members.again(owner):
             break
     taken = [name for name in real if name not in statistics and not DIRECTION.search(name)]

@@ -81,9 +81,9 @@ class ElasticNetwork(OneWorkerNetwork):
     """The same among workers any of whom may be lost: an exchange that fails changes nothing."""
 
     world: Group
-    post, forget, mean_row, mean_of, consensus_distance, gather = (
+    post, forget, mean_of, mean_and_distance, gather = (
         alone(name, getattr(LocalNetwork, name))
-        for name in ("post", "forget", "mean_row", "mean_of", "consensus_distance", "gather")
+        for name in ("post", "forget", "mean_of", "mean_and_distance", "gather")
     )
     mix, average, all_losses = alone("mix"), alone("average"), alone("all_losses", unheard)
     exchange_losses = alone("exchange_losses", lambda self, losses, hood: unheard(self, losses)[hood.col])

@@ -134,7 +134,8 @@ class Contraction:
         """
         (a, b, c), (f, h), period = weights, self.force, len(self.schedule)
         rng, runs = np.random.default_rng(self.seed), len(start)
-        rows, positions = np.arange(runs)[:, None], np.arange(runs)
+        positions = np.arange(runs)
+        offsets = self.n * positions[:, None]  # take() on flat indices is faster than x[rows, columns]
         half = period * math.ceil(SIMULATED_STEPS / 2 / period)
         x = start - start.mean(axis=1, keepdims=True)
         x /= np.linalg.norm(x, axis=1, keepdims=True)
@@ -143,11 +144,11 @@ class Contraction:
             step = self.schedule[t % period]
             pool = self._pools[step]
             drawn = rng.integers(len(pool.best), size=runs)
-            best, largest = pool.best[drawn], pool.largest[drawn]
+            best, largest = offsets + pool.best[drawn], offsets + pool.largest[drawn]
             if f or h:
-                x = (1 - f - h) * x + f * x[rows, best] + h * x[rows, largest]
+                x = (1 - f - h) * x + f * x.take(best) + h * x.take(largest)
             gossiped = x - alphas[step] * step.apply_laplacian(x, pool.active[drawn])
-            x = a * gossiped + b * x[rows, best] + c * x[rows, largest]
+            x = a * gossiped + b * x.take(best) + c * x.take(largest)
             x -= x.mean(axis=1, keepdims=True)
             distances = np.einsum("rn,rn->r", x, x)
             total = distances.cumsum()

@@ -70,20 +70,26 @@ def suits_unfolding(widths: list[int], inputs: Tensor, threads: int) -> bool:
     return leaves_vectors_empty and is_small and len(inputs) >= UNFOLDED_BATCH
 
 
+def narrow_engine(model: nn.Module, inputs: Tensor, *, threads: int, may_stack: bool) -> str | None:
+    """Return the engine that beats the fused one if the model's convolutions are narrow, or else None."""
+    if widths := [layer.out_channels for layer in model.modules() if isinstance(layer, nn.Conv2d)]:
+        if has_avx2_only() and suits_unfolding(widths, inputs, threads) and not obstacle_to("unfolded", model):
+            return "unfolded"
+        is_narrow = min(widths) < VECTOR_CHANNELS and max(widths) <= STACKED_CHANNELS
+        if is_narrow and may_stack and not obstacle_to("stacked", model):
+            return "stacked"
+    return None
+
+
 def fastest_engine(workers: Workers, inputs: Tensor, seconds: float, *, threads: int) -> tuple[str, str]:
     """Return the name of the fastest engine and the reason, for a run of this length on batches like ``inputs``."""
     model, default = workers.modules[0], (workers.engine, workers.engine_reason)
     if seconds < long_runs.SHORT_SECONDS or workers.arithmetic.precision != "float32":
         return default
-
-    def can_stack(name: str) -> bool:
-        return len(workers.modules) > 1 and known(workers.loss) and obstacle_to(name, model) is None
-
-    if widths := [layer.out_channels for layer in model.modules() if isinstance(layer, nn.Conv2d)]:
-        if has_avx2_only() and suits_unfolding(widths, inputs, threads) and not obstacle_to("unfolded", model):
-            return "unfolded", "the convolutions are narrow"
-        if min(widths) < VECTOR_CHANNELS and max(widths) <= STACKED_CHANNELS and can_stack("stacked"):
-            return "stacked", "the convolutions are narrow"
+    may_stack = len(workers.modules) > 1 and known(workers.loss)
+    if name := narrow_engine(model, inputs, threads=threads, may_stack=may_stack):
+        return name, "the convolutions are narrow"
+    if any(isinstance(layer, nn.Conv2d) for layer in model.modules()):
         usable = engine_class("fused").most_threads(workers)
         if long_runs.repays_fused(seconds, threads=threads, usable_threads=usable):
             if (obstacle := obstacle_to("fused", model)) is None:
@@ -94,9 +100,9 @@ def fastest_engine(workers: Workers, inputs: Tensor, seconds: float, *, threads:
     largest = max((layer.weight.numel() for layer in model.modules() if isinstance(layer, nn.Linear)), default=0)
     if rows * largest >= LARGE_PRODUCT and onednn_is_faster():
         return "onednn", "the linear layers are large, and oneDNN multiplies faster on this processor"
-    if can_stack("vmap"):
+    if may_stack and not obstacle_to("vmap", model):
         return "vmap", "every layer can be stacked"
-    if has_avx2_only() and can_stack("products"):
+    if has_avx2_only() and may_stack and not obstacle_to("products", model):
         return "products", "the model is a chain of linear layers"
     return default
 

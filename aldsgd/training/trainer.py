@@ -247,10 +247,8 @@ class Trainer:
         started = time.perf_counter()
         workers, network, n = self.workers, self.network, self.algorithm.n
         stats = [] if workers.path.stateless else mean_statistics(workers.modules, network)
-        mean = network.mean_row(workers.parameters)
+        mean, distance = network.mean_and_distance(workers.parameters)
         train_loss = network.gather(train_loss)
-        distance = network.consensus_distance(workers.parameters, mean)
-        mean = mean.to(workers.dtype)  # which halves its memory during the evaluation
         centres = [network.bring(n + c, [self.stepper.tensors(n + c)["x"]])[0] for c in range(self.algorithm.centres)]
         rows = [{"epoch": epoch, "step": epoch * self.steps, "worker": i} for i in (*range(n + len(centres)), None)]
         # Of an epoch without a gradient there is no loss; one that diverged is no number, and stays that.

@@ -3,8 +3,8 @@
 A table is never scaled. Long text is wrapped, columns that do not fit go into further panels below the first, and
 rows that do not fit continue in another float. Widths are estimated from Computer Modern, which is wider than Times.
 
-A table for one column of a two-column page has only its main columns. If it still does not fit, each interval goes
-below its value.
+A table for one column of a two-column page has only its main columns. If that saves a panel, each interval goes below
+its value.
 """
 
 import hashlib
@@ -287,7 +287,7 @@ def to_latex(table: Table, label: str = "", page_width: float = PAGE_WIDTH) -> s
     escape = latex if table.is_markdown else _escape_latex
     width = int(page_width * POINTS_PER_INCH)
     panels = make_panels(titles, rows, width, escape, WRAP_ABOVE_IN_COLUMN if in_column else WRAP_ABOVE)
-    if in_column and len(panels) > 1:
+    if len(panels) > 1:
         stacked_rows = [*map(stack_intervals, rows)]
         if len(stacked := make_panels(titles, stacked_rows, width, escape, WRAP_ABOVE_IF_STACKED)) < len(panels):
             panels, rows = stacked, stacked_rows

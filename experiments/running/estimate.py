@@ -83,7 +83,7 @@ class Workload:
     Attributes:
         samples: The number of training samples.
         sample_ms: The time of plain PyTorch for one sample on one core.
-        fusable: Whether the fused engine can train it.
+        fusable: Whether the fused engine is the fastest for a long run.
         deterministic: Whether the model draws no random numbers, so that threads can share the workers.
         process_bytes: The memory of a process, without its workers.
         worker_bytes: The memory of each worker.

@@ -13,7 +13,7 @@ from torch import Tensor, nn
 from aldsgd.network.world import World
 from aldsgd.records.store import RunStore
 from aldsgd.support.errors import ConfigError
-from aldsgd.training.engine_choice import count_operations
+from aldsgd.training.engine_choice import count_operations, narrow_engine
 from aldsgd.training.gradients import batch_of
 from aldsgd.workers.engine_names import obstacle_to
 from aldsgd.workers.evaluation import STATISTICS_BATCH
@@ -91,9 +91,11 @@ def measure_workload(config: RunConfig, execution: Execution) -> Workload:
 
     # A model that fails here fails again in its run, which reports the cause.
     with suppress(Exception), _example(config, execution) as (model, inputs):
+        convolutional = any(isinstance(layer, nn.Conv2d) for layer in model.modules())
+        # With narrow convolutions, the run itself chooses a faster engine.
+        suits_fused = convolutional and not narrow_engine(model, inputs, threads=1, may_stack=True)
         inputs, data = inputs[:2], samples_of(config, execution)
         whole = dataset(*samples_key(config, execution)[0])  # a process keeps this even if it trains on a subset
-        convolutional = any(isinstance(layer, nn.Conv2d) for layer in model.modules())
         for layer in model.modules():
             if not any(layer.children()):
                 layer.register_forward_hook(note_size)
@@ -105,7 +107,7 @@ def measure_workload(config: RunConfig, execution: Execution) -> Workload:
         return Workload(
             samples=len(data.train_inputs),
             sample_ms=known.sample_ms if estimate.is_predictable(config) else counted_ms,
-            fusable=known.fusable or (":" in config.model and convolutional and config.precision == "float32"),
+            fusable=known.fusable or (":" in config.model and suits_fused and config.precision == "float32"),
             process_bytes=TORCH_BYTES + whole.train_inputs.nbytes + whole.test_inputs.nbytes + scale * activations,
             worker_bytes=scale * PARAMETER_COPIES * sum(parameter.nbytes for parameter in model.parameters()),
             deterministic=torch.equal(generator, torch.get_rng_state()),

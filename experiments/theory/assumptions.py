@@ -115,8 +115,7 @@ def one_run(setting: tuple, split: str, seed: int, data: Data) -> list[list[dict
     before = mean_row(trainer.workers.parameters).float()
     for epoch in range(epochs + 1):
         if epoch in measured:
-            centre = mean_row(trainer.workers.parameters)
-            mean = centre.float()
+            mean, distance = trainer.network.mean_and_distance(trainer.workers.parameters)
             size, residual = curvature(whole, mean)
             rng = np.random.default_rng([seed, epoch])
             noise = [
@@ -129,7 +128,7 @@ def one_run(setting: tuple, split: str, seed: int, data: Data) -> list[list[dict
                     **shared, "epoch": epoch, "lr": lr, "curvature": size, "residual": residual,
                     "quotient": max(quotients, default=np.nan), "variance": float(np.mean(noise)),
                     "largest_variance": float(np.max(noise)), "zeta2": zeta2, "gradient2": norm2,
-                    "consensus": trainer.network.consensus_distance(trainer.workers.parameters, centre),
+                    "consensus": distance,
                 }
             )  # fmt: skip
             quotients.clear()

@@ -81,8 +81,7 @@ def test_a_script_shows_the_recorded_runs_without_data_and_changes_nothing(scrip
     for preset in presets:
         latex = (tmp_path / f"{script.STUDY.output}_{preset}.tex").read_text(encoding="utf-8")
         assert rf"\label{{tab:{script.STUDY.output}}}" in latex
-        # With its seeds and intervals, the full-size main result is too wide for one panel.
-        assert latex.count(r"\toprule") == 1 + ((script.STUDY.output, preset) == ("main_result", "paper"))
+        assert latex.count(r"\toprule") == 1
     assert sorted((ROOT / "results").rglob("*")) == before
 
 

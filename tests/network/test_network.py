@@ -69,7 +69,8 @@ def test_average_is_J_and_the_records_agree_with_it():
     np.testing.assert_allclose(mean.numpy(), models.numpy().mean(axis=0), rtol=0, atol=1e-15)
     gap = models.numpy() - J @ models.numpy()
     assert square_distance(models, mean).item() == pytest.approx((gap**2).sum(), rel=1e-12)
-    assert LocalNetwork(5).consensus_distance(models, mean) == pytest.approx((gap**2).sum() / 5, rel=1e-12)
+    found, distance = LocalNetwork(5).mean_and_distance(models)
+    assert torch.equal(found, mean) and distance == pytest.approx((gap**2).sum() / 5, rel=1e-12)
 
 
 def test_gossip_approaches_J_at_least_as_fast_as_rho_says():

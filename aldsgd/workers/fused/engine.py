@@ -22,11 +22,11 @@ class Fused(Threaded):
             raise ConfigError("the fused engine runs only in float32 on a CPU; use engine='loop'")
         self.runner = FusedRunner()
         self._models = {module: FusedModel(self.runner, module) for module in workers.modules}
-        # Between stretches, the activations of a whole batch go through torch, and should stay in the cache. But each
-        # batch converts the weights anew.
+        # Each batch converts the weights anew. But between stretches, the activations of a whole batch go through
+        # torch, and should stay in the cache.
         program = self._models[workers.modules[0]].program()
-        if program and len(program.stretches) > 1 and workers.parameters.shape[1] <= CACHED_WEIGHTS:
-            self.test_batch = 64
+        if program and workers.parameters.shape[1] <= CACHED_WEIGHTS:
+            self.test_batch = 64 if len(program.stretches) > 1 else 256
 
     @staticmethod
     def obstacle(model: nn.Module) -> str | None:
