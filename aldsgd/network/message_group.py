@@ -4,6 +4,7 @@ import os
 import sys
 from collections.abc import Callable, Iterator
 from contextlib import ExitStack, contextmanager, suppress
+from typing import cast
 from weakref import WeakKeyDictionary, ref
 
 import torch.distributed as dist
@@ -28,7 +29,7 @@ def message_group(device: str, timeout: float) -> Callable[[], dist.ProcessGroup
         return lambda: None
     if dist.group.WORLD not in _GROUPS:
         with _batch_scheduling():
-            _GROUPS[dist.group.WORLD] = ref(dist.new_group(timeout=limit_of(timeout)))
+            _GROUPS[dist.group.WORLD] = ref(cast(dist.ProcessGroup, dist.new_group(timeout=limit_of(timeout))))
     return _GROUPS[dist.group.WORLD]
 
 

@@ -88,6 +88,21 @@ def test_a_custom_model_is_judged_by_its_operations():
     assert counted.sample_ms == pytest.approx(3 * 2 * 64 * 10 * 1000 / long_runs.OPERATIONS_PER_SECOND)
 
 
+@pytest.mark.parametrize("model, engine", [("narrow", "auto"), ("wide", "fused")])
+def test_a_long_run_with_narrow_convolutions_chooses_its_own_engine(model, engine):
+    config = RunConfig(model=f"{__name__}:{model}", epochs=100_000)
+    job = Job(config, workloads.measure_workload(config, Execution()))
+    assert place([job], Execution(threads=1)).of(config).engine == engine
+
+
+def narrow(channels=6):
+    return nn.Sequential(nn.Conv2d(1, channels, 3), nn.ReLU(), nn.Flatten(), nn.Linear(36 * channels, 10))
+
+
+def wide():
+    return narrow(16)
+
+
 def linear():
     return nn.Sequential(nn.Flatten(), nn.Linear(64, 10))
 
