@@ -26,15 +26,16 @@ def numbered_table(rows, columns):
     )
 
 
-@pytest.mark.parametrize("rows, columns, panels, floats", [(3, 4, 1, 1), (3, 12, 2, 1), (80, 4, 2, 2), (80, 12, 4, 4)])
+@pytest.mark.parametrize(
+    "rows, columns, panels, floats", [(3, 4, 1, 1), (3, 12, 1, 1), (3, 24, 2, 1), (80, 4, 2, 2), (80, 12, 4, 4)]
+)
 def test_a_large_table_is_split_and_not_scaled(rows, columns, panels, floats):
     text = to_latex(numbered_table(rows, columns))
     assert (text.count(r"\toprule"), text.count(r"\begin{table*}")) == (panels, floats)
     assert "resizebox" not in text and text.count(r"\fontsize{8}") == floats
     assert text.count(r"\label{tab:mine}") == text.count(r"\caption{A caption.}") == 1
-    printed = {
-        (line.partition(" &")[0], number) for line in text.splitlines() for number in re.findall(r"(\S+) \$\\pm", line)
-    }
+    value = re.compile(r"([\d.]+)(?: |\\\\)\$\\pm")  # its interval follows on the same line or on the next
+    printed = {(line.partition(" &")[0], number) for line in text.splitlines() for number in value.findall(line)}
     assert printed == {(f"row{i}x", f"{i}.{j:02d}") for i in range(rows) for j in range(columns)}
 
 

@@ -338,7 +338,7 @@ def test_the_counterpart_is_found_by_fields(tmp_path):
 
 def test_latex(small):
     text = paper_tables.render("all", small, "latex")
-    assert r"\label{tab:quickstart}" in text and r"$-$5.00 $\pm$ 0.00 worse" in text
+    assert r"\label{tab:quickstart}" in text and r"$-$5.00\\$\pm$ 0.00\\worse" in text
     assert not re.search(r"(?<!\\)[%_#]", text) and text.isascii()
     assert text.count(r"\begin{table*}") == text.count(r"\end{table*}") == 1
 
