@@ -29,21 +29,29 @@ gc.set_threshold(100_000)
 hypothesis.settings.register_profile("seeded", derandomize=True)
 hypothesis.settings.load_profile("seeded")
 
-#: Files that take more than a minute of a slow core, longest first: begun last, one of them would run alone at the end.
+#: Files that take more than 40 s of a slow core, longest first: begun last, one of them would run alone at the end.
 LONGEST = (
     "slurm",
-    "several_gpus",
-    "figure_checks",
-    "distributed",
-    "replayed",
-    "experiment_tables",
-    "decentralized",
-    "install",
-    "local_ranks",
     "page_commands",
+    "install",
+    "experiment_tables",
+    "several_gpus",
+    "page",
+    "versions",
+    "fused",
+    "decentralized",
+    "engines",
     "shared_machines",
-    "bad_input",
+    "local_ranks",
+    "distributed",
+    "probe",
+    "triton",
+    "stopped_commands",
+    "figure_checks",
+    "replayed",
     "theory_scripts",
+    "resumed",
+    "stacked",
     "paper_grid",
 )
 
