@@ -26,7 +26,7 @@ from experiments.tools.bench.common import Steps, batches, medians, model_of
 LR, DECAY = 0.01, 5e-4
 DDP = "DDP"
 #: The steps in one timing, for the models whose step is short.
-CALLS = {"mlp": 50}
+CALLS = {"mlp": 10}
 
 
 def ours(model: str, algorithm: Algorithm, world: World) -> Steps:
@@ -72,8 +72,8 @@ def time_steps(world: World, interfaces: Sequence[str], models: Sequence[str], r
         _check_against_ddp(model, [makers[name] for name in interfaces], world)
         steps = {name: makers[name](model, ALDSGD(DPSGD(line(world.size))), world) for name in interfaces}
         steps[DDP] = own_loop(model, None, world)
-        # The times of single steps scatter widely, since each waits for the other process.
-        found.append(medians(steps, 4 * repeats, torch.distributed.barrier, calls=CALLS.get(model, 2)))
+        # The times of single steps scatter widely, since each waits for the other process. Many short turns even it out.
+        found.append(medians(steps, 30 * repeats, torch.distributed.barrier, calls=CALLS.get(model, 1)))
     return found
 
 
