@@ -72,7 +72,7 @@ def time_steps(world: World, interfaces: Sequence[str], models: Sequence[str], r
         _check_against_ddp(model, [makers[name] for name in interfaces], world)
         steps = {name: makers[name](model, ALDSGD(DPSGD(line(world.size))), world) for name in interfaces}
         steps[DDP] = own_loop(model, None, world)
-        # The times of single steps scatter widely, since each waits for the other process. Many short turns even it out.
+        # Many short turns, because each step waits for the other process, and so its time scatters widely.
         found.append(medians(steps, 30 * repeats, torch.distributed.barrier, calls=CALLS.get(model, 1)))
     return found
 
