@@ -3,8 +3,8 @@
 A table is never scaled. Long text is wrapped, columns that do not fit go into further panels below the first, and
 rows that do not fit continue in another float. Widths are estimated from Computer Modern, which is wider than Times.
 
-A table for one column of a two-column page has only its main columns. If that saves a panel, each interval goes below
-its value.
+A table for one column of a two-column page has only its main columns. In any table, each interval goes below its value
+if the table then needs fewer panels.
 """
 
 import hashlib
